@@ -94,22 +94,23 @@ export class ClockWatch {
   }
 
   /**
-   * What the cluster's clocks say is to be added to this node's. Of two clocks nobody can say which is wrong.
-   * But one that has leapt shows one time and remembers another, and a second clock tells which is right.
+   * What the cluster's clocks say is to be added to this node's. Of two clocks that differ nobody can say
+   * which is wrong. But two that agree are all that a ring of two has. And one that has leapt shows one time
+   * and remembers another, and a second clock tells which is right.
    */
   #measuredMs(): number | undefined {
     const { time, heartbeats, clockSkewMsMax } = this.#parts;
     const middleMs = heartbeats.clusterSkewMs();
     const isAwaited = !this.#isCompared || time.isInDoubt;
     if (middleMs !== undefined && (isAwaited || this.#isAgreed(middleMs))) return middleMs;
-    if (!time.isInDoubt) return undefined;
     const isNear = (skewMs: number, otherMs: number) => Math.abs(skewMs - otherMs) <= clockSkewMsMax;
-    return heartbeats.skewsMs().find((skewMs) => isNear(skewMs, 0) || isNear(skewMs, time.addedMs));
+    const skewsMs = heartbeats.skewsMs();
+    if (this.#ringSize === 2 && skewsMs.some((skewMs) => isNear(skewMs, 0))) return 0;
+    if (!time.isInDoubt) return undefined;
+    return skewsMs.find((skewMs) => isNear(skewMs, 0) || isNear(skewMs, time.addedMs));
   }
 
-  /**
-   * After a leap, in a ring that has shrunk to two: whether the other one may still say which time is right.
-   */
+  /** After a leap, in a ring of two: whether the other one may still say which time is right. */
   #mayBeTold(): boolean {
     const { time, heartbeats } = this.#parts;
     this.#doubtfulRounds = time.isInDoubt ? this.#doubtfulRounds + 1 : 0;
@@ -141,13 +142,16 @@ export class ClockWatch {
     const obstacle = this.readObstacle(now);
     if (obstacle !== undefined) return obstacle;
     // What it issued would be refused by the others, and stay here alone.
-    const isAlone = this.#parts.cluster.ring?.members.length === 1;
-    return !isAlone && this.#parts.clock.isBeyondBelief(now.wallMs)
+    return this.#ringSize !== 1 && this.#parts.clock.isBeyondBelief(now.wallMs)
       ? "This node's clock was set back"
       : undefined;
   }
 
   get #isComparable(): boolean {
-    return (this.#parts.cluster.ring?.members.length ?? 0) >= CLOCKS_MIN;
+    return this.#ringSize >= CLOCKS_MIN;
+  }
+
+  get #ringSize(): number {
+    return this.#parts.cluster.ring?.members.length ?? 0;
   }
 }

@@ -28,10 +28,7 @@ import type { Outbox } from "../replication/outbox.ts";
  * callers are promised.
  */
 export const HEARTBEAT_MS = 250;
-/**
- * In rings of so many members clocks are compared; in smaller ones nobody can say which is wrong, and each
- * follows its own.
- */
+/** Of fewer clocks that differ nobody can say which is wrong. */
 export const CLOCKS_MIN = 3;
 /** Members whose turn it is each time. Half would double how long a large cluster takes to ask everybody. */
 const TURNS_MIN = 16;

@@ -203,7 +203,35 @@ describe("ClockWatch", () => {
       expect(time.at(leapt(200))).toEqual(at(200));
     });
 
-    test("waits for that for a second at most", () => {
+    /** In a ring that has never had a third clock; the other one has not leapt. */
+    function afterLeapInPair() {
+      const made = makeWatch(2);
+      Object.assign(made.measured, { skewsMs: [120], isAnyReachable: true });
+      made.watch.heard();
+      made.time.at(leapt(100));
+      made.measured.skewsMs = [-HOUR_MS];
+      made.watch.heard();
+      return made;
+    }
+
+    test("keeps the time from before in a ring that has always been of two", () => {
+      const { watch, time } = afterLeapInPair();
+
+      expect(time.at(leapt(5_000))).toEqual(at(5_000));
+      expect(watch.writeObstacle(leapt(5_000))).toMatch("too far");
+    });
+
+    test("goes by it in a ring of two once the other clock was set as well", () => {
+      const { watch, measured, time } = afterLeapInPair();
+
+      measured.skewsMs = [120];
+      watch.review();
+
+      expect(time.at(leapt(5_000))).toEqual(leapt(5_000));
+      expect(watch.writeObstacle(leapt(5_000))).toBeUndefined();
+    });
+
+    test("waits for the other node for a second at most", () => {
       const { watch, time } = afterLeap(2, 21);
 
       expect(watch.readObstacle(leapt(200))).toBeUndefined();

@@ -39,3 +39,26 @@ export const clockOffset: Scenario = {
     finish(world);
   },
 };
+
+export const clockOfPair: Scenario = {
+  name: "clock-of-two",
+  title:
+    "In a ring of two one wall clock leaps by an hour amid transactions: its node keeps the time that the other one shows.",
+  run(make, seed) {
+    const chance = prngFor(seed, "scenario");
+    const world = make();
+    world.bootCluster(2);
+    world.startClient("c1");
+    world.startWorkload({ name: "w", weights: { get: 5, set: 4, delete: 1, ownIncrement: 1, ttl: 2 } });
+    world.startTransfers();
+    world.run(2000);
+    const victim = chance.pick(["n1", "n2"])!;
+    world.node(victim).loop.clock.jump(HOUR_MS);
+    world.run(5000);
+    if ((world.eventCounts.get("clockOff") ?? 0) === 0)
+      throw new Violation("a wrong clock is noticed", `${victim} said nothing`);
+    world.node(victim).loop.clock.correct();
+    world.run(3000);
+    finish(world);
+  },
+};

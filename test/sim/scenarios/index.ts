@@ -3,7 +3,7 @@
 import type { Scenario } from "../run-seed.ts";
 import { loss, stalls } from "./bad-links.ts";
 import { calm } from "./calm.ts";
-import { clockOffset } from "./clocks.ts";
+import { clockOffset, clockOfPair } from "./clocks.ts";
 import { asyncCrash, behind, crash, fullRestart, rollingCrash } from "./crashes.ts";
 import { deaths } from "./deaths.ts";
 import { formation } from "./formation.ts";
@@ -43,6 +43,7 @@ export const SCENARIOS: readonly Scenario[] = [
   replacement,
   surge,
   clockOffset,
+  clockOfPair,
   swarm,
   dense,
   pressure,
