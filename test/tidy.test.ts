@@ -279,6 +279,7 @@ describe("The rules on exports, comments and types", () => {
     ['export { b } from "./b.ts";', "re-exports"],
     ['export type { B } from "./b.ts";', "re-exports"],
     ["export { b };", "re-exports"],
+    ["class A { get #b() { return 1; } }", "private getter"],
     ["let a: any;", "says any"],
     ["const a = b as any;", "says any"],
     ["const a: Array<any> = [];", "says any"],

@@ -72,12 +72,12 @@ export class KeyvRinghold extends EventEmitter {
 
   /** Clears the namespace; without one, all that it was given. */
   clear(): Promise<void> {
-    return (this.#prefix === "" ? this.#cache : this.#cache.view(this.#prefix)).clear();
+    return (this.#prefix() === "" ? this.#cache : this.#cache.view(this.#prefix())).clear();
   }
 
   async *iterator<Value>(): AsyncGenerator<[key: string, value: Value], void> {
     let names: string[] = [];
-    for await (const name of this.#cache.keys({ prefix: this.#prefix })) {
+    for await (const name of this.#cache.keys({ prefix: this.#prefix() })) {
       if (names.push(name) < PAGE) continue;
       yield* await this.#entriesOf<Value>(names);
       names = [];
@@ -91,12 +91,12 @@ export class KeyvRinghold extends EventEmitter {
     return values.flatMap((value, index) => (value === undefined ? [] : [[names[index]!, value]]));
   }
 
-  get #prefix(): string {
+  #prefix(): string {
     return this.namespace ? `${this.namespace}:` : "";
   }
 
   /** Keyv has put the namespace before a key already, unless it was told not to. */
   #nameOf(key: string): string {
-    return key.startsWith(this.#prefix) ? key : this.#prefix + key;
+    return key.startsWith(this.#prefix()) ? key : this.#prefix() + key;
   }
 }

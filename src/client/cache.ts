@@ -560,8 +560,8 @@ export class Cache {
     const list = this.#namesOf(keys);
     const given = checkOptions<ReadOptions>(options, OPTION_NAMES.read);
     if (this.#driver.isClosed) await this.#refuse();
-    checkMany(this.#caller, "read", list);
-    if (this.#isExpected) return list.map(() => undefined);
+    checkMany(this.#caller(), "read", list);
+    if (this.#isExpected()) return list.map(() => undefined);
     const get = this.#getOptions("value", given);
     const near = this.#isNear(get, given) ? this.#driver.near : undefined;
     const found = list.map((key) => near?.get(key));
@@ -591,7 +591,7 @@ export class Cache {
     const keep = resolveKeep(given, this.#keep);
     if (this.#driver.isClosed) await this.#refuse("no");
     const names = this.#namesOf(list.map(({ key }) => key));
-    checkMany(this.#caller, "write", names);
+    checkMany(this.#caller(), "write", names);
     // Of a key that comes twice the last value is stored: the two writes might change places.
     const requests = new Map<string, CallRequest>();
     for (const [index, { value, ttl }] of list.entries()) {
@@ -619,7 +619,7 @@ export class Cache {
     const list = this.#namesOf(keys);
     const given = checkOptions<WriteOptions>(options, OPTION_NAMES.write);
     if (this.#driver.isClosed) await this.#refuse("no");
-    checkMany(this.#caller, "delete", list);
+    checkMany(this.#caller(), "delete", list);
     const requests = list.map((key) => this.#writeRequest(key, DELETE, given));
     const replies = await writeMany(this.#driver, requests, this.#manyLimits(given));
     return replies.filter((reply) => reply.kind === "written" && reply.outcome === true).length;
@@ -641,7 +641,7 @@ export class Cache {
     signal?.throwIfAborted();
     if (this.#driver.isClosed) await this.#refuse();
     const timeoutMs = this.#timeoutOf(given);
-    for (const part of listablePrefixes(this.#caller, prefix)) {
+    for (const part of listablePrefixes(this.#caller(), prefix)) {
       for await (const page of scanKeys(this.#driver, { prefix: part, timeoutMs, signal })) {
         for (const key of page) {
           yield key.slice(this.#prefix.length);
@@ -783,7 +783,7 @@ export class Cache {
     const isPlain = options === undefined && want === "value";
     const get = isPlain ? this.#plainGet : this.#getOptions(want, given);
     const near = this.#isNear(get, given) ? this.#driver.near?.get(name) : undefined;
-    if (near !== undefined || this.#isExpected) {
+    if (near !== undefined || this.#isExpected()) {
       waiter.settle(near ?? NOT_FOUND);
       return;
     }
@@ -845,12 +845,12 @@ export class Cache {
   }
 
   /** Whether a lazy client has not found its cluster yet. */
-  get #isExpected(): boolean {
+  #isExpected(): boolean {
     return this.#driver.options.isLazy && this.#driver.core.view.ring === undefined && !this.#driver.isClosed;
   }
 
   #writeRequest<C extends Change>(key: string, change: C, given: WriteOptions) {
-    if (this.#isExpected) {
+    if (this.#isExpected()) {
       const message = "No node of the cluster has been reached yet";
       throw new CacheError("ERR_UNREACHABLE", message, { applied: "no" });
     }
@@ -896,7 +896,7 @@ export class Cache {
     return timeout ?? this.#driver.options.timeoutMs;
   }
 
-  get #caller(): Caller {
+  #caller(): Caller {
     return { user: this.#driver.options.user, grants: this.#driver.grants };
   }
 

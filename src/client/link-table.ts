@@ -323,21 +323,21 @@ export class LinkTable {
     }
   }
 
-  get #isLarge(): boolean {
+  #isLarge(): boolean {
     return this.#members.size > this.#timing.standingLinksMax;
   }
 
   /** When to look after a link again. In a large cluster after all of them together: most need nothing. */
   #nextLookMs(nowMs: number): number {
     const { pingIntervalMs } = this.#timing;
-    if (!this.#isLarge) return nowMs + pingIntervalMs;
+    if (!this.#isLarge()) return nowMs + pingIntervalMs;
     return (Math.floor(nowMs / pingIntervalMs) + 1) * pingIntervalMs;
   }
 
   /** Whether nobody would miss a heartbeat. A node takes the right to load from whoever says nothing. */
   #mayRest(link: NodeLink, nowMs: number): boolean {
     const { linkIdleMsMax, restMsMax } = this.#timing;
-    if (!this.#isLarge || !isFree(link) || !link.isResponsive) return false;
+    if (!this.#isLarge() || !isFree(link) || !link.isResponsive) return false;
     if (nowMs - link.lentMs < linkIdleMsMax) return false;
     return link.lastHeardMs > link.pingedMs && nowMs < link.pingedMs + restMsMax;
   }

@@ -163,12 +163,12 @@ class ManyCalls {
     if (this.#isLaunching) return;
     this.#isLaunching = true;
     const { count, start } = this.#plan;
-    while (!this.#isOver && this.#next < count && this.#hasRoom) {
+    while (!this.#isOver && this.#next < count && this.#hasRoom()) {
       const from = this.#next;
-      this.#next = Math.min(count, from + this.#plan.window - this.#underWay);
+      this.#next = Math.min(count, from + this.#plan.window - this.#underWay());
       const waiters: ManyWaiter[] = [];
       for (let index = from; index < this.#next; index++) waiters.push(new ManyWaiter(this, index));
-      if (this.#begun.length > 2 * this.#plan.window) this.#begun = this.#open;
+      if (this.#begun.length > 2 * this.#plan.window) this.#begun = this.#open();
       this.#begun.push(...waiters);
       start(from, waiters, this.#time.deadlineMs);
       // One that failed at once did not know of the others yet.
@@ -181,25 +181,25 @@ class ManyCalls {
     }
   }
 
-  get #underWay(): number {
+  #underWay(): number {
     return this.#next - this.#settled;
   }
 
-  get #open(): ManyWaiter[] {
+  #open(): ManyWaiter[] {
     return this.#begun.filter(({ isSettled }) => !isSettled);
   }
 
-  get #hasRoom(): boolean {
-    return this.#underWay + this.#plan.sliceMin <= this.#plan.window;
+  #hasRoom(): boolean {
+    return this.#underWay() + this.#plan.sliceMin <= this.#plan.window;
   }
 
   settle(waiter: ManyWaiter, result: CallResult): void {
     this.#results[waiter.index] = result;
     this.#settled += 1;
     if (!(result instanceof Error) && this.#time.succeeded(this.#driver.nowMs()))
-      this.#driver.extend(this.#openIds, this.#time.deadlineMs);
+      this.#driver.extend(this.#openIds(), this.#time.deadlineMs);
     if (this.#plan.isAllOrNothing && result instanceof Error) this.fail(result);
-    else if (this.#hasRoom) this.launch();
+    else if (this.#hasRoom()) this.launch();
   }
 
   /** Gives up what is under way. */
@@ -211,11 +211,11 @@ class ManyCalls {
   }
 
   #cancel(): void {
-    this.#driver.cancel(this.#openIds);
+    this.#driver.cancel(this.#openIds());
   }
 
-  get #openIds(): readonly number[] {
-    return this.#open.map(({ callId }) => callId);
+  #openIds(): readonly number[] {
+    return this.#open().map(({ callId }) => callId);
   }
 }
 

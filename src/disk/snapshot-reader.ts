@@ -82,10 +82,10 @@ export class SnapshotReader {
     for await (const piece of this.pieces()) loader.take(piece);
     const { entries } = loader;
     const bytes = (await this.#handle.stat()).size;
-    return { head: this.head, rules, entries, bytes, slotsDamaged: loader.finish(this.#isAtEnd) };
+    return { head: this.head, rules, entries, bytes, slotsDamaged: loader.finish(this.#isAtEnd()) };
   }
 
-  get #isAtEnd(): boolean {
+  #isAtEnd(): boolean {
     return this.#frames.at >= this.#end.rulesAt;
   }
 

@@ -111,7 +111,7 @@ export class DialerHandshake {
       type: "hello",
       ...this.#mine,
       capabilities: [...CAPABILITIES, ...traitsOf(identity)],
-      isSecured: this.#isSecured,
+      isSecured: this.#isSecured(),
       nonce: randomBytes(NONCE_BYTES),
       user: this.#user,
     });
@@ -139,12 +139,12 @@ export class DialerHandshake {
     }
   }
 
-  get #isSecured(): boolean {
+  #isSecured(): boolean {
     return this.#secrets.length > 0;
   }
 
   #prove(challenge: Uint8Array): HandshakeStep {
-    if (!this.#isSecured || this.#challenge !== undefined) {
+    if (!this.#isSecured() || this.#challenge !== undefined) {
       return silentRefusal("ERR_PROTOCOL", "It sent a challenge out of turn");
     }
     // Copied: the frame is a view of a buffer that is not ours.
@@ -156,7 +156,7 @@ export class DialerHandshake {
   }
 
   #finish({ welcome, proof }: Ready): HandshakeStep {
-    const provedBy = this.#isSecured ? this.#check(welcome, proof) : [];
+    const provedBy = this.#isSecured() ? this.#check(welcome, proof) : [];
     if (provedBy === undefined) {
       return silentRefusal("ERR_UNAUTHORIZED", "It did not prove that it knows the secret");
     }
@@ -226,19 +226,19 @@ export class AcceptorHandshake {
       // Copied: the frame is a view of a buffer that is not ours.
       return this.#greet(message, new Uint8Array(frame));
     }
-    if (message?.type === "proof" && this.#hello !== undefined && this.#isSecured) {
+    if (message?.type === "proof" && this.#hello !== undefined && this.#isSecured()) {
       return this.#verify(this.#hello.message, message.proof);
     }
     return silentRefusal("ERR_PROTOCOL", "It sent something else than a handshake");
   }
 
-  get #isSecured(): boolean {
+  #isSecured(): boolean {
     return this.#secrets.length > 0;
   }
 
   #greet(message: Hello, frame: Uint8Array): HandshakeStep {
     this.#hello = { message, frame };
-    if (!this.#isSecured) {
+    if (!this.#isSecured()) {
       return message.isSecured
         ? refusal("ERR_UNAUTHORIZED", NO_SECRET_HERE)
         : this.#finish(message, undefined);
@@ -278,7 +278,7 @@ export class AcceptorHandshake {
       const { code, reason } = mismatch;
       // Where nothing is asked for, anybody may look; a secret may be shared by clusters that are not to know
       // each other.
-      const told = this.#isSecured ? (mismatch.told ?? reason) : reason;
+      const told = this.#isSecured() ? (mismatch.told ?? reason) : reason;
       return {
         kind: "refused",
         code,

@@ -340,14 +340,14 @@ export class WebSocketLink implements Link, Writer {
     }
   }
 
-  get #isLarge(): boolean {
+  #isLarge(): boolean {
     return this.#answerBytes > LARGE_ANSWER_BYTES;
   }
 
   /** Hands on what has been received, now or when it is this link's turn. */
   #goOn(): void {
     const { sharing } = this.#parts;
-    if (sharing === undefined || !this.#isLarge) {
+    if (sharing === undefined || !this.#isLarge()) {
       this.#deliver();
       return;
     }
@@ -366,22 +366,22 @@ export class WebSocketLink implements Link, Writer {
     const bytesBefore = this.#queuedBytes;
     let start = 0;
     do {
-      if (start >= this.#inbox.length || !this.#hasRoom) break;
+      if (start >= this.#inbox.length || !this.#hasRoom()) break;
       const isAll = start === 0 && this.#inbox.length <= this.#portion;
       const portion = isAll ? this.#inbox : this.#inbox.slice(start, start + this.#portion);
       start += portion.length;
       this.#handlers?.onMessages(portion);
       this.#choosePortion();
-    } while (!this.#isLarge);
+    } while (!this.#isLarge());
     this.#inbox = start < this.#inbox.length ? this.#inbox.slice(start) : NO_MESSAGES;
     this.#isDelivering = false;
     const bytes = this.#queuedBytes - bytesBefore;
-    if (this.#inbox.length > 0 && this.#hasRoom) this.#goOn();
-    else this.#setPaused(this.#inbox.length > 0 || !this.#hasRoom);
+    if (this.#inbox.length > 0 && this.#hasRoom()) this.#goOn();
+    else this.#setPaused(this.#inbox.length > 0 || !this.#hasRoom());
     return bytes;
   };
 
-  get #hasRoom(): boolean {
+  #hasRoom(): boolean {
     if (this.#state !== "open") return false;
     const bytes = this.bufferedBytes;
     return (

@@ -296,7 +296,7 @@ export class LinkAcceptor {
       // Browsers say where their scripts come from. A web page has no business here, least of all on a
       // loopback node without a secret, which it could otherwise reach from any site that its user looks at.
       refuseUpgrade(socket, "403 Forbidden");
-    } else if (this.#isFull) {
+    } else if (this.#isFull()) {
       refuseUpgrade(socket, "503 Service Unavailable");
     } else if (path === "client" || !this.#refuseCertificate(path, socket)) {
       this.#webSocketServers.get(path)?.handleUpgrade(request, socket, head, (webSocket) => {
@@ -321,7 +321,7 @@ export class LinkAcceptor {
     this.#unfinished.look(clients, monotonicMs());
   }
 
-  get #isFull(): boolean {
+  #isFull(): boolean {
     const { handshakesMax, connectionsMax } = this.#limits;
     const handshakes = this.#handshakes.size;
     return handshakes >= handshakesMax || handshakes + this.#links.size >= connectionsMax;

@@ -227,6 +227,12 @@ const oneBarrel: Rule = (file) =>
     ? findAll(file, file.code, /\bexport\s+(?:type\s+)?[{*]/g, "re-exports; only src/index.ts may")
     : [];
 
+/** Node 20 leaves compiled code for each use of one; a private method is inlined. */
+const noPrivateGetters: Rule = (file) =>
+  file.path.startsWith("src/")
+    ? findAll(file, file.code, /\bget #/g, "has a private getter, which is slow")
+    : [];
+
 const opensWithComment: Rule = (file) =>
   /^(?:#!.*\n\s*)?(?:\/\/|\/\*)/.test(file.text) ? [] : [at(file, 0, "does not open with a comment")];
 
@@ -267,6 +273,7 @@ const RULES: readonly Rule[] = [
   purity,
   realTime,
   ringMath,
+  noPrivateGetters,
   namedExports,
   oneBarrel,
   opensWithComment,

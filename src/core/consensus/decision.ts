@@ -124,12 +124,12 @@ export class Decision implements IssueOwner {
     const copies = view.ring?.preferenceList(this.#plan.slot).length ?? 0;
     const isQuick = this.#plan.isUsual && copies <= COPIES_WITHOUT_AGREEMENT_MAX;
     if (now.monoMs >= this.#plan.deadlineMs) this.#failAll("ERR_TIMEOUT", TOO_LATE, now);
-    else if (isQuick && !this.#isRepeat) this.#decideOnHeld(now);
+    else if (isQuick && !this.#isRepeat()) this.#decideOnHeld(now);
     else this.#agree(now);
   }
 
   /** Whether it is about changes that may be done already: they are never decided with others. */
-  get #isRepeat(): boolean {
+  #isRepeat(): boolean {
     return this.#changes.some((change) => mayBeDone(this.#context, change));
   }
 
@@ -237,7 +237,7 @@ export class Decision implements IssueOwner {
     const asked = this.#asked(now);
     new Agreement(this.#context, { key, slot, deadlineMs, asked }, this.#newest, (agreed, at) => {
       // The ring has changed meanwhile (`Coordinator.ringChanged`).
-      if (agreed.status === "ok" && asked === undefined && this.#isRepeat) this.#agreeInTime(at);
+      if (agreed.status === "ok" && asked === undefined && this.#isRepeat()) this.#agreeInTime(at);
       else this.#agreed(agreed, at);
     }).start(now);
   }
@@ -247,7 +247,7 @@ export class Decision implements IssueOwner {
     const begunAts = this.#changes.map(({ request }) => knownBegunAt(request.begunAt, now));
     const begunAt = Math.min(now.monoMs, ...begunAts);
     if (this.#own !== undefined) return { operations: [{ attempt: 1, ...this.#own }], begunAt };
-    if (!this.#mayBeStored && !this.#isRepeat) return undefined;
+    if (!this.#mayBeStored && !this.#isRepeat()) return undefined;
     const operations = this.#changes.map(({ request: { opClient, opSeq, attempt } }) => ({
       opClient,
       opSeq,
@@ -330,12 +330,12 @@ export class Decision implements IssueOwner {
     const decided = this.#decide(entry, now);
     if (decided === undefined) return;
     if (decided.content !== undefined) this.#store(decided, version, "promised", entry, now);
-    else if (this.#mayBeLeft) this.#seal({ ...agreed, entry }, decided, now);
+    else if (this.#mayBeLeft()) this.#seal({ ...agreed, entry }, decided, now);
     else this.#answerAll(this.#outcomesOf(decided), now);
   }
 
   /** Whether an earlier try may have left a version with a replica that has not been heard. */
-  get #mayBeLeft(): boolean {
+  #mayBeLeft(): boolean {
     return this.#mayBeStored || this.#changes.some(({ request }) => request.attempt > 1);
   }
 

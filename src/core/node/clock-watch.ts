@@ -68,7 +68,7 @@ export class ClockWatch {
 
   /** Whether this node's time may be gone by: it has been compared, or there is nobody to compare it with. */
   isTimeKnown(now: Now): boolean {
-    if (!this.#isComparable) return !this.#parts.time.isInDoubt;
+    if (!this.#isComparable()) return !this.#parts.time.isInDoubt;
     if (!this.#parts.time.isKnown(now)) return false;
     return this.#isCompared || this.#rounds >= COMPARISON_ROUNDS;
   }
@@ -81,7 +81,7 @@ export class ClockWatch {
     if (measuredMs !== undefined) {
       this.#isCompared = true;
       time.correct(Math.abs(measuredMs) > SKEW_DEAD_BAND_MS ? measuredMs : 0);
-    } else if (this.#isComparable || this.#mayBeTold()) {
+    } else if (this.#isComparable() || this.#mayBeTold()) {
       return;
     } else {
       time.trustOwn();
@@ -105,7 +105,7 @@ export class ClockWatch {
     if (middleMs !== undefined && (isAwaited || this.#isAgreed(middleMs))) return middleMs;
     const isNear = (skewMs: number, otherMs: number) => Math.abs(skewMs - otherMs) <= clockSkewMsMax;
     const skewsMs = heartbeats.skewsMs();
-    if (this.#ringSize === 2 && skewsMs.some((skewMs) => isNear(skewMs, 0))) return 0;
+    if (this.#ringSize() === 2 && skewsMs.some((skewMs) => isNear(skewMs, 0))) return 0;
     if (!time.isInDoubt) return undefined;
     return skewsMs.find((skewMs) => isNear(skewMs, 0) || isNear(skewMs, time.addedMs));
   }
@@ -142,16 +142,16 @@ export class ClockWatch {
     const obstacle = this.readObstacle(now);
     if (obstacle !== undefined) return obstacle;
     // What it issued would be refused by the others, and stay here alone.
-    return this.#ringSize !== 1 && this.#parts.clock.isBeyondBelief(now.wallMs)
+    return this.#ringSize() !== 1 && this.#parts.clock.isBeyondBelief(now.wallMs)
       ? "This node's clock was set back"
       : undefined;
   }
 
-  get #isComparable(): boolean {
-    return this.#ringSize >= CLOCKS_MIN;
+  #isComparable(): boolean {
+    return this.#ringSize() >= CLOCKS_MIN;
   }
 
-  get #ringSize(): number {
+  #ringSize(): number {
     return this.#parts.cluster.ring?.members.length ?? 0;
   }
 }

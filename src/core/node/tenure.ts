@@ -78,7 +78,7 @@ export class Tenure {
     return (
       cluster.viewVersion !== this.#looked.viewVersion ||
       fill.preparedRingId !== this.#looked.preparedRingId ||
-      this.#isFilled !== this.#looked.isFilled
+      this.#isFilled() !== this.#looked.isFilled
     );
   }
 
@@ -87,7 +87,7 @@ export class Tenure {
     const { cluster, fill, outbox } = this.#parts;
     const { viewVersion } = cluster;
     const { preparedRingId } = fill;
-    this.#looked = { viewVersion, preparedRingId, isFilled: this.#isFilled };
+    this.#looked = { viewVersion, preparedRingId, isFilled: this.#isFilled() };
     const view = {
       records: cluster.membership.records(),
       isReachable: this.#isReachable,
@@ -96,7 +96,7 @@ export class Tenure {
       ringId: cluster.ringId,
       plan: cluster.plan,
       plannedRingId: cluster.plannedRingId,
-      isFilled: this.#isFilled,
+      isFilled: this.#isFilled(),
     };
     const next = ownNextState(view);
     if (next !== undefined) this.#enter(next, now);
@@ -128,7 +128,7 @@ export class Tenure {
     this.#maybeRelease(now);
   }
 
-  get #isFilled(): boolean {
+  #isFilled(): boolean {
     return this.#parts.slots.warmingCount === 0;
   }
 
@@ -137,7 +137,7 @@ export class Tenure {
     const { cluster, fill, outbox } = this.#parts;
     const { own, ringId } = cluster;
     const { preparedRingId } = fill;
-    const isSettled = ringId !== "" && this.#isFilled && isInRing(own.ringState);
+    const isSettled = ringId !== "" && this.#isFilled() && isInRing(own.ringState);
     // A ring may come back before the one between was settled: slots that were lost with that one are to be
     // filled again.
     const isTakenBack = own.settledRingId === ringId;

@@ -182,10 +182,10 @@ export class Copy {
   deadline(): number {
     const atMs = this.#nextSource()?.nextMs ?? Number.POSITIVE_INFINITY;
     if (!this.#asksOne) return atMs;
-    return this.#askedCount > 0 ? Number.POSITIVE_INFINITY : Math.max(atMs, this.#restUntilMs);
+    return this.#askedCount() > 0 ? Number.POSITIVE_INFINITY : Math.max(atMs, this.#restUntilMs);
   }
 
-  get #askedCount(): number {
+  #askedCount(): number {
     let count = 0;
     for (const source of this.#sources.values()) if (source.asked !== undefined) count++;
     return count;
@@ -224,7 +224,7 @@ export class Copy {
   }
 
   #isResting(now: Now): boolean {
-    return this.#asksOne && (this.#askedCount > 0 || this.#restUntilMs > now.monoMs);
+    return this.#asksOne && (this.#askedCount() > 0 || this.#restUntilMs > now.monoMs);
   }
 
   /** The source that may be asked first. */

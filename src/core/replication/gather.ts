@@ -168,7 +168,7 @@ export class Gather implements Task {
       this.#finish({ status: "noQuorum" }, now);
       return;
     }
-    if (now.monoMs >= this.#silentAtMs) {
+    if (now.monoMs >= this.#silentAtMs()) {
       // After such a silence the question may have been lost.
       this.#waiting.clear();
       this.#askedMs = now.monoMs;
@@ -272,7 +272,7 @@ export class Gather implements Task {
     }
     const mayStillDo = counted + this.#waiting.size >= majorityOf(this.#list.length);
     const isSettling = now.monoMs < untilMs && counted >= majorityOf(this.#list.length);
-    const silentMs = isSettling ? Math.min(untilMs, this.#silentAtMs) : this.#silentAtMs;
+    const silentMs = isSettling ? Math.min(untilMs, this.#silentAtMs()) : this.#silentAtMs();
     const nextMs = mayStillDo ? silentMs : now.monoMs + askAgainMs(this.#rounds);
     this.#context.wake(this, Math.min(Math.max(nextMs, now.monoMs + 1), this.#request.deadlineMs));
   }
@@ -287,7 +287,7 @@ export class Gather implements Task {
   }
 
   /** The moment from which on replicas that have not answered count as silent. */
-  get #silentAtMs(): number {
+  #silentAtMs(): number {
     return (
       this.#askedMs +
       this.#context.options.replicaTimeoutMs * 2 ** Math.min(this.#rounds, ASK_AGAIN_DOUBLINGS_MAX)

@@ -249,7 +249,7 @@ export class Issue implements Task {
     };
   }
 
-  get #isChange(): boolean {
+  #isChange(): boolean {
     return typeof this.#terms !== "number";
   }
 
@@ -295,7 +295,7 @@ export class Issue implements Task {
 
   /** Tells the owner when enough replicas have it; ends when nobody is left to wait for. */
   #progress(now: Now): void {
-    if (!this.#isAcknowledged && this.#isEnough) {
+    if (!this.#isAcknowledged && this.#isEnough()) {
       if (this.#waitsForFirst(now)) {
         this.#context.wake(this, this.#issuedMs + FIRST_REPLICA_MS);
         return;
@@ -342,7 +342,7 @@ export class Issue implements Task {
     return isFallback && this.#waiting.has(first) && now.monoMs < this.#issuedMs + FIRST_REPLICA_MS;
   }
 
-  get #isEnough(): boolean {
+  #isEnough(): boolean {
     return this.#counted.size >= this.#needed();
   }
 
@@ -361,7 +361,7 @@ export class Issue implements Task {
   timer(now: Now): void {
     if (this.#isAcknowledged) {
       this.end(now);
-    } else if (this.#isEnough) {
+    } else if (this.#isEnough()) {
       this.#progress(now);
     } else if (now.monoMs >= this.#plan.deadlineMs) {
       this.#owner.late(now);
@@ -421,7 +421,7 @@ export class Issue implements Task {
   ringChanged(now: Now): void {
     if (this.#entry === undefined || this.#isOver) return;
     if (this.#isAcknowledged) this.end(now);
-    else if (this.#isChange) this.#owner.outdated(now);
+    else if (this.#isChange()) this.#owner.outdated(now);
     else this.begin(this.#entry, this.#terms, now);
   }
 

@@ -100,7 +100,7 @@ export class Warming {
     this.#sinceMs = now.monoMs;
     this.#filledFromFew = 0;
     outbox.event({ type: "fillStarted", slots: slots.warmingCount });
-    if ((this.#parts.loadedVersion ?? 0) > 0 && this.#hasSnapshots) this.#refresh(ring, now);
+    if ((this.#parts.loadedVersion ?? 0) > 0 && this.#hasSnapshots()) this.#refresh(ring, now);
     else this.#copyAll(ring, now);
   }
 
@@ -156,7 +156,7 @@ export class Warming {
       waitsForLeft: () => this.#isLeftAwaited,
       isUrgent,
       done: (slot, sources, at) => {
-        if (sources >= owed(slot) || !this.#hasSnapshots) {
+        if (sources >= owed(slot) || !this.#hasSnapshots()) {
           if (sources < owed(slot)) this.#filledFromFew++;
           holders.filled(slot);
           slots.settle(slot, at.monoMs);
@@ -167,7 +167,7 @@ export class Warming {
   }
 
   /** Members of earlier builds know nothing of loaded copies; who waits for them would do so for ever. */
-  get #hasSnapshots(): boolean {
+  #hasSnapshots(): boolean {
     return this.#parts.loadedVersion !== undefined && this.#parts.view.canAll(SNAPSHOTS);
   }
 

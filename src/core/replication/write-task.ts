@@ -121,7 +121,7 @@ export class WriteTask implements IssueOwner {
     this.#askedRingId = this.#startRingId;
     // A first attempt that is known already is a message that arrived twice.
     if (attempt > 1 || this.#context.replica.knows(opClient, opSeq)) this.#ask(now);
-    else if (!needsCurrent(change) && this.#isInformed) this.#decide(undefined, now);
+    else if (!needsCurrent(change) && this.#isInformed()) this.#decide(undefined, now);
     else if (this.#canDecideAlone) this.#decideAlone(now);
     else this.#readCurrent(now);
   }
@@ -131,7 +131,7 @@ export class WriteTask implements IssueOwner {
    * its copy counts: it holds that, or hears of it from the replicas that refuse. One that is being filled
    * has to ask, for another that is may not refuse.
    */
-  get #isInformed(): boolean {
+  #isInformed(): boolean {
     return this.#request.write === "async" || this.#context.slots.counts(this.#slot);
   }
 
@@ -214,7 +214,7 @@ export class WriteTask implements IssueOwner {
    * on the others.
    */
   #haveReadOwn(stored: Entry, now: Now): void {
-    if (leftNewerBehind(stored, this.#issued)) {
+    if (leftNewerBehind(stored, this.#issued())) {
       this.#failMaybe("Another issue of this write was first", now);
       return;
     }
@@ -260,7 +260,7 @@ export class WriteTask implements IssueOwner {
       replicas: ring?.preferenceList(this.#slot).length ?? 0,
       isSameRing: this.#startRingId === ring?.id,
       askedAll,
-      ...this.#issued,
+      ...this.#issued(),
       base: this.#base,
       wasOvertaken: this.#wasOvertaken,
     };
@@ -340,7 +340,7 @@ export class WriteTask implements IssueOwner {
   }
 
   /** What this attempt has given versions to. */
-  get #issued() {
+  #issued() {
     const { entry, holders } = this.#issue;
     return { issued: entry, isCompletion: this.#isCompletion, holders };
   }
@@ -478,7 +478,7 @@ export class WriteTask implements IssueOwner {
     // What was issued, by this attempt or an earlier one, may have been stored, seen and overwritten since:
     // writing it once more would undo what came after.
     const mustAsk = this.#isCompletion || issue.holders.size > 0 || this.#request.attempt > 1;
-    const isContested = (mustAsk && this.#request.write !== "async") || this.#meetsPrepared;
+    const isContested = (mustAsk && this.#request.write !== "async") || this.#meetsPrepared();
     if (isContested && this.#contested !== undefined) {
       issue.abandon();
       this.#contested();
@@ -499,7 +499,7 @@ export class WriteTask implements IssueOwner {
   }
 
   /** Whether this node's copy is held for a transaction: a higher version would be refused as well. */
-  get #meetsPrepared(): boolean {
+  #meetsPrepared(): boolean {
     const held = this.#context.store.head(this.#slot, this.#request.key);
     return held !== undefined && isPrepared(held);
   }

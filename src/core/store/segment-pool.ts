@@ -149,10 +149,10 @@ export class SegmentPool {
 
   /** Sees to memory for so many more segments, if the system has it. */
   provide(count: number): void {
-    while (!this.#isRefused && this.#idleCount < count && this.#hasBareArena) {
+    while (!this.#isRefused && this.#idleCount < count && this.#hasBareArena()) {
       // Without any memory there would be nothing to evict.
       const buffer =
-        this.#allocate(this.#arenaBytes) ?? (this.words.length === 0 ? this.#insist() : undefined);
+        this.#allocate(this.#arenaBytes()) ?? (this.words.length === 0 ? this.#insist() : undefined);
       if (buffer === undefined) this.#isRefused = true;
       else this.#addArena(buffer);
     }
@@ -202,17 +202,17 @@ export class SegmentPool {
     return true;
   }
 
-  get #arenaBytes(): number {
+  #arenaBytes(): number {
     return this.segmentBytes * ARENA_SEGMENTS;
   }
 
-  get #hasBareArena(): boolean {
+  #hasBareArena(): boolean {
     return this.#bare.length > 0 || this.numberEnd < this.numberMax;
   }
 
   /** For a step that has begun and cannot do without: its caller has provided for what steps usually take. */
   #insist(): ArrayBuffer {
-    return new ArrayBuffer(this.#arenaBytes);
+    return new ArrayBuffer(this.#arenaBytes());
   }
 
   #addArena(buffer: ArrayBuffer): void {

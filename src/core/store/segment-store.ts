@@ -379,10 +379,10 @@ export class SegmentStore implements Store {
     this.#sweeper.sweep(wallMs, budget);
     if (budget > 0) {
       this.#largeWanted *= LARGE_DECAY;
-      if (this.#isShort) this.#reclaimer.work(budget * RECLAIM_PER_UNIT);
+      if (this.#isShort()) this.#reclaimer.work(budget * RECLAIM_PER_UNIT);
       this.#pool.maybeRelease(Math.ceil(this.#pool.countMax * IDLE_SHARE));
     }
-    return this.#isShort ? wallMs : this.#sweeper.nextDueMs();
+    return this.#isShort() ? wallMs : this.#sweeper.nextDueMs();
   }
 
   reserve(bytes: number): boolean {
@@ -412,7 +412,7 @@ export class SegmentStore implements Store {
   }
 
   /** Fewer segments are free than the next writes may need. */
-  get #isShort(): boolean {
+  #isShort(): boolean {
     return this.#pool.freeCount < Math.max(this.#freeWanted, this.#largeWanted);
   }
 

@@ -80,20 +80,20 @@ export class Call implements Waiter {
    */
   sharesKey(busy: ReadonlySet<string>): boolean {
     if (this.spec.hasOneKey) return busy.has(this.request.firstKeyText);
-    return this.#texts.some((text) => busy.has(text));
+    return this.#texts().some((text) => busy.has(text));
   }
 
   addKeys(busy: Set<string>): void {
     if (this.spec.hasOneKey) busy.add(this.request.firstKeyText);
-    else for (const text of this.#texts) busy.add(text);
+    else for (const text of this.#texts()) busy.add(text);
   }
 
   removeKeys(busy: Set<string>): void {
     if (this.spec.hasOneKey) busy.delete(this.request.firstKeyText);
-    else for (const text of this.#texts) busy.delete(text);
+    else for (const text of this.#texts()) busy.delete(text);
   }
 
-  get #texts(): readonly string[] {
+  #texts(): readonly string[] {
     this.#keyTexts ??= keyIndexes(this.spec, this.request).map((index) => this.word(index));
     return this.#keyTexts;
   }
