@@ -339,4 +339,10 @@ export const REGRESSIONS: readonly Regression[] = [
     cause:
       "in a ring of two a node went by its clock at once when that leapt ahead, and took what was prepared for a transaction for forgotten",
   },
+  {
+    scenario: "swarm",
+    seed: 3100515,
+    cause:
+      "a node that started with its clock ahead used up the time for a comparison before it knew anybody, and took for expired what it was sent",
+  },
 ];

@@ -5,7 +5,7 @@
 // better.
 //
 // A process that has just started gives no versions and no times to live, answers no reads and takes in no
-// copies before it has compared its clock, which takes one heartbeat; or for a second, where there is nobody
+// copies before it has compared its clock, which takes one heartbeat; or for a while, where there are too few
 // to compare it with. By a clock hours ahead all that has a time to live is expired, and what it told the
 // other replicas of that would cost theirs, too.
 
@@ -21,10 +21,12 @@ import { CLOCKS_MIN, type Heartbeats } from "./heartbeats.ts";
 const SKEW_DEAD_BAND_MS = 50;
 
 /**
- * Rounds of upkeep for which a process that has started waits for others to compare its clock with: a second
- * in which it was awake. Answers that came while it stood still are taken in before the next round.
+ * Rounds of upkeep for which a process waits for others to compare its clock with: a second in which it was
+ * awake and knew its ring. Answers that came while it stood still are taken in before the next round.
  */
 const COMPARISON_ROUNDS = 20;
+/** Ten seconds, where its clock may be far ahead: no other one shows as much. Then it has to serve. */
+const UNSECONDED_ROUNDS = 200;
 
 /** What the watch compares and corrects. */
 export interface ClockWatchParts {
@@ -43,6 +45,8 @@ export class ClockWatch {
   #isOff = false;
   #isCompared = false;
   #rounds = 0;
+  /** Whether it has waited long enough for a comparison. */
+  #hasWaited = false;
   /** Rounds since a leap that only one other clock can judge. */
   #doubtfulRounds = 0;
 
@@ -70,12 +74,12 @@ export class ClockWatch {
   isTimeKnown(now: Now): boolean {
     if (!this.#isComparable()) return !this.#parts.time.isInDoubt;
     if (!this.#parts.time.isKnown(now)) return false;
-    return this.#isCompared || this.#rounds >= COMPARISON_ROUNDS;
+    return this.#isCompared || this.#hasWaited;
   }
 
   /** Puts what was measured into force. To be called every 50 ms. */
   review(): void {
-    this.#rounds++;
+    if (!this.#hasWaited && this.#ringSize() > 0) this.#wait();
     const { time, outbox, clockSkewMsMax } = this.#parts;
     const measuredMs = this.#measuredMs();
     if (measuredMs !== undefined) {
@@ -91,6 +95,12 @@ export class ClockWatch {
     if (isOff === this.#isOff) return;
     this.#isOff = isOff;
     outbox.event({ type: "clockOff", skewMs: Math.round(skewMs), isOff });
+  }
+
+  #wait(): void {
+    const { heartbeats, clockSkewMsMax } = this.#parts;
+    const isSeconded = heartbeats.skewsMs().some((skewMs) => skewMs >= -clockSkewMsMax);
+    this.#hasWaited = ++this.#rounds >= (isSeconded ? COMPARISON_ROUNDS : UNSECONDED_ROUNDS);
   }
 
   /**

@@ -61,9 +61,23 @@ describe("ClockWatch", () => {
     expect(outbox.take()).toMatchObject([{ event: { type: "clockOff", skewMs: 3_165, isOff: true } }]);
   });
 
-  test("waits twenty rounds for others to compare with, and not for later silence", () => {
+  test("begins to wait for others when it knows its ring", () => {
+    const { watch, cluster } = makeWatch(0);
+    for (let round = 0; round < 1_000; round++) watch.review();
+
+    cluster.ring.members.length = 3;
+
+    expect(watch.isTimeKnown(at(50_000))).toBe(false);
+  });
+
+  test.each([
+    [20, "one other clock shows the same", [30]],
+    [200, "the only other clock is far behind", [-3_600_000]],
+    [200, "nobody answers", []],
+  ])("waits %i rounds for a comparison when %s, and not for later silence", (rounds, _, skewsMs) => {
     const { watch, measured } = makeWatch();
-    for (let round = 1; round < 20; round++) watch.review();
+    measured.skewsMs = skewsMs;
+    for (let round = 1; round < rounds; round++) watch.review();
     // However long it has stood still since it started.
     expect(watch.writeObstacle(at(60_000))).toMatch("not compared");
     watch.review();
