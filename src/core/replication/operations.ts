@@ -10,10 +10,12 @@
 // still waits, so the bound needs to cover the writes of a call's longest timeout.
 //
 // Every write passes here on every replica, mostly to find nothing and to leave one record: so records lie in
-// one typed array, in a circle from the oldest on, and are found through an open-addressing index (linear
-// probing, deletion by moving back: Knuth 6.4, algorithm R). Invariants: 1. A record is in use exactly while
-// its client is above 0. 2. The index holds the number of each record in use, plus one, at or after its home
-// with no gap between. 3. It is at most half full.
+// typed arrays, in a circle from the oldest on. Those of one hash are chained from the newest to the
+// oldest, as deflate chains its window (RFC 1951, section 4), so forgetting the oldest moves nothing.
+//
+// Invariants:
+// 1. The index names the newest record of each hash, and each record the one of its hash before it.
+// 2. A chain ends where it leads to a record that is not older: that place has been taken again.
 
 import { mix32 } from "../../base/hash.ts";
 
@@ -44,32 +46,37 @@ const NOTHING: KnownOperation = Object.freeze({
 /** In a message about no operation at all. */
 export const NO_OPERATION = Object.freeze({ opClient: 0, opSeq: 0, attempt: 0, begunAt: 0 });
 
-const CAPACITY_MIN = 64;
+/** Records are numbered from 1, so that memory which was never written names none. */
+const NONE = 0;
 
-// The fields of a record, side by side.
-const STRIDE = 6;
+// The fields of a record, side by side: those that need a double, and those that have 32 bits.
+const DOUBLES = 4;
 const CLIENT = 0;
 const SEQ = 1;
 /** Negative where this replica did not count. */
 const VERSION = 2;
 const NUMBER = 3;
-const FENCE = 4;
-const ATTEMPT = 5;
+const WORDS = 3;
+const FENCE = 0;
+const ATTEMPT = 1;
+const BEFORE = 2;
 
 /** Bounded memory of operations. Clients are numbered above 0. */
 export class OperationTable {
   readonly #countMax: number;
-  #records = new Float64Array(0);
-  #capacity = 0;
-  #index = new Uint32Array(0);
+  // Whole from the start: the system gives memory as it is written to, and growing would be a pause.
+  readonly #doubles: Float64Array;
+  readonly #words: Uint32Array;
+  readonly #index: Uint32Array;
   #size = 0;
-  /** Where the next record goes; once the table is full, that is the oldest one's place. */
-  #next = 0;
+  #newest = NONE;
 
   /** @param countMax Operations kept; the oldest are forgotten first. */
   constructor(countMax: number) {
     this.#countMax = countMax;
-    this.#grow(Math.min(CAPACITY_MIN, countMax));
+    this.#doubles = new Float64Array((1 + countMax) * DOUBLES);
+    this.#words = new Uint32Array((1 + countMax) * WORDS);
+    this.#index = new Uint32Array(2 ** Math.ceil(Math.log2(countMax)));
   }
 
   get size(): number {
@@ -79,22 +86,21 @@ export class OperationTable {
   /** What is known of an operation: all zeros when nothing is. */
   find(client: number, seq: number): KnownOperation {
     const record = this.#find(client, seq);
-    if (record === -1) return NOTHING;
-    const records = this.#records;
-    const at = record * STRIDE;
+    if (record === NONE) return NOTHING;
+    const version = this.#doubles[record * DOUBLES + VERSION]!;
     return {
-      fence: records[at + FENCE]!,
-      version: Math.abs(records[at + VERSION]!),
-      attempt: records[at + ATTEMPT]!,
-      number: records[at + NUMBER]!,
-      isCounted: records[at + VERSION]! > 0,
+      fence: this.#words[record * WORDS + FENCE]!,
+      version: Math.abs(version),
+      attempt: this.#words[record * WORDS + ATTEMPT]!,
+      number: this.#doubles[record * DOUBLES + NUMBER]!,
+      isCounted: version > 0,
     };
   }
 
   /** Refuses attempts below `attempt` from now on. */
   fence(client: number, seq: number, attempt: number): void {
     if (attempt === 0) return;
-    this.#raiseFence(this.#findOrAdd(client, seq) * STRIDE, attempt);
+    this.#raise(this.#findOrAdd(client, seq) * WORDS + FENCE, attempt);
   }
 
   /**
@@ -104,15 +110,13 @@ export class OperationTable {
    */
   record(client: number, seq: number, stored: Omit<KnownOperation, "fence">): void {
     if (client === 0) return;
-    const at = this.#findOrAdd(client, seq) * STRIDE;
-    this.#raiseFence(at, stored.attempt);
-    const isSame = Math.abs(this.#records[at + VERSION]!) === stored.version;
-    this.#records[at + ATTEMPT] = isSame
-      ? Math.max(this.#records[at + ATTEMPT]!, stored.attempt)
-      : stored.attempt;
-    this.#records[at + VERSION] = stored.isCounted ? stored.version : -stored.version;
+    const record = this.#findOrAdd(client, seq);
+    if (!this.#isStoredAs(record, stored.version)) this.#unstore(record);
+    this.#raise(record * WORDS + FENCE, stored.attempt);
+    this.#raise(record * WORDS + ATTEMPT, stored.attempt);
+    this.#doubles[record * DOUBLES + VERSION] = stored.isCounted ? stored.version : -stored.version;
     // What has expired meanwhile comes without its number.
-    if (!isSame || stored.number !== 0) this.#records[at + NUMBER] = stored.number;
+    if (stored.number !== 0) this.#doubles[record * DOUBLES + NUMBER] = stored.number;
   }
 
   /**
@@ -120,100 +124,76 @@ export class OperationTable {
    */
   retract(client: number, seq: number, version: number): void {
     const record = this.#find(client, seq);
-    if (record === -1 || Math.abs(this.#records[record * STRIDE + VERSION]!) !== version) return;
-    this.#records[record * STRIDE + VERSION] = 0;
-    this.#records[record * STRIDE + NUMBER] = 0;
-    this.#records[record * STRIDE + ATTEMPT] = 0;
+    if (record !== NONE && this.#isStoredAs(record, version)) this.#unstore(record);
   }
 
-  #raiseFence(at: number, attempt: number): void {
-    if (attempt > this.#records[at + FENCE]!) this.#records[at + FENCE] = attempt;
+  #isStoredAs(record: number, version: number): boolean {
+    return Math.abs(this.#doubles[record * DOUBLES + VERSION]!) === version;
   }
 
-  /** The number of the record, -1 for none. */
+  #unstore(record: number): void {
+    this.#doubles[record * DOUBLES + VERSION] = 0;
+    this.#doubles[record * DOUBLES + NUMBER] = 0;
+    this.#words[record * WORDS + ATTEMPT] = 0;
+  }
+
+  #raise(word: number, attempt: number): void {
+    if (attempt > this.#words[word]!) this.#words[word] = attempt;
+  }
+
+  /** The number of the record. */
   #find(client: number, seq: number): number {
-    const mask = this.#index.length - 1;
-    for (let place = hashOf(client, seq) & mask; ; place = (place + 1) & mask) {
-      const record = this.#index[place]! - 1;
-      if (record === -1) return -1;
-      const at = record * STRIDE;
-      if (this.#records[at + SEQ] === seq && this.#records[at + CLIENT] === client) return record;
+    let record = this.#index[this.#homeOf(client, seq)]!;
+    while (record !== NONE) {
+      const at = record * DOUBLES;
+      if (this.#doubles[at + SEQ] === seq && this.#doubles[at + CLIENT] === client) break;
+      const before = this.#words[record * WORDS + BEFORE]!;
+      record = this.#ageOf(before) > this.#ageOf(record) ? before : NONE;
     }
+    return record;
+  }
+
+  /** 0 for the newest. */
+  #ageOf(record: number): number {
+    return this.#newest - record + (record > this.#newest ? this.#countMax : 0);
   }
 
   #findOrAdd(client: number, seq: number): number {
     const known = this.#find(client, seq);
-    if (known !== -1) return known;
-    if (this.#size === this.#capacity && this.#capacity < this.#countMax)
-      this.#grow(Math.min(2 * this.#capacity, this.#countMax));
-    const record = this.#next;
-    const at = record * STRIDE;
-    const records = this.#records;
-    if (records[at + CLIENT] !== 0) this.#forget(record);
-    records[at + CLIENT] = client;
-    records[at + SEQ] = seq;
-    records[at + VERSION] = 0;
-    records[at + NUMBER] = 0;
-    records[at + FENCE] = 0;
-    records[at + ATTEMPT] = 0;
-    this.#enter(record);
+    if (known !== NONE) return known;
+    const record = this.#newest === this.#countMax ? 1 : this.#newest + 1;
+    if (this.#size === this.#countMax) this.#forget(record);
+    const home = this.#homeOf(client, seq);
+    this.#doubles[record * DOUBLES + CLIENT] = client;
+    this.#doubles[record * DOUBLES + SEQ] = seq;
+    this.#words[record * WORDS + BEFORE] = this.#index[home]!;
+    this.#index[home] = record;
+    this.#newest = record;
     this.#size++;
-    this.#next = record + 1 === this.#capacity ? 0 : record + 1;
     return record;
   }
 
-  #enter(record: number): void {
-    const mask = this.#index.length - 1;
-    let place = this.#homeOf(record);
-    while (this.#index[place] !== 0) place = (place + 1) & mask;
-    this.#index[place] = record + 1;
-  }
-
+  /** The oldest of all is the last of its chain. */
   #forget(record: number): void {
-    const mask = this.#index.length - 1;
-    let gap = this.#homeOf(record);
-    while (this.#index[gap] !== record + 1) gap = (gap + 1) & mask;
-    for (let place = (gap + 1) & mask; this.#index[place] !== 0; place = (place + 1) & mask) {
-      const other = this.#index[place]! - 1;
-      const home = this.#homeOf(other);
-      // It may move back into the gap unless its home lies after the gap.
-      if (((place - home) & mask) < ((place - gap) & mask)) continue;
-      this.#index[gap] = other + 1;
-      gap = place;
-    }
-    this.#index[gap] = 0;
-    this.#records[record * STRIDE + CLIENT] = 0;
+    const at = record * DOUBLES;
+    const home = this.#homeOf(this.#doubles[at + CLIENT]!, this.#doubles[at + SEQ]!);
+    if (this.#index[home] === record) this.#index[home] = NONE;
+    this.#unstore(record);
+    this.#words[record * WORDS + FENCE] = 0;
     this.#size--;
   }
 
-  #homeOf(record: number): number {
-    const at = record * STRIDE;
-    return hashOf(this.#records[at + CLIENT]!, this.#records[at + SEQ]!) & (this.#index.length - 1);
-  }
-
-  /**
-   * Only while the circle has not closed: records keep their numbers, and the next one goes behind the last.
-   */
-  #grow(capacity: number): void {
-    const before = this.#capacity;
-    const records = new Float64Array(capacity * STRIDE);
-    records.set(this.#records);
-    this.#records = records;
-    this.#capacity = capacity;
-    this.#index = new Uint32Array(2 ** Math.ceil(Math.log2(2 * capacity)));
-    this.#next = before % capacity;
-    for (let record = 0; record < before; record++) this.#enter(record);
+  #homeOf(client: number, seq: number): number {
+    return hashOf(client, seq) & (this.#index.length - 1);
   }
 }
 
 /**
- * Sequence numbers of one client follow each other, and so do the messages about them: eight that differ in
- * the last bits only share a line of the index, so that most find theirs at hand. They take every other place
- * of it: a search or a removal ends at the first gap. The rest is mixed, or clients at the same numbers would
- * get in each other's way.
+ * Sequence numbers of one client follow each other, and so do the messages about them: 256 of them lie side
+ * by side in the index, so that memory is read in order. The rest is mixed, or clients at the same numbers
+ * would get in each other's way.
  */
 function hashOf(client: number, seq: number): number {
-  const group = (seq >>> 3) ^ Math.imul(client >>> 0, 0x9e3779b1) ^ Math.floor(client / 0x1_0000_0000);
-  const mixed = mix32(group);
-  return (mixed << 4) | ((seq & 7) << 1) | (mixed >>> 31);
+  const group = (seq >>> 8) ^ Math.imul(client >>> 0, 0x9e3779b1) ^ Math.floor(client / 0x1_0000_0000);
+  return (mix32(group) + (seq & 0xff)) | 0;
 }

@@ -70,29 +70,33 @@ describe("OperationTable against a Map", () => {
       attempt: fc.integer({ min: 1, max: 3 }),
     });
     fc.assert(
-      fc.property(fc.integer({ min: 1, max: 80 }), fc.array(step, { maxLength: 400 }), (countMax, steps) => {
-        const table = new OperationTable(countMax);
-        const model = new Map<string, KnownOperation>();
+      fc.property(
+        fc.integer({ min: 1, max: 80 }),
+        fc.array(step, { maxLength: 400, size: "max" }),
+        (countMax, steps) => {
+          const table = new OperationTable(countMax);
+          const model = new Map<string, KnownOperation>();
 
-        for (const [index, { isFence, client, seq, attempt }] of steps.entries()) {
-          const key = `${client}:${seq}`;
-          const known = model.get(key) ?? new OperationTable(1).find(1, 1);
-          const fence = Math.max(known.fence, attempt);
-          const stored = { version: index + 1, attempt, number: -index, isCounted: index % 3 > 0 };
-          if (isFence) table.fence(client, seq, attempt);
-          else table.record(client, seq, stored);
-          model.set(key, isFence ? { ...known, fence } : { fence, ...stored });
-          if (model.size > countMax) model.delete(model.keys().next().value!);
-        }
-
-        expect(table.size).toBe(model.size);
-        for (const client of [1, 2, 2 ** 40, 2 ** 48 - 1]) {
-          for (let seq = 1; seq <= 60; seq++) {
-            const expected = model.get(`${client}:${seq}`) ?? new OperationTable(1).find(1, 1);
-            expect(table.find(client, seq)).toEqual(expected);
+          for (const [index, { isFence, client, seq, attempt }] of steps.entries()) {
+            const key = `${client}:${seq}`;
+            const known = model.get(key) ?? new OperationTable(1).find(1, 1);
+            const fence = Math.max(known.fence, attempt);
+            const stored = { version: index + 1, attempt, number: 7 - index, isCounted: index % 3 > 0 };
+            if (isFence) table.fence(client, seq, attempt);
+            else table.record(client, seq, stored);
+            model.set(key, isFence ? { ...known, fence } : { fence, ...stored });
+            if (model.size > countMax) model.delete(model.keys().next().value!);
           }
-        }
-      }),
+
+          expect(table.size).toBe(model.size);
+          for (const client of [1, 2, 2 ** 40, 2 ** 48 - 1]) {
+            for (let seq = 1; seq <= 60; seq++) {
+              const expected = model.get(`${client}:${seq}`) ?? new OperationTable(1).find(1, 1);
+              expect(table.find(client, seq)).toEqual(expected);
+            }
+          }
+        },
+      ),
       { numRuns: 40 },
     );
   });
