@@ -2,7 +2,7 @@
 // shorter one of its own. Has one sentence for each way to fail.
 
 import dns from "node:dns";
-import { isIP, type LookupFunction, type Socket } from "node:net";
+import { type connect, isIP, type LookupFunction, type Socket } from "node:net";
 import WebSocket, { type ClientOptions } from "ws";
 import { parseAddress } from "../base/address.ts";
 import { CacheError, type ErrorCode } from "../base/errors.ts";
@@ -12,6 +12,7 @@ import type { DialOptions, Link } from "./link.ts";
 import { DialerHandshake, type HandshakeStep } from "./link-handshake.ts";
 import { hardening, WebSocketLink } from "./link-socket.ts";
 import { pemText } from "./pem.ts";
+import { connectPlain } from "./plain-socket.ts";
 import { shareSignal } from "./shared-signal.ts";
 import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
 import { tlsBinding } from "./tls-binding.ts";
@@ -30,6 +31,9 @@ const CONNECT_MS_MAX = 500;
  * dial tries others.
  */
 const ADDRESSES_MAX = 6;
+
+/** Of the forms of `net.connect` that its type has, ws uses the one with options. */
+const PLAIN = { createConnection: connectPlain as typeof connect };
 
 /** One attempt. Settles exactly once; when it fails, nothing of it is left open. */
 export class Dial {
@@ -67,7 +71,7 @@ export class Dial {
         });
         request.end();
       },
-      ...(tls === undefined ? {} : definedOf({ cert: tls.cert, key: tls.key, ca: tls.ca })),
+      ...(tls === undefined ? PLAIN : definedOf({ cert: tls.cert, key: tls.key, ca: tls.ca })),
     };
     this.#webSocket = new WebSocket(
       `${tls === undefined ? "ws" : "wss"}://${address}/${path}`,
@@ -169,7 +173,7 @@ export class Dial {
       remote,
       limits: this.#limits,
       sharing: undefined,
-      isAsking: this.#options.path === "client",
+      isDialler: true,
       register: undefined,
     });
     link.start(this.#options.onLink);

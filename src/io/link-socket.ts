@@ -32,6 +32,7 @@ import type { FrameCost } from "../wire/fields.ts";
 import { FRAME_ITEMS_MAX, type LinkLimits } from "../wire/limits.ts";
 import { costOf } from "../wire/schema.ts";
 import type { Link, LinkHandlers, RemoteIdentity } from "./link.ts";
+import { SHORT_FRAME_BYTES_MAX, shortFrame } from "./short-frame.ts";
 import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
 import type { TurnTaking } from "./turn-taking.ts";
 import type { Writer } from "./unfinished-input.ts";
@@ -107,8 +108,8 @@ export interface LinkParts {
    * For a side that answers requests: what it shares with others like it, to read no faster than it is read.
    */
   readonly sharing: { readonly turns: TurnTaking; readonly unread: UnreadOutput } | undefined;
-  /** Whether this side only asks and is answered. Then small frames wait for answers. */
-  readonly isAsking: boolean;
+  /** Whether this side has opened the connection. */
+  readonly isDialler: boolean;
   /** The links of one owner. Holds this one from its start to its end. */
   readonly register: Set<WebSocketLink> | undefined;
 }
@@ -119,6 +120,8 @@ export class WebSocketLink implements Link, Writer {
   readonly remote: RemoteIdentity;
   readonly remoteAddress: string;
   readonly #parts: LinkParts;
+  /** Whether this side only asks and is answered. Then small frames wait for answers. */
+  readonly #isAsking: boolean;
   #handlers: LinkHandlers | undefined;
   #state: "open" | "closing" | "closed" = "open";
   /** Why the link closes, if this side knows. The first reason stays. */
@@ -145,6 +148,7 @@ export class WebSocketLink implements Link, Writer {
 
   constructor(parts: LinkParts) {
     this.#parts = parts;
+    this.#isAsking = parts.isDialler && parts.path === "client";
     this.path = parts.path;
     this.remote = parts.remote;
     this.remoteAddress = `${parts.socket.remoteAddress ?? "unknown"}:${parts.socket.remotePort ?? 0}`;
@@ -189,7 +193,7 @@ export class WebSocketLink implements Link, Writer {
     const mustLook = count % LOOK_MESSAGES === 1 || bytes > LOOK_BYTES;
     if (mustLook && this.bufferedBytes > this.#parts.limits.outputBytesMax[this.path]) {
       this.terminate("slow reader");
-    } else if (this.#parts.isAsking && count >= FULL_FRAME_MESSAGES) {
+    } else if (this.#isAsking && count >= FULL_FRAME_MESSAGES) {
       this.#flush();
     } else if (!this.#isFlushDue && !this.#isReceiving) {
       this.#scheduleFlush();
@@ -198,7 +202,7 @@ export class WebSocketLink implements Link, Writer {
 
   /** Schedules a flush for this turn or, where small frames wait, for the next answer. */
   #scheduleFlush(): void {
-    const isCrowd = this.#parts.isAsking && this.#unanswered > FEW_MESSAGES;
+    const isCrowd = this.#isAsking && this.#unanswered > FEW_MESSAGES;
     if (isCrowd && this.#queue.length < GATHERED_MESSAGES && this.#queuedBytes < LOOK_BYTES) {
       this.#gatherTimer ??= setTimeout(this.#onGathered, GATHER_MS);
     } else {
@@ -275,13 +279,17 @@ export class WebSocketLink implements Link, Writer {
   }
 
   #sendFrame(batch: readonly Message[]): void {
-    const { webSocket, limits } = this.#parts;
+    const { webSocket, socket, limits, isDialler } = this.#parts;
     const frame = encodeFrame(batch);
     if (frame.length > limits.frameBytesMax[this.path]) {
       // Batches are split below the limit, so this is one message alone.
       for (const message of batch) {
         this.#handlers?.onOversized?.(message, `a ${message.kind} of ${frame.length} bytes`);
       }
+      return;
+    }
+    if (frame.length <= SHORT_FRAME_BYTES_MAX && this.#isFlowing()) {
+      socket.write(shortFrame(frame, isDialler));
       return;
     }
     if (frame.length < LARGE_FRAME_BYTES) {
@@ -293,6 +301,12 @@ export class WebSocketLink implements Link, Writer {
       releaseFrame(frame);
       this.#onSent();
     });
+  }
+
+  /** Nothing waits in either direction. So nobody needs to hear when a frame has left that counts as none. */
+  #isFlowing(): boolean {
+    const { webSocket } = this.#parts;
+    return webSocket.readyState === webSocket.OPEN && webSocket.bufferedAmount === 0 && !webSocket.isPaused;
   }
 
   /** Says how much waits to be read, where that is shared. */

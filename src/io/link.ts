@@ -382,7 +382,7 @@ export class LinkAcceptor {
       const sharing = path === "client" ? { turns: this.#turns, unread: this.#unread } : undefined;
       const limits = this.#limits;
       const register = this.#links;
-      const parts = { webSocket, socket, path, remote, limits, sharing, isAsking: false, register };
+      const parts = { webSocket, socket, path, remote, limits, sharing, isDialler: false, register };
       new WebSocketLink(parts).start(this.#options.onLink);
     };
     const timer = setTimeout(() => {

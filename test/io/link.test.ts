@@ -1,12 +1,12 @@
 import dns from "node:dns";
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { connect, createServer as createTcpServer, type LookupFunction, type Socket } from "node:net";
+import { connect, createServer as createTcpServer, type LookupFunction, Socket } from "node:net";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { Worker } from "node:worker_threads";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { WebSocket, WebSocketServer } from "ws";
+import { WebSocketServer } from "ws";
 import { CacheError } from "../../src/base/errors.ts";
 import type { Message } from "../../src/core/messages/message.ts";
 import { OPEN_ACCESS } from "../../src/io/link.ts";
@@ -527,12 +527,14 @@ describe("a link", () => {
   test("of a side that asks sends full frames at once, and the rest with the end of the turn or the next answer", async () => {
     const acceptor = await startAcceptor();
     const near = await dial(acceptor.address);
-    const sent = vi.spyOn(WebSocket.prototype, "send");
+    const sent = vi.spyOn(Socket.prototype, "write");
     onTestFinished(() => sent.mockRestore());
 
     for (let id = 0; id < 300; id++) near.link!.send(get(id));
 
-    const sizes = sent.mock.calls.map(([frame]) => messagesOf(frame as Uint8Array, "client").length);
+    const headerBytes = 8;
+    const frames = sent.mock.calls.map(([bytes]) => (bytes as Uint8Array).subarray(headerBytes));
+    const sizes = frames.map((frame) => messagesOf(frame, "client").length);
     expect(sizes).toEqual([128, 128]);
     const far = acceptor.ends[0]!;
     await vi.waitFor(() => expect(far.messages).toHaveLength(300));
