@@ -158,6 +158,7 @@ export class DirectSets {
   readonly #contested = new Map<string, number>();
   /** In the order of their numbers; with some that are over. */
   #sets: DirectSet[] = [];
+  #overCount = 0;
   /** Calls that wait for an answer. */
   #pending = 0;
   /** The earliest end of any set, or before that. */
@@ -219,8 +220,8 @@ export class DirectSets {
     const version = this.#clock.next(wallMs);
     const decision = decide(change, undefined, wallMs);
     const expiresAt = decision.type === "write" ? decision.expiresAt : 0;
-    const operation = { opClient: this.#parts.clientId, opSeq, opAttempt: 1 };
-    return { key, version, origin: this.#origin, expiresAt, format, value, ...operation };
+    const opClient = this.#parts.clientId;
+    return { key, version, origin: this.#origin, expiresAt, format, value, opClient, opSeq, opAttempt: 1 };
   }
 
   #sendAll({ id, links, bytes, sentMs, endMs }: DirectSet, entry: Entry, out: ClientEffect[]): void {
@@ -242,16 +243,17 @@ export class DirectSets {
     const { view, links: table } = this.#parts;
     const list = view.preferenceList(slot);
     if (list.length < 2 || list.length > COPIES_MAX) return undefined;
-    const links: NodeLink[] = [];
-    for (const id of list) {
+    const links = new Array<NodeLink>(list.length);
+    for (let index = 0; index < list.length; index++) {
+      const id = list[index]!;
       const member = view.member(id);
       const link = member === undefined ? undefined : table.get(member.address);
       if (link?.phase !== "up" || !link.isResponsive || !view.isWell(id) || !link.can(DIRECT))
         return undefined;
       const isFree =
-        links.length === 0 ? link.hasRoom(bytes) && !table.isSpared(link, nowMs) : link.hasRoomForCopy(bytes);
+        index === 0 ? link.hasRoom(bytes) && !table.isSpared(link, nowMs) : link.hasRoomForCopy(bytes);
       if (!isFree) return undefined;
-      links.push(link);
+      links[index] = link;
     }
     return links;
   }
@@ -363,6 +365,7 @@ export class DirectSets {
   /** Everybody has answered, or has had time to. */
   #end(set: DirectSet): void {
     this.#parts.table.delete(set.id);
+    if (2 * ++this.#overCount > this.#sets.length) this.#dropOver();
     if (set.stored === set.all) return;
     const isDone = this.#hasEnough(set);
     // Who has it, or may have it. One is enough, where that is certain.
@@ -372,6 +375,12 @@ export class DirectSets {
       lacking?.push(set.opSeq);
       if (isDone && lacking !== undefined) return;
     }
+  }
+
+  /** Soon: what outlives collections of young objects makes the engine take all its kind for old. */
+  #dropOver(): void {
+    this.#sets = this.#sets.filter((set) => !set.isOver);
+    this.#overCount = 0;
   }
 
   /** Invariant 1. */
@@ -407,7 +416,7 @@ export class DirectSets {
 
   /** Invariant 3. */
   #confirm(now: Now, out: ClientEffect[]): void {
-    this.#sets = this.#sets.filter((set) => !set.isOver);
+    this.#dropOver();
     const upTo = (this.#sets[0]?.opSeq ?? this.#lastSeq + 1) - 1;
     for (const [{ address }, lacking] of this.#lacking) {
       while (lacking.length > LACKING_MAX) this.#tell(address, 0, lacking.splice(0, LACKING_MAX), out);
@@ -482,7 +491,8 @@ const REFUSED: Trouble = Object.freeze({ kind: "refused" });
 
 /** 0 for a link that it was not sent on. */
 function bitOf({ links }: DirectSet, link: NodeLink): number {
-  return (1 << (links.indexOf(link) + 1)) >> 1;
+  for (let index = 0; index < links.length; index++) if (links[index] === link) return 1 << index;
+  return 0;
 }
 
 /** Bits that are set, of {@link COPIES_MAX}. */

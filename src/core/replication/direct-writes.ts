@@ -24,9 +24,11 @@ import { ORIGIN_MAX } from "../consensus/prepared.ts";
 import type { ClientHandle, Now } from "../machine.ts";
 import type { Replicate, ReplicateReply } from "../messages/replicas.ts";
 import type { ConfirmRequest } from "../messages/requests.ts";
+import type { Entry } from "../messages/values.ts";
 import { isOfSeveral, isPrepared } from "../store/entry.ts";
 import { isTooFarAhead, stampOf } from "./clock.ts";
 import type { Desk } from "./desk.ts";
+import { Unconfirmed } from "./unconfirmed.ts";
 
 /** Clients confirm several times a second: what is older than this is not going to be confirmed. */
 const CONFIRMED_MS_MAX = 1_000;
@@ -94,13 +96,13 @@ export class DirectWrites {
     return this.#isChanging(entry.key) ? "newer" : undefined;
   }
 
-  #remember(client: ClientHandle, { key, opSeq }: Replicate["entry"], now: Now): void {
+  #remember(client: ClientHandle, entry: Entry, now: Now): void {
     let unconfirmed = this.#unconfirmed.get(client);
     if (unconfirmed === undefined) {
       unconfirmed = new Unconfirmed();
       this.#unconfirmed.set(client, unconfirmed);
     }
-    unconfirmed.add({ key, opSeq, atMs: now.monoMs });
+    unconfirmed.add(entry, now.monoMs);
     if (unconfirmed.size > UNCONFIRMED_MAX) this.#seeTo(unconfirmed.takeFirst(), now);
   }
 
@@ -108,11 +110,8 @@ export class DirectWrites {
   confirm(client: ClientHandle, { upTo, lacking }: ConfirmRequest, now: Now): void {
     const unconfirmed = this.#unconfirmed.get(client);
     if (unconfirmed === undefined) return;
-    if (lacking.length > 0) {
-      const left = new Set(lacking);
-      for (const write of unconfirmed.all()) if (left.has(write.opSeq)) this.#seeTo(write, now);
-    }
-    while (unconfirmed.size > 0 && unconfirmed.first.opSeq <= upTo) unconfirmed.takeFirst();
+    if (lacking.length > 0) for (const key of unconfirmed.keysOf(new Set(lacking))) this.#seeTo(key, now);
+    while (unconfirmed.size > 0 && unconfirmed.firstSeq <= upTo) unconfirmed.takeFirst();
   }
 
   closed(client: ClientHandle, now: Now): void {
@@ -125,58 +124,17 @@ export class DirectWrites {
   /** To be called every so often. */
   review(now: Now): void {
     for (const unconfirmed of this.#unconfirmed.values()) {
-      while (unconfirmed.size > 0 && now.monoMs - unconfirmed.first.atMs > CONFIRMED_MS_MAX)
+      while (unconfirmed.size > 0 && now.monoMs - unconfirmed.firstMs > CONFIRMED_MS_MAX)
         this.#seeTo(unconfirmed.takeFirst(), now);
     }
   }
 
   /** The others are told of whatever is newest here by then. */
-  #seeTo({ key }: UnconfirmedWrite, now: Now): void {
+  #seeTo(key: string, now: Now): void {
     const { view, hints } = this.#desk.context;
     const slot = slotOfKey(key);
     for (const member of view.ring?.preferenceList(slot) ?? [])
       if (member !== view.self) hints.add(member, { key, slot }, now);
-  }
-}
-
-interface UnconfirmedWrite {
-  readonly key: string;
-  readonly opSeq: number;
-  readonly atMs: number;
-}
-
-/** One client's writes in the order in which they came, which is that of their numbers. */
-class Unconfirmed {
-  #writes: UnconfirmedWrite[] = [];
-  /** Those before it are gone. */
-  #head = 0;
-
-  get size(): number {
-    return this.#writes.length - this.#head;
-  }
-
-  /** To be asked for while there are any. */
-  get first(): UnconfirmedWrite {
-    return this.#writes[this.#head]!;
-  }
-
-  all(): readonly UnconfirmedWrite[] {
-    return this.#writes.slice(this.#head);
-  }
-
-  add(write: UnconfirmedWrite): void {
-    this.#writes.push(write);
-  }
-
-  takeFirst(): UnconfirmedWrite {
-    const { first } = this;
-    this.#head++;
-    // Moving what is left costs less than what has been taken since the last time.
-    if (2 * this.#head > this.#writes.length) {
-      this.#writes = this.#writes.slice(this.#head);
-      this.#head = 0;
-    }
-    return first;
   }
 }
 
