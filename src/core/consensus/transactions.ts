@@ -93,6 +93,8 @@ export class Transactions {
   /** By the key of the record; insertion order is age order, in both. */
   readonly #outcomes = new Map<string, TransactionOutcome>();
   readonly #open = new Map<string, Open>();
+  /** Goes on where it was: a new one would pass the places of all that were forgotten. */
+  readonly #oldestOutcomes = this.#outcomes.keys();
 
   constructor(parts: TransactionsParts) {
     this.#parts = parts;
@@ -248,7 +250,7 @@ export class Transactions {
 
   #ended(record: string, outcome: TransactionOutcome, keys: Iterable<string>, now: Now): void {
     this.#outcomes.set(record, outcome);
-    if (this.#outcomes.size > OUTCOMES_MAX) this.#outcomes.delete(this.#outcomes.keys().next().value!);
+    if (this.#outcomes.size > OUTCOMES_MAX) this.#outcomes.delete(this.#oldestOutcomes.next().value!);
     for (const key of keys) this.#settle(record, outcome, key, now);
     const open = this.#open.get(record);
     if (open === undefined) return;
