@@ -1,0 +1,65 @@
+// What does an entry cost a whole node, and does it pause while it fills? One process is given a million keys
+// of 24 bytes with values of 100, by 64 callers. Counted is what its resident memory grows by: the store, and
+// all that a busy process takes beside it. The longest call is the most that a pause can have been.
+// Baseline: redis-server, filled in the same way. Ideal: 124 bytes.
+//
+// Run with `npm run build && npx tsx bench/node-memory.ts [ENTRIES]`.
+
+import { Redis } from "ioredis6";
+import { Histogram } from "../src/base/histogram.ts";
+import { connect } from "../src/index.ts";
+import { residentBytesOf } from "../src/io/os-process.ts";
+import { keyOf } from "./load/work.ts";
+import { type Servers, startRedisServers, startRingholdNodes, versionOf } from "./peers/servers.ts";
+
+const ENTRIES = Number(process.argv[2] ?? 1_000_000);
+const VALUE = "x".repeat(100);
+const CALLERS = 64;
+
+interface Client {
+  set(key: string, value: string): Promise<unknown>;
+  close(): unknown;
+}
+
+async function fill(client: Client): Promise<Histogram> {
+  const times = new Histogram();
+  let next = 0;
+  const call = async () => {
+    while (next < ENTRIES) {
+      const startMs = performance.now();
+      await client.set(keyOf(VALUE.length, next++), VALUE);
+      times.record(performance.now() - startMs);
+    }
+  };
+  await Promise.all(Array.from({ length: CALLERS }, call));
+  return times;
+}
+
+async function measure(name: string, servers: Servers, open: (address: string) => Promise<Client>) {
+  const [pid, address] = [servers.pids[0]!, servers.addresses[0]!]; // there is at least one
+  try {
+    const client = await open(address);
+    const emptyBytes = residentBytesOf(pid);
+    const times = await fill(client).finally(() => client.close());
+    const bytesEach = Math.round((residentBytesOf(pid) - emptyBytes) / ENTRIES);
+    console.log(
+      `${name}: empty ${Math.round(emptyBytes / 1e6)} MB; ${bytesEach} bytes an entry;`,
+      `calls p99.9 ${times.percentileMs(99.9).toFixed(1)} ms, longest ${times.maxMs.toFixed(1)} ms`,
+    );
+  } finally {
+    await servers.stop();
+  }
+}
+
+async function openRedis(address: string): Promise<Client> {
+  const redis = new Redis(`redis://${address}`, { enableAutoPipelining: true });
+  await redis.ping();
+  return { set: (key, value) => redis.set(key, value), close: () => redis.disconnect() };
+}
+
+for (const [name, count] of Object.entries({ "a node alone": 1, "one of three nodes": 3 })) {
+  const nodes = await startRingholdNodes(count, ["--memory", "4gb", "--replicas", `${count}`]);
+  await measure(name, nodes, (address) => connect(`ringhold://${address}`));
+}
+if (versionOf("redis-server") === undefined) console.log("left out: redis-server is not installed");
+else await measure("redis-server", await startRedisServers(1), openRedis);
