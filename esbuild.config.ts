@@ -77,6 +77,8 @@ const shared = {
     ...["bufferutil", "utf-8-validate"],
   ],
   define: { BUILD_NAME: JSON.stringify(buildName()) },
+  // A bundle makes variables of all constants. This writes their values where they are used; names stay.
+  minifySyntax: true,
   metafile: true,
   logLevel: "warning",
 } satisfies BuildOptions;

@@ -15,6 +15,7 @@
 // 3. Only standing links are dialled without a call that needs them.
 
 import { compareIds } from "../base/ids.ts";
+import { interned } from "../base/interned.ts";
 import type { Prng } from "../base/prng.ts";
 import type { Now } from "../core/machine.ts";
 import type { Pong } from "../core/messages/replies.ts";
@@ -53,7 +54,7 @@ export class LinkTable {
   #awaySinceMs = Number.POSITIVE_INFINITY;
 
   constructor(seeds: readonly string[], timing: ClientTiming, prng: Prng, observer: LinkObserver) {
-    this.#seeds = seeds.slice(0, SEEDS_MAX);
+    this.#seeds = seeds.slice(0, SEEDS_MAX).map(interned);
     this.#timing = timing;
     this.#prng = prng;
     this.#observer = observer;

@@ -3,6 +3,7 @@
 
 import { invalidOption } from "../base/errors.ts";
 import { isMemberId, isZone, type MemberId } from "../base/ids.ts";
+import { interned } from "../base/interned.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "./messages/values.ts";
 
 /** Timing and limits of failure detection (see `membership/membership.ts` for the formulas). */
@@ -145,7 +146,7 @@ export function resolveNodeCoreOptions(input: NodeCoreInput): NodeCoreOptions {
     throw invalidOption("name", "1 to 64 characters of A-Z a-z 0-9 . _ -", input.id);
   }
   const options: NodeCoreOptions = {
-    id: input.id,
+    id: interned(input.id),
     address: input.address,
     zone: input.zone ?? "",
     weight: input.weight ?? 1,

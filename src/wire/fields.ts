@@ -9,6 +9,7 @@
 //    refuses.
 
 import { isMemberId, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../base/ids.ts";
+import { interned } from "../base/interned.ts";
 import { KEY_BYTES_MAX } from "./limits.ts";
 
 /** Upper bounds of what something adds to a frame. */
@@ -221,7 +222,7 @@ function matching<T extends string>(pattern: RegExp, expected: string, bytesMax?
     pack: identity,
     parse(raw) {
       check(typeof raw === "string" && pattern.test(raw), expected);
-      return raw as T;
+      return interned(raw as T);
     },
   };
 }
@@ -230,7 +231,7 @@ export const memberId: Field<MemberId> = {
   pack: identity,
   parse(raw) {
     check(typeof raw === "string" && isMemberId(raw), "a member id");
-    return raw;
+    return interned(raw);
   },
   weigh: weighText,
 };

@@ -35,6 +35,8 @@ const SPARE_BYTES_MAX = 4 * 1024 * 1024;
 const SPARE_EXCESS = 4;
 /** Shorter bytes are copied by a loop: a call costs more. */
 const LOOP_BYTES_MAX = 24;
+/** Likewise for texts, such as the key of a lone call. */
+const LOOP_CHARACTERS_MAX = 64;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true, fatal: true });
@@ -207,6 +209,7 @@ export class PackedWriter {
     const start = this.length;
     this.numbers(lengths, count);
     this.#ensure(total);
+    if (total <= LOOP_CHARACTERS_MAX && this.#maybeCopyAscii(values)) return;
     // All at once: joining them and one call outside the language take a third of the time of a loop over
     // their characters.
     const room = this.#bytes.subarray(this.#end, this.#end + total);
@@ -217,6 +220,21 @@ export class PackedWriter {
       this.#end = this.#start + start;
       this.bytes(values.map((value) => encoder.encode(value)));
     }
+  }
+
+  /** Writes nothing unless all of them are ASCII. There must be room. */
+  #maybeCopyAscii(values: readonly string[]): boolean {
+    const bytes = this.#bytes;
+    let end = this.#end;
+    for (const value of values) {
+      for (let index = 0; index < value.length; index++) {
+        const unit = value.charCodeAt(index);
+        if (unit >= 0x80) return false;
+        bytes[end++] = unit;
+      }
+    }
+    this.#end = end;
+    return true;
   }
 
   /** A column of bytes; they are copied. */
@@ -307,14 +325,20 @@ export class PackedReader {
   /**
    * Numbers, fractions allowed, all of them from `min` to `max`. Returns `out`, which has room for `count`.
    */
-  numbers(out: Scratch, count: number, { min, max, expected }: NumberRange): Scratch {
+  numbers(out: Scratch, count: number, range: NumberRange): Scratch {
+    this.#column(out, count, range);
+    return out;
+  }
+
+  /** Returns whether the base and the width alone say that all are safe integers. */
+  #column(out: Scratch, count: number, { min, max, expected }: NumberRange): boolean {
     const head = this.byte();
     const width = head & 0x0f;
     const base = this.#readBase(head >> 4, width);
     const bytes = this.#bytes;
     let at = this.#take(width * count);
     if (width === 0) {
-      out.fill(base, 0, count);
+      for (let index = 0; index < count; index++) out[index] = base;
     } else if (width === 1) {
       for (let index = 0; index < count; index++) out[index] = base + bytes[at++]!;
     } else if (width === 2) {
@@ -325,17 +349,16 @@ export class PackedReader {
     } else {
       for (let index = 0; index < count; index++, at += 8) out[index] = this.#view.getFloat64(at, true) + 0;
     }
-    // With one base for all the first is as good as any other. NaN is in no range.
-    const checked = width === 0 ? 1 : count;
-    for (let index = 0; index < checked; index++) {
-      check(out[index]! >= min && out[index]! <= max, expected);
-    }
-    return out;
+    const most = base + (width === 4 ? 0xffff_ffff : (1 << (8 * width)) - 1);
+    // NaN is in no range.
+    if (!(width < 8 && base >= min && most <= max))
+      for (let index = 0; index < count; index++) check(out[index]! >= min && out[index]! <= max, expected);
+    return width < 8 && Number.isSafeInteger(base) && most <= Number.MAX_SAFE_INTEGER;
   }
 
   /** As {@link numbers}, without fractions. */
   integers(out: Scratch, count: number, range: NumberRange): Scratch {
-    this.numbers(out, count, range);
+    if (this.#column(out, count, range)) return out;
     for (let index = 0; index < count; index++) check(Number.isSafeInteger(out[index]), range.expected);
     return out;
   }

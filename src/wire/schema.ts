@@ -494,7 +494,8 @@ function weighMessage(message: Message, cost: FrameCost): void {
       bytes.weigh?.(message.value, cost);
       return;
     case "replicate":
-      entry.weigh?.(message.entry, cost);
+      key.weigh?.(message.entry.key, cost);
+      if (message.entry.value !== undefined) bytes.weigh?.(message.entry.value, cost);
       return;
     default: {
       const values = message as unknown as Readonly<Record<string, unknown>>;

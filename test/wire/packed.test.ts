@@ -1,5 +1,6 @@
 // Where frames lie in memory: whoever holds one must find it as it was written, whatever is written later.
 
+import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { PackedReader, PackedWriter } from "../../src/wire/packed.ts";
 
@@ -86,5 +87,29 @@ describe("PackedWriter", () => {
 
     const before = new Set(frames.map(({ buffer }) => buffer));
     expect(again.filter(({ buffer }) => before.has(buffer))).toHaveLength(4);
+  });
+});
+
+describe("PackedReader", () => {
+  test("takes a column of integers just when each of them is one, and in its range", () => {
+    const edges = [0, 1, 255, 256, 65_535, 65_536, 2 ** 32 - 1, 2 ** 32];
+    const base = fc.constantFrom(...edges, -1, 0.5, 2 ** 53 - 256);
+    const offsets = fc.array(fc.constantFrom(...edges), { minLength: 1, maxLength: 3 });
+    const bound = fc.constantFrom(...edges, 2 ** 53 - 1, Number.MAX_VALUE);
+    const agrees = fc.property(base, offsets, bound, (least, more, max) => {
+      const values = Float64Array.from(more, (offset) => least + offset);
+      const writer = new PackedWriter();
+      writer.numbers(values, values.length);
+      const reader = new PackedReader(writer.finish());
+
+      const range = { min: 0, max, expected: "a count" };
+      const read = () => reader.integers(new Float64Array(values.length), values.length, range);
+
+      if (values.every((value) => Number.isSafeInteger(value) && value >= 0 && value <= max))
+        expect(read()).toEqual(values);
+      else expect(read).toThrow("a count");
+    });
+
+    fc.assert(agrees, { numRuns: 2_000 });
   });
 });

@@ -14,6 +14,7 @@
 import { assert } from "../../base/assert.ts";
 import { type Hashes, mix32 } from "../../base/hash.ts";
 import { compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { interned } from "../../base/interned.ts";
 import { internLists } from "./intern-lists.ts";
 import { computeReplicaTable, computeZoneRule, type ZoneRule } from "./preference.ts";
 import { computeCaps, computeShares, type Shares } from "./shares.ts";
@@ -187,7 +188,7 @@ export function computeRingId(
 ): RingId {
   const rows = sortedById(members).map(({ id, weight, zone }) => [id, weight, zone]);
   const canonical = [HASH_VERSION, SLOT_COUNT, parameters.capPercent, parameters.replicas, rows];
-  return hashes.hash64Hex(JSON.stringify(canonical)) as RingId;
+  return interned(hashes.hash64Hex(JSON.stringify(canonical)) as RingId);
 }
 
 function checkInput(members: readonly RingMember[], { replicas, capPercent }: RingParameters): void {
