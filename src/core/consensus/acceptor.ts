@@ -38,6 +38,7 @@ import {
   isSameVersion,
 } from "../store/entry.ts";
 import type { EntryHead } from "../store/store.ts";
+import { isLoaded } from "../terms.ts";
 import { isSettledFrom } from "./prepared.ts";
 
 /**
@@ -179,7 +180,7 @@ export class Acceptor {
       store.invalidations.versionFor(entry.key, entry.format, entry.value),
     );
     const isNewer = held === undefined || compareVersions(entry, held) > 0;
-    const isCleared = message.hadValue && message.baseVersion <= cleared;
+    const isCleared = message.hadValue && message.baseVersion <= cleared && !isBaseSpared(message, held);
     const isFitting = !isCleared && (basis !== "held" || this.#isBase(message, held, now));
     const isAbove = isNewer && entry.version > cleared;
     // What is only stored again was decided without a look at what is prepared here, unless it came of that.
@@ -254,6 +255,15 @@ export class Acceptor {
       this.#lists.delete(key);
     }
   }
+}
+
+/**
+ * Whether the value that the change was decided on is still here: then it is the new one alone that has an
+ * invalidated tag. What was loaded is as old as what it replaces.
+ */
+function isBaseSpared({ entry, baseVersion, baseOrigin }: Decide, held: EntryHead | undefined): boolean {
+  const base = { version: baseVersion, origin: baseOrigin };
+  return held?.size !== undefined && isSameVersion(held, base) && !isLoaded(entry);
 }
 
 /**

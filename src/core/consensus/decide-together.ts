@@ -32,7 +32,7 @@ export interface Circumstances {
    * to delete.
    */
   readonly marksDeletes: boolean;
-  /** Whether what is to be written is invalidated since the version that it was made from. */
+  /** Whether what was loaded is invalidated since the version that it was made from. */
   isInvalidated(change: Change): boolean;
 }
 

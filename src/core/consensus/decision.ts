@@ -38,6 +38,7 @@ import { ReadTask } from "../replication/read-task.ts";
 import type { TaskContext } from "../replication/tasks.ts";
 import { isTooLate, knownBegunAt, type WriteResult } from "../replication/write-task.ts";
 import { isOfSeveral, isPrepared } from "../store/entry.ts";
+import { isLoaded } from "../terms.ts";
 import { type Agreed, type AgreedOn, Agreement, type Asked, baseOf } from "./agreement.ts";
 import { type ChangeOutcome, type DecidedTogether, decideTogether } from "./decide-together.ts";
 import type { Finding } from "./findings.ts";
@@ -175,7 +176,7 @@ export class Decision implements IssueOwner {
       wallMs: now.wallMs,
       marksDeletes: this.#marksDeletes,
       isInvalidated: (change) => {
-        if (change.type !== "put" || change.condition !== "version") return false;
+        if (change.type !== "put" || change.condition !== "version" || !isLoaded(change)) return false;
         const { invalidations } = this.#context.store;
         return invalidations.versionFor(this.#plan.key, change.format, change.value) >= change.ifVersion;
       },

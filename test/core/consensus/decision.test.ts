@@ -10,6 +10,7 @@ import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { SEVERAL_FROM } from "../../../src/core/store/entry.ts";
+import { withTerms } from "../../../src/core/terms.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { entry, version } from "../replication/fixture.ts";
 import { setTo, Trio } from "../replication/trio.ts";
@@ -96,6 +97,43 @@ describe("a change that depends on what is there", () => {
     trio.run(50);
 
     expect(outcomeOf(trio.reply(id))).toBe(8);
+  });
+
+  describe("after a tag was invalidated", () => {
+    const value = withTerms(bytes("5"), 3, {
+      staleMs: 0,
+      loadMs: 0,
+      tags: [{ hash: 7, text: bytes("tag") }],
+    });
+    const rules = { tags: [[7, version(2)]], prefixes: [], taggedVersion: 0 } as const;
+
+    test.each([
+      setTo("", { value, format: 0, condition: "present" }),
+      { type: "put", value, format: 0, expiresAt: 0, condition: "version", ifVersion: version(1) } as const,
+    ])("gives it to an older value that did not have it, by a $type", (change) => {
+      const trio = exactTrio();
+      const key = trio.keyOf("a");
+      for (const member of ["a", "b", "c"]) trio.put(member, number("4", 1, { key }));
+      for (const member of ["a", "b", "c"]) trio.node(member).store.invalidate(rules);
+
+      const id = trio.write(key, change);
+
+      expect(outcomeOf(trio.reply(id))).toBe(true);
+      expect(trio.entryIn("b", key)?.value).toEqual(value);
+    });
+
+    test("does not bring back a value that had it, although the node that decides has not heard", () => {
+      const trio = exactTrio();
+      const key = trio.keyOf("a");
+      for (const member of ["a", "b", "c"]) trio.put(member, number("", 1, { key, value, format: 0 }));
+      for (const member of ["b", "c"]) trio.node(member).store.invalidate(rules);
+
+      const id = trio.write(key, { type: "touch", ttlMs: 0 });
+      trio.run(50);
+
+      expect(outcomeOf(trio.reply(id))).toBe(false);
+      expect(trio.entryIn("b", key)?.value).toBeUndefined();
+    });
   });
 
   test("does not bring back what a majority refused", () => {
