@@ -156,8 +156,8 @@ export function checkLookersAtRest(world: World, isEvicting: boolean): void {
     if (last === undefined) continue;
     const isThere = last.value !== undefined;
     const held = isEvicting ? [...before.get(key)!, ...heldBy(world, key)] : [isThere];
-    const hasFirst = isEvicting ? before.get(key)![0] && heldBy(world, key)[0] : isThere;
-    if (found.has(key) ? !held.includes(true) : hasFirst) {
+    const isSure = isEvicting ? [before.get(key)!, heldBy(world, key)].every(isMetByEveryWalk) : isThere;
+    if (found.has(key) ? !held.includes(true) : isSure) {
       const text = found.has(key) ? "was found by a walk" : "was not found by a walk";
       throw new Violation(
         "a walk finds what is there",
@@ -170,6 +170,11 @@ export function checkLookersAtRest(world: World, isEvicting: boolean): void {
     const text = `${count} keys were counted, ${found.size} found, and ${expiring} may expire`;
     throw new Violation("a count is right at rest", text, world.queue.count);
   }
+}
+
+/** A walk asks the first replica, or so many that one of them is in every majority. */
+function isMetByEveryWalk(held: readonly boolean[]): boolean {
+  return held[0] === true && held.filter(Boolean).length > held.length / 2;
 }
 
 /** Whether each replica of the key holds a value, in the order of the preference list. */

@@ -116,6 +116,7 @@ export class World implements NodeObserver {
   readonly #standingHeals = new Set<Heal>();
   /** When a machine that stood still went on with clocks that nobody had set. */
   readonly #lateClocks: { readonly fromMs: number; readonly untilMs: number }[] = [];
+  #setBackUntilMs = 0;
 
   constructor(options: WorldOptions) {
     this.#options = options;
@@ -355,11 +356,22 @@ export class World implements NodeObserver {
       for (const wake of wakes) wake();
       if (sleep !== "saved") return;
       const { nowMs } = this;
-      this.#lateClocks.push({ fromMs: nowMs, untilMs: nowMs + clockLateMs + CLOCK_COMPARED_MS });
+      // A clock that was set back meanwhile finds itself confirmed.
+      const untilMs = Math.max(nowMs + clockLateMs, this.#setBackUntilMs) + CLOCK_COMPARED_MS;
+      this.#lateClocks.push({ fromMs: nowMs, untilMs });
       this.queue.after(clockLateMs, () => {
         for (const { loop } of sleepers) loop.clock.correct();
       });
     };
+  }
+
+  /** Moves a node's wall clock. Returns what sets it right, which is to be called `forMs` later. */
+  jumpClock(id: string, byMs: number, forMs: number): () => void {
+    const node = this.node(id);
+    this.trace("world", () => `clock of ${id} jumps for ${forMs} ms`);
+    node.loop.clock.jump(byMs);
+    if (byMs < 0) this.#setBackUntilMs = this.nowMs + forMs;
+    return () => node.loop.clock.correct();
   }
 
   /**
