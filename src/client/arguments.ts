@@ -101,7 +101,12 @@ export interface SetManyOptions extends WriteOptions, KeepOptions {}
 
 /** See `Cache.lock`. */
 export interface LockOptions extends CallOptions {
-  /** How long to wait for whoever has it. `Infinity`: until `signal` aborts. @default not at all */
+  /**
+   * How long to wait for whoever has it. `Infinity`: until `signal` aborts. A call that finds the lock of a
+   * holder that died makes sure of that for one lease, whatever this says.
+   *
+   * @default not at all
+   */
   readonly wait?: Ttl | undefined;
   /**
    * After this time without a sign of life the holder counts as gone; at least a second. The lock renews

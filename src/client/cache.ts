@@ -12,7 +12,6 @@ import type { GetReply } from "../core/messages/replies.ts";
 import type { Want } from "../core/messages/requests.ts";
 import type { Change, Outcome } from "../core/messages/values.ts";
 import { freshUntil, hasTerms, tagsOf } from "../core/terms.ts";
-import { wallMs } from "../io/clock.ts";
 import { loadHashes } from "../io/hashes.ts";
 import { nextTurn } from "../io/timers.ts";
 import { RULES_MAX } from "../wire/limits.ts";
@@ -487,7 +486,8 @@ export class Cache {
   async lock(name: string, options?: LockOptions): Promise<Lock> {
     const given = checkOptions<LockOptions>(options, OPTION_NAMES.lock);
     const { waitMs, leaseMs } = resolveLock(given);
-    const plan = { name, id: randomUUID(), waitMs, leaseMs, signal: given.signal, as: "" };
+    const { wallMs } = this.#driver;
+    const plan = { name, id: randomUUID(), waitMs, leaseMs, signal: given.signal, as: "", wallMs };
     return takeLock(this.#askOfLock(name, given.timeout), plan);
   }
 
@@ -503,7 +503,8 @@ export class Cache {
   election(name: string, options?: ElectionOptions): Election {
     const given = checkOptions<ElectionOptions & CallOptions>(options, OPTION_NAMES.election);
     const { leaseMs } = resolveLock(given);
-    return new Election(this.#askOfLock(name), { name, leaseMs, as: resolveCandidate(given.as) });
+    const { wallMs } = this.#driver;
+    return new Election(this.#askOfLock(name), { name, leaseMs, as: resolveCandidate(given.as), wallMs });
   }
 
   /**
@@ -527,7 +528,6 @@ export class Cache {
     if (typeof run !== "function") throw invalidArgument("run", "a function that gets the transaction", run);
     const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
     if (this.#driver.isClosed) await this.#refuse("no");
-    const { core } = this.#driver;
     const read = { want: "entry", read: "quorum", readFrom: "first" } as const;
     const ports: RunPorts = {
       nameOf: (key) => this.#nameOf(key),
@@ -539,7 +539,7 @@ export class Cache {
         by,
         ttlMs: resolveKeep({ ttl }, this.#keep).ttlMs,
       }),
-      wallMs: () => core.clusterWallMs(wallMs()),
+      wallMs: this.#driver.wallMs,
       commit: async (record, items) =>
         (await this.#write(record, { type: "commit", items }, { ...given, write: "quorum" })) === true,
     };

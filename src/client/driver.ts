@@ -105,6 +105,9 @@ export class ClientDriver {
     if (options.near !== undefined) this.near = this.#makeNear(options.near);
   }
 
+  /** The cluster's wall time. */
+  readonly wallMs = (): number => this.core.clusterWallMs(wallMs());
+
   #makeNear(options: NearOptions): NearCache {
     const { core, hashes } = this;
     const follower = new Follower(options.staleMs, {
@@ -120,7 +123,7 @@ export class ClientDriver {
         const first = core.view.preferenceList(slotOfKey(key))[0];
         return first && core.view.member(first)?.address;
       },
-      untilMs: (atMs) => monotonicMs() + atMs - core.clusterWallMs(wallMs()),
+      untilMs: (atMs) => monotonicMs() + atMs - this.wallMs(),
     });
     this.#follower = follower;
     follower.start();

@@ -16,9 +16,13 @@ class Cluster {
   version = 0;
   readonly machines: LockMachine[] = [];
 
+  terms(id: string, terms: Partial<LockTerms>): LockTerms {
+    const wallMs = () => this.nowMs;
+    return { id, leaseMs: LEASE_MS, waitMs: Number.POSITIVE_INFINITY, as: "", wallMs, ...terms };
+  }
+
   want(id: string, terms: Partial<LockTerms> = {}): LockMachine {
-    const all = { id, leaseMs: LEASE_MS, waitMs: Number.POSITIVE_INFINITY, as: "", ...terms };
-    const machine = new LockMachine(all, () => 0.5, this.nowMs);
+    const machine = new LockMachine(this.terms(id, terms), () => 0.5, this.nowMs);
     this.machines.push(machine);
     this.run(machine, machine.start(this.nowMs));
     return machine;
@@ -41,6 +45,10 @@ class Cluster {
       this.version++;
     }
     return { kind: "written", isStored, version: 0 };
+  }
+
+  killAll(): void {
+    this.machines.length = 0;
   }
 
   /** All but the sleeping go on for so long. */
@@ -93,9 +101,48 @@ describe("LockMachine", () => {
     expect(next.token).toBeGreaterThan(stopped.token);
   });
 
+  test.each([0, LEASE_MS / 2])("of a holder that died goes to one of those who wait only %d ms", (waitMs) => {
+    const cluster = new Cluster();
+    cluster.want("dead");
+    cluster.killAll();
+
+    for (let caller = 0; caller < 10; caller++) {
+      cluster.want(`hasty ${caller}`, { waitMs });
+      cluster.pass(LEASE_MS / 3);
+    }
+
+    expect(cluster.machines.filter((each) => each.isHeld(cluster.nowMs))).toHaveLength(1);
+  });
+
+  test("watches an abandoned lock for a lease, and does not wait for those who died waiting", () => {
+    const cluster = new Cluster();
+    for (const id of ["a", "b", "c"]) cluster.want(id);
+    cluster.killAll();
+    cluster.pass(10 * LEASE_MS);
+
+    const next = cluster.want("next", { waitMs: 0 });
+    cluster.pass(LEASE_MS);
+    expect(next.phase).toBe("asking");
+    cluster.pass(LEASE_MS / 4);
+
+    expect(next.phase).toBe("held");
+    expect(cluster.state?.waiting).toEqual([]);
+  });
+
+  test.each([60_000, -60_000])("gives up with the holder's next beat when the time is %d ms off", (offMs) => {
+    const cluster = new Cluster();
+    const holder = cluster.want("a");
+
+    const misled = cluster.want("b", { waitMs: 0, wallMs: () => cluster.nowMs + offMs });
+    cluster.pass(0.6 * LEASE_MS);
+
+    expect(misled.phase).toBe("over");
+    expect(holder.isHeld(cluster.nowMs)).toBe(true);
+  });
+
   test("does not take for its own what it hears of after the lease", () => {
     const cluster = new Cluster();
-    const machine = new LockMachine({ id: "a", leaseMs: LEASE_MS, waitMs: 0, as: "" }, () => 0, 0);
+    const machine = new LockMachine(cluster.terms("a", { waitMs: 0 }), () => 0, 0);
     const request = machine.start(0)!;
     const answer = cluster.answer(request);
 
@@ -108,7 +155,7 @@ describe("LockMachine", () => {
 
   test("is left alone for a whole lease when it took the lock anew, for the first answer came late", () => {
     const cluster = new Cluster();
-    const late = new LockMachine({ id: "late", leaseMs: LEASE_MS, waitMs: 5_000, as: "" }, () => 0, 0);
+    const late = new LockMachine(cluster.terms("late", { waitMs: 5_000 }), () => 0, 0);
     const request = late.start(0)!;
     const answer = cluster.answer(request);
     const other = cluster.want("other");
@@ -126,7 +173,7 @@ describe("LockMachine", () => {
     const cluster = new Cluster();
     const failure = { kind: "failed", error: new Error("away"), isPassing: true } as const;
     const fail = (waitMs: number) => {
-      const machine = new LockMachine({ id: "a", leaseMs: LEASE_MS, waitMs, as: "" }, () => 0, 0);
+      const machine = new LockMachine(cluster.terms("a", { waitMs }), () => 0, 0);
       return { machine, next: machine.answered(machine.start(0)!, failure, 1) };
     };
 
@@ -142,7 +189,7 @@ describe("LockMachine", () => {
 
   test("leaves only once what it has asked for is decided", () => {
     const cluster = new Cluster();
-    const machine = new LockMachine({ id: "a", leaseMs: LEASE_MS, waitMs: 0, as: "" }, () => 0, 0);
+    const machine = new LockMachine(cluster.terms("a", { waitMs: 0 }), () => 0, 0);
     const request = machine.start(0)!;
 
     expect(machine.leave()).toBeUndefined();

@@ -7,7 +7,7 @@ import { askOfLock } from "../../src/client/locks/ports.ts";
 import { hasTerms, tagHashesOf } from "../../src/core/terms.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 
-const given: LockState = { holder: "ada", leaseMs: 1_000, beat: 0, token: 0, as: "", waiting: [] };
+const given: LockState = { holder: "ada", leaseMs: 1_000, beat: 0, beatAt: 0, token: 0, as: "", waiting: [] };
 
 let hashes: Hashes;
 
@@ -39,6 +39,14 @@ describe("The entry of a lock", () => {
 
     expect(written).toEqual({ kind: "written", isStored: true, version: 77 });
     expect(asked[1]).toMatchObject({ kind: "await", tag: tagHashesOf(changeIn(asked[0]).value)[0] });
+  });
+
+  test("outlives its lease by an hour, so that it does not expire by clocks that are off", async () => {
+    const { ask, asked } = cluster(() => ({ kind: "written", id: 1, outcome: 77 }));
+
+    await ask({ kind: "write", state: given, version: 5 });
+
+    expect(changeIn(asked[0]).ttlMs).toBe(given.leaseMs + 3_600_000);
   });
 
   test("is a plain value in a cluster with earlier builds, where nobody is told of turns", async () => {

@@ -116,6 +116,15 @@ describe("cache.lock", () => {
     }
   });
 
+  test("of a holder that died goes to a caller that waits for less than a lease", async () => {
+    await abandon("orphan");
+    const take = () => one.lock("orphan", { wait: 100 }).catch(() => undefined);
+
+    await using lock = await waitFor(take, { what: "the lock" });
+
+    expect(lock.signal.aborted).toBe(false);
+  });
+
   test("leaves the queue when its caller stops waiting", async () => {
     await using _ = await one.lock("left");
     const controller = new AbortController();
@@ -158,7 +167,22 @@ describe("cache.election", () => {
     expect(second.token).toBeGreaterThan(term.token);
     expect(await one.election("boss").leader()).toEqual({ name: "bob", token: second.token });
   });
+
+  test("has no leader once the lease of one that died is over", async () => {
+    await abandon("vacant");
+
+    await waitFor(async () => (await one.election("vacant").leader()) === undefined, { what: "no leader" });
+
+    expect(await one.has("lock:vacant")).toBe(true);
+  });
 });
+
+/** A program takes the lock, and ends without giving it back. */
+async function abandon(name: string): Promise<void> {
+  const dying = await connect(nodes[2]!.url, { timeout: 5_000 });
+  await dying.lock(name, { lease: "1s" });
+  await dying.close();
+}
 
 async function waitersOf(name: string): Promise<number> {
   const state = await one.get<{ readonly waiting: readonly string[] }>(`lock:${name}`, { read: "quorum" });

@@ -75,7 +75,8 @@ export class Lockers extends Callers {
   #want(client: ClientProcess): void {
     const leaseMs = LEASE_MS_MIN + this.chance.below(LEASE_MS_MAX - LEASE_MS_MIN);
     const waitMs = this.chance.pick([0, 1_000, Number.POSITIVE_INFINITY])!;
-    const terms = { id: `${client.host} ${++this.#calls}`, leaseMs, waitMs, as: "" };
+    const wallMs = () => client.loop.now.wallMs;
+    const terms = { id: `${client.host} ${++this.#calls}`, leaseMs, waitMs, as: "", wallMs };
     const machine = new LockMachine(terms, () => this.chance.float(), this.#clock(client.loop.now));
     const what = this.chance.pick(this.#protected)!;
     const locker: Locker = { client, machine, what, leaseMs, sleptMs: 0, isDead: false };

@@ -345,4 +345,9 @@ export const REGRESSIONS: readonly Regression[] = [
     cause:
       "a node that started with its clock ahead used up the time for a comparison before it knew anybody, and took for expired what it was sent",
   },
+  {
+    scenario: "locks",
+    seed: 4000098,
+    cause: "the clocks of two nodes had stood still, and a lock expired on the third while it was held",
+  },
 ];

@@ -11,7 +11,6 @@ import { CacheError } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { freshUntil, hasTerms, loadMsOf, standsForNothing } from "../../core/terms.ts";
-import { wallMs } from "../../io/clock.ts";
 import { setTimeout, sleep } from "../../io/timers.ts";
 import type { CallReply } from "../client-machine.ts";
 import type { ClientDriver } from "../driver.ts";
@@ -76,7 +75,7 @@ export class ReadThrough {
         return { value: bytes, format, ttlMs };
       },
       nowMs: () => driver.nowMs(),
-      wallMs: () => driver.core.clusterWallMs(wallMs()),
+      wallMs: driver.wallMs,
       async pause(ms, signal) {
         await sleep(ms, signal);
         signal.throwIfAborted();
@@ -108,7 +107,7 @@ export class ReadThrough {
 
   #hasEnded(key: string): boolean {
     const endsMs = this.#endsMs?.[slotOfKey(key) % ENDS] ?? 0;
-    return endsMs <= this.#driver.core.clusterWallMs(wallMs());
+    return endsMs <= this.#driver.wallMs();
   }
 
   #noteEnd(key: string, held: Pick<GetReply, "found" | "expiresAt" | "format" | "value">): void {
@@ -138,7 +137,7 @@ export class ReadThrough {
 
   #isDueToRenew(reply: GetReply): boolean {
     if (reply.expiresAt === 0 || !hasTerms(reply.format, reply.value)) return false;
-    const leftMs = freshUntil(reply) - this.#driver.core.clusterWallMs(wallMs());
+    const leftMs = freshUntil(reply) - this.#driver.wallMs();
     return leftMs < -Math.log(Math.random()) * loadMsOf(reply.value);
   }
 }

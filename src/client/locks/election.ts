@@ -3,11 +3,14 @@
 import { randomUUID } from "node:crypto";
 import { CacheError } from "../../base/errors.ts";
 import { sleep } from "../../io/timers.ts";
-import { type AskOfLock, type Lock, takeLock } from "./lock.ts";
+import { type AskOfLock, type Lock, type LockPlan, takeLock } from "./lock.ts";
 import type { LockAnswer } from "./lock-machine.ts";
+import { goneAfterMs } from "./lock-state.ts";
 
 /** Who follows the election looks this often. */
 const LOOK_MS = 250;
+
+type ElectionPlan = Pick<LockPlan, "name" | "leaseMs" | "as" | "wallMs">;
 
 /** The leader, as others see it. */
 export interface Leader {
@@ -23,13 +26,10 @@ export interface Leader {
  */
 export class Election implements AsyncIterable<Leader | undefined> {
   readonly #ask: AskOfLock;
-  readonly #plan: { readonly name: string; readonly leaseMs: number; readonly as: string };
+  readonly #plan: ElectionPlan;
 
   /** Use `Cache.election`. */
-  constructor(
-    ask: AskOfLock,
-    plan: { readonly name: string; readonly leaseMs: number; readonly as: string },
-  ) {
+  constructor(ask: AskOfLock, plan: ElectionPlan) {
     this.#ask = ask;
     this.#plan = plan;
   }
@@ -47,7 +47,7 @@ export class Election implements AsyncIterable<Leader | undefined> {
   async leader(): Promise<Leader | undefined> {
     const answer = await this.#ask({ kind: "read", from: "quorum" });
     if (answer.kind === "failed") throw answer.error;
-    return leaderIn(answer);
+    return leaderIn(answer, this.#plan.wallMs());
   }
 
   /** The present leader, and then each change, until the loop ends or the cache is closed. */
@@ -56,7 +56,7 @@ export class Election implements AsyncIterable<Leader | undefined> {
     for (;;) {
       const answer = await this.#ask({ kind: "read", from: "quorum" });
       if (answer.kind !== "failed") {
-        const leader = leaderIn(answer);
+        const leader = leaderIn(answer, this.#plan.wallMs());
         const text = leader === undefined ? "" : `${leader.token} ${leader.name}`;
         if (text !== last) yield leader;
         last = text;
@@ -69,8 +69,9 @@ export class Election implements AsyncIterable<Leader | undefined> {
   }
 }
 
-function leaderIn(answer: LockAnswer): Leader | undefined {
+function leaderIn(answer: LockAnswer, wallMs: number): Leader | undefined {
   const held = answer.kind === "read" ? answer.held : undefined;
   if (held === undefined || held.state.beat === 0) return undefined;
+  if (wallMs - held.state.beatAt >= goneAfterMs(held.state)) return undefined;
   return { name: held.state.as, token: held.state.token || held.version };
 }

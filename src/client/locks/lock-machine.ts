@@ -11,8 +11,17 @@
 //    latest beat for as long as a lease.
 // 2. One request is under way at a time, and what is answered to another one is ignored. So what a call has
 //    asked for before it leaves is decided before it leaves.
+// 3. A call that finds the lock abandoned watches that one beat to the end, however briefly it may wait.
+//    Otherwise callers who all wait for less than a lease would never get the lock of one that died.
 
-import { goneAfterMs, HOLD_SHARE, type LockState, without, withWaiting } from "./lock-state.ts";
+import {
+  goneAfterMs,
+  HOLD_SHARE,
+  type LockState,
+  seemsAbandoned,
+  without,
+  withWaiting,
+} from "./lock-state.ts";
 
 /** Renewals in the time of a lease: two may fail before it is in danger. */
 const BEATS = 3;
@@ -59,9 +68,19 @@ export interface LockTerms {
   readonly waitMs: number;
   /** What an election calls its candidate; "" for plain locks. */
   readonly as: string;
+  /** The cluster's time. When it is wrong, a call may take longer. */
+  wallMs(): number;
 }
 
 export type LockPhase = "asking" | "held" | "lost" | "leaving" | "over";
+
+/** The beat that was seen last, and since when. */
+interface Watched {
+  readonly beat: string;
+  readonly sinceMs: number;
+  /** It is the first that the call saw, and seemed abandoned then. */
+  readonly isAbandoned: boolean;
+}
 
 type Then = (answer: LockAnswer, nowMs: number) => LockRequest | undefined;
 
@@ -77,8 +96,7 @@ export class LockMachine {
   #wakeMs = Number.POSITIVE_INFINITY;
   /** Asking: until when it waits. Held: from then on somebody else may have the lock. */
   #untilMs: number;
-  /** The beat that was seen last, and since when. */
-  #watched = { beat: "", sinceMs: 0 };
+  #watched: Watched | undefined;
   /** What is stored, as far as this call knows. */
   #stored: HeldState | undefined;
   #token = 0;
@@ -169,7 +187,8 @@ export class LockMachine {
   #take(next: LockState | undefined, version: number, sinceMs: number): LockRequest {
     const { id, leaseMs, as } = this.#terms;
     const beat = ++this.#takes;
-    const state = { holder: id, leaseMs, beat, token: 0, as, waiting: next?.waiting ?? [] };
+    const beatAt = this.#terms.wallMs();
+    const state = { holder: id, leaseMs, beat, beatAt, token: 0, as, waiting: next?.waiting ?? [] };
     return this.#write(state, version, ({ isStored, version: storedAs }, nowMs) => {
       // Mostly somebody has it. Who finds it free, and is late again, only keeps the others from it.
       if (!isStored) return this.#conflicts++ === 0 ? this.#look() : this.#restAfterConflict(nowMs);
@@ -205,15 +224,23 @@ export class LockMachine {
 
   #looked(held: HeldState | undefined, nowMs: number): LockRequest | undefined {
     const { id } = this.#terms;
-    this.#watch(held?.state, nowMs);
-    const isGone = held !== undefined && nowMs - this.#watched.sinceMs >= goneAfterMs(held.state);
-    const next = isGone ? without(held.state, held.state.holder) : held?.state;
+    const { sinceMs, isAbandoned } = this.#watch(held?.state, nowMs);
+    if (held === undefined) return this.#take(undefined, 0, nowMs);
+    const { state, version } = held;
+    const goneMs = sinceMs + goneAfterMs(state);
+    if (isAbandoned) {
+      // Those who are said to wait would have taken it long ago.
+      if (nowMs >= goneMs) return this.#take(undefined, version, nowMs);
+      this.#wakeMs = Math.min(goneMs, nowMs + LOOK_MS_MAX);
+      return undefined;
+    }
+    const next = nowMs >= goneMs ? without(state, state.holder, this.#terms.wallMs()) : state;
     // Whoever's turn it is tries again at once.
-    if (next === undefined || next.holder === id) return this.#take(next, held?.version ?? 0, nowMs);
+    if (next === undefined || next.holder === id) return this.#take(next, version, nowMs);
     if (nowMs >= this.#untilMs) return this.#leave(held);
     const wanted = withWaiting(next, id);
-    if (wanted === held!.state) return this.#rest(wanted, nowMs);
-    return this.#write(wanted, held!.version, ({ isStored }, at) => {
+    if (wanted === state) return this.#rest(wanted, nowMs);
+    return this.#write(wanted, version, ({ isStored }, at) => {
       if (isStored) return this.#rest(wanted, at);
       this.#conflicts++;
       return this.#restAfterConflict(at);
@@ -224,9 +251,13 @@ export class LockMachine {
     return this.#restFor(LOOK_MS * this.#conflicts * this.#random(), nowMs);
   }
 
-  #watch(state: LockState | undefined, nowMs: number): void {
+  #watch(state: LockState | undefined, nowMs: number): Watched {
     const beat = state === undefined ? "" : `${state.holder} ${state.beat}`;
-    if (beat !== this.#watched.beat) this.#watched = { beat, sinceMs: nowMs };
+    if (beat === this.#watched?.beat) return this.#watched;
+    const isFirst = this.#watched === undefined && state !== undefined && state.holder !== this.#terms.id;
+    const isAbandoned = isFirst && seemsAbandoned(state, this.#terms.wallMs());
+    this.#watched = { beat, sinceMs: nowMs, isAbandoned };
+    return this.#watched;
   }
 
   /** Until its turn has come, or for a while. */
@@ -268,7 +299,7 @@ export class LockMachine {
     outdated: (nowMs: number) => LockRequest | undefined,
   ): LockRequest {
     const { leaseMs } = this.#terms;
-    const next = { ...state, beat: state.beat + 1, token: this.#token };
+    const next = { ...state, beat: state.beat + 1, beatAt: this.#terms.wallMs(), token: this.#token };
     return this.#ask({ kind: "write", state: next, version }, (answer, at) => {
       if (answer.kind !== "written") return this.#renewSoon(at);
       if (!answer.isStored) return outdated(at);
@@ -299,7 +330,7 @@ export class LockMachine {
     const isIn = held !== undefined && (held.state.holder === id || held.state.waiting.includes(id));
     if (!isIn || this.#leaveRounds++ >= LEAVE_ROUNDS_MAX) return this.#end();
     const { state, version } = held;
-    return this.#ask({ kind: "write", state: without(state, id), version }, (answer) =>
+    return this.#ask({ kind: "write", state: without(state, id, this.#terms.wallMs()), version }, (answer) =>
       answer.kind === "written" && !answer.isStored ? this.#leave(undefined) : this.#end(),
     );
   }

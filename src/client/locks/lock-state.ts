@@ -6,6 +6,7 @@
 // No clock decides who has it. The holder counts its `beat` on, a few times in each lease. Who has seen the
 // same beat for longer than the lease by its own clock takes the holder for gone (`WATCH_FACTOR`); by then
 // the holder's own clock has ended the lock (`HOLD_SHARE`), unless it stood still: for that there are tokens.
+// The cluster's time only says whether it is worth watching (`seemsAbandoned`).
 
 /** The state that is stored. */
 export interface LockState {
@@ -14,6 +15,8 @@ export interface LockState {
   readonly leaseMs: number;
   /** 0 for a turn that was given and is not taken yet. */
   readonly beat: number;
+  /** The cluster's time at that beat, as far as its writer knew. */
+  readonly beatAt: number;
   /** 0 until the first beat that follows: then it is the entry's version. */
   readonly token: number;
   /** What an election calls its candidate; "" for plain locks. */
@@ -40,6 +43,11 @@ export function goneAfterMs({ leaseMs }: LockState): number {
   return leaseMs * WATCH_FACTOR + WATCH_MS;
 }
 
+/** Whether the holder is gone if the clocks are right, or they are so wrong that nobody can tell. */
+export function seemsAbandoned(state: LockState, wallMs: number): boolean {
+  return Math.abs(wallMs - state.beatAt) >= goneAfterMs(state);
+}
+
 /** The state once the caller `id` waits in it. The same one when it does already, or too many do. */
 export function withWaiting(state: LockState, id: string): LockState {
   const { waiting } = state;
@@ -48,10 +56,10 @@ export function withWaiting(state: LockState, id: string): LockState {
 }
 
 /** The state once the caller `id` neither has the lock nor waits for it; `undefined` when nobody is left. */
-export function without(state: LockState, id: string): LockState | undefined {
+export function without(state: LockState, id: string, wallMs: number): LockState | undefined {
   const waiting = state.waiting.filter((each) => each !== id);
   if (state.holder !== id) return { ...state, waiting };
   const [next, ...others] = waiting;
   if (next === undefined) return undefined;
-  return { holder: next, leaseMs: TURN_MS, beat: 0, token: 0, as: "", waiting: others };
+  return { holder: next, leaseMs: TURN_MS, beat: 0, beatAt: wallMs, token: 0, as: "", waiting: others };
 }

@@ -14,10 +14,10 @@ import type { LockAnswer, LockRequest } from "./lock-machine.ts";
 import type { LockState } from "./lock-state.ts";
 
 /**
- * What nobody has touched for so many leases expires: a lock whose holder died, and that nobody waited for.
- * That is by the cluster's clock, and far enough from the end of the lease for one that is off.
+ * So long after its lease the entry expires of a holder that died, if nobody asks for the lock again. That is
+ * by the nodes' clocks: were most of them off by more, it might expire while it is held.
  */
-const LEASES_KEPT = 3;
+const KEPT_MS = 3_600_000;
 /** Far above what a state takes with all who may wait in it. */
 const STATE_BYTES_MAX = 1_000_000;
 
@@ -92,7 +92,7 @@ function isPassing(error: unknown): boolean {
 function changeTo(state: LockState, ifVersion: number, hashes: Hashes | undefined): Change {
   const { format, bytes } = encodeValue(state, STATE_BYTES_MAX);
   const condition = ifVersion === 0 ? ("absent" as const) : ("version" as const);
-  const ttlMs = Math.ceil(state.leaseMs * LEASES_KEPT);
+  const ttlMs = Math.ceil(state.leaseMs + KEPT_MS);
   if (hashes === undefined) return { type: "set", value: bytes, format, ttlMs, condition, ifVersion };
   // Whose turn it is waits for this tag.
   const tags = state.beat === 0 ? [tagOf(state.holder, hashes)] : [];
