@@ -1,6 +1,7 @@
 // What does an entry cost a whole node, and does it pause while it fills? One process is given a million keys
 // of 24 bytes with values of 100, by 64 callers. Counted is what its resident memory grows by: the store, and
-// all that a busy process takes beside it. The longest call is the most that a pause can have been.
+// all that a busy process takes beside it. The longest call is the most that a pause can have been;
+// the first calls stand apart, for they meet code that is not compiled yet.
 // Baseline: redis-server, filled in the same way. Ideal: 124 bytes.
 //
 // Run with `npm run build && npx tsx bench/node-memory.ts [ENTRIES]`.
@@ -15,17 +16,18 @@ import { type Servers, startRedisServers, startRingholdNodes, versionOf } from "
 const ENTRIES = Number(process.argv[2] ?? 1_000_000);
 const VALUE = "x".repeat(100);
 const CALLERS = 64;
+const COLD_CALLS = Math.min(50_000, ENTRIES);
 
 interface Client {
   set(key: string, value: string): Promise<unknown>;
   close(): unknown;
 }
 
-async function fill(client: Client): Promise<Histogram> {
+async function fill(client: Client, from: number, until: number): Promise<Histogram> {
   const times = new Histogram();
-  let next = 0;
+  let next = from;
   const call = async () => {
-    while (next < ENTRIES) {
+    while (next < until) {
       const startMs = performance.now();
       await client.set(keyOf(VALUE.length, next++), VALUE);
       times.record(performance.now() - startMs);
@@ -37,16 +39,20 @@ async function fill(client: Client): Promise<Histogram> {
 
 async function measure(name: string, servers: Servers, open: (address: string) => Promise<Client>) {
   const [pid, address] = [servers.pids[0]!, servers.addresses[0]!]; // there is at least one
+  let client: Client | undefined;
   try {
-    const client = await open(address);
+    client = await open(address);
     const emptyBytes = residentBytesOf(pid);
-    const times = await fill(client).finally(() => client.close());
+    const cold = await fill(client, 0, COLD_CALLS);
+    const times = await fill(client, COLD_CALLS, ENTRIES);
     const bytesEach = Math.round((residentBytesOf(pid) - emptyBytes) / ENTRIES);
     console.log(
       `${name}: empty ${Math.round(emptyBytes / 1e6)} MB; ${bytesEach} bytes an entry;`,
       `calls p99.9 ${times.percentileMs(99.9).toFixed(1)} ms, longest ${times.maxMs.toFixed(1)} ms`,
+      `(${cold.maxMs.toFixed(1)} ms among the first ${COLD_CALLS})`,
     );
   } finally {
+    await client?.close();
     await servers.stop();
   }
 }

@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { findFreePorts } from "../../src/local/free-port.ts";
 import { LocalCluster } from "../../src/local/local-cluster.ts";
+import { commandFile } from "../../src/local/node-process.ts";
 import { waitFor } from "../../src/local/wait.ts";
 
 /** Servers that run. */
@@ -28,9 +29,13 @@ export function versionOf(program: string): string | undefined {
 }
 
 /** A Ringhold cluster of real processes; a single node has nobody to copy to. */
-export async function startRingholdNodes(nodes: number, nodeArguments: readonly string[]): Promise<Servers> {
+export async function startRingholdNodes(
+  nodes: number,
+  nodeArguments: readonly string[],
+  command = commandFile(),
+): Promise<Servers> {
   const stateDirectory = mkdtempSync(join(tmpdir(), "ringhold-bench-"));
-  const cluster = await LocalCluster.start({ stateDirectory, nodes, basePort: 0, nodeArguments });
+  const cluster = await LocalCluster.start({ stateDirectory, nodes, basePort: 0, nodeArguments, command });
   if (nodes > 1) await cluster.untilSafe();
   const running = cluster.nodes();
   return {

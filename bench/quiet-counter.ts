@@ -1,0 +1,62 @@
+// What does exactness cost a counter that nobody else changes? One caller increments, in turns, on three
+// nodes of this build and on three of the release before, whose counters could lose changes.
+// Ideal: the same time, for both take one round trip between the nodes.
+//
+// Run with `npm run build && npx tsx bench/quiet-counter.ts`. The first run builds that release.
+
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import type { Cache, connect } from "../src/index.ts";
+import { ROOT } from "../test/support/ensure-built.ts";
+import { commandOf, releasedPackage } from "../test/upgrade/released.ts";
+import { median } from "./median.ts";
+import { type Servers, startRingholdNodes } from "./peers/servers.ts";
+
+const ROUNDS = 40;
+const CALLS = 250;
+
+let lastKey = 0;
+const KEYS = { "the same key": () => "counter", "a new key": () => `counter:${++lastKey}` };
+
+/** Median ms of a call. */
+async function time(cache: Cache, keyOf: () => string): Promise<number> {
+  const times: number[] = [];
+  while (times.length < CALLS) {
+    const startMs = performance.now();
+    await cache.increment(keyOf());
+    times.push(performance.now() - startMs);
+  }
+  return median(times);
+}
+
+const clusters: Servers[] = [];
+
+/** Nodes and a client of the package in that folder. */
+async function start(folder: string): Promise<Cache> {
+  const cluster = await startRingholdNodes(3, [], commandOf(folder));
+  clusters.push(cluster);
+  const entry = createRequire(join(folder, "package.json")).resolve("ringhold");
+  const library: { connect: typeof connect } = await import(pathToFileURL(entry).href);
+  return library.connect(`ringhold://${cluster.addresses[0]}`);
+}
+
+try {
+  await using released = await start(await releasedPackage());
+  await using present = await start(ROOT);
+  for (const [name, keyOf] of Object.entries(KEYS)) {
+    const before: number[] = [];
+    const now: number[] = [];
+    for (let round = 0; round < ROUNDS; round++) {
+      before.push(await time(released, keyOf));
+      now.push(await time(present, keyOf));
+    }
+    const [beforeMs, nowMs] = [median(before), median(now)];
+    console.log(
+      `${name}: ${nowMs.toFixed(3)} ms, the release before ${beforeMs.toFixed(3)} ms:`,
+      `${(nowMs / beforeMs).toFixed(2)} times`,
+    );
+  }
+} finally {
+  for (const cluster of clusters) await cluster.stop();
+}
