@@ -2,16 +2,17 @@
 // nodes of this build and on three of the release before, whose counters could lose changes.
 // Ideal: the same time, for both take one round trip between the nodes.
 //
-// Run with `npm run build && npx tsx bench/quiet-counter.ts`. The first run builds that release.
+// Run with `npm run build && npx tsx bench/quiet-counter.ts FOLDER`, where that release is built:
+// `npm run test:upgrade` leaves it in `.tools/released-*`.
 
 import { createRequire } from "node:module";
-import { join } from "node:path";
-import { pathToFileURL } from "node:url";
+import { join, resolve } from "node:path";
 import type { Cache, connect } from "../src/index.ts";
-import { ROOT } from "../test/support/ensure-built.ts";
-import { commandOf, releasedPackage } from "../test/upgrade/released.ts";
 import { median } from "./median.ts";
 import { type Servers, startRingholdNodes } from "./peers/servers.ts";
+
+const releaseFolder = process.argv[2];
+if (releaseFolder === undefined) throw new Error("Name the folder of the release to compare with");
 
 const ROUNDS = 40;
 const CALLS = 250;
@@ -34,16 +35,15 @@ const clusters: Servers[] = [];
 
 /** Nodes and a client of the package in that folder. */
 async function start(folder: string): Promise<Cache> {
-  const cluster = await startRingholdNodes(3, [], commandOf(folder));
+  const cluster = await startRingholdNodes(3, [], join(folder, "dist/src/cli/main.js"));
   clusters.push(cluster);
-  const entry = createRequire(join(folder, "package.json")).resolve("ringhold");
-  const library: { connect: typeof connect } = await import(pathToFileURL(entry).href);
+  const library: { connect: typeof connect } = createRequire(join(folder, "package.json"))("ringhold");
   return library.connect(`ringhold://${cluster.addresses[0]}`);
 }
 
 try {
-  await using released = await start(await releasedPackage());
-  await using present = await start(ROOT);
+  await using released = await start(resolve(releaseFolder));
+  await using present = await start(join(import.meta.dirname, ".."));
   for (const [name, keyOf] of Object.entries(KEYS)) {
     const before: number[] = [];
     const now: number[] = [];
