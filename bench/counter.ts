@@ -14,7 +14,7 @@ import { createRequire } from "node:module";
 import { cpus } from "node:os";
 import { connect } from "../src/index.ts";
 import { hasClient } from "./load/clients.ts";
-import { median } from "./median.ts";
+import { median, timeLone } from "./median.ts";
 import { startRedisServers, startRingholdNodes, versionOf } from "./peers/servers.ts";
 
 const rounds = Number(process.argv[2] ?? 5);
@@ -82,16 +82,6 @@ async function redis(): Promise<Subject> {
   return { name: "ioredis, 1 redis-server", open, stop: () => servers.stop() };
 }
 
-async function timeLone(call: () => Promise<unknown>): Promise<number> {
-  const times: number[] = [];
-  for (let count = 0; count < LONE_CALLS; count++) {
-    const startMs = performance.now();
-    await call();
-    times.push(performance.now() - startMs);
-  }
-  return median(times);
-}
-
 /** Clients connect for the run: the first calls meet them as they learn the ring. */
 async function measure(subject: Subject, round: number): Promise<Run> {
   const clients = await Promise.all(Array.from({ length: CLIENTS }, () => subject.open()));
@@ -113,8 +103,8 @@ async function measure(subject: Subject, round: number): Promise<Run> {
   const rate = (done * 1_000) / (performance.now() - startMs);
   const [client] = clients;
   const lost = done - (await client!.read(key));
-  const lone = await timeLone(() => client!.increment(`quiet:${round}`));
-  const loneSet = await timeLone(() => client!.set(`set:${round}`, "1"));
+  const lone = await timeLone(LONE_CALLS, () => client!.increment(`quiet:${round}`));
+  const loneSet = await timeLone(LONE_CALLS, () => client!.set(`set:${round}`, "1"));
   await Promise.all(clients.map((each) => each.close()));
   return { rate, failed, twice: done - seen.size, lost, lone, loneSet };
 }

@@ -17,7 +17,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "../src/index.ts";
 import { findFreePorts } from "../src/local/free-port.ts";
 import { waitFor } from "../src/local/wait.ts";
-import { median } from "./median.ts";
+import { median, timeLone } from "./median.ts";
 import { startRedisServers, startRingholdNodes, versionOf } from "./peers/servers.ts";
 
 const rounds = Number(process.argv[2] ?? 5);
@@ -175,14 +175,9 @@ interface Measured {
 
 async function measure(subject: Subject, round: number): Promise<Measured> {
   const rate = await rateOf(subject, CALLERS, (caller) => `job:${round}:${caller}`);
-  const times: number[] = [];
-  for (let count = 0; count < LONE_CALLS; count++) {
-    const beginMs = performance.now();
-    await subject.use(`lone:${round}`);
-    times.push(performance.now() - beginMs);
-  }
+  const loneMs = await timeLone(LONE_CALLS, () => subject.use(`lone:${round}`));
   const handsRate = subject.hasQueue ? await rateOf(subject, WAITING_CALLERS, () => `shared:${round}`) : 0;
-  return { rate, loneMs: median(times), handsRate };
+  return { rate, loneMs, handsRate };
 }
 
 const subjects = [await ringhold()];

@@ -8,7 +8,7 @@
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import type { Cache, connect } from "../src/index.ts";
-import { median } from "./median.ts";
+import { median, timeLone } from "./median.ts";
 import { type Servers, startRingholdNodes } from "./peers/servers.ts";
 
 const releaseFolder = process.argv[2];
@@ -19,17 +19,6 @@ const CALLS = 250;
 
 let lastKey = 0;
 const KEYS = { "the same key": () => "counter", "a new key": () => `counter:${++lastKey}` };
-
-/** Median ms of a call. */
-async function time(cache: Cache, keyOf: () => string): Promise<number> {
-  const times: number[] = [];
-  while (times.length < CALLS) {
-    const startMs = performance.now();
-    await cache.increment(keyOf());
-    times.push(performance.now() - startMs);
-  }
-  return median(times);
-}
 
 const clusters: Servers[] = [];
 
@@ -48,8 +37,8 @@ try {
     const before: number[] = [];
     const now: number[] = [];
     for (let round = 0; round < ROUNDS; round++) {
-      before.push(await time(released, keyOf));
-      now.push(await time(present, keyOf));
+      before.push(await timeLone(CALLS, () => released.increment(keyOf())));
+      now.push(await timeLone(CALLS, () => present.increment(keyOf())));
     }
     const [beforeMs, nowMs] = [median(before), median(now)];
     console.log(

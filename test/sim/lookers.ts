@@ -4,6 +4,7 @@
 
 import { slotOfKey } from "../../src/base/hash.ts";
 import type { Prng } from "../../src/base/prng.ts";
+import { majorityOf } from "../../src/core/replication/cluster-view.ts";
 import { checkCount, checkScan, checkTouched } from "./checkers/lookers.ts";
 import type { Operation, Settled } from "./client-adapter.ts";
 import type { ClientProcess } from "./client-process.ts";
@@ -174,7 +175,7 @@ export function checkLookersAtRest(world: World, isEvicting: boolean): void {
 
 /** A walk asks the first replica, or so many that one of them is in every majority. */
 function isMetByEveryWalk(held: readonly boolean[]): boolean {
-  return held[0] === true && held.filter(Boolean).length > held.length / 2;
+  return held[0] === true && held.filter(Boolean).length >= majorityOf(held.length);
 }
 
 /** Whether each replica of the key holds a value, in the order of the preference list. */
