@@ -169,6 +169,8 @@ export class DirectSets {
   #lastSeq = 0;
   /** Who has anything to be confirmed, and which sets others lack that this one has. */
   readonly #lacking = new Map<NodeLink, number[]>();
+  /** How many were named on each link: by that its node notices when a message with names was lost. */
+  readonly #namedCounts = new Map<NodeLink, number>();
 
   constructor(parts: DirectSetsParts) {
     this.#parts = parts;
@@ -322,6 +324,7 @@ export class DirectSets {
   linkDown(link: NodeLink, now: Now, out: ClientEffect[]): void {
     this.#time.forget(link.address);
     this.#lacking.delete(link);
+    this.#namedCounts.delete(link);
     for (const set of this.#sets) {
       if ((set.waiting & bitOf(set, link)) !== 0) this.#answered(set, link, REFUSED, now, out);
     }
@@ -418,9 +421,9 @@ export class DirectSets {
   #confirm(now: Now, out: ClientEffect[]): void {
     this.#dropOver();
     const upTo = (this.#sets[0]?.opSeq ?? this.#lastSeq + 1) - 1;
-    for (const [{ address }, lacking] of this.#lacking) {
-      while (lacking.length > LACKING_MAX) this.#tell(address, 0, lacking.splice(0, LACKING_MAX), out);
-      this.#tell(address, upTo, lacking.splice(0), out);
+    for (const [link, lacking] of this.#lacking) {
+      while (lacking.length > LACKING_MAX) this.#tell(link, 0, lacking.splice(0, LACKING_MAX), out);
+      this.#tell(link, upTo, lacking.splice(0), out);
     }
     this.#unconfirmed = 0;
     const isDone = this.#sets.length === 0;
@@ -428,8 +431,11 @@ export class DirectSets {
     this.#confirmMs = isDone ? Number.POSITIVE_INFINITY : now.monoMs + CONFIRM_MS;
   }
 
-  #tell(address: string, upTo: number, lacking: readonly number[], out: ClientEffect[]): void {
-    out.push({ kind: "send", address, message: { kind: "confirm", id: 0, upTo, lacking } });
+  #tell(link: NodeLink, upTo: number, lacking: readonly number[], out: ClientEffect[]): void {
+    const namedBefore = this.#namedCounts.get(link) ?? 0;
+    if (lacking.length > 0) this.#namedCounts.set(link, namedBefore + lacking.length);
+    const message = { kind: "confirm", id: 0, upTo, lacking, namedBefore } as const;
+    out.push({ kind: "send", address: link.address, message });
   }
 
   // ---- contested keys

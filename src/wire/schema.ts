@@ -204,7 +204,7 @@ const REQUESTS: Schemas<ClientRequest> = {
   await: schema("await", 90, { id, key, tag: uint32, waitMs: millis, notAfter }),
   follow: schema("follow", 80, { id, ringId: ringIdOrNone, term: uint32, next: count }),
   replicate,
-  confirm: schema("confirm", 95, { id, upTo: count, lacking: list(count, LACKING_MAX) }),
+  confirm: schema("confirm", 95, { id, upTo: count, lacking: list(count, LACKING_MAX), namedBefore: count }),
 };
 
 /** What nodes say to clients. */

@@ -311,6 +311,23 @@ describe("ClientCore with sets of its own", () => {
     expect(requestsTo(second, "confirm").flatMap((confirm) => confirm.lacking)).toEqual([]);
   });
 
+  test("says with each confirmation how many sets it has named to that node before", () => {
+    const harness = connected({ nodes: 3 });
+    const [first, second, third] = harness.replicasOf("k") as [ScriptedNode, ScriptedNode, ScriptedNode];
+    const { answer } = third;
+    third.answer = () => undefined;
+    harness.set("k");
+    harness.advance(600);
+    third.answer = answer;
+    harness.advance(10_000);
+
+    harness.set("k");
+    harness.advance(1_000);
+
+    expect(requestsTo(first, "confirm").at(-1)).toMatchObject({ lacking: [], namedBefore: 1 });
+    expect(requestsTo(second, "confirm").at(-1)).toMatchObject({ lacking: [], namedBefore: 0 });
+  });
+
   test("is quiet when everything is confirmed", () => {
     const harness = connected({ nodes: 3 });
     harness.set("k");

@@ -144,7 +144,7 @@ describe("ClientLinks", () => {
     };
 
     link.receive(
-      { kind: "confirm", id: 0, upTo: 1, lacking: [] },
+      { kind: "confirm", id: 0, upTo: 1, lacking: [], namedBefore: 0 },
       { kind: "release", id: 1, key: "k", version: 1, restMs: 0 },
       { kind: "invalidateAll", id: 2, tags: [1], prefixes: [], notAfter: 0 },
     );

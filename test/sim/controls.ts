@@ -374,7 +374,13 @@ class Trusting extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
     const effects = super.step(input, now);
     if (input.kind !== "client" || input.request.kind !== "replicate") return effects;
-    const request = { kind: "confirm", id: 0, upTo: Number.MAX_SAFE_INTEGER, lacking: [] } as const;
+    const request = {
+      kind: "confirm",
+      id: 0,
+      upTo: Number.MAX_SAFE_INTEGER,
+      lacking: [],
+      namedBefore: 0,
+    } as const;
     const more = super.step({ kind: "client", client: input.client, request }, now);
     return [...effects, ...more.filter((effect) => effect.kind !== "reply")];
   }

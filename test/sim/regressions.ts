@@ -350,4 +350,10 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 4000098,
     cause: "the clocks of two nodes had stood still, and a lock expired on the third while it was held",
   },
+  {
+    scenario: "swarm",
+    seed: 4009362,
+    cause:
+      "a client named a set that a replica lacked, that message was lost, and the next one confirmed the set",
+  },
 ];

@@ -500,6 +500,7 @@ export const MESSAGE_ARBITRARIES = {
     id,
     upTo: count,
     lacking: fc.array(count, { maxLength: 20 }),
+    namedBefore: count,
   }),
   settle: fc.record({
     kind: kind("settle"),

@@ -360,7 +360,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   await: { id: uint32, key, tag: uint32, waitMs: millis, notAfter: millis },
   awaited: { id: uint32, isTurn: boolean, format, value: bytes, version: count },
   follow: { id: uint32, ringId: or(ringId, none), term: uint32, next: count },
-  confirm: { id: uint32, upTo: count, lacking: listOf(count, 1024) },
+  confirm: { id: uint32, upTo: count, lacking: listOf(count, 1024), namedBefore: count },
   followed: {
     id: uint32,
     term: uint32,

@@ -191,6 +191,8 @@ export interface ConfirmRequest {
   /** Sequence numbers of operations. */
   readonly upTo: number;
   readonly lacking: readonly number[];
+  /** How many the client has named on this link before. */
+  readonly namedBefore: number;
 }
 
 export type ClientRequest =

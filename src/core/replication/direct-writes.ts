@@ -16,6 +16,8 @@
 //    stored until the client says that all have it. This node sees to the rest: what the client names, what
 //    it does not confirm in time, and what is left when its link is gone. Each of the other replicas gets a
 //    hint.
+// 3. A confirmation holds only together with all names before it. Where some have not arrived, any write that
+//    is remembered may be among them.
 
 import { mix32, slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
@@ -107,9 +109,11 @@ export class DirectWrites {
   }
 
   /** All replicas have the client's writes up to a number, but for those that it names, now or before. */
-  confirm(client: ClientHandle, { upTo, lacking }: ConfirmRequest, now: Now): void {
+  confirm(client: ClientHandle, { upTo, lacking, namedBefore }: ConfirmRequest, now: Now): void {
     const unconfirmed = this.#unconfirmed.get(client);
     if (unconfirmed === undefined) return;
+    if (namedBefore > unconfirmed.namedCount) this.#seeToAll(unconfirmed, now);
+    unconfirmed.namedCount = Math.max(unconfirmed.namedCount, namedBefore + lacking.length);
     if (lacking.length > 0) for (const key of unconfirmed.keysOf(new Set(lacking))) this.#seeTo(key, now);
     while (unconfirmed.size > 0 && unconfirmed.firstSeq <= upTo) unconfirmed.takeFirst();
   }
@@ -118,7 +122,7 @@ export class DirectWrites {
     const unconfirmed = this.#unconfirmed.get(client);
     if (unconfirmed === undefined) return;
     this.#unconfirmed.delete(client);
-    while (unconfirmed.size > 0) this.#seeTo(unconfirmed.takeFirst(), now);
+    this.#seeToAll(unconfirmed, now);
   }
 
   /** To be called every so often. */
@@ -127,6 +131,10 @@ export class DirectWrites {
       while (unconfirmed.size > 0 && now.monoMs - unconfirmed.firstMs > CONFIRMED_MS_MAX)
         this.#seeTo(unconfirmed.takeFirst(), now);
     }
+  }
+
+  #seeToAll(unconfirmed: Unconfirmed, now: Now): void {
+    while (unconfirmed.size > 0) this.#seeTo(unconfirmed.takeFirst(), now);
   }
 
   /** The others are told of whatever is newest here by then. */

@@ -6,6 +6,8 @@ import type { Entry } from "../messages/values.ts";
 
 /** See the top of the file. The first is to be asked for only while there are any. */
 export class Unconfirmed {
+  /** How many writes the client has named as lacking somewhere, as far as this node has heard. */
+  namedCount = 0;
   readonly #keys: string[] = [];
   readonly #seqs: number[] = [];
   readonly #timesMs: number[] = [];

@@ -36,8 +36,8 @@ function take(trio: Trio, request: Replicate) {
   return trio.reply(request.id);
 }
 
-function confirm(trio: Trio, upTo: number, lacking: readonly number[] = []): void {
-  trio.coordinator.direct.confirm(LINK, { kind: "confirm", id: 0, upTo, lacking }, trio.now);
+function confirm(trio: Trio, upTo: number, lacking: readonly number[] = [], namedBefore = 0): void {
+  trio.coordinator.direct.confirm(LINK, { kind: "confirm", id: 0, upTo, lacking, namedBefore }, trio.now);
 }
 
 describe("DirectWrites.take", () => {
@@ -155,10 +155,21 @@ describe("DirectWrites, for a client that is gone or slow", () => {
     expect(held(trio)).toEqual([]);
   });
 
+  test("keeps nothing for writes that are confirmed after all names have arrived", () => {
+    const trio = new Trio(hashes, undefined, { isExact: true });
+    take(trio, directWrite(trio, { opSeq: 3 }));
+
+    confirm(trio, 0, [1, 2]);
+    confirm(trio, 3, [], 2);
+
+    expect(held(trio)).toEqual([]);
+  });
+
   test.each<[string, (trio: Trio) => void]>([
     ["its link is gone", (trio) => trio.coordinator.direct.closed(LINK, trio.now)],
     ["it names the write", (trio) => confirm(trio, 1, [1])],
     ["it names the write before it confirms it", (trio) => confirm(trio, 0, [1])],
+    ["it confirms the write, and a message with a name was lost before", (trio) => confirm(trio, 1, [], 1)],
     [
       "it has not confirmed the write for a second",
       (trio) => {
