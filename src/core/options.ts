@@ -114,6 +114,9 @@ export const MEMBERSHIP_DEFAULTS: MembershipOptions = Object.freeze({
   evictionSpacingMs: 30_000,
 });
 
+/** The simulator has its own. */
+const OPERATIONS_MAX = 250_000;
+
 export const REPLICATION_DEFAULTS: ReplicationOptions = Object.freeze({
   replicaTimeoutMs: 150,
   requestMsMax: 2_000,
@@ -123,7 +126,7 @@ export const REPLICATION_DEFAULTS: ReplicationOptions = Object.freeze({
   hintBytesPerTargetMax: 64 * 1024 * 1024,
   hintWindowMs: 600_000,
   hintsInFlightMax: 64,
-  operationsMax: 250_000,
+  operationsMax: OPERATIONS_MAX,
   missedHeartbeatsMax: 2,
 });
 

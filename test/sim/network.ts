@@ -41,10 +41,8 @@ export type Heal = () => void;
 export class Network {
   profile: NetworkProfile;
   readonly #seed: number;
-  readonly #streams = new Map<string, Prng>();
-  #lastStream:
-    | { readonly from: string; readonly to: string; readonly path: Path; readonly prng: Prng }
-    | undefined;
+  /** By sender and receiver: to make one name of them for each frame is slow. */
+  readonly #streams = new Map<string, Map<string, Partial<Record<Path, Prng>>>>();
   /** Directed pair "from>to" -> how many faults cut it. */
   readonly #cuts = new Map<string, number>();
   readonly #loss = new Map<string, number>();
@@ -140,17 +138,12 @@ export class Network {
   }
 
   #stream(from: string, to: string, path: Path): Prng {
-    // One frame asks several times.
-    const last = this.#lastStream;
-    if (last?.from === from && last.to === to && last.path === path) return last.prng;
-    const key = `${from}>${to}/${path}`;
-    let prng = this.#streams.get(key);
-    if (prng === undefined) {
-      prng = prngFor(this.#seed, `network ${key}`);
-      this.#streams.set(key, prng);
-    }
-    this.#lastStream = { from, to, path, prng };
-    return prng;
+    if (!this.#streams.has(from)) this.#streams.set(from, new Map());
+    const targets = this.#streams.get(from)!;
+    if (!targets.has(to)) targets.set(to, {});
+    const paths = targets.get(to)!;
+    paths[path] ??= prngFor(this.#seed, `network ${from}>${to}/${path}`);
+    return paths[path];
   }
 }
 

@@ -8,6 +8,8 @@
 export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   // The fewest for which the stratified scores have two blocks. Each node then holds some 150 slots.
   "src/base/ids.ts": { SLOT_COUNT: 256 },
+  // More than a seed makes. The real table is most of the memory that a seed takes, and has to give back.
+  "src/core/options.ts": { OPERATIONS_MAX: 16_384 },
   // Copies take many questions, answers stop in the middle of a slot, and drops take many rounds.
   "src/core/replication/copy-source.ts": { SLOTS_START: 8, SLOTS_MAX: 24 },
   "src/core/replication/pull-source.ts": { ANSWER_ENTRIES_MAX: 5 },
