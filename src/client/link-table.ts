@@ -34,6 +34,12 @@ export interface LinkObserver {
 const FAILURES_MAX = 16;
 /** Seeds that are dialled at a time. */
 const SEEDS_MAX = 64;
+/**
+ * A first heartbeat that took longer is followed by a second one before the link carries calls. A program that
+ * starts is busy, and for as long as it lets the answer lie it takes the node's clock for behind: the node
+ * would refuse its writes as late. Half of what an attempt has at least.
+ */
+const FIRST_ANSWER_MS_MAX = 60;
 
 /** An address that no call can be sent to, and why. */
 export interface AwayAddress extends LinkFailure {
@@ -186,6 +192,10 @@ export class LinkTable {
     }
     link.phase = "greeting";
     link.capabilities = capabilities;
+    this.#greet(link, now, out);
+  }
+
+  #greet(link: NodeLink, now: Now, out: ClientEffect[]): void {
     link.nextMs = now.monoMs + this.#timing.silenceMsMax;
     link.lastHeardMs = now.monoMs;
     this.#ping(link, now, out);
@@ -204,8 +214,13 @@ export class LinkTable {
   }
 
   pong(link: NodeLink, message: Pong, now: Now, out: ClientEffect[]): void {
+    const isRough = !link.clock.isKnown && now.monoMs - message.sentMs > FIRST_ANSWER_MS_MAX;
     link.clock.sample(message.monoMs, { sentMs: message.sentMs, receivedMs: now.monoMs });
     if (link.phase !== "greeting") return;
+    if (isRough) {
+      this.#greet(link, now, out);
+      return;
+    }
     link.phase = "up";
     link.backoffMs = this.#timing.redialMsMin;
     link.failure = undefined;

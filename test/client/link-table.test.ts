@@ -110,3 +110,35 @@ describe("LinkTable in a cluster of three hundred nodes", () => {
     expect(harness.dials.filter(({ address }) => address === first!.address)).toHaveLength(1);
   });
 });
+
+describe("LinkTable while it connects", () => {
+  test("gives a write its whole time although the program let the first heartbeat's answer lie", () => {
+    const harness = new Harness({ nodes: 1, replicas: 1 });
+    const [node] = harness.nodes;
+    harness.start();
+    // The node has answered, and the answer is on its way.
+    harness.advance(3);
+    harness.stall(300);
+    harness.advance(10);
+
+    harness.set("k");
+    harness.advance(10);
+
+    const { atMs, request } = node!.requests[0]!;
+    expect("notAfter" in request && request.notAfter - atMs).toBeGreaterThan(100);
+  });
+
+  test.each([
+    { delayMs: 1, pings: 1 },
+    { delayMs: 100, pings: 2 },
+  ])("takes $pings heartbeats to reach a node that is $delayMs ms away", ({ delayMs, pings }) => {
+    const harness = new Harness({ nodes: 1, replicas: 1 });
+    harness.nodes[0]!.delayMs = delayMs;
+    harness.start();
+
+    harness.advance(2 + 2 * delayMs * pings);
+
+    expect(harness.core.connected).toHaveLength(1);
+    expect(pingsOf(harness)).toBe(pings);
+  });
+});
