@@ -102,7 +102,7 @@ export class Connections {
     this.#connections.get(address)?.link?.send(message);
   }
 
-  /** @param isPolite Whether what is queued is to be sent first; see {@link Connections.gone} */
+  /** @param isPolite Whether what is queued, if anything, is to be sent first; see {@link Connections.gone} */
   drop(address: string, isPolite: boolean): void {
     const connection = this.#connections.get(address);
     if (connection === undefined) return;
@@ -110,7 +110,7 @@ export class Connections {
     this.#connections.delete(address);
     const { link } = connection;
     if (link === undefined) connection.abort.abort();
-    else if (!isPolite) link.terminate("dropped");
+    else if (!isPolite || link.bufferedBytes === 0) link.terminate("dropped");
     else {
       this.#leaving.add(link);
       link.close();

@@ -77,6 +77,8 @@ export class ClientDriver {
   readonly #increments = new Increments((...call) => this.startWithin(...call));
   #isStepping = false;
   #closing: Promise<void> | undefined;
+  /** From the last step on. */
+  #isLeaving = false;
   #isOver = false;
   /** Calls of many parts under way: see {@link ClientDriver.hold}. */
   #held = 0;
@@ -394,6 +396,7 @@ export class ClientDriver {
         this.#onIdle = resolve;
       });
     }
+    this.#isLeaving = true;
     this.feed({ kind: "close" });
     this.#isOver = true;
     this.#follower?.stop();
@@ -442,7 +445,7 @@ export class ClientDriver {
         this.#connections.open(effect.address);
         break;
       case "drop":
-        this.#connections.drop(effect.address, this.#closing !== undefined);
+        this.#connections.drop(effect.address, this.#isLeaving);
         break;
       case "topology":
         if (this.#toldMs < 0) this.#toldMs = this.nowMs();

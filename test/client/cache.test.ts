@@ -238,7 +238,7 @@ describe("Cache calls", () => {
   });
 
   test("Cache passes modes on: the call's, else the client's, else the cluster's", async () => {
-    const cluster = await startCluster();
+    const cluster = await startCluster({ nodes: 1 });
     const cache = await connect(cluster.url, { ...PATIENT, write: "all", read: "quorum" });
     openCaches.push(cache);
 
@@ -918,6 +918,17 @@ describe("Cache closing", () => {
     const written = cluster.requests.flatMap((request) => writtenBy(request)?.opSeq ?? []);
     expect(new Set(written).size).toBe(keys.length + 2);
     expect(await failureOf(cache.getMany(keys))).toMatchObject({ code: "ERR_CLOSED" });
+  });
+
+  test("Cache confirms its sets to their replicas when it closes with no call under way", async () => {
+    const { cache, cluster } = await start({ nodes: 3 });
+    await waitFor(() => cache.topology().members.every(({ isConnected }) => isConnected));
+    await cache.set("a", 1);
+
+    await cache.close();
+
+    await waitFor(() => cluster.nodes.every(({ links }) => links === 0));
+    expect(cluster.requests.map(({ kind }) => kind)).toContain("confirm");
   });
 
   test("Cache closes at the end of its block", async () => {
