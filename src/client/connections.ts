@@ -102,7 +102,7 @@ export class Connections {
     this.#connections.get(address)?.link?.send(message);
   }
 
-  /** @param isPolite Whether what is queued, if anything, is to be sent first; see {@link Connections.gone} */
+  /** @param isPolite Whether to send first what may be queued; see {@link Connections.gone} */
   drop(address: string, isPolite: boolean): void {
     const connection = this.#connections.get(address);
     if (connection === undefined) return;

@@ -35,9 +35,9 @@ const FAILURES_MAX = 16;
 /** Seeds that are dialled at a time. */
 const SEEDS_MAX = 64;
 /**
- * A first heartbeat that took longer is followed by a second one before the link carries calls. A program that
- * starts is busy, and for as long as it lets the answer lie it takes the node's clock for behind: the node
- * would refuse its writes as late. Half of what an attempt has at least.
+ * A first heartbeat that took longer is followed by a second one before the link carries calls. A program
+ * that starts is busy. For as long as it lets the answer lie it takes the node's clock for behind, and the
+ * node would refuse its writes as late. Half of what an attempt has at least.
  */
 const FIRST_ANSWER_MS_MAX = 60;
 
