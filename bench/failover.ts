@@ -32,7 +32,8 @@ export interface FailoverResult {
 
 /** How long a call may take to count as undisturbed. */
 const CALM_MS_MAX = 250;
-const CALM_BEFORE_MS = 1_500;
+/** Processes that have just started compile their code for some seconds, which is not what is measured. */
+const CALM_BEFORE_MS = 6_000;
 
 /** Kills the server `victim` under load and watches for `watchMs`. */
 export async function measureFailover(
