@@ -5,6 +5,9 @@
 // on, CLOCK_BOOTTIME, but a program reads that one from a file: too dear for each step. So it is asked only
 // when the wall clock has gone ahead of the monotonic one. If the machine slept, it has gone ahead as well;
 // if somebody set the wall clock, it has not. Then this is nobody's sleep, and cluster-time.ts deals with it.
+//
+// It is asked as well when the wall clock has gone back, which may hide a sleep. That one is not counted
+// later: stopwatches that were started after it would leap.
 
 /** Less is a matter of reading clocks one after the other, or of a time daemon. */
 const AHEAD_MS_MIN = 100;
@@ -35,7 +38,7 @@ export class SteadyClock {
     const wallOffsetMs = wallMs - monoMs;
     const aheadMs = wallOffsetMs - this.#wallOffsetMs;
     this.#wallOffsetMs = wallOffsetMs;
-    if (aheadMs > AHEAD_MS_MIN) this.#noteSleep(monoMs, aheadMs);
+    if (Math.abs(aheadMs) > AHEAD_MS_MIN) this.#noteSleep(monoMs, aheadMs);
     return monoMs + this.#sleptMs;
   }
 
@@ -49,6 +52,6 @@ export class SteadyClock {
     const sleptMs = bootOffsetMs - this.#bootOffsetMs;
     this.#bootOffsetMs = bootOffsetMs;
     // Where the system makes its own numbers up, as some containers do, the wall clock still bounds them.
-    if (sleptMs > GRAIN_MS) this.#sleptMs += Math.min(sleptMs, aheadMs);
+    if (sleptMs > GRAIN_MS && aheadMs > 0) this.#sleptMs += Math.min(sleptMs, aheadMs);
   }
 }

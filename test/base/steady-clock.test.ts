@@ -64,6 +64,18 @@ describe("SteadyClock", () => {
     }
   });
 
+  test("does not leap later for a sleep during which the wall clock was set back", () => {
+    const machine = new Machine();
+    machine.sleep(5_000);
+    machine.wallMs -= 20_000;
+    const awakeMs = machine.read();
+
+    machine.run(30);
+    machine.wallMs += 20_000;
+
+    expect(machine.read() - awakeMs).toBe(30);
+  });
+
   test("counts no more than the wall clock shows, whatever the system says", () => {
     const machine = new Machine();
     machine.bootMs += 30 * 24 * HOUR_MS;

@@ -351,6 +351,12 @@ export const REGRESSIONS: readonly Regression[] = [
     cause: "the clocks of two nodes had stood still, and a lock expired on the third while it was held",
   },
   {
+    scenario: "locks",
+    seed: 6000378,
+    cause:
+      "a sleep during which the wall clock was set back was counted later, and a waiter took the holder for gone",
+  },
+  {
     scenario: "swarm",
     seed: 4009362,
     cause:
