@@ -5,6 +5,9 @@
 // 2. When somebody gets a lock, whoever had it has it no more, as it would say itself at that moment. Only a
 //    process that stands still says nothing.
 // 3. So storage never refuses who has the lock.
+//
+// A machine that slept while the lock was on its way to it may hear of that after later holders. Its token is
+// lower than theirs, and storage refuses it.
 
 import { LockMachine, type LockRequest } from "../../src/client/locks/lock-machine.ts";
 import type { Now } from "../../src/core/machine.ts";
@@ -41,7 +44,7 @@ interface Locker {
   readonly machine: LockMachine;
   readonly what: Protected;
   readonly leaseMs: number;
-  /** For how long its machine had been asleep when it got the lock: such a one cannot know the time. */
+  /** For how long its machine had been asleep when it took the lock. After more it cannot know the time. */
   sleptMs: number;
   /** The program ended, and did not say so. */
   isDead: boolean;
@@ -102,8 +105,9 @@ export class Lockers extends Callers {
   }
 
   #carryOut(locker: Locker, request: LockRequest): void {
-    const { machine, what } = locker;
-    this.call(locker.client, { f: "lock", key: what.key, request }, (result) => {
+    const { client, machine, what } = locker;
+    if (machine.phase === "asking" && request.kind === "write") locker.sleptMs = client.sleptMs;
+    this.call(client, { f: "lock", key: what.key, request }, (result) => {
       this.#step(locker, (nowMs) => machine.answered(request, answerIn(result), nowMs));
     });
   }
@@ -125,17 +129,8 @@ export class Lockers extends Callers {
     const { client, machine, what } = locker;
     const { token } = machine;
     this.count("locks taken");
-    if (token <= what.token) {
-      const text = `${client.host} got ${what.key} with token ${token} after somebody had ${what.token}`;
-      throw new Violation("tokens of a lock rise", text, this.world.queue.count);
-    }
-    for (const other of what.holders) {
-      if (!this.#isSure(other)) continue;
-      const text = `${client.host} got ${what.key} with token ${token} while ${other.client.host} has it with ${other.machine.token}`;
-      throw new Violation("a lock has one holder", text, this.world.queue.count);
-    }
-    what.token = token;
-    locker.sleptMs = client.sleptMs;
+    if (client.sleptMs === locker.sleptMs || token >= what.token) this.#checkNewHolder(locker);
+    what.token = Math.max(what.token, token);
     what.holders.add(locker);
     this.#work(locker);
     // Some hold it for a few leases, and some die with it.
@@ -145,6 +140,18 @@ export class Lockers extends Callers {
       if (isDying) this.#die(locker);
       else this.#step(locker, () => machine.leave());
     });
+  }
+
+  #checkNewHolder({ client, machine: { token }, what }: Locker): void {
+    if (token <= what.token) {
+      const text = `${client.host} got ${what.key} with token ${token} after somebody had ${what.token}`;
+      throw new Violation("tokens of a lock rise", text, this.world.queue.count);
+    }
+    for (const other of what.holders) {
+      if (!this.#isSure(other)) continue;
+      const text = `${client.host} got ${what.key} with token ${token} while ${other.client.host} has it with ${other.machine.token}`;
+      throw new Violation("a lock has one holder", text, this.world.queue.count);
+    }
   }
 
   #die(locker: Locker): void {
