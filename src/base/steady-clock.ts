@@ -3,11 +3,11 @@
 // Linux' monotonic clock stands still while the machine is suspended (clock_gettime(2), CLOCK_MONOTONIC), and
 // so would every deadline, lease and heartbeat that is measured by it. The system has another clock that runs
 // on, CLOCK_BOOTTIME, but a program reads that one from a file: too dear for each step. So it is asked only
-// when the wall clock has gone ahead of the monotonic one. If the machine slept, it has gone ahead as well;
-// if somebody set the wall clock, it has not. Then this is nobody's sleep, and cluster-time.ts deals with it.
+// when the wall clock has leapt. If the machine slept, both have gone ahead of the monotonic one; if somebody
+// set the wall clock, only that has. Then this is nobody's sleep, and cluster-time.ts deals with it.
 //
-// It is asked as well when the wall clock has gone back, which may hide a sleep. That one is not counted
-// later: stopwatches that were started after it would leap.
+// A wall clock that went back may hide a sleep. That one is never counted: later on it would make stopwatches
+// leap that were started after it.
 
 /** Less is a matter of reading clocks one after the other, or of a time daemon. */
 const AHEAD_MS_MIN = 100;
