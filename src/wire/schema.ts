@@ -409,6 +409,8 @@ const PEER: Schemas<PeerMessage> = {
     floor: count,
     operations: list(decidedOperation, DECIDED_OPERATIONS_MAX),
     others: list(rememberedOperation, DECIDED_OPERATIONS_MAX),
+    isPlain: bool,
+    wasAboveHeld: bool,
   }),
   decide: schema("decide", 62, {
     id,

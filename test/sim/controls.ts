@@ -139,7 +139,8 @@ class PromiseBreaker extends WrappedNode {
       if (effect.kind !== "send" || effect.path !== "peer" || effect.message.kind !== "readReply")
         return effect;
       const promised = { kind: "promised", refusedBy: 0, floor: 0, operations: [], others: [] } as const;
-      return { ...effect, message: { ...effect.message, ...promised } };
+      const marks = { isPlain: false, wasAboveHeld: false };
+      return { ...effect, message: { ...effect.message, ...promised, ...marks } };
     });
   }
 }

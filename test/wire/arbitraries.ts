@@ -480,6 +480,8 @@ export const MESSAGE_ARBITRARIES = {
     floor: count,
     operations: decidedOperations,
     others: fc.array(fc.record({ version: count, number: finite }), { maxLength: 20 }),
+    isPlain: fc.boolean(),
+    wasAboveHeld: fc.boolean(),
   }),
   decide: fc.record({
     kind: kind("decide"),

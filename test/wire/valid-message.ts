@@ -306,6 +306,8 @@ const SHAPES: Readonly<Record<string, Shape>> = {
     floor: count,
     operations,
     others: listOf(shaped({ version: count, number: finite }), 1024),
+    isPlain: boolean,
+    wasAboveHeld: boolean,
   },
   decide: {
     id: uint32,

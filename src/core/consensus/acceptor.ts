@@ -27,6 +27,7 @@ import type {
 import type { Entry } from "../messages/values.ts";
 import { isTooFarAhead } from "../replication/clock.ts";
 import { rememberedOf } from "../replication/decide.ts";
+import { ABOVE_HELD, PLAIN } from "../replication/operations.ts";
 import { isDead, mayBeRepeated, type Replica, type ReplicaParts, wasStored } from "../replication/replica.ts";
 import {
   compareVersions,
@@ -77,7 +78,9 @@ export class Acceptor {
     const slot = slotOfKey(key);
     const floor = store.floor(slot);
     const others = read.status === "ok" ? this.#rememberedOf(request, slot) : NONE;
-    const reply = { refusedBy: 0, floor, operations: NONE, others, ...read, kind: "promised" } as const;
+    const marks = this.#marksOf(request, read.entry);
+    const told = { refusedBy: 0, floor, operations: NONE, others };
+    const reply = { ...told, ...marks, ...read, kind: "promised" } as const;
     if (read.status !== "ok") return reply;
     const held = read.entry?.version ?? floor;
     const promised = promises.mayStore(slot, key, { version, origin }) ? 0 : promises.of(slot, key);
@@ -90,6 +93,17 @@ export class Acceptor {
     // Nobody relies on one that does not count; and it has to take what it is being filled with.
     if (reply.counts) promises.make(slot, key, { version, origin }, now.monoMs);
     return { ...reply, operations: this.operationsOf(read.entry) };
+  }
+
+  #marksOf(
+    { opClient, opSeq }: PromiseRequest,
+    held: Entry | undefined,
+  ): Pick<PromiseReply, "isPlain" | "wasAboveHeld"> {
+    const { operations } = this.#parts;
+    const { version, isCounted } = operations.find(opClient, opSeq);
+    const ofHeld = held === undefined ? 0 : operations.marksOf(held.opClient, held.opSeq, held.version);
+    const ofAsked = isCounted ? operations.marksOf(opClient, opSeq, version) : 0;
+    return { isPlain: (ofHeld & PLAIN) !== 0, wasAboveHeld: (ofAsked & ABOVE_HELD) !== 0 };
   }
 
   /** Shuts out earlier attempts of the further operations as well. */
@@ -170,6 +184,8 @@ export class Acceptor {
     const refusal = this.#replica.refusalOf(request, { from, slot }, now);
     if (refusal !== undefined) return reply(refusal);
     const held = store.head(slot, entry.key);
+    const passedBy = this.#passedBy(message, slot, held);
+    if (passedBy > 0) return reply("newer", passedBy);
     if (held !== undefined && isSameVersion(held, entry)) return reply("stored");
     if (this.#wasStored(entry, counts)) return reply("stored");
     const isAbandoned = purpose === "client" && this.#isAbandoned(message, held);
@@ -193,6 +209,19 @@ export class Acceptor {
     if (isKept) return reply("newer", held.version);
     const heldVersion = Math.max(held?.version ?? 0, cleared, promises.of(slot, entry.key));
     return reply("newer", heldVersion);
+  }
+
+  /**
+   * A version that names an operation which it has replaced (`findings.ts`) may have come here without the
+   * name, by a reader. Whoever was promised something newer since was told that the operation is not known.
+   * That version; 0 for none, and for all other messages.
+   */
+  #passedBy({ entry, operations }: Decide, slot: Slot, held: EntryHead | undefined): number {
+    if (operations.length === 0 || isOfSeveral(entry)) return 0;
+    const { store, promises } = this.#parts;
+    if (!promises.mayStore(slot, entry.key, entry)) return promises.of(slot, entry.key);
+    if (held !== undefined) return compareVersions(held, entry) > 0 ? held.version : 0;
+    return store.floor(slot) > entry.version ? store.floor(slot) : 0;
   }
 
   /**
@@ -239,14 +268,16 @@ export class Acceptor {
     return !isOf(held, entry) && held.version > known.version && isDead({ version, opAttempt }, known);
   }
 
-  #remember({ entry, operations }: Decide, isCounted: boolean, now: Now): void {
+  #remember({ entry, operations, notAfter }: Decide, isCounted: boolean, now: Now): void {
     const { operations: table } = this.#parts;
     const { version, opClient, opSeq, opAttempt } = entry;
-    table.record(opClient, opSeq, { version, attempt: opAttempt, number: rememberedOfAny(entry), isCounted });
+    const marks = notAfter === 0 ? 0 : ABOVE_HELD;
+    const stored = { version, attempt: opAttempt, number: rememberedOfAny(entry), isCounted };
+    table.record(opClient, opSeq, stored, marks);
     if (operations.length === 0) return;
     for (const each of operations) {
       const { attempt, number } = each;
-      table.record(each.opClient, each.opSeq, { version, attempt, number, isCounted });
+      table.record(each.opClient, each.opSeq, { version, attempt, number, isCounted }, marks);
     }
     this.#lists.delete(entry.key);
     this.#lists.set(entry.key, { version, operations, atMs: now.monoMs });

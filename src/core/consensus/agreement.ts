@@ -25,7 +25,7 @@ import { NO_OPERATION } from "../replication/operations.ts";
 import type { Registration, Task, TaskContext } from "../replication/tasks.ts";
 import { isKept, isSameVersion } from "../store/entry.ts";
 import { attemptAbove, type DeadVersions, newestAlive } from "./dead-versions.ts";
-import { type Finding, findingOf } from "./findings.ts";
+import { type Finding, findingOf, isReplaced } from "./findings.ts";
 import { PROMISE_MS } from "./promises.ts";
 
 /**
@@ -41,6 +41,8 @@ export interface Asked {
   readonly operations: readonly RepeatedOperation[];
   /** When the first of them began, in this node's monotonic clock. */
   readonly begunAt: number;
+  /** Whether the first depends on nothing, and answers nothing but that it is done. */
+  readonly isPlain: boolean;
 }
 
 export interface AgreementPlan {
@@ -180,13 +182,15 @@ export class Agreement implements Task, IssueOwner {
     );
     const operations = operationsIn(newest, answers);
     const terms = { operations, replicas, previousList };
-    const findings = (this.#plan.asked?.operations ?? []).map((asked, index) =>
-      findingOf(asked, index, result, terms),
-    );
+    const { asked } = this.#plan;
+    const findings = (asked?.operations ?? []).map((each, index) => findingOf(each, index, result, terms));
     const isDivided = isForgotten || findings.includes("cannotTell");
+    const open = asked?.isPlain === true && findings[0] === "cannotTell" ? asked.operations[0] : undefined;
     if (isDivided && !isComplete && !askedAll) this.#promise(now, true);
     else if (newest === undefined || isForgotten)
       this.#agreed({ entry: undefined, operations: [], findings }, now);
+    else if (open !== undefined && isReplaced(newest, answers, replicas))
+      this.#storeAgain(newest, [{ ...open, number: 0 }], [[], ...findings.slice(1)], now);
     else if (isHeld && !isFirstLacking && this.#dead.size === 0)
       this.#agreed({ entry: newest, operations, findings }, now);
     else this.#storeAgain(newest, operations, findings, now);

@@ -30,7 +30,7 @@ import type { Now } from "../machine.ts";
 import type { Decide } from "../messages/replicas.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { Entry, WriteMode } from "../messages/values.ts";
-import { outcomeOf } from "../replication/decide.ts";
+import { needsCurrent, outcomeOf } from "../replication/decide.ts";
 import { EVERYBODY_MS, Gather, type GatherResult } from "../replication/gather.ts";
 import { Issue, type IssueOwner, type Terms } from "../replication/issue.ts";
 import { NO_OPERATION } from "../replication/operations.ts";
@@ -247,14 +247,15 @@ export class Decision implements IssueOwner {
   #asked(now: Now): Asked | undefined {
     const begunAts = this.#changes.map(({ request }) => knownBegunAt(request.begunAt, now));
     const begunAt = Math.min(now.monoMs, ...begunAts);
-    if (this.#own !== undefined) return { operations: [{ attempt: 1, ...this.#own }], begunAt };
+    if (this.#own !== undefined)
+      return { operations: [{ attempt: 1, ...this.#own }], begunAt, isPlain: false };
     if (!this.#mayBeStored && !this.#isRepeat()) return undefined;
     const operations = this.#changes.map(({ request: { opClient, opSeq, attempt } }) => ({
       opClient,
       opSeq,
       attempt,
     }));
-    return { operations, begunAt };
+    return { operations, begunAt, isPlain: this.#changes.slice(0, 1).every(isPlain) };
   }
 
   #agreed(agreed: Agreed, now: Now): void {
@@ -489,6 +490,10 @@ export class Decision implements IssueOwner {
 /** Whether the change prepares its key for a transaction. */
 export function isPreparing({ request: { change } }: Pick<Change, "request">): boolean {
   return change.type === "put" && isPrepared(change);
+}
+
+function isPlain({ request: { change } }: Change): boolean {
+  return !needsCurrent(change) && !(change.type === "set" && change.wantsVersion);
 }
 
 /**

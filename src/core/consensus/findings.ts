@@ -3,7 +3,9 @@
 // 1. The newest version came of the operation: it is done once a majority holds it.
 // 2. W replicas know it by one version, of this ring or of the one before: it is done, and was overwritten.
 // 3. N - W + 1 replicas do not know it, and would: it was never done, and cannot be any more.
-// 4. Anything else cannot be told. All replicas are asked; where that does not help, the caller hears
+// 4. It depends on nothing, and so does the newest version, which took effect after its call began. Whether
+//    or not it was done, it may count as done just before that one ({@link isReplaced}).
+// 5. Anything else cannot be told. All replicas are asked; where that does not help, the caller hears
 //    "maybe".
 
 import type { MemberId } from "../../base/ids.ts";
@@ -11,6 +13,7 @@ import type { DecidedOperation, RepeatedOperation } from "../messages/replicas.t
 import type { Entry } from "../messages/values.ts";
 import { majorityOf, sourcesNeeded } from "../replication/cluster-view.ts";
 import type { Answer, GatherResult } from "../replication/gather.ts";
+import { isSameVersion } from "../store/entry.ts";
 import { rememberedOfAny } from "./acceptor.ts";
 
 /**
@@ -56,6 +59,23 @@ export function findingOf(
   if (remembered.length === 0 && vouching.length >= sourcesNeeded(replicas)) return undefined;
   const unknowing = vouching.filter((answer) => !isKnowing(answer) && !answer.reply.isNewcomer).length;
   return unknowing >= sourcesNeeded(replicas) ? undefined : "cannotTell";
+}
+
+/**
+ * Case 4, of the first operation that was asked about. After its call began, two replicas that count lacked
+ * the newest version: one that stored the operation, and the node that gave it its version. With up to four
+ * copies no majority had the newest then.
+ *
+ * Another attempt may hear from other replicas that the operation was never done, and write it. So it is done
+ * only once a majority has stored the newest version again, together with its name.
+ */
+export function isReplaced(newest: Entry, answers: readonly Answer[], replicas: number): boolean {
+  const replies = answers.flatMap(({ reply }) => (reply.kind === "promised" ? [reply] : []));
+  return (
+    sourcesNeeded(replicas) <= 2 &&
+    replies.some(({ isPlain, entry }) => isPlain && entry !== undefined && isSameVersion(entry, newest)) &&
+    replies.some(({ wasAboveHeld, known }) => wasAboveHeld && (known?.version ?? 0) <= newest.version)
+  );
 }
 
 /**

@@ -137,6 +137,10 @@ export interface PromiseReply extends Omit<ReadReplicaReply, "kind"> {
    * One for each of the request's `others`. Empty when it has not counted since they began, and cannot tell.
    */
   readonly others: readonly RememberedOperation[];
+  /** The held entry came as a caller's value that depends on nothing. */
+  readonly isPlain: boolean;
+  /** `known` was stored while this replica counted, and a node gave it its version, above all that it held. */
+  readonly wasAboveHeld: boolean;
 }
 
 /**
@@ -170,7 +174,7 @@ export interface Decide {
   readonly baseVersion: number;
   readonly baseOrigin: number;
   readonly hadValue: boolean;
-  /** Empty when the entry names the only one. */
+  /** Those that it stands for; of an entry of one operation at most one that it has replaced. */
   readonly operations: readonly DecidedOperation[];
   readonly notAfter: number;
 }

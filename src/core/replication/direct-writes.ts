@@ -20,7 +20,7 @@
 //    is remembered may be among them.
 
 import { mix32, slotOfKey } from "../../base/hash.ts";
-import type { MemberId, Slot } from "../../base/ids.ts";
+import type { Slot } from "../../base/ids.ts";
 import { DIRECT } from "../capabilities.ts";
 import { ORIGIN_MAX } from "../consensus/prepared.ts";
 import type { ClientHandle, Now } from "../machine.ts";
@@ -30,6 +30,7 @@ import type { Entry } from "../messages/values.ts";
 import { isOfSeveral, isPrepared } from "../store/entry.ts";
 import { isTooFarAhead, stampOf } from "./clock.ts";
 import type { Desk } from "./desk.ts";
+import { NO_MEMBER } from "./replica.ts";
 import { Unconfirmed } from "./unconfirmed.ts";
 
 /** Clients confirm several times a second: what is older than this is not going to be confirmed. */
@@ -42,9 +43,6 @@ const UNCONFIRMED_MAX = 16_384;
  * from the nodes, and what it sets would expire by them.
  */
 const BEHIND_MS_MAX = 1_000;
-
-/** Named as the sender of what a client sends. */
-const NO_MEMBER = "" as MemberId;
 
 /** See the top of the file. */
 export class DirectWrites {

@@ -43,6 +43,13 @@ const NOTHING: KnownOperation = Object.freeze({
   isCounted: false,
 });
 
+// How a version came here, as bits. They tell whether one plain write has replaced another
+// (`consensus/findings.ts`).
+/** As a caller's value that depends on nothing, and not as a copy of one. */
+export const PLAIN = 1;
+/** From a node that gave it above all that it held. A client does not know what is held. */
+export const ABOVE_HELD = 2;
+
 /** In a message about no operation at all. */
 export const NO_OPERATION = Object.freeze({ opClient: 0, opSeq: 0, attempt: 0, begunAt: 0 });
 
@@ -67,6 +74,7 @@ export class OperationTable {
   // Whole from the start: the system gives memory as it is written to, and growing would be a pause.
   readonly #doubles: Float64Array;
   readonly #words: Uint32Array;
+  readonly #marks: Uint8Array;
   readonly #index: Uint32Array;
   #size = 0;
   #newest = NONE;
@@ -76,6 +84,7 @@ export class OperationTable {
     this.#countMax = countMax;
     this.#doubles = new Float64Array((1 + countMax) * DOUBLES);
     this.#words = new Uint32Array((1 + countMax) * WORDS);
+    this.#marks = new Uint8Array(1 + countMax);
     this.#index = new Uint32Array(2 ** Math.ceil(Math.log2(countMax)));
   }
 
@@ -97,6 +106,12 @@ export class OperationTable {
     };
   }
 
+  /** How the operation came here under that version; 0 when it is known by another, or not at all. */
+  marksOf(client: number, seq: number, version: number): number {
+    const record = this.#find(client, seq);
+    return this.#isStoredAs(record, version) ? this.#marks[record]! : 0;
+  }
+
   /** Refuses attempts below `attempt` from now on. */
   fence(client: number, seq: number, attempt: number): void {
     if (attempt === 0) return;
@@ -108,13 +123,14 @@ export class OperationTable {
    * latest attempt: replicas that had it before a later attempt completed it go on telling of it as the first
    * one's.
    */
-  record(client: number, seq: number, stored: Omit<KnownOperation, "fence">): void {
+  record(client: number, seq: number, stored: Omit<KnownOperation, "fence">, marks = 0): void {
     if (client === 0) return;
     const record = this.#findOrAdd(client, seq);
     if (!this.#isStoredAs(record, stored.version)) this.#unstore(record);
     this.#raise(record * WORDS + FENCE, stored.attempt);
     this.#raise(record * WORDS + ATTEMPT, stored.attempt);
     this.#doubles[record * DOUBLES + VERSION] = stored.isCounted ? stored.version : -stored.version;
+    this.#marks[record]! |= marks;
     // What has expired meanwhile comes without its number.
     if (stored.number !== 0) this.#doubles[record * DOUBLES + NUMBER] = stored.number;
   }
@@ -135,6 +151,7 @@ export class OperationTable {
     this.#doubles[record * DOUBLES + VERSION] = 0;
     this.#doubles[record * DOUBLES + NUMBER] = 0;
     this.#words[record * WORDS + ATTEMPT] = 0;
+    this.#marks[record] = 0;
   }
 
   #raise(word: number, attempt: number): void {

@@ -42,7 +42,7 @@ import type { EntryHead, Store } from "../store/store.ts";
 import { type HybridClock, isTooFarAhead, stampOf } from "./clock.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import { rememberedOf } from "./decide.ts";
-import type { KnownOperation, OperationTable } from "./operations.ts";
+import { ABOVE_HELD, type KnownOperation, type OperationTable, PLAIN } from "./operations.ts";
 import type { Outbox } from "./outbox.ts";
 import type { SlotStates } from "./slot-states.ts";
 
@@ -62,6 +62,9 @@ export interface ReplicaParts {
   /** The entry was stored, now or before. */
   onStored(entry: Entry, now: Now): void;
 }
+
+/** Named as the sender of what a client sends. */
+export const NO_MEMBER = "" as MemberId;
 
 /** For so long a write may be repeated. */
 const REPEATED_MS_MAX = 60_000;
@@ -177,7 +180,8 @@ export class Replica {
     }
     promises.stored(entry.key, version);
     const isCounted = slots.counts(slot);
-    operations.record(opClient, opSeq, { version, attempt, number: rememberedOf(entry), isCounted });
+    const stored = { version, attempt, number: rememberedOf(entry), isCounted };
+    operations.record(opClient, opSeq, stored, marksOf(request, from));
     if (request.purpose !== "client") this.copied(entry, slot, now);
     this.#parts.onStored(entry, now);
     return reply;
@@ -319,6 +323,12 @@ export class Replica {
 /** Whether somebody may still repeat what gave the version. */
 export function mayBeRepeated(version: number, { wallMs }: Now): boolean {
   return version >= stampOf(wallMs - REPEATED_MS_MAX);
+}
+
+/** Only what a caller waits for has an end: what a reader writes again has none. */
+function marksOf({ purpose, entry, over, notAfter }: Replicate, from: MemberId): number {
+  if (purpose !== "client" || notAfter === 0 || over !== entry.version - 1) return 0;
+  return (entry.value === undefined ? 0 : PLAIN) | (from === NO_MEMBER ? 0 : ABOVE_HELD);
 }
 
 // What follows looks at what is known of an entry's operation. Of no operation (client 0) nothing is known:
