@@ -45,7 +45,8 @@ const mix = { get: 60, set: 30, delete: 5, increment: cache === undefined ? 0 : 
 const load = new LoadGenerator(target, { ...LOAD, seed, mix });
 await load.fill();
 load.start();
-const promises = cache === undefined ? undefined : keepPromises(cache, orders.name);
+const other = orders.name === "old" ? "new" : "old";
+const promises = cache === undefined ? undefined : keepPromises(cache, orders.name, other);
 
 process.on("disconnect", () => process.exit());
 process.on("message", (question) => void answer(question as "report" | "end"));

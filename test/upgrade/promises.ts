@@ -42,8 +42,12 @@ const VALUES: Readonly<Record<string, unknown>> = {
   set: new Set([1, "two"]),
 };
 
-/** Keeps trying until it is stopped. */
-export function keepPromises(cache: Cache, name: string) {
+/**
+ * Keeps trying until it is stopped.
+ *
+ * @param other The client whose values it reads
+ */
+export function keepPromises(cache: Cache, name: string, other: string) {
   let isOver = false;
   let calls = 0;
   let broken: string[] = [];
@@ -59,13 +63,19 @@ export function keepPromises(cache: Cache, name: string) {
     }
   };
 
+  const kinds = Object.keys(VALUES);
+  /** What the other client has not written yet, for all this one knows. */
+  const unseen = new Set(kinds.map((kind) => `${other}/values/${kind}`));
   const values = async (turn: number): Promise<void> => {
-    const kinds = Object.keys(VALUES);
     const kind = kinds[turn % kinds.length]!;
-    const key = `values/${kind}`;
-    must(await cache.set(key, VALUES[kind]), `${key} was not set`);
-    const held = await cache.get(key);
-    must(isDeepStrictEqual(held, VALUES[kind]), `${key} is ${JSON.stringify(held)?.slice(0, 100)}`);
+    const own = `${name}/values/${kind}`;
+    must(await cache.set(own, VALUES[kind]), `${own} was not set`);
+    for (const key of [own, `${other}/values/${kind}`]) {
+      const held = await cache.get(key);
+      if (held === undefined && unseen.has(key)) continue;
+      unseen.delete(key);
+      must(isDeepStrictEqual(held, VALUES[kind]), `${key} is ${JSON.stringify(held)?.slice(0, 100)}`);
+    }
   };
 
   const conditions = async (turn: number): Promise<void> => {
@@ -118,6 +128,7 @@ export function keepPromises(cache: Cache, name: string) {
     async stop(): Promise<void> {
       isOver = true;
       await all;
+      must(unseen.size === 0, `${[...unseen].join(", ")} never came`);
     },
   };
 }
