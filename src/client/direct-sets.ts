@@ -169,8 +169,6 @@ export class DirectSets {
   #lastSeq = 0;
   /** Who has anything to be confirmed, and which sets others lack that this one has. */
   readonly #lacking = new Map<NodeLink, number[]>();
-  /** How many were named on each link: by that its node notices when a message with names was lost. */
-  readonly #namedCounts = new Map<NodeLink, number>();
 
   constructor(parts: DirectSetsParts) {
     this.#parts = parts;
@@ -324,7 +322,6 @@ export class DirectSets {
   linkDown(link: NodeLink, now: Now, out: ClientEffect[]): void {
     this.#time.forget(link.address);
     this.#lacking.delete(link);
-    this.#namedCounts.delete(link);
     for (const set of this.#sets) {
       if ((set.waiting & bitOf(set, link)) !== 0) this.#answered(set, link, REFUSED, now, out);
     }
@@ -432,9 +429,8 @@ export class DirectSets {
   }
 
   #tell(link: NodeLink, upTo: number, lacking: readonly number[], out: ClientEffect[]): void {
-    const namedBefore = this.#namedCounts.get(link) ?? 0;
-    if (lacking.length > 0) this.#namedCounts.set(link, namedBefore + lacking.length);
-    const message = { kind: "confirm", id: 0, upTo, lacking, namedBefore } as const;
+    const message = { kind: "confirm", id: 0, upTo, lacking, namedBefore: link.namedCount } as const;
+    link.namedCount += lacking.length;
     out.push({ kind: "send", address: link.address, message });
   }
 

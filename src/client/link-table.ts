@@ -363,8 +363,7 @@ export class LinkTable {
     out.push({ kind: "drop", address: link.address });
     this.#up.splice(this.#up.indexOf(link), 1);
     link.phase = phase;
-    link.isResting = false;
-    link.clock.reset();
+    link.disconnected();
   }
 
   #ping(link: NodeLink, now: Now, out: ClientEffect[]): void {
@@ -385,11 +384,10 @@ export class LinkTable {
     const wasUp = link.phase === "up";
     if (wasUp) this.#up.splice(this.#up.indexOf(link), 1);
     link.phase = link.isStanding ? "waiting" : "unused";
-    link.isResting = false;
     link.failure = failure;
     link.failedMs = now.monoMs;
     link.isResponsive = true;
-    link.clock.reset();
+    link.disconnected();
     // Half to the whole of the current pause: clients that lost the same node do not come back in step.
     link.nextMs = now.monoMs + link.backoffMs * (0.5 + this.#prng.float() / 2);
     link.backoffMs = Math.min(this.#timing.redialMsMax, link.backoffMs * 2);

@@ -79,6 +79,8 @@ export class NodeLink {
   readonly latency: SlowLatency;
   readonly meanLatency = new MeanLatency();
   readonly answerBytes = new AnswerBytes();
+  /** Lacking sets that were named on this connection: by that its node notices when names were lost. */
+  namedCount = 0;
   /** The group of reads that is being put together in this step; `undefined` between steps. */
   openGroup: ReadGroup | undefined;
 
@@ -88,6 +90,13 @@ export class NodeLink {
     this.nextMs = nowMs;
     this.backoffMs = timing.redialMsMin;
     this.latency = new SlowLatency(timing.attemptMsStart / 4);
+  }
+
+  /** The connection is over: the next one begins without what was true of it. */
+  disconnected(): void {
+    this.isResting = false;
+    this.namedCount = 0;
+    this.clock.reset();
   }
 
   /** Whether the node knows what the request needs. */

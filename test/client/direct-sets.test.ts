@@ -1,6 +1,7 @@
 // Sets that the client sends to all replicas of their key itself.
 
 import { describe, expect, test } from "vitest";
+import type { RingId } from "../../src/base/ids.ts";
 import type { Replicate, ReplicateReply } from "../../src/core/messages/replicas.ts";
 import type { WriteRequest } from "../../src/core/messages/requests.ts";
 import { failure, Harness, type ScriptedNode } from "./core-harness.ts";
@@ -326,6 +327,27 @@ describe("ClientCore with sets of its own", () => {
 
     expect(requestsTo(first, "confirm").at(-1)).toMatchObject({ lacking: [], namedBefore: 1 });
     expect(requestsTo(second, "confirm").at(-1)).toMatchObject({ lacking: [], namedBefore: 0 });
+  });
+
+  test("counts those names from nothing on a connection that it has made anew", () => {
+    const harness = connected({ nodes: 3 });
+    const [first, , third] = harness.replicasOf("k") as [ScriptedNode, ScriptedNode, ScriptedNode];
+    const { answer } = third;
+    third.answer = () => undefined;
+    harness.set("k");
+    harness.advance(600);
+    third.answer = answer;
+    const puzzling = { kind: "topologyNews", members: [], gone: [], suspect: [], dead: [] } as const;
+    const message = { ...puzzling, ringId: "0123456789abcdef" as RingId };
+    harness.feed({ kind: "message", address: first.address, message });
+    harness.advance(10_000);
+
+    harness.set("k");
+    harness.advance(1_000);
+
+    const confirms = requestsTo(first, "confirm");
+    expect(confirms.flatMap(({ lacking }) => lacking)).toHaveLength(1);
+    expect(confirms.at(-1)).toMatchObject({ namedBefore: 0 });
   });
 
   test("is quiet when everything is confirmed", () => {
