@@ -139,7 +139,7 @@ export interface PromiseReply extends Omit<ReadReplicaReply, "kind"> {
   readonly others: readonly RememberedOperation[];
   /** The held entry came as a caller's value that depends on nothing. */
   readonly isPlain: boolean;
-  /** `known` was stored while this replica counted, and a node gave it its version, above all that it held. */
+  /** This replica counted when it stored `known`, whose version a node gave above all that it held. */
   readonly wasAboveHeld: boolean;
 }
 
