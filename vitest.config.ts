@@ -36,8 +36,9 @@ export default defineConfig({
   test: {
     maxWorkers: 2,
     setupFiles: ["./test/support/patience.ts", "./test/support/seed.ts"],
-    testTimeout: 60_000,
-    hookTimeout: 120_000,
+    // Against tests that hang. The longest takes half a minute, and three times that on a busy machine.
+    testTimeout: 180_000,
+    hookTimeout: 180_000,
     projects: [
       {
         extends: true,

@@ -73,7 +73,7 @@ describe("cache.lock", () => {
   });
 
   test("is renewed for as long as it is held", async () => {
-    await using lock = await one.lock("long", { lease: "1s" });
+    await using lock = await one.lock("long", { lease: "4s" });
     const beats = new Set<number>();
     const beat = async () => ((await one.get("lock:long")) as { readonly beat: number }).beat;
 

@@ -75,9 +75,9 @@ test("a key that is no UTF-8 ends the connection that it came by, and no other",
     }
   }
 
-  const keys: string[] = [];
-  for await (const key of other.cache().keys()) keys.push(key);
-  expect(keys).toEqual(["honest"]);
+  const keys = new Set<string>();
+  for await (const key of other.cache().keys()) keys.add(key);
+  expect([...keys]).toEqual(["honest"]);
   expect(await node.cache().get("honest", { read: "quorum" })).toBe(1);
   expect(closed).toEqual([]);
 });

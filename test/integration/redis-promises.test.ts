@@ -1,10 +1,10 @@
 // Promises of the Redis door about bounds, transactions and values of the SDK, over real connections.
 
-import { mkdtempSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { EmbeddedNode } from "../../src/index.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 import { userEntry } from "../../src/server/users.ts";
@@ -237,7 +237,9 @@ describe("The Redis door", () => {
 });
 
 test("SETBIT, which answers with what was there, needs the class read as well", async () => {
-  const usersFile = join(mkdtempSync(join(tmpdir(), "ringhold-promises-")), "users.json");
+  const folder = mkdtempSync(join(tmpdir(), "ringhold-promises-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const usersFile = join(folder, "users.json");
   const secret = "the secret of the writer";
   const writer = userEntry("writer", [secret], { classes: ["write"], prefixes: [""] });
   writeFileSync(usersFile, JSON.stringify({ users: [writer] }));

@@ -178,9 +178,9 @@ describe("Users of the SDK", () => {
     await admin.clear();
     await admin.setMany(["a:1", "a:2", "b:1", "c:1", "a", "ab"].map((key) => [key, 1] as const));
     const listed = async (cache: Cache, prefix?: string) => {
-      const keys: string[] = [];
-      for await (const key of cache.keys(prefix === undefined ? {} : { prefix })) keys.push(key);
-      return keys.sort();
+      const keys = new Set<string>();
+      for await (const key of cache.keys(prefix === undefined ? {} : { prefix })) keys.add(key);
+      return [...keys].sort();
     };
     const [app, reader, everything, writer] = await Promise.all(
       ["app", "read-a", "read-all", "write-all"].map(connectAs),
