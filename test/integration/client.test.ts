@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type Cache, connect, type EmbeddedNode, type NodeOptions, startNode } from "../../src/index.ts";
 import { closedAddress } from "../support/closed-address.ts";
+import { expectListed } from "../support/listed.ts";
 
 const nodes: EmbeddedNode[] = [];
 const caches: Cache[] = [];
@@ -42,17 +43,6 @@ async function connectTo(cluster: readonly EmbeddedNode[]): Promise<Cache> {
 
 function waitFor(isTrue: () => boolean): Promise<void> {
   return vi.waitFor(() => expect(isTrue()).toBe(true), { timeout: 90_000, interval: 20 });
-}
-
-/** While a node is slow, as on a busy machine, several replicas are asked, and keys come twice. */
-async function expectListed(list: () => AsyncIterable<string>, keys: readonly string[]): Promise<void> {
-  const listed = async () => {
-    const found: string[] = [];
-    for await (const key of list()) found.push(key);
-    return found;
-  };
-  expect(new Set(await listed())).toEqual(new Set(keys));
-  await vi.waitFor(async () => expect(await listed()).toHaveLength(keys.length));
 }
 
 describe("Cache on real nodes", () => {

@@ -7,6 +7,7 @@ import { clientIdentity } from "../../src/io/link.ts";
 import { encodeFrame } from "../../src/wire/codec.ts";
 import { FIRST_TRY } from "../first-try.ts";
 import { closeAll, connectGreeted, type RawSocket } from "../io/link-fixture.ts";
+import { expectListed } from "../support/listed.ts";
 
 const nodes: EmbeddedNode[] = [];
 /** Why links between nodes were closed. */
@@ -75,9 +76,7 @@ test("a key that is no UTF-8 ends the connection that it came by, and no other",
     }
   }
 
-  const keys = new Set<string>();
-  for await (const key of other.cache().keys()) keys.add(key);
-  expect([...keys]).toEqual(["honest"]);
+  await expectListed(() => other.cache().keys(), ["honest"]);
   expect(await node.cache().get("honest", { read: "quorum" })).toBe(1);
   expect(closed).toEqual([]);
 });

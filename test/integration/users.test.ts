@@ -10,6 +10,7 @@ import { type Cache, CacheError, connect, type EmbeddedNode, startNode } from ".
 import { sendCommand } from "../../src/local/node-command.ts";
 import { askNode } from "../../src/local/node-http.ts";
 import { userEntry } from "../../src/server/users.ts";
+import { expectListed, listed } from "../support/listed.ts";
 import { RawRedis } from "../support/raw-redis.ts";
 
 const SECRET = "the secret of the whole cluster";
@@ -176,23 +177,19 @@ describe("Users of the SDK", () => {
 
   test("are shown only the keys that they may know of, and count and clear nothing but all keys", async () => {
     await admin.clear();
-    await admin.setMany(["a:1", "a:2", "b:1", "c:1", "a", "ab"].map((key) => [key, 1] as const));
-    const listed = async (cache: Cache, prefix?: string) => {
-      const keys = new Set<string>();
-      for await (const key of cache.keys(prefix === undefined ? {} : { prefix })) keys.add(key);
-      return [...keys].sort();
-    };
+    const keys = ["a:1", "a:2", "b:1", "c:1", "a", "ab"];
+    await admin.setMany(keys.map((key) => [key, 1] as const));
     const [app, reader, everything, writer] = await Promise.all(
       ["app", "read-a", "read-all", "write-all"].map(connectAs),
     );
 
-    expect(await listed(app!)).toEqual(["a:1", "a:2", "b:1"]);
-    expect(await listed(app!, "a")).toEqual(["a:1", "a:2"]);
-    expect(await listed(app!, "a:2")).toEqual(["a:2"]);
-    expect(await listed(app!, "c")).toEqual([]);
-    expect(await listed(reader!)).toEqual(["a:1", "a:2"]);
-    expect(await listed(everything!)).toHaveLength(6);
-    expect(await outcomeOf(listed(writer!))).toBe("forbidden");
+    await expectListed(() => app!.keys(), ["a:1", "a:2", "b:1"]);
+    await expectListed(() => app!.keys({ prefix: "a" }), ["a:1", "a:2"]);
+    await expectListed(() => app!.keys({ prefix: "a:2" }), ["a:2"]);
+    await expectListed(() => app!.keys({ prefix: "c" }), []);
+    await expectListed(() => reader!.keys(), ["a:1", "a:2"]);
+    await expectListed(() => everything!.keys(), keys);
+    expect(await outcomeOf(listed(writer!.keys()))).toBe("forbidden");
     expect([await outcomeOf(app!.size()), await outcomeOf(app!.clear())]).toEqual(["forbidden", "forbidden"]);
     expect([await everything!.size(), await outcomeOf(everything!.clear())]).toEqual([6, "forbidden"]);
     expect(await admin.size()).toBe(6);
