@@ -9,7 +9,8 @@
 //    before the moment at which the next one is sent because of silence: one that sat in a paused node cannot
 //    start after the client has moved on.
 // 2. No link has more attempts under way than its window (window.ts), but for its first. The calls behind
-//    them wait in the link's queue, and go on when there is room.
+//    them wait in the link's queue, and go on when there is room. Attempts that wait for other clients do not
+//    count, or they would hold up calls that the node could answer at once; only their bytes are bounded.
 
 import type { Alarms } from "../base/alarms.ts";
 import type { IdTable } from "../base/id-table.ts";
@@ -103,7 +104,8 @@ export class Attempts {
     const attempt: Attempt = { id, call, number: call.attemptCount, link, sentMs: now.monoMs, bytes };
     call.addAttempt(attempt);
     this.#table.add(id, attempt);
-    link.sent(bytes, now.monoMs);
+    if (waitsForOthers(request)) link.sentAside(bytes, now.monoMs);
+    else link.sent(bytes, now.monoMs);
     // A read may still be answered late; a write must not start when the client has moved on.
     const notAfter = link.clock.toRemoteMs(request.kind === "get" ? call.deadlineMs : untilMs);
     const message = buildRequest(call, id, {
@@ -279,8 +281,12 @@ export class Attempts {
 
   /** The attempt needs no answer any more. */
   end(attempt: Attempt, now: Now, out: ClientEffect[]): void {
-    attempt.call.removeAttempt(attempt);
-    this.#release(attempt.id, attempt.link, attempt.bytes, now, out);
+    const { id, call, link, bytes } = attempt;
+    call.removeAttempt(attempt);
+    this.#table.delete(id);
+    if (waitsForOthers(call.request)) link.releaseAside(bytes);
+    else link.release(bytes);
+    this.roomOn(link, now, out);
   }
 
   /** Its room is free for others: who waits for it goes on. */
@@ -308,6 +314,10 @@ export class Attempts {
 /** Whether the call is a write that depends on what is there. */
 export function isDependent(request: CallRequest): boolean {
   return request.kind === "write" && needsCurrent(request.change);
+}
+
+function waitsForOthers(request: CallRequest): boolean {
+  return (request.kind === "await" || request.kind === "claim") && request.waitMs > 0;
 }
 
 /** What the node takes beside its own work: it may wait for what another client does. */

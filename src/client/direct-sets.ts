@@ -230,7 +230,7 @@ export class DirectSets {
     this.#weather.sent(sentMs);
     for (const link of links) {
       if (link === links[0]) link.sent(bytes, sentMs);
-      else link.sentCopy(bytes, sentMs);
+      else link.sentAside(bytes, sentMs);
       const notAfter = link.clock.toRemoteMs(endMs);
       const message = { kind: "replicate", id, ringId, purpose: "client", entry, over, notAfter } as const;
       out.push({ kind: "send", address: link.address, message });
@@ -339,7 +339,7 @@ export class DirectSets {
     const bit = bitOf(set, link);
     set.waiting &= ~bit;
     if (bit === FIRST) link.release(set.bytes);
-    else link.releaseCopy(set.bytes);
+    else link.releaseAside(set.bytes);
   }
 
   #progress(set: DirectSet, trouble: Trouble, now: Now, out: ClientEffect[]): void {

@@ -125,15 +125,15 @@ export class NodeLink {
   }
 
   /**
-   * A copy is sent here of a set that another node answers for. A coordinator would send it as well, and ask
-   * nobody whether there is room: the window, and what is known of the node's speed, are for its own calls.
+   * Something is sent here that takes no room in the window and tells nothing of the node's speed: a copy of a
+   * set that another node answers for, or a request that waits for other clients.
    */
-  sentCopy(bytes: number, nowMs: number): void {
+  sentAside(bytes: number, nowMs: number): void {
     this.usedMs = nowMs;
     this.bytesInFlight += bytes;
   }
 
-  releaseCopy(bytes: number): void {
+  releaseAside(bytes: number): void {
     this.bytesInFlight -= bytes;
   }
 

@@ -46,7 +46,7 @@ export class StandingQueues {
     // was.
     if (oldest === undefined || oldest.queuedAfter === this.frames) return false;
     if (nowMs - oldest.queuedSinceMs < QUEUE_MS_MAX) return false;
-    return window.isOverloaded(nowMs) || window.drainMs(queue.size) > (deadlineMs - nowMs) / 4;
+    return window.isOverloaded(nowMs) || window.drainMs(queue.size, nowMs) > (deadlineMs - nowMs) / 4;
   }
 
   /** The error of a call that its first replica has no room for; `undefined` when it has. */

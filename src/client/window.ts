@@ -9,9 +9,10 @@
 // counts once per round trip: what was sent before the last decrease says nothing of the window after it.
 
 /**
- * Calls under way to begin with: more than a closed loop of a few hundred callers has on one of its nodes.
+ * Calls under way to begin with; each round trip doubles them. A node that has just started answers hundreds at
+ * once too late, and their repeats keep it from catching up.
  */
-const START = 1_024;
+const START = 32;
 /**
  * The floor: on the slowest machine as many as keep a frame worth sending; the node's own bounds do the rest.
  */
@@ -45,6 +46,7 @@ export class Window {
   #size = START;
   /** Below it the window grows by one per answer, above it by {@link INCREASE} per round trip. */
   #threshold = WINDOW_MAX;
+  #grownMs = Number.NEGATIVE_INFINITY;
   #cutMs = Number.NEGATIVE_INFINITY;
   #signMs = Number.NEGATIVE_INFINITY;
   #baseMs = Number.POSITIVE_INFINITY;
@@ -68,8 +70,10 @@ export class Window {
   }
 
   /** Milliseconds until as many calls as this have been answered, as things go now. */
-  drainMs(calls: number): number {
-    return (calls * this.#answerMs) / this.#size;
+  drainMs(calls: number, nowMs: number): number {
+    const windows = calls / this.#size;
+    const isDoubling = this.#size < this.#threshold && nowMs - this.#grownMs < this.baseMs + GROWTH_MS;
+    return this.#answerMs * (isDoubling ? Math.log2(1 + windows) : windows);
   }
 
   /**
@@ -97,7 +101,7 @@ export class Window {
         nowMs,
       );
     // A window that is not used has proved nothing.
-    else if (excessMs < GROWTH_MS && 2 * inFlight >= this.#size) this.#grow();
+    else if (excessMs < GROWTH_MS && 2 * inFlight >= this.#size) this.#grow(nowMs);
   }
 
   /** The node refused a call because it has too much to do. */
@@ -111,7 +115,8 @@ export class Window {
     this.#cut(sentMs, AFTER_REFUSAL, nowMs);
   }
 
-  #grow(): void {
+  #grow(nowMs: number): void {
+    this.#grownMs = nowMs;
     this.#size = Math.min(
       WINDOW_MAX,
       this.#size + (this.#size < this.#threshold ? 1 : INCREASE / this.#size),

@@ -76,3 +76,18 @@ test.each([
   const failed = calls.map((id) => harness.result(id)).filter((result) => result instanceof Error);
   expect(failed.map(({ message }) => message)).toEqual([]);
 });
+
+test.each([
+  { kind: "await", tag: 1, waitMs: 500 },
+  { kind: "claim", isEarly: false, waitMs: 400 },
+] as const)("ClientCore holds no call up for those that wait for other clients ($kind)", (waiting) => {
+  const harness = Harness.connected({ nodes: 1, replicas: 1 });
+  harness.nodes[0]!.answer = ({ kind }) => (kind === waiting.kind ? undefined : 0);
+  for (let index = 0; index < 2_000; index++) harness.call({ ...waiting, key: `wanted ${index}` }, 5_000);
+
+  const read = harness.get("other");
+  harness.advance(10);
+
+  expect(harness.requestsOf("wanted 1999")).toHaveLength(1);
+  expect(harness.result(read)).toMatchObject({ kind: "got" });
+});

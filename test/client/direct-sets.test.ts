@@ -213,7 +213,7 @@ describe("ClientCore with sets of its own", () => {
     const atOnce = requestsTo(first!, "replicate").length;
     harness.advance(50);
 
-    expect([together, atOnce]).toEqual([0, 1_024]);
+    expect([together, atOnce]).toEqual([0, 32]);
     expect(requestsTo(first!, "replicate")).toHaveLength(callIds.length);
     expect(writesIn(harness)).toEqual([]);
     for (const callId of callIds) expect(harness.result(callId)).toMatchObject({ kind: "written" });

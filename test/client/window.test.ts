@@ -28,13 +28,14 @@ describe("Window", () => {
     const window = new Window();
     const { size } = window;
 
-    for (let call = 0; call < 1_000; call++) window.answered(call, 20, call + 2);
+    for (let call = 0; call < 1_000; call++) window.answered(call, 10, call + 2);
 
     expect(window.size).toBe(size);
   });
 
   test("shrinks once for all that was sent before the last cut", () => {
     const window = new Window();
+    rounds(window, 3, 2);
     const { size } = window;
 
     for (let call = 0; call < 50; call++) window.refused(10, 20);
@@ -91,13 +92,23 @@ describe("Window", () => {
     expect(window.size).toBe(16);
   });
 
+  test("counts on its doubling for a queue, while answers come and none is a sign of too much", () => {
+    const window = new Window();
+    rounds(window, 4, 10);
+
+    expect(window.drainMs(7 * window.size, 51)).toBeCloseTo(30, 0);
+    expect(window.drainMs(7 * window.size, 100)).toBeCloseTo(70, 0);
+    window.refused(50, 51);
+    expect(window.drainMs(7 * window.size, 51)).toBeCloseTo(70, 0);
+  });
+
   test("tells how long a queue takes, and for half a second that the node refused", () => {
     const window = new Window();
-    rounds(window, 1, 10);
+    rounds(window, 3, 10);
 
     window.refused(20, 21);
 
-    expect(window.drainMs(window.size)).toBeGreaterThan(8);
+    expect(window.drainMs(window.size, 21)).toBeGreaterThan(8);
     expect([window.isOverloaded(520), window.isOverloaded(521)]).toEqual([true, false]);
   });
 });
