@@ -362,4 +362,10 @@ export const REGRESSIONS: readonly Regression[] = [
     cause:
       "a client named a set that a replica lacked, that message was lost, and the next one confirmed the set",
   },
+  {
+    scenario: "swarm",
+    seed: 9000161,
+    cause:
+      "a node that had met only one other clock followed its own when that leapt ahead, and took what was prepared for a transaction for forgotten",
+  },
 ];

@@ -105,8 +105,9 @@ export class ClockWatch {
 
   /**
    * What the cluster's clocks say is to be added to this node's. Of two clocks that differ nobody can say
-   * which is wrong. But two that agree are all that a ring of two has. And one that has leapt shows one time
-   * and remembers another, and a second clock tells which is right.
+   * which is wrong. But two that agree are all that a ring of two has, and all that a process has that has
+   * waited for a third in vain: it serves by that time, and must hold on to it when its clock jumps. And one
+   * that has leapt shows one time and remembers another, and a second clock tells which is right.
    */
   #measuredMs(): number | undefined {
     const { time, heartbeats, clockSkewMsMax } = this.#parts;
@@ -115,7 +116,8 @@ export class ClockWatch {
     if (middleMs !== undefined && (isAwaited || this.#isAgreed(middleMs))) return middleMs;
     const isNear = (skewMs: number, otherMs: number) => Math.abs(skewMs - otherMs) <= clockSkewMsMax;
     const skewsMs = heartbeats.skewsMs();
-    if (this.#ringSize() === 2 && skewsMs.some((skewMs) => isNear(skewMs, 0))) return 0;
+    const areTwoEnough = this.#ringSize() === 2 || (this.#hasWaited && !this.#isCompared);
+    if (areTwoEnough && skewsMs.some((skewMs) => isNear(skewMs, 0))) return 0;
     if (!time.isInDoubt) return undefined;
     return skewsMs.find((skewMs) => isNear(skewMs, 0) || isNear(skewMs, time.addedMs));
   }

@@ -191,6 +191,19 @@ describe("ClockWatch", () => {
       expect(time.at(leapt(200))).toEqual(expected);
     });
 
+    test("keeps the time from before when it has only ever had one other clock of three", () => {
+      const { watch, measured, time } = makeWatch();
+      measured.skewsMs = [30];
+      for (let round = 0; round < 20; round++) watch.review();
+      time.at(leapt(1_100));
+
+      measured.skewsMs = [-HOUR_MS];
+      watch.heard();
+
+      expect(time.at(leapt(5_000))).toEqual(at(5_000));
+      expect(watch.writeObstacle(leapt(5_000))).toMatch("too far");
+    });
+
     test("believes no single clock that shows neither", () => {
       const { watch, measured } = afterLeap();
 
