@@ -10,7 +10,7 @@
 //    start after the client has moved on.
 // 2. No link has more attempts under way than its window (window.ts), but for its first. The calls behind
 //    them wait in the link's queue, and go on when there is room. Attempts that wait for other clients do not
-//    count, or they would hold up calls that the node could answer at once; only their bytes are bounded.
+//    count, or they would hold up calls that the node could answer at once. The node bounds them.
 
 import type { Alarms } from "../base/alarms.ts";
 import type { IdTable } from "../base/id-table.ts";

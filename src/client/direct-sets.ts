@@ -251,7 +251,7 @@ export class DirectSets {
       if (link?.phase !== "up" || !link.isResponsive || !view.isWell(id) || !link.can(DIRECT))
         return undefined;
       const isFree =
-        index === 0 ? link.hasRoom(bytes) && !table.isSpared(link, nowMs) : link.hasRoomForCopy(bytes);
+        index === 0 ? link.hasRoom(bytes) && !table.isSpared(link, nowMs) : link.hasRoomAside(bytes);
       if (!isFree) return undefined;
       links[index] = link;
     }

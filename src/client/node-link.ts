@@ -151,10 +151,10 @@ export class NodeLink {
   /** Whether there is room for an attempt that weighs so much. A link always takes one, however large. */
   hasRoom(bytes: number): boolean {
     if (this.inFlight === 0) return true;
-    return this.inFlight < this.window.size && this.hasRoomForCopy(bytes);
+    return this.inFlight < this.window.size && this.hasRoomAside(bytes);
   }
 
-  hasRoomForCopy(bytes: number): boolean {
+  hasRoomAside(bytes: number): boolean {
     return this.bytesInFlight + bytes <= this.#timing.linkBytesMax;
   }
 
