@@ -125,8 +125,8 @@ export class NodeLink {
   }
 
   /**
-   * Something is sent here that takes no room in the window and tells nothing of the node's speed: a copy of a
-   * set that another node answers for, or a request that waits for other clients.
+   * Something is sent here that takes no room in the window and tells nothing of the node's speed: a copy of
+   * a set that another node answers for, or a request that waits for other clients.
    */
   sentAside(bytes: number, nowMs: number): void {
     this.usedMs = nowMs;

@@ -9,10 +9,15 @@
 // counts once per round trip: what was sent before the last decrease says nothing of the window after it.
 
 /**
- * Calls under way to begin with; each round trip doubles them. A node that has just started answers hundreds at
- * once too late, and their repeats keep it from catching up.
+ * Calls under way to begin with: more than a closed loop of a few hundred callers has on one of its nodes.
  */
-const START = 32;
+const START = 1_024;
+/**
+ * But no more than these, and one for each answer that has come soon. A node that has just started answers
+ * hundreds at once too late, and their repeats keep it from catching up. The window itself does not begin so
+ * low, or one cut would leave a far node with little for a long time.
+ */
+const UNPROVEN = 32;
 /**
  * The floor: on the slowest machine as many as keep a frame worth sending; the node's own bounds do the rest.
  */
@@ -44,6 +49,7 @@ const OVERLOAD_MS = 500;
 /** See the top of the file. Fed with monotonic milliseconds. */
 export class Window {
   #size = START;
+  #proven = UNPROVEN;
   /** Below it the window grows by one per answer, above it by {@link INCREASE} per round trip. */
   #threshold = WINDOW_MAX;
   #grownMs = Number.NEGATIVE_INFINITY;
@@ -56,7 +62,11 @@ export class Window {
 
   /** Calls that may be under way, from 16 to 8,192. */
   get size(): number {
-    return Math.floor(this.#size);
+    return Math.floor(this.#room());
+  }
+
+  #room(): number {
+    return Math.min(this.#size, this.#proven);
   }
 
   /** What an unloaded answer takes, at most 200 ms. */
@@ -71,8 +81,8 @@ export class Window {
 
   /** Milliseconds until as many calls as this have been answered, as things go now. */
   drainMs(calls: number, nowMs: number): number {
-    const windows = calls / this.#size;
-    const isDoubling = this.#size < this.#threshold && nowMs - this.#grownMs < this.baseMs + GROWTH_MS;
+    const windows = calls / this.#room();
+    const isDoubling = this.#room() < this.#threshold && nowMs - this.#grownMs < this.baseMs + GROWTH_MS;
     return this.#answerMs * (isDoubling ? Math.log2(1 + windows) : windows);
   }
 
@@ -100,8 +110,7 @@ export class Window {
         Math.max(AFTER_DELAY_MIN, Math.min(AFTER_DELAY_MAX, DELAY_MS / (excessMs - ownMs))),
         nowMs,
       );
-    // A window that is not used has proved nothing.
-    else if (excessMs < GROWTH_MS && 2 * inFlight >= this.#size) this.#grow(nowMs);
+    else if (excessMs < GROWTH_MS) this.#grow(inFlight, nowMs);
   }
 
   /** The node refused a call because it has too much to do. */
@@ -115,7 +124,11 @@ export class Window {
     this.#cut(sentMs, AFTER_REFUSAL, nowMs);
   }
 
-  #grow(nowMs: number): void {
+  #grow(inFlight: number, nowMs: number): void {
+    const isUsed = 2 * inFlight >= this.#room();
+    this.#proven = Math.min(WINDOW_MAX, this.#proven + 1);
+    // A window that is not used says nothing of a larger one.
+    if (!isUsed) return;
     this.#grownMs = nowMs;
     this.#size = Math.min(
       WINDOW_MAX,

@@ -12,6 +12,13 @@ function rounds(window: Window, count: number, answerMs: number, fromMs = 0): nu
   return nowMs;
 }
 
+/** One whose node has answered many calls soon, one at a time. */
+function quiet(): Window {
+  const window = new Window();
+  for (let call = 0; call < 2_000; call++) window.answered(0, 1, 3);
+  return window;
+}
+
 describe("Window", () => {
   test("doubles per round trip until the first sign of too much, up to its ceiling", () => {
     const window = new Window();
@@ -24,18 +31,31 @@ describe("Window", () => {
     expect(window.size).toBe(WINDOW_MAX);
   });
 
-  test("does not grow while it is not used", () => {
+  test("begins with 32, and grows to no more than 1,024 while it is not used", () => {
+    expect([new Window().size, quiet().size]).toEqual([32, 1_024]);
+  });
+
+  test("does not grow while answers are late", () => {
     const window = new Window();
-    const { size } = window;
+    window.answered(0, 1, 2);
 
-    for (let call = 0; call < 1_000; call++) window.answered(call, 10, call + 2);
+    rounds(window, 5, 60, 2);
 
-    expect(window.size).toBe(size);
+    expect(window.size).toBe(33);
+  });
+
+  test("counts on its doubling for a queue, while answers come and none is a sign of too much", () => {
+    const window = new Window();
+    rounds(window, 6, 10);
+
+    expect(window.drainMs(7 * window.size, 61)).toBeCloseTo(30, 0);
+    expect(window.drainMs(7 * window.size, 120)).toBeCloseTo(70, 0);
+    for (const sentMs of [60, 62]) window.refused(sentMs, sentMs + 1);
+    expect(window.drainMs(7 * window.size, 63)).toBeCloseTo(70, 0);
   });
 
   test("shrinks once for all that was sent before the last cut", () => {
-    const window = new Window();
-    rounds(window, 3, 2);
+    const window = quiet();
     const { size } = window;
 
     for (let call = 0; call < 50; call++) window.refused(10, 20);
@@ -47,7 +67,7 @@ describe("Window", () => {
   });
 
   test("shrinks when answers take 80 ms longer than the fastest, and grows slowly afterwards", () => {
-    const window = new Window();
+    const window = quiet();
     let nowMs = rounds(window, 1, 3);
     const { size } = window;
 
@@ -75,7 +95,7 @@ describe("Window", () => {
   });
 
   test("does not take this process's own lateness for the node's", () => {
-    const window = new Window();
+    const window = quiet();
     rounds(window, 1, 3);
     const { size } = window;
 
@@ -85,26 +105,16 @@ describe("Window", () => {
   });
 
   test("never falls below what keeps a frame worth sending", () => {
-    const window = new Window();
+    const window = quiet();
 
     for (let atMs = 0; atMs < 100; atMs++) window.refused(atMs + 0.5, atMs + 1);
 
     expect(window.size).toBe(16);
   });
 
-  test("counts on its doubling for a queue, while answers come and none is a sign of too much", () => {
-    const window = new Window();
-    rounds(window, 4, 10);
-
-    expect(window.drainMs(7 * window.size, 51)).toBeCloseTo(30, 0);
-    expect(window.drainMs(7 * window.size, 100)).toBeCloseTo(70, 0);
-    window.refused(50, 51);
-    expect(window.drainMs(7 * window.size, 51)).toBeCloseTo(70, 0);
-  });
-
   test("tells how long a queue takes, and for half a second that the node refused", () => {
-    const window = new Window();
-    rounds(window, 3, 10);
+    const window = quiet();
+    rounds(window, 1, 10);
 
     window.refused(20, 21);
 
