@@ -368,4 +368,10 @@ export const REGRESSIONS: readonly Regression[] = [
     cause:
       "a node that had met only one other clock followed its own when that leapt ahead, and took what was prepared for a transaction for forgotten",
   },
+  {
+    scenario: "swarm",
+    seed: 9001913,
+    cause:
+      "the checker missed that a replica crashed during a write, for it looked at the second attempt alone",
+  },
 ];

@@ -22,6 +22,7 @@ const REQUESTS_MAX = 100_000;
 interface Watched {
   readonly request: WriteRequest;
   readonly ringId: RingId | "";
+  /** When the first of its attempts reached a node: a later one may be answered by what that has begun. */
   readonly sinceMs: number;
 }
 
@@ -35,6 +36,7 @@ export interface AuditedWorld {
 export class AcknowledgementAuditor {
   readonly #world: AuditedWorld;
   readonly #watched = new Map<string, Watched>();
+  readonly #sinceMs = new Map<string, number>();
   /** Acknowledgements that were judged. */
   judgedTotal = 0;
 
@@ -46,7 +48,10 @@ export class AcknowledgementAuditor {
     if (request.kind !== "write" || request.write === "async") return;
     if (this.#watched.size >= REQUESTS_MAX) this.#watched.clear();
     const key = `${node.id} ${node.epoch} ${client} ${request.id}`;
-    this.#watched.set(key, { request, ringId: this.#ringOf(node), sinceMs: this.#world.nowMs });
+    const operation = `${request.opClient}/${request.opSeq}`;
+    const sinceMs = this.#sinceMs.get(operation) ?? this.#world.nowMs;
+    this.#sinceMs.set(operation, sinceMs);
+    this.#watched.set(key, { request, ringId: this.#ringOf(node), sinceMs });
   }
 
   reply(node: NodeProcess, client: ClientHandle, message: ClientReply): void {
