@@ -61,7 +61,10 @@ describe("ringhold cluster restart", () => {
     expect(await restarted).toMatchObject({
       code: 0,
       stdout: "restarted node-4\n",
-      stderr: expect.stringMatching(/^node-4 not ready: WAITING to join: .*\(node-3\)\n$/),
+      // The one that wakes may suspect another for a moment: a reason of its own, and a further line.
+      stderr: expect.stringMatching(
+        /^node-4 not ready: WAITING to join: .*\(node-3\)\n(node-4 not ready: .*\n)*$/,
+      ),
     });
   });
 });

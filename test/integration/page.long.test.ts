@@ -96,7 +96,7 @@ describe.runIf(hasBrowser)("The page", () => {
     await folder.run("kill", "node-3");
     await degree(page, "degraded");
     await page.locator("#journal li", { hasText: "node-3 is dead" }).waitFor();
-    expect(await text(page, "#sentence")).toContain("node-3 is dead");
+    await page.locator("#sentence", { hasText: "node-3 is dead" }).waitFor();
 
     const added = folder.run("add");
     await page.locator("#nodes tr", { hasText: "node-6" }).waitFor();
