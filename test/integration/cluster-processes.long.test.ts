@@ -147,7 +147,7 @@ describe("ringhold cluster pause, resume, remove, status", () => {
     const before = folder.nodes();
     expect(await cluster("remove", "node-3")).toMatchObject({ code: 0, stdout: "removed node-3\n" });
     await allGone(before.filter((node) => node.name === "node-3"));
-    expect((await cluster("status")).stdout).not.toContain("node-3");
+    await vi.waitFor(async () => expect((await cluster("status")).stdout).not.toContain("node-3"));
 
     const unknown = await cluster("kill", "node-9");
     expect(unknown.stderr).toBe("error: There is no node node-9 in this cluster: it has node-1, node-2\n");

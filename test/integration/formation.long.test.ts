@@ -1,7 +1,7 @@
 // Programs that are all configured alike, as instances of one deployment are: they found their cluster
 // together, and again after all of them were killed.
 
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
 import { connect } from "../../src/index.ts";
 import { findFreePorts } from "../../src/local/free-port.ts";
 import { waitFor } from "../../src/local/wait.ts";
@@ -30,11 +30,14 @@ async function statusOf(port: number): Promise<Status> {
 
 /** The one cluster that all are in. @throws {Error} when they are in several */
 async function clusterOf(ports: readonly number[]): Promise<string> {
-  const statuses = await Promise.all(ports.map(statusOf));
-  const ids = new Set(statuses.map(({ genesisId }) => genesisId));
+  const statuses = () => Promise.all(ports.map(statusOf));
+  const ids = new Set((await statuses()).map(({ genesisId }) => genesisId));
   if (ids.size !== 1) throw new Error(`They are in ${ids.size} clusters`);
-  for (const { members } of statuses)
-    expect(members.filter(({ ringState }) => ringState === "active")).toHaveLength(ports.length);
+  // The others hear a moment later that the last one is active.
+  await vi.waitFor(async () => {
+    for (const { members } of await statuses())
+      expect(members.filter(({ ringState }) => ringState === "active")).toHaveLength(ports.length);
+  });
   return [...ids][0]!;
 }
 

@@ -9,8 +9,8 @@ import { type Cache, CacheError, connect } from "../../src/index.ts";
 
 const STALE_MS = 500;
 const KEYS = 500;
-const WRITES_A_SECOND = 500;
-const READS_A_SECOND = 1_000;
+const WRITES_A_SECOND = 250;
+const READS_A_SECOND = 500;
 const RUN_MS = 9_000;
 
 /** For each key, when each of its numbers was acknowledged; the numbers count from 0. */

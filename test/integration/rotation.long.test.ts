@@ -85,19 +85,19 @@ async function untilAllAccept(...secrets: string[]): Promise<void> {
  */
 function drive(cache: Cache): { stop(): Promise<{ calls: number; failures: string[] }> } {
   let [calls, isStopped] = [0, false];
-  const failures = new Set<string>();
+  const failures: string[] = [];
   const callers = Array.from({ length: CALLERS }, async () => {
-    while (!isStopped) {
+    while (!isStopped && failures.length === 0) {
       const key = `k${calls % 500}`;
       const call: Promise<unknown> = calls++ % 2 === 0 ? cache.set(key, calls) : cache.get(key);
-      await call.catch((error: unknown) => failures.add(String(error)));
+      await call.catch((error: unknown) => failures.push(String(error)));
     }
   });
   return {
     async stop() {
       isStopped = true;
       await Promise.all(callers);
-      return { calls, failures: [...failures] };
+      return { calls, failures };
     },
   };
 }

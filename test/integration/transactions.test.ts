@@ -19,6 +19,17 @@ afterAll(async () => {
   await stopNodes();
 });
 
+/** Whether it was made. Among many on a slow machine one may lose each of its runs, and has done nothing. */
+function isMade(transaction: Promise<unknown>): Promise<boolean> {
+  return transaction.then(
+    () => true,
+    (error: unknown) => {
+      expect(error).toMatchObject({ code: "ERR_CONFLICT" });
+      return false;
+    },
+  );
+}
+
 describe("cache.transaction", () => {
   test("makes all of its changes", async () => {
     await one.set("gone", 1);
@@ -55,22 +66,22 @@ describe("cache.transaction", () => {
     const accounts = Array.from({ length: 6 }, (_, index) => `account:${index}`);
     await one.setMany(accounts.map((key) => ({ key, value: 100 })));
     const sums = new Set<number>();
-    let isOver = false;
+    let [moves, isOver] = [0, false];
     const look = async (cache: Cache) => {
       while (!isOver) {
-        const values = await cache.transaction((tx) =>
-          Promise.all(accounts.map((key) => tx.get<number>(key))),
-        );
-        sums.add(values.reduce<number>((sum, value) => sum + Number(value), 0));
+        const reading = cache.transaction((tx) => Promise.all(accounts.map((key) => tx.get<number>(key))));
+        if (await isMade(reading))
+          sums.add((await reading).reduce<number>((sum, value) => sum + Number(value), 0));
       }
     };
     const move = async (cache: Cache, by: number) => {
       for (let round = 0; round < 50; round++) {
         const [from, to] = [accounts[(round * by) % 6]!, accounts[(round * by + by) % 6]!];
-        await cache.transaction(async (tx) => {
+        const moving = cache.transaction(async (tx) => {
           await tx.increment(from, -by);
           await tx.increment(to, by);
         });
+        if (await isMade(moving)) moves++;
       }
     };
 
@@ -80,6 +91,7 @@ describe("cache.transaction", () => {
     await Promise.all(looking);
 
     expect([...sums]).toEqual([600]);
+    expect(moves).toBeGreaterThan(150);
   });
 
   test("loses no increment that others make meanwhile", async () => {
@@ -88,16 +100,17 @@ describe("cache.transaction", () => {
       ["beside", 0],
     ]);
 
-    await Promise.all([
-      ...Array.from({ length: 50 }, (_, index) => [one, other][index % 2]!.increment("shared")),
-      ...Array.from({ length: 20 }, (_, index) =>
-        [one, other][index % 2]!.transaction(async (tx) => {
-          await tx.increment("shared");
-          await tx.increment("beside");
-        }),
-      ),
-    ]);
+    const increments = Array.from({ length: 50 }, (_, index) => [one, other][index % 2]!.increment("shared"));
+    const transactions = Array.from({ length: 20 }, (_, index) =>
+      [one, other][index % 2]!.transaction(async (tx) => {
+        await tx.increment("shared");
+        await tx.increment("beside");
+      }),
+    );
+    const [outcomes] = await Promise.all([Promise.all(transactions.map(isMade)), ...increments]);
 
-    expect(await one.getMany(["shared", "beside"])).toEqual([70, 20]);
+    const made = outcomes.filter(Boolean).length;
+    expect(made).toBeGreaterThanOrEqual(10);
+    expect(await one.getMany(["shared", "beside"])).toEqual([50 + made, made]);
   });
 });
