@@ -6,7 +6,7 @@ import { type Cache, connect, type EmbeddedNode, loaded, startNode } from "../..
 import { waitFor } from "../../src/local/wait.ts";
 import { closedAddress } from "../support/closed-address.ts";
 import { RawRedis } from "../support/raw-redis.ts";
-import { startThree, stopNodes } from "../support/redis-nodes.ts";
+import { startThree, stopNodes, untilIdle } from "../support/redis-nodes.ts";
 
 const TIMEOUT = { timeout: 5_000 };
 let nodes: readonly EmbeddedNode[];
@@ -123,6 +123,7 @@ describe("invalidateTags", () => {
     await other.invalidateTags("y");
 
     expect(await one.getMany(["a", "b", "c"])).toEqual([undefined, undefined, 3]);
+    await untilIdle(nodes);
     expect(await other.set("a", 4, { tags: ["y"] })).toBe(true);
     expect(await one.get("a")).toBe(4);
   });

@@ -3,9 +3,9 @@
 
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type Cache, connect } from "../../src/index.ts";
+import { type Cache, connect, type EmbeddedNode } from "../../src/index.ts";
 import { waitFor } from "../../src/local/wait.ts";
-import { startThree, stopNodes } from "../support/redis-nodes.ts";
+import { startThree, stopNodes, untilIdle } from "../support/redis-nodes.ts";
 
 interface Kept {
   readonly value: number;
@@ -21,11 +21,12 @@ interface Step {
 
 const KEYS = ["a:1", "b:1"];
 const model = new Map<string, Kept>();
+let nodes: readonly EmbeddedNode[];
 let cache: Cache;
 
 beforeAll(async () => {
-  const [first] = await startThree();
-  cache = await connect(first!.url, { timeout: 5_000, read: "quorum" });
+  nodes = await startThree();
+  cache = await connect(nodes[0]!.url, { timeout: 5_000, read: "quorum" });
 });
 
 afterAll(async () => {
@@ -84,10 +85,12 @@ const CALLS: Readonly<Record<string, (step: Step) => Promise<unknown>>> = {
   async invalidate({ next }) {
     const [tag = "x"] = next.tags;
     await cache.invalidateTags(tag);
+    await untilIdle(nodes);
     for (const [key, { tags }] of model) if (tags.includes(tag)) model.delete(key);
   },
   async clearView({ key }) {
     await cache.view(key.slice(0, 2)).clear();
+    await untilIdle(nodes);
     model.delete(key);
   },
 };
