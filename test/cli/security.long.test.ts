@@ -77,7 +77,7 @@ describe("The page on security", () => {
     expect(stdout.split("hello\n")).toHaveLength(3);
     expect(stdout).toContain("SAFE");
     expect(stdout.trim().endsWith("the end")).toBe(true);
-  }, 120_000);
+  });
 });
 
 describe("A secret", () => {
@@ -181,7 +181,7 @@ describe("A secret", () => {
 
     expect(seen.length).toBeGreaterThan(10_000);
     for (const canary of [CANARY, USER_CANARY]) expect(seen).not.toContain(canary);
-  }, 90_000);
+  });
 
   test("is refused as an argument, without being shown", () => {
     const { status, stderr } = spawnSync(

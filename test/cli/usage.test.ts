@@ -320,7 +320,7 @@ describe("ringhold", () => {
     } finally {
       if (!isGroupGone(child.pid!)) process.kill(-child.pid!, "SIGKILL");
     }
-  }, 90_000);
+  });
 
   test("names no flag that there is not when a secret is too short", async () => {
     const file = join(root, "short");

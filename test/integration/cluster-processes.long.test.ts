@@ -113,7 +113,7 @@ describe("A cluster that was stopped from another terminal", () => {
     expect(await ended).toEqual([0, null]);
     expect((await cluster("status")).code).toBe(0);
     expect(folder.nodes().map(({ state }) => state)).toEqual(["running"]);
-  }, 120_000);
+  });
 });
 
 describe("Ports of nodes and of their Redis doors", () => {

@@ -114,4 +114,4 @@ test("a cache answers as a Map does after any calls, one after the other", async
   });
 
   await fc.assert(agrees, { seed: 1, numRuns: 20, endOnFailure: true });
-}, 120_000);
+});

@@ -383,7 +383,7 @@ describe("Redis doors of several nodes", () => {
     );
     const cluster = await twoNodes({ redisCluster: true });
     expect(await cluster()).toEqual([":0", ":0", ":1", ":1", ":1", "a", "a", "b", "c", "d"]);
-  }, 60_000);
+  });
 });
 
 describe("A Redis door as a cluster", () => {

@@ -105,7 +105,7 @@ describe("The Redis door", () => {
     await writing;
 
     expect(torn).toEqual([]);
-  }, 60_000);
+  });
 
   test("refuses a COMMAND INFO whose reply is over 64 MiB", async () => {
     await fresh();
@@ -114,7 +114,7 @@ describe("The Redis door", () => {
 
     const { bytes } = await replyTo(node, Buffer.concat([request, Buffer.from("QUIT\r\n")]));
     expect(bytes).toBeLessThan(64 * MIB);
-  }, 60_000);
+  });
 
   test("counts the prefixes of CLIENT TRACKING before it compares them with each other", async () => {
     await fresh();
@@ -165,7 +165,7 @@ describe("The Redis door", () => {
     } while (cursor !== "0" && pages < 1_000);
 
     expect(pages).toBeLessThan(1_000);
-  }, 60_000);
+  });
 
   test("ends a connection that has said QUIT and goes on sending", async () => {
     await fresh();
@@ -192,7 +192,7 @@ describe("The Redis door", () => {
       });
 
     expect(performance.now() - sinceMs).toBeLessThan(6_000);
-  }, 20_000);
+  });
 
   test.each([
     "expireat obj 4000000000",

@@ -341,5 +341,5 @@ describe("Certificates that change", () => {
     await vi.waitFor(() => serialAt(addressOf(moving), pemOf(last).ca), { timeout: 20_000, interval: 200 });
     await moving.cache().close();
     expect(await moving.cache().set("k", "v", { timeout: 5_000 })).toBe(true);
-  }, 60_000);
+  });
 });

@@ -128,5 +128,5 @@ describe("A change of the ring", () => {
       const before = sizes[index - 1]!;
       if (before >= world.replicas) expect(sizes[index]!).toBeLessThanOrEqual(2 * before);
     }
-  }, 120_000);
+  });
 });
