@@ -85,12 +85,10 @@ const CALLS: Readonly<Record<string, (step: Step) => Promise<unknown>>> = {
   async invalidate({ next }) {
     const [tag = "x"] = next.tags;
     await cache.invalidateTags(tag);
-    await untilIdle(nodes);
     for (const [key, { tags }] of model) if (tags.includes(tag)) model.delete(key);
   },
   async clearView({ key }) {
     await cache.view(key.slice(0, 2)).clear();
-    await untilIdle(nodes);
     model.delete(key);
   },
 };
@@ -110,6 +108,7 @@ test("a cache answers as a Map does after any calls, one after the other", async
 
       const entry = await cache.getEntry(key);
       expect(entry && { value: entry.value, tags: entry.tags ?? [] }, name).toEqual(model.get(key));
+      await untilIdle(nodes);
     }
   });
 

@@ -83,7 +83,7 @@ async function untilAllAccept(...secrets: string[]): Promise<void> {
  * Callers that each make one call after the other. A fixed rate would be too much at times for a process that
  * runs three nodes as well, and they would rightly refuse calls.
  */
-function drive(cache: Cache): { stop(): Promise<{ calls: number; failures: string[] }> } {
+function drive(cache: Cache): { stop(callsMin?: number): Promise<readonly string[]> } {
   let [calls, isStopped] = [0, false];
   const failures: string[] = [];
   const callers = Array.from({ length: CALLERS }, async () => {
@@ -94,10 +94,11 @@ function drive(cache: Cache): { stop(): Promise<{ calls: number; failures: strin
     }
   });
   return {
-    async stop() {
+    async stop(callsMin = 0) {
+      await vi.waitFor(() => expect(failures.length > 0 || calls > callsMin).toBe(true));
       isStopped = true;
       await Promise.all(callers);
-      return { calls, failures };
+      return failures;
     },
   };
 }
@@ -130,10 +131,9 @@ describe("The cluster's secret", () => {
     expect(await codeOf(connect(nodes[1]!.url, { secret: NEW }))).toBe("accepted");
     // And the links between the nodes have been made anew.
     await vi.waitFor(() => expect(nodes.every((node) => node.status().isSafe)).toBe(true));
-    const { calls, failures } = await load.stop();
+    const failures = await load.stop(1_000);
 
     expect(failures).toEqual([]);
-    expect(calls).toBeGreaterThan(10 * CALLERS);
     expect(events.filter((event) => event.type === "memberLiveness" && event.liveness === "dead")).toEqual(
       [],
     );
@@ -161,7 +161,7 @@ describe("The cluster's secret", () => {
     write("n1", NEW);
     await vi.waitFor(() => expect(nodes[0]!.status().secrets!.accepted).toHaveLength(1), { timeout: 10_000 });
     expect(nodes[2]!.status().secrets!.accepted).toEqual([NEW, OLD].map(fingerprint));
-    const { failures } = await load.stop();
+    const failures = await load.stop();
 
     expect(failures).toEqual([]);
     expect(events.filter((event) => event.type === "memberLiveness" && event.liveness === "dead")).toEqual(

@@ -47,6 +47,7 @@ export class AcknowledgementAuditor {
   request(node: NodeProcess, client: ClientHandle, request: ClientRequest): void {
     if (request.kind !== "write" || request.write === "async") return;
     if (this.#watched.size >= REQUESTS_MAX) this.#watched.clear();
+    if (this.#sinceMs.size >= REQUESTS_MAX) this.#sinceMs.clear();
     const key = `${node.id} ${node.epoch} ${client} ${request.id}`;
     const operation = `${request.opClient}/${request.opSeq}`;
     const sinceMs = this.#sinceMs.get(operation) ?? this.#world.nowMs;
