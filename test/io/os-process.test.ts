@@ -1,6 +1,7 @@
 // Processes of this machine, seen and signalled by identity.
 
 import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
 import { afterEach, describe, expect, test } from "vitest";
 import { identifyProcess, processState, residentBytesOf, signalProcess } from "../../src/io/os-process.ts";
 import { waitFor } from "../../src/local/wait.ts";
@@ -39,10 +40,20 @@ describe("processState", () => {
   });
 });
 
-test("residentBytesOf sees what this process holds, and nothing of one that is not there", () => {
-  const before = residentBytesOf(process.pid);
-  const held = new Uint8Array(64 * 2 ** 20).fill(1);
+test("residentBytesOf sees what a process holds, and nothing of one that is not there", async () => {
+  // Not this one: it may give back what other tests have left, in the same moment.
+  const bytes = 64 * 2 ** 20;
+  const program = `
+    process.on("message", () => process.send((globalThis.held = new Uint8Array(${bytes}).fill(1)).length));
+    process.send(0);`;
+  const child = spawn(process.execPath, ["-e", program], { stdio: ["ignore", "ignore", "ignore", "ipc"] });
+  children.push(child);
+  await once(child, "message");
+  const before = residentBytesOf(child.pid!);
 
-  expect(residentBytesOf(process.pid) - before).toBeGreaterThan(held.length / 2);
+  child.send("hold");
+  await once(child, "message");
+
+  expect(residentBytesOf(child.pid!) - before).toBeGreaterThan(bytes / 2);
   expect(residentBytesOf(2 ** 22 + 1)).toBe(0);
 });
