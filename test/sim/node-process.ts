@@ -9,6 +9,7 @@ import type { NodeEvent } from "../../src/core/events.ts";
 import type { ClientHandle, Effect, Input, Introduction, Machine, Now } from "../../src/core/machine.ts";
 import { type GossipMessage, isGossip } from "../../src/core/messages/members.ts";
 import type { Message, PeerMessage } from "../../src/core/messages/message.ts";
+import type { Decide } from "../../src/core/messages/replicas.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import type { NodeCore } from "../../src/core/node-core.ts";
@@ -53,6 +54,8 @@ export interface NodeObserver {
   request(node: NodeProcess, client: ClientHandle, request: ClientRequest): void;
   /** Just before a reply leaves the node. */
   reply(node: NodeProcess, client: ClientHandle, message: ClientReply): void;
+  /** Just before a node tells another what it has decided. */
+  decided(message: Decide): void;
   trace(source: string, text: () => string): void;
 }
 
@@ -393,6 +396,7 @@ export class NodeProcess implements Endpoint {
     for (const effect of effects) {
       this.#env.observer.trace(this.host, () => `-> ${describe(effect)}`);
       if (effect.kind === "send") {
+        if (effect.message.kind === "decide") this.#env.observer.decided(effect.message);
         const { to, address, path } = effect;
         const key = `${path} ${to === "" ? `@${address}` : to}`;
         add(key, effect.message, (messages) => this.#channels.send({ to, address, path }, messages));

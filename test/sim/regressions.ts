@@ -374,4 +374,9 @@ export const REGRESSIONS: readonly Regression[] = [
     cause:
       "the checker missed that a replica crashed during a write, for it looked at the second attempt alone",
   },
+  {
+    scenario: "swarm",
+    seed: 9002673,
+    cause: "the checker went by the dead first version of a set that was then decided together with others",
+  },
 ];

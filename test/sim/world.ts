@@ -8,6 +8,7 @@
 import type { Hashes } from "../../src/base/hash.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
 import type { ClientHandle, Now } from "../../src/core/machine.ts";
+import type { Decide } from "../../src/core/messages/replicas.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import type { NodeCoreInput } from "../../src/core/options.ts";
@@ -494,6 +495,10 @@ export class World implements NodeObserver {
 
   reply(node: NodeProcess, client: ClientHandle, message: ClientReply): void {
     this.#auditor.reply(node, client, message);
+  }
+
+  decided(message: Decide): void {
+    this.#auditor.decided(message);
   }
 
   #createStore(watch: StoreWatch): Store {

@@ -9,6 +9,7 @@
 import { slotOfKey } from "../../../src/base/hash.ts";
 import type { RingId } from "../../../src/base/ids.ts";
 import type { ClientHandle } from "../../../src/core/machine.ts";
+import type { Decide } from "../../../src/core/messages/replicas.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { ClientRequest, WriteRequest } from "../../../src/core/messages/requests.ts";
 import type { Entry, WriteMode } from "../../../src/core/messages/values.ts";
@@ -37,6 +38,8 @@ export class AcknowledgementAuditor {
   readonly #world: AuditedWorld;
   readonly #watched = new Map<string, Watched>();
   readonly #sinceMs = new Map<string, number>();
+  /** By operation: the first entry that it was decided in together with others, which does not name it. */
+  readonly #decidedIn = new Map<string, Entry>();
   /** Acknowledgements that were judged. */
   judgedTotal = 0;
 
@@ -49,10 +52,16 @@ export class AcknowledgementAuditor {
     if (this.#watched.size >= REQUESTS_MAX) this.#watched.clear();
     if (this.#sinceMs.size >= REQUESTS_MAX) this.#sinceMs.clear();
     const key = `${node.id} ${node.epoch} ${client} ${request.id}`;
-    const operation = `${request.opClient}/${request.opSeq}`;
+    const operation = operationOf(request);
     const sinceMs = this.#sinceMs.get(operation) ?? this.#world.nowMs;
     this.#sinceMs.set(operation, sinceMs);
     this.#watched.set(key, { request, ringId: this.#ringOf(node), sinceMs });
+  }
+
+  decided({ entry, operations }: Decide): void {
+    if (this.#decidedIn.size >= REQUESTS_MAX) this.#decidedIn.clear();
+    for (const operation of operations.map(operationOf))
+      if (!this.#decidedIn.has(operation)) this.#decidedIn.set(operation, entry);
   }
 
   reply(node: NodeProcess, client: ClientHandle, message: ClientReply): void {
@@ -82,6 +91,8 @@ export class AcknowledgementAuditor {
     const versions = held.filter((entry) => entry !== undefined && isWrittenBy(entry, request));
     const [own, ...others] = versions.filter((entry) => entry !== undefined);
     if (own === undefined || this.#hasOtherRing(own.origin, ringId)) return;
+    const decided = this.#decidedIn.get(operationOf(request));
+    if (decided !== undefined) others.push(decided);
     const oldest = others.reduce((least, entry) => (isAtLeast(entry, least) ? least : entry), own);
     this.judgedTotal++;
     const isCleared = (node: NodeProcess) =>
@@ -94,7 +105,7 @@ export class AcknowledgementAuditor {
       const where = replicas.map((replica, index) => `${replica!.id}:${held[index]?.version ?? "-"}`);
       throw new Violation(
         "acknowledged means stored",
-        `${node.id} acknowledged ${request.change.type} of ${request.key} (op ${request.opClient}/${request.opSeq}, attempt ${request.attempt}) held by ${holders} of ${needed} needed: ${where.join(" ")}`,
+        `${node.id} acknowledged ${request.change.type} of ${request.key} (op ${operationOf(request)}, attempt ${request.attempt}) held by ${holders} of ${needed} needed: ${where.join(" ")}`,
       );
     }
   }
@@ -116,6 +127,10 @@ export class AcknowledgementAuditor {
   #ringOf(node: NodeProcess): RingId | "" {
     return node.ringId;
   }
+}
+
+function operationOf({ opClient, opSeq }: Pick<WriteRequest, "opClient" | "opSeq">): string {
+  return `${opClient}/${opSeq}`;
 }
 
 function copiesNeeded(write: WriteMode, replicas: number): number {
