@@ -35,10 +35,12 @@ export class Callers {
   }
 
   async #hear(name: string, child: ChildProcess): Promise<CallerReport> {
-    const ended = once(child, "exit").then(([code]) => {
+    const heard = new AbortController();
+    const ended = once(child, "exit", { signal: heard.signal }).then(([code]) => {
       throw new Error(`The client ${name} has ended with ${code}`);
     });
     const [message] = await Promise.race([once(child, "message"), ended]);
+    heard.abort();
     return message as CallerReport;
   }
 }
