@@ -379,4 +379,9 @@ export const REGRESSIONS: readonly Regression[] = [
     seed: 9002673,
     cause: "the checker went by the dead first version of a set that was then decided together with others",
   },
+  {
+    scenario: "swarm",
+    seed: 9002920,
+    cause: "the checker went by the new version of a set that a majority had stored under its first one",
+  },
 ];

@@ -20,6 +20,8 @@ import type { RingRegistry } from "./rings.ts";
 /** Requests remembered per run; more means that requests are never answered. */
 const REQUESTS_MAX = 100_000;
 
+type Stamp = Pick<Entry, "version" | "origin">;
+
 interface Watched {
   readonly request: WriteRequest;
   readonly ringId: RingId | "";
@@ -38,8 +40,11 @@ export class AcknowledgementAuditor {
   readonly #world: AuditedWorld;
   readonly #watched = new Map<string, Watched>();
   readonly #sinceMs = new Map<string, number>();
-  /** By operation: the first entry that it was decided in together with others, which does not name it. */
-  readonly #decidedIn = new Map<string, Entry>();
+  /**
+   * By operation: a version of it that the replicas' entries may not show. It was decided together with
+   * others there, or it was stored once more under a new one.
+   */
+  readonly #unseen = new Map<string, Stamp>();
   /** Acknowledgements that were judged. */
   judgedTotal = 0;
 
@@ -58,10 +63,15 @@ export class AcknowledgementAuditor {
     this.#watched.set(key, { request, ringId: this.#ringOf(node), sinceMs });
   }
 
-  decided({ entry, operations }: Decide): void {
-    if (this.#decidedIn.size >= REQUESTS_MAX) this.#decidedIn.clear();
-    for (const operation of operations.map(operationOf))
-      if (!this.#decidedIn.has(operation)) this.#decidedIn.set(operation, entry);
+  decided({ entry, operations, basis, baseVersion, baseOrigin }: Decide): void {
+    for (const operation of operations) this.#note(operationOf(operation), entry);
+    if (basis === "again") this.#note(operationOf(entry), { version: baseVersion, origin: baseOrigin });
+  }
+
+  /** Keeps the first. */
+  #note(operation: string, stamp: Stamp): void {
+    if (this.#unseen.size >= REQUESTS_MAX) this.#unseen.clear();
+    if (!this.#unseen.has(operation)) this.#unseen.set(operation, stamp);
   }
 
   reply(node: NodeProcess, client: ClientHandle, message: ClientReply): void {
@@ -91,9 +101,11 @@ export class AcknowledgementAuditor {
     const versions = held.filter((entry) => entry !== undefined && isWrittenBy(entry, request));
     const [own, ...others] = versions.filter((entry) => entry !== undefined);
     if (own === undefined || this.#hasOtherRing(own.origin, ringId)) return;
-    const decided = this.#decidedIn.get(operationOf(request));
-    if (decided !== undefined) others.push(decided);
-    const oldest = others.reduce((least, entry) => (isAtLeast(entry, least) ? least : entry), own);
+    const unseen = this.#unseen.get(operationOf(request)) ?? own;
+    const oldest = [own, ...others].reduce(
+      (least, entry) => (isAtLeast(entry, least) ? least : entry),
+      unseen,
+    );
     this.judgedTotal++;
     const isCleared = (node: NodeProcess) =>
       (node.store?.clearedVersion(slotOfKey(request.key)) ?? 0) >= oldest.version;
@@ -141,6 +153,6 @@ function isWrittenBy(entry: Entry | undefined, { opClient, opSeq }: WriteRequest
   return entry !== undefined && entry.opClient === opClient && entry.opSeq === opSeq;
 }
 
-function isAtLeast(entry: Entry, other: Entry): boolean {
+function isAtLeast(entry: Stamp, other: Stamp): boolean {
   return entry.version > other.version || (entry.version === other.version && entry.origin >= other.origin);
 }
