@@ -14,6 +14,7 @@ import { Redis } from "ioredis6";
 import { Histogram } from "../src/base/histogram.ts";
 import { connect } from "../src/index.ts";
 import { residentBytesOf } from "../src/io/os-process.ts";
+import { IS_WAIT_KNOWN } from "./load/core-wait.ts";
 import { keyOf } from "./load/work.ts";
 import { type Servers, startRedisServers, startRingholdNodes, versionOf } from "./peers/servers.ts";
 
@@ -47,7 +48,7 @@ async function fill(client: Client, from: number, until: number): Promise<Histog
 
 /** Node processes that start from now on write down their pauses. */
 function watchPauses(): void {
-  if (!existsSync("/proc/thread-self/schedstat")) return;
+  if (!IS_WAIT_KNOWN) return;
   const watch = new URL("load/pause-watch.js", import.meta.url);
   watch.searchParams.set("file", pausesFile);
   process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ""} --import ${watch}`;

@@ -4,8 +4,8 @@
 // holds what the machine did on the process's account, such as interrupts: how much that is, steps say that
 // do nothing ({@link SlowSteps.idle}) and are timed for as long.
 
-import { readFileSync } from "node:fs";
 import { PerformanceObserver } from "node:perf_hooks";
+import { waitedMs } from "./load/core-wait.ts";
 
 /** Faster calls are taken by the wall clock. */
 const SLOW_MS = 0.3;
@@ -119,15 +119,6 @@ export class SlowSteps {
   toString(): string {
     const micros = (quantile: number) => `${this.micros(quantile).toFixed(1)}`;
     return `p50 ${micros(0.5)} p99 ${micros(0.99)} p99.9 ${micros(0.999)} us, max ${this.maxMs.toFixed(2)} ms (wall ${this.wallMaxMs.toFixed(2)}), over 2 ms: ${this.overTwoMs} of ${this.#count}`;
-  }
-}
-
-/** Milliseconds that the main thread was ready and had no core; 0 where the system does not say. */
-function waitedMs(): number {
-  try {
-    return Number(readFileSync(`/proc/self/task/${process.pid}/schedstat`, "utf8").split(" ")[1]) / 1e6;
-  } catch {
-    return 0;
   }
 }
 

@@ -5,21 +5,17 @@
 // Each pause is a line in the file that the `file` of this module's address names: the wall time at its end,
 // and its length, in milliseconds.
 
-import { appendFileSync, openSync, readSync } from "node:fs";
+import { appendFileSync } from "node:fs";
+import { waitedMs } from "./core-wait.ts";
 
 /** A pause may seem longer by as much. */
 const LOOK_MS = 1;
 const NOTED_MS_MIN = 2;
 
 const file = new URL(import.meta.url).searchParams.get("file")!; // whoever loads this names it
-const schedule = openSync("/proc/thread-self/schedstat", "r");
-const bytes = Buffer.alloc(128);
 
-/** A clock that stands still while this thread waits for a core: the second number of the file, in ns. */
-function ownMs(): number {
-  const text = bytes.toString("latin1", 0, readSync(schedule, bytes, 0, bytes.length, 0));
-  return performance.now() - Number(text.split(" ")[1]) / 1e6;
-}
+/** A clock that stands still while this thread waits for a core. */
+const ownMs = (): number => performance.now() - waitedMs();
 
 let lastMs = ownMs();
 setInterval(() => {

@@ -13,14 +13,13 @@ import type { Decide } from "../../../src/core/messages/replicas.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { ClientRequest, WriteRequest } from "../../../src/core/messages/requests.ts";
 import type { Entry, WriteMode } from "../../../src/core/messages/values.ts";
+import type { EntryVersion } from "../../../src/core/store/entry.ts";
 import type { NodeProcess } from "../node-process.ts";
 import { Violation } from "../violation.ts";
 import type { RingRegistry } from "./rings.ts";
 
 /** Requests remembered per run; more means that requests are never answered. */
 const REQUESTS_MAX = 100_000;
-
-type Stamp = Pick<Entry, "version" | "origin">;
 
 interface Watched {
   readonly request: WriteRequest;
@@ -44,7 +43,7 @@ export class AcknowledgementAuditor {
    * By operation: a version of it that the replicas' entries may not show. It was decided together with
    * others there, or it was stored once more under a new one.
    */
-  readonly #unseen = new Map<string, Stamp>();
+  readonly #unseen = new Map<string, EntryVersion>();
   /** Acknowledgements that were judged. */
   judgedTotal = 0;
 
@@ -69,9 +68,9 @@ export class AcknowledgementAuditor {
   }
 
   /** Keeps the first. */
-  #note(operation: string, stamp: Stamp): void {
+  #note(operation: string, version: EntryVersion): void {
     if (this.#unseen.size >= REQUESTS_MAX) this.#unseen.clear();
-    if (!this.#unseen.has(operation)) this.#unseen.set(operation, stamp);
+    if (!this.#unseen.has(operation)) this.#unseen.set(operation, version);
   }
 
   reply(node: NodeProcess, client: ClientHandle, message: ClientReply): void {
@@ -153,6 +152,6 @@ function isWrittenBy(entry: Entry | undefined, { opClient, opSeq }: WriteRequest
   return entry !== undefined && entry.opClient === opClient && entry.opSeq === opSeq;
 }
 
-function isAtLeast(entry: Stamp, other: Stamp): boolean {
+function isAtLeast(entry: EntryVersion, other: EntryVersion): boolean {
   return entry.version > other.version || (entry.version === other.version && entry.origin >= other.origin);
 }
