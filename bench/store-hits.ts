@@ -18,6 +18,7 @@ import { slotOfKey } from "../src/base/hash.ts";
 import { Prng } from "../src/base/prng.ts";
 import { SegmentStore } from "../src/core/store/segment-store.ts";
 import { loadHashes } from "../src/io/hashes.ts";
+import { zipf } from "./zipf.ts";
 
 const { values: args } = parseArgs({ options: { seed: { type: "string", default: "42" } } });
 const SEED = Number(args.seed);
@@ -36,34 +37,13 @@ const STORE_ENTRY_BYTES = 172;
 
 const hashes = await loadHashes();
 
-/** Requests a Zipf-distributed key of {@link KEYS}. */
-function zipf(exponent: number, prng: Prng): () => number {
-  const sums = new Float64Array(KEYS);
-  let sum = 0;
-  for (let index = 0; index < KEYS; index++) {
-    sum += (index + 1) ** -exponent;
-    sums[index] = sum;
-  }
-  return () => {
-    const at = (prng.below(2 ** 31) / 2 ** 31) * sum;
-    let low = 0;
-    let high = KEYS - 1;
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (sums[middle]! < at) low = middle + 1;
-      else high = middle;
-    }
-    return low;
-  };
-}
-
 const traces: readonly { readonly name: string; make(prng: Prng): () => number }[] = [
-  { name: "zipf 0.8", make: (prng) => zipf(0.8, prng) },
-  { name: "zipf 1.0", make: (prng) => zipf(1, prng) },
+  { name: "zipf 0.8", make: (prng) => zipf({ keys: KEYS, exponent: 0.8 }, prng) },
+  { name: "zipf 1.0", make: (prng) => zipf({ keys: KEYS, exponent: 1 }, prng) },
   {
     name: "zipf 1.0, 10 % one-hit scan",
     make(prng) {
-      const next = zipf(1, prng);
+      const next = zipf({ keys: KEYS, exponent: 1 }, prng);
       let fresh = KEYS;
       return () => (prng.below(10) === 0 ? fresh++ : next());
     },
@@ -71,7 +51,7 @@ const traces: readonly { readonly name: string; make(prng: Prng): () => number }
   {
     name: "zipf 1.0, popularity shifts",
     make(prng) {
-      const next = zipf(1, prng);
+      const next = zipf({ keys: KEYS, exponent: 1 }, prng);
       let count = 0;
       return () => (next() + Math.floor(count++ / SHIFT_EVERY) * SHIFT_BY) % KEYS;
     },

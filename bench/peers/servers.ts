@@ -2,6 +2,7 @@
 // in memory only, in temporary directories, and gone when the benchmark ends.
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createConnection } from "node:net";
 import { tmpdir } from "node:os";
@@ -16,6 +17,12 @@ export interface Servers {
   readonly addresses: readonly string[];
   readonly pids: readonly number[];
   stop(): Promise<void>;
+}
+
+/** Servers of which each can be ended and started again; `pids` are those of the first start. */
+export interface RestartableServers extends Servers {
+  end(index: number, signal: NodeJS.Signals): Promise<void>;
+  startAgain(index: number): Promise<void>;
 }
 
 /** The version a program reports, or `undefined` when it is not installed. */
@@ -55,12 +62,12 @@ export async function startRedisServers(count: number, config: readonly string[]
 export async function startRedisCluster(
   replicasEach: number,
   config: readonly string[] = [],
-): Promise<Servers> {
+): Promise<RestartableServers> {
   const count = 3 + 3 * replicasEach;
   const directory = mkdtempSync(join(tmpdir(), "redis-bench-"));
   const ports = await findFreePorts(2 * count);
   const clientPorts = ports.slice(0, count);
-  const children = clientPorts.map((port, index) =>
+  const startOne = (port: number, index: number) =>
     spawn(
       "redis-server",
       [
@@ -71,10 +78,22 @@ export async function startRedisCluster(
         ...config,
       ],
       { stdio: "ignore" },
-    ),
-  );
+    );
+  const children = clientPorts.map(startOne);
   const addresses = clientPorts.map((port) => `127.0.0.1:${port}`);
-  const servers = { addresses, pids: pidsOf(children), stop: () => stopAll(children, directory) };
+  const servers = {
+    addresses,
+    pids: pidsOf(children),
+    stop: () => stopAll(children, directory),
+    async end(index: number, signal: NodeJS.Signals) {
+      children[index]!.kill(signal);
+      await once(children[index]!, "exit");
+    },
+    async startAgain(index: number) {
+      children[index] = startOne(clientPorts[index]!, index);
+      await untilListening(clientPorts[index]!);
+    },
+  };
   try {
     await Promise.all(clientPorts.map(untilListening));
     const flags = [

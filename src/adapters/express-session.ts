@@ -10,6 +10,12 @@ export interface RingholdStoreOptions {
   readonly prefix?: string | undefined;
   /** For sessions whose cookie ends with the browser. @default "1d" */
   readonly ttl?: Ttl | undefined;
+  /**
+   * Sessions are never evicted. When pinned entries fill half of a node's memory, saving a new session fails
+   * with ERR_FULL.
+   * @default false
+   */
+  readonly pinned?: boolean | undefined;
 }
 
 type Done<T = unknown> = (error?: unknown, result?: T) => void;
@@ -26,9 +32,9 @@ export class RingholdStore extends Store {
   readonly #sessions: Cache;
   readonly #ttl: Ttl;
 
-  constructor({ cache, prefix = "sess:", ttl = "1d" }: RingholdStoreOptions) {
+  constructor({ cache, prefix = "sess:", ttl = "1d", pinned }: RingholdStoreOptions) {
     super();
-    this.#sessions = cache.view(prefix);
+    this.#sessions = cache.view(prefix, { pinned });
     this.#ttl = ttl;
   }
 

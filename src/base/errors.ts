@@ -18,6 +18,7 @@ export const ERROR_CODES = [
   "ERR_UNSUPPORTED",
   "ERR_LOCKED",
   "ERR_CONFLICT",
+  "ERR_FULL",
 ] as const;
 
 /** See {@link ERROR_CODES}. */

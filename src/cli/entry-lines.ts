@@ -16,12 +16,13 @@ export interface LineEntry {
   /** Milliseconds since 1970; `undefined` for never. */
   readonly expiresAt?: number | undefined;
   readonly tags?: readonly string[] | undefined;
+  readonly pinned?: boolean | undefined;
 }
 
 /** The entry as JSON, without a line end. */
-export function lineOf({ key, value, expiresAt, tags }: LineEntry): string {
+export function lineOf({ key, value, expiresAt, tags, pinned }: LineEntry): string {
   const until = expiresAt === undefined ? undefined : new Date(expiresAt).toISOString();
-  return JSON.stringify({ key, ...contentOf(value), expiresAt: until, tags });
+  return JSON.stringify({ key, ...contentOf(value), expiresAt: until, tags, pinned });
 }
 
 function contentOf(value: unknown): object {
@@ -42,15 +43,18 @@ function isPlain(value: unknown): boolean {
 export function parseLine(line: string): LineEntry {
   const raw = parseJson(line);
   if (typeof raw !== "object" || raw === null || Array.isArray(raw)) throw new Error("it is no JSON object");
-  const { key, expiresAt, tags, ...content } = raw as Readonly<Record<string, unknown>>;
+  const { key, expiresAt, tags, pinned, ...content } = raw as Readonly<Record<string, unknown>>;
   if (typeof key !== "string" || key === "") throw new Error('it has no "key"');
   if (tags !== undefined && !(Array.isArray(tags) && tags.every((tag) => typeof tag === "string")))
     throw new Error('"tags" is no list of texts');
+  if (pinned !== undefined && typeof pinned !== "boolean")
+    throw new Error('"pinned" is neither true nor false');
   return {
     key,
     value: valueIn(content),
     expiresAt: instantIn(expiresAt),
     tags: tags as string[] | undefined,
+    pinned,
   };
 }
 

@@ -72,6 +72,7 @@ export function renderMembers(view: ClusterView, paint: Paint = plainPaint): str
 const OFF: Readonly<Record<string, string>> = {
   loads: "loading, tags and stale values",
   exact: "exact changes",
+  purges: "pinned entries",
   transactions: "transactions",
 };
 

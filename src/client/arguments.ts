@@ -61,6 +61,12 @@ export type Ttl = number | string;
 /** With what a value is kept. Options of calls, and of views and the whole client as defaults. */
 export interface KeepOptions {
   /**
+   * The entry is never evicted: it goes only by a delete, an invalidation or its `ttl`. Pinned entries take
+   * at most half of a node's memory; past that the write fails with ERR_FULL.
+   * @default false
+   */
+  readonly pinned?: boolean | undefined;
+  /**
    * How long the value is fresh. `Infinity`: for ever, where a default says otherwise.
    *
    * @default for ever (until it is evicted for space)
@@ -92,6 +98,8 @@ export interface SetOptions extends WriteOptions, KeepOptions {
 }
 
 export interface IncrementOptions extends WriteOptions {
+  /** Pins the counter, as for `set`. A counter that is pinned stays so. @default false */
+  readonly pinned?: boolean | undefined;
   /** How long the entry lives when this call creates it. @default for ever */
   readonly ttl?: Ttl | undefined;
 }
@@ -138,7 +146,7 @@ const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 const CALL_NAMES = ["timeout", "signal"] as const;
 const READ_NAMES = [...CALL_NAMES, "read", "readFrom", "near"] as const;
 const WRITE_NAMES = [...CALL_NAMES, "write"] as const;
-export const KEEP_NAMES = ["ttl", "staleFor", "tags"] as const;
+export const KEEP_NAMES = ["ttl", "staleFor", "tags", "pinned"] as const;
 /** Option names by call. */
 export const OPTION_NAMES = {
   call: CALL_NAMES,
@@ -146,12 +154,12 @@ export const OPTION_NAMES = {
   write: WRITE_NAMES,
   set: [...WRITE_NAMES, ...KEEP_NAMES, "keepTtl", "ifAbsent", "ifPresent", "ifVersion"],
   delete: [...WRITE_NAMES, "ifVersion"],
-  increment: [...WRITE_NAMES, "ttl"],
+  increment: [...WRITE_NAMES, "ttl", "pinned"],
   setMany: [...WRITE_NAMES, ...KEEP_NAMES],
   getOrSet: [...CALL_NAMES, ...KEEP_NAMES, "loadTimeout", "emptyFor", "near"],
   keys: [...CALL_NAMES, "prefix"],
   transactionSet: KEEP_NAMES,
-  transactionIncrement: ["ttl"],
+  transactionIncrement: ["ttl", "pinned"],
   lock: [...CALL_NAMES, "wait", "lease"],
   election: ["as", "lease"],
 } as const satisfies Record<string, readonly string[]>;

@@ -11,7 +11,7 @@ import { isInRing, type Liveness, type RingState } from "../core/messages/member
 import type { GetReply } from "../core/messages/replies.ts";
 import type { Want } from "../core/messages/requests.ts";
 import type { Change, Outcome } from "../core/messages/values.ts";
-import { freshUntil, hasTerms, tagsOf } from "../core/terms.ts";
+import { freshUntil, hasTerms, isPinned, tagsOf } from "../core/terms.ts";
 import { loadHashes } from "../io/hashes.ts";
 import { nextTurn } from "../io/timers.ts";
 import { RULES_MAX } from "../wire/limits.ts";
@@ -100,6 +100,8 @@ export interface CacheEntry<T = unknown> {
   readonly expiresAt?: number;
   /** Left out when there are none. */
   readonly tags?: readonly string[];
+  /** Left out when the entry is not pinned. */
+  readonly pinned?: true;
 }
 
 /** Where a key lives. */
@@ -256,6 +258,7 @@ export class Cache {
       version: reply.version,
       ...(expiresAt > 0 ? { expiresAt } : {}),
       ...(tags.length > 0 ? { tags } : {}),
+      ...(isPinned(reply) ? { pinned: true } : {}),
     };
   }
 
@@ -280,7 +283,8 @@ export class Cache {
    *
    * @param options Options, or just the ttl.
    * @returns `true` if stored, `false` if the condition did not hold
-   * @throws {CacheError} ERR_TOO_LARGE beyond the cluster's limit; ERR_INVALID_ARGUMENT for functions,
+   * @throws {CacheError} ERR_TOO_LARGE beyond the cluster's limit; ERR_FULL when there is no room to pin it;
+   * ERR_INVALID_ARGUMENT for functions,
    * symbols, cycles and `undefined` itself, naming the place
    * @example
    * ```ts
@@ -460,8 +464,7 @@ export class Cache {
       const name = this.#nameOf(key);
       const amount = checkIncrement(by);
       const given = checkTtlOptions<IncrementOptions>(options, OPTION_NAMES.increment);
-      const { ttlMs } = resolveKeep({ ttl: given.ttl }, this.#keep);
-      const change = { type: "increment", by: amount, ttlMs } as const;
+      const change = this.#incrementChange(amount, given);
       if (given.signal !== undefined) {
         resolve(this.#write(name, change, given) as Promise<number>);
         return;
@@ -534,11 +537,7 @@ export class Cache {
       read: (key) =>
         this.#driver.call({ kind: "get", key, ...read }, this.#limits(given)) as Promise<GetReply>,
       setChange: (value, keep) => this.#unconditional(value, resolveKeep(keep, this.#keep)),
-      incrementChange: (by, { ttl }) => ({
-        type: "increment",
-        by,
-        ttlMs: resolveKeep({ ttl }, this.#keep).ttlMs,
-      }),
+      incrementChange: (by, keep) => this.#incrementChange(by, keep),
       wallMs: this.#driver.wallMs,
       commit: async (record, items) =>
         (await this.#write(record, { type: "commit", items }, { ...given, write: "quorum" })) === true,
@@ -861,6 +860,12 @@ export class Cache {
     if (given === NO_OPTIONS) return this.#unconditional(value, this.#keep);
     const condition = checkCondition(given);
     return { ...this.#unconditional(value, resolveKeep(given, this.#keep)), ...condition };
+  }
+
+  #incrementChange(by: number, { ttl, pinned }: IncrementOptions): Extract<Change, { type: "increment" }> {
+    const keep = resolveKeep({ ttl, pinned }, this.#keep);
+    const change = { type: "increment", by, ttlMs: keep.ttlMs } as const;
+    return keep.isPinned ? { ...change, isPinned: true } : change;
   }
 
   #unconditional(value: unknown, keep: KeepPlan): SetChange {

@@ -9,7 +9,8 @@ import type { Alarmed } from "../base/alarms.ts";
 import { type Applied, CacheError, cacheErrorWithoutStack } from "../base/errors.ts";
 import { slotOfKey } from "../base/hash.ts";
 import type { Slot } from "../base/ids.ts";
-import { FOLLOW, LOADS, TRANSACTIONS, TURNS } from "../core/capabilities.ts";
+import { FOLLOW, LOADS, PURGES, TRANSACTIONS, TURNS } from "../core/capabilities.ts";
+import { isPinning } from "../core/eviction/pinned-growth.ts";
 import type { ClientReply, Failure } from "../core/messages/replies.ts";
 import type { ClientRequest } from "../core/messages/requests.ts";
 import type { ReadMode, ReadScope } from "../core/messages/values.ts";
@@ -254,10 +255,13 @@ export function capabilityOf(request: CallRequest): string | undefined {
       return LOADS;
     case "follow":
       return FOLLOW;
+    case "use":
+      return PURGES;
     case "await":
       return TURNS;
     case "write": {
       const { change } = request;
+      if (isPinning(change)) return PURGES;
       if (change.type === "commit") return TRANSACTIONS;
       if (change.type === "set" && change.wantsVersion) return TURNS;
       const isValue = change.type === "set" || change.type === "put";
@@ -343,6 +347,8 @@ export function buildRequest(
     case "await":
     case "invalidateAll":
       return { id, notAfter, ...request };
+    case "use":
+      return { kind: "use", id, keys: request.keys };
     case "follow": {
       const { ringId, term, next } = request;
       return { kind: "follow", id, ringId, term, next };
@@ -366,6 +372,7 @@ const REPLY_KINDS = {
   await: "awaited",
   release: "cleared",
   invalidateAll: "cleared",
+  use: "cleared",
 } as const satisfies Record<CallRequest["kind"], ClientReply["kind"]>;
 
 /** Whether the message is the kind of answer that the request asks for. */

@@ -22,6 +22,7 @@ import type {
   FollowRequest,
   InvalidateRequest,
   ReleaseRequest,
+  UseRequest,
   Want,
 } from "../core/messages/requests.ts";
 import type { Change, ReadMode, WriteMode } from "../core/messages/values.ts";
@@ -67,6 +68,7 @@ export type CallRequest =
   | ({ readonly kind: "release"; readonly target: string } & Omit<ReleaseRequest, "kind" | "id">)
   | ({ readonly kind: "invalidateAll" } & Pick<InvalidateRequest, "tags" | "prefixes">)
   | ({ readonly kind: "follow"; readonly target: string } & Omit<FollowRequest, "kind" | "id">)
+  | ({ readonly target: string } & Omit<UseRequest, "id">)
   | { readonly kind: "count"; readonly target: string; readonly slots: readonly Slot[] }
   | {
       readonly kind: "command";

@@ -117,6 +117,7 @@ export class ClientDriver {
       ringId: () => core.view.ringId,
       call: (...call) => void this.start(...call),
       wasUsed: () => near.wasUsed(),
+      takeUsed: () => near.takeUsed(),
       changed: (changed) => near.changed(changed),
     });
     const near: NearCache = new NearCache(options, hashes.hash32, quickMs, {

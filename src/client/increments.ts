@@ -70,7 +70,11 @@ class Group implements Waiter {
   /** Whether one write can stand for this one as well. */
   takes({ change, write }: IncrementRequest, timeoutMs: number): boolean {
     const { change: own, write: ownWrite } = this.#request;
-    const isAlike = change.ttlMs === own.ttlMs && write === ownWrite && timeoutMs === this.#timeoutMs;
+    const isAlike =
+      change.ttlMs === own.ttlMs &&
+      change.isPinned === own.isPinned &&
+      write === ownWrite &&
+      timeoutMs === this.#timeoutMs;
     // Fractions are rounded with each step; and where all go one way, none of them goes further than their
     // sum.
     const isExact = Number.isSafeInteger(this.#sum) && Number.isSafeInteger(this.#sum + change.by);

@@ -128,6 +128,7 @@ const OPTION_NAMES = Object.keys({
   ttl: 0,
   staleFor: 0,
   tags: 0,
+  pinned: 0,
   near: 0,
 } satisfies Record<keyof ConnectTarget, 0>);
 
@@ -192,9 +193,9 @@ function resolveNear(value: unknown): NearOptions | undefined {
 }
 
 /** What calls check as arguments are options here. */
-function resolveDefaults({ ttl, staleFor, tags }: Record<string, unknown>): KeepPlan {
+function resolveDefaults({ ttl, staleFor, tags, pinned }: Record<string, unknown>): KeepPlan {
   try {
-    return resolveKeep({ ttl, staleFor, tags } as KeepOptions, NO_KEEP);
+    return resolveKeep({ ttl, staleFor, tags, pinned } as KeepOptions, NO_KEEP);
   } catch (error) {
     if (!(error instanceof CacheError)) throw error;
     const message = error.message.replace("Argument", "Option");

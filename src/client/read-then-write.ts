@@ -18,6 +18,8 @@ const PAUSE_MS_MAX = 50;
 type Put = Extract<Change, { type: "put" }>;
 type Set = Extract<Change, { type: "set" }>;
 
+const DELETE_IF_ABSENT: Put = Object.freeze({ ...deleteOf(0), condition: "absent" });
+
 /** The two calls that they are made of. Their deadline ends it. */
 export interface ReadThenWritePorts {
   /** Reads the entry under the key. */
@@ -54,8 +56,9 @@ export async function setKeepingTtl(change: Set, { read, write }: ReadThenWriteP
 export async function take({ read, write }: ReadThenWritePorts): Promise<GetReply | undefined> {
   for (let round = 0; ; round++) {
     const held = await read(round === 0 ? undefined : "quorum").catch(nothingWritten);
-    if (!held.found) return undefined;
-    if (await write(deleteOf(held.version))) return held;
+    // Deleting nothing cancels a running load of the key, and removes a stale value.
+    if (await write(held.found ? deleteOf(held.version) : DELETE_IF_ABSENT))
+      return held.found ? held : undefined;
     await pauseAfter(round);
   }
 }

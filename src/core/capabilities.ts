@@ -38,5 +38,11 @@ export const DEPARTED = "departed";
 /** A client takes changes of the topology (`topology-news.ts`). */
 export const TOPOLOGY_NEWS = "topology-news";
 
+/** Purge notices, use reports and pinned entries (`purge/`, `eviction/`). */
+export const PURGES = "purges";
+
+/** Tells another node whether it is in sync (`node/safety-check.ts`). */
+export const SAFETY = "safety";
+
 /** What needs every member of the ring. */
-export const CLUSTER_CAPABILITIES: readonly string[] = [LOADS, EXACT, TRANSACTIONS];
+export const CLUSTER_CAPABILITIES: readonly string[] = [LOADS, EXACT, TRANSACTIONS, PURGES];

@@ -92,7 +92,9 @@ export type Input =
    * The process ends now, with everything answered: the last input of all. What it makes the node send is
    * still to go out.
    */
-  | { readonly kind: "farewell" };
+  | { readonly kind: "farewell" }
+  /** Asks the members whether they are in sync: `NodeCore.safety` tells the outcome. */
+  | { readonly kind: "checkSafety" };
 
 /** What a node said of itself when it was called, or called. */
 export interface Introduction {

@@ -14,11 +14,14 @@
 import type { Hashes } from "../base/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Prng } from "../base/prng.ts";
+import { PURGES } from "./capabilities.ts";
 import { Acceptor } from "./consensus/acceptor.ts";
 import { ORIGIN_MAX } from "./consensus/prepared.ts";
 import { Promises } from "./consensus/promises.ts";
 import { Transactions } from "./consensus/transactions.ts";
 import { Turns } from "./consensus/turns.ts";
+import { PinnedQuota } from "./eviction/pinned-quota.ts";
+import { UseReports } from "./eviction/use-reports.ts";
 import type { Effect, Input, Machine, Now } from "./machine.ts";
 import { MessageIds } from "./message-ids.ts";
 import type { PeerMessage } from "./messages/message.ts";
@@ -32,9 +35,14 @@ import { Genesis } from "./node/genesis.ts";
 import { Heartbeats } from "./node/heartbeats.ts";
 import { LoadedCopies } from "./node/loaded-copies.ts";
 import { Peers } from "./node/peers.ts";
+import { SafetyCheck, type SafetyVerdict } from "./node/safety-check.ts";
 import { Tenure } from "./node/tenure.ts";
 import { ViewLease } from "./node/view-lease.ts";
 import type { NodeCoreOptions } from "./options.ts";
+import { PurgeHistory } from "./purge/purge-history.ts";
+import { PurgeLog } from "./purge/purge-log.ts";
+import { PurgeNotices } from "./purge/purge-notices.ts";
+import { SlotPeers } from "./purge/slot-peers.ts";
 import { CatchUp } from "./replication/catch-up.ts";
 import { HybridClock, stampOf } from "./replication/clock.ts";
 import type { ClusterView } from "./replication/cluster-view.ts";
@@ -56,6 +64,7 @@ import { countUnderReplicated, type NodeStatus, nodeStatus } from "./status.ts";
 import type { ChangeLog } from "./store/change-log.ts";
 import { isPrepared, SEVERAL_FROM } from "./store/entry.ts";
 import type { Store } from "./store/store.ts";
+import { isPinned } from "./terms.ts";
 import type { WarmStart } from "./warm-start.ts";
 
 /** Upkeep that needs no precise instant runs this often. */
@@ -117,6 +126,10 @@ export class NodeCore implements Machine<Input, Effect> {
   readonly #peers: Peers;
   readonly #genesis: Genesis;
   readonly #loaded: LoadedCopies;
+  readonly #notices: PurgeNotices;
+  readonly #uses: UseReports;
+  readonly #quota: PinnedQuota;
+  readonly #safety: SafetyCheck;
   #housekeepingMs: number;
   #sweepMs: number;
   /** By how much the clock has leapt since the last step. */
@@ -159,7 +172,27 @@ export class NodeCore implements Machine<Input, Effect> {
     const messageIds = new MessageIds(prng.fork("message ids"));
     const nextId = () => messageIds.next();
     const isTimeKnown = (at: Now) => this.#clockWatch.isTimeKnown(at);
-    const shared = { store, clock, view: cluster, outbox, slots, nextId, isTimeKnown };
+    const peers = new SlotPeers(cluster);
+    const log = new PurgeLog();
+    const purges = new PurgeHistory({ log, store, slots, peers }, loaded.isKept);
+    const shared = { store, clock, view: cluster, outbox, slots, nextId, isTimeKnown, purges };
+    const suspect = (key: string) => this.#coordinator.reads.suspect(key);
+    const notices = new PurgeNotices({
+      ...shared,
+      log,
+      suspect,
+      mayBeStale: (member, slot, at) => this.#askToCompare(member, slot, at),
+    });
+    const uses = new UseReports({ ...shared, peers });
+    const quota = new PinnedQuota(shared);
+    this.#notices = notices;
+    this.#uses = uses;
+    this.#quota = quota;
+    store.listen({
+      purged: (purged) => purges.purged(purged),
+      used: (slot, hash) => uses.used(slot, hash),
+      idle: (slot, hash) => uses.idle(slot, hash),
+    });
     this.#clockWatch = new ClockWatch({ time, heartbeats, clock, cluster, outbox, clockSkewMsMax });
     const operations = new OperationTable(replication.operationsMax);
     const turns = new Turns(store, outbox);
@@ -168,11 +201,13 @@ export class NodeCore implements Machine<Input, Effect> {
       this.#loads.stored(entry.key, entry.version, at);
       turns.stored(entry);
       if (isPrepared(entry)) transactions.prepared(entry, at);
+      if (isPinned(entry)) quota.maybeReport(at);
     };
     const transactions = new Transactions({
       ...shared,
       requestMsMax: replication.requestMsMax,
       call: (request, then, at) => this.#coordinator.call(request, then, at),
+      restartedMs: () => (warm !== undefined && warm.genesisId !== this.#genesis.id ? now.wallMs : undefined),
       onSettled: onStored,
       repair: (key, at) => this.#coordinator.reads.repair(key, at),
     });
@@ -198,8 +233,14 @@ export class NodeCore implements Machine<Input, Effect> {
       received: this.#copied,
       isServing: (at) => this.#callers.isServing(at),
       lags: (member, key, slot, at) => hints.add(member, { key, slot }, at),
+      mayBeStale: (member, slot, at) => this.#askToCompare(member, slot, at),
+      hasHint: (key) => hints.has(key),
+      suspect,
       isDead: (entry) => replica.isDead(entry),
-      copied: (entry, slot, at) => replica.copied(entry, slot, at),
+      copied: (entry, slot, at) => {
+        replica.copied(entry, slot, at);
+        if (isPrepared(entry) && slots.isWarming(slot)) loaded.preparedKeys.add(entry.key);
+      },
       promises,
       transactions,
     });
@@ -218,7 +259,7 @@ export class NodeCore implements Machine<Input, Effect> {
     });
     const coordinator = new Coordinator(
       {
-        ...{ ...shared, replica, acceptor, transactions, hints, options: replication, origin },
+        ...{ ...shared, replica, acceptor, transactions, hints, quota, options: replication, origin },
         nextOperation: operationNames(origin, options.generation),
       },
       {
@@ -240,7 +281,17 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#loads = loads;
     const { changes } = ports;
     this.#changes = changes;
-    const callers = new Callers({ options, cluster, coordinator, tenure, outbox, loads, turns, changes });
+    const callers = new Callers({
+      options,
+      cluster,
+      coordinator,
+      tenure,
+      outbox,
+      loads,
+      turns,
+      uses,
+      changes,
+    });
     this.#promises = promises;
     this.#transactions = transactions;
     this.#hints = hints;
@@ -250,6 +301,7 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#tenure = tenure;
     this.#callers = callers;
     this.#foreignSlots = new ForeignSlots({ cluster, fill, slots, store });
+    this.#safety = new SafetyCheck({ cluster, heartbeats, outbox });
     this.#peers = new Peers({
       cluster,
       heartbeats,
@@ -265,6 +317,12 @@ export class NodeCore implements Machine<Input, Effect> {
       catchUp,
       callers,
       news: this.#news,
+      purges,
+      notices,
+      uses,
+      quota,
+      safety: this.#safety,
+      isInSync: () => this.#isInSync(),
     });
     this.#genesis = new Genesis({ options, cluster, outbox, hashes, prng, loaded }, now);
     cluster.refresh(time.at(now));
@@ -372,11 +430,30 @@ export class NodeCore implements Machine<Input, Effect> {
       slots: this.#slots,
       slotsUnderReplicated: this.#countUnderReplicated(),
       hints: { count: this.#hints.count, bytes: this.#hints.bytes },
-      isBehind: this.#catchUp.isBehind,
+      isInSync: this.#isInSync(),
       pending: this.#coordinator.pending,
       clockSkewMs: this.#clockWatch.skewMs,
       store: this.#store.stats(),
     });
+  }
+
+  /**
+   * Whether any one node may be lost, by what the members have said since the input `checkSafety` at
+   * `askedMs`. `undefined` until they have, for `SAFETY_TIMEOUT_MS` at most.
+   */
+  safety(askedMs: number, now: Now): SafetyVerdict | undefined {
+    return this.#safety.verdict(this.status(now), askedMs, now);
+  }
+
+  #isInSync(): boolean {
+    const slots = this.#slots;
+    const isComplete = slots.warmingCount === 0 && slots.doubtfulCount === 0;
+    return (
+      isComplete &&
+      !this.#catchUp.isBehind &&
+      this.#coordinator.reads.suspects.size === 0 &&
+      this.#hints.count === 0
+    );
   }
 
   #countUnderReplicated(): number {
@@ -453,6 +530,9 @@ export class NodeCore implements Machine<Input, Effect> {
       case "leave":
         this.#tenure.leave(realNow);
         break;
+      case "checkSafety":
+        this.#safety.ask(now);
+        break;
       case "farewell":
         this.#cluster.membership.farewell(realNow, this.#outbox.effects);
         break;
@@ -489,11 +569,17 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#callers.review(now);
     this.#loads.tick(now);
     this.#turns.tick(now);
+    this.#uses.tick();
+    this.#notices.tick(now);
+    this.#quota.maybeReport(now);
+    this.#safety.tick(now);
     this.#hints.replay(now);
     this.#catchUp.tick(now);
     this.#clockWatch.review();
     this.#clock.review(now);
     this.#promises.review(now.monoMs);
+    if (this.isReady && this.#slots.warmingCount === 0)
+      this.#transactions.resume(this.#loaded.preparedKeys, now);
     this.#transactions.tick(now);
     this.#foreignSlots.dropSome();
     this.#tenure.review(now);
@@ -541,6 +627,7 @@ export class NodeCore implements Machine<Input, Effect> {
       this.#doubtLeft(previous, ring);
     }
     this.#changes?.restart();
+    this.#notices.ringChanged();
     this.#foreignSlots.restart();
     this.#fill.restart(previous, now);
     this.#coordinator.ringChanged(now);
@@ -557,6 +644,12 @@ export class NodeCore implements Machine<Input, Effect> {
       if (ring.has(id) || membership.get(id)?.liveness === "dead") continue;
       if (this.#catchUp.isAsking(id) || !this.#cluster.isUsable(id)) this.#slots.doubtShared(previous, id);
     }
+  }
+
+  /** A member without a purge log would never stop being asked: it compares when its hints say so. */
+  #askToCompare(member: MemberId, slot: Slot, now: Now): void {
+    const isReplica = this.#cluster.ring?.isReplica(slot, member) === true;
+    if (isReplica && this.#cluster.canAll(PURGES)) this.#hints.addSlot(member, slot, now);
   }
 
   /** Who is gone may have acknowledged writes with others that this node has not got. */

@@ -108,7 +108,8 @@ export interface StatusInput {
   readonly slots: SlotStates;
   readonly slotsUnderReplicated: number;
   readonly hints: { readonly count: number; readonly bytes: number };
-  readonly isBehind: boolean;
+  /** Whether this node holds all that it should, and keeps no hints. */
+  readonly isInSync: boolean;
   readonly pending: number;
   readonly clockSkewMs: number;
   readonly store: StoreStats;
@@ -121,9 +122,7 @@ export function nodeStatus(input: StatusInput): NodeStatus {
   const members = records.map((record) => memberStatus(record, input));
   const { slotsUnderReplicated } = input;
   const copies = ring === undefined ? 0 : Math.min(options.replicas, ring.members.length);
-  const isComplete =
-    slotsUnderReplicated === 0 && slots.doubtfulCount === 0 && input.hints.count === 0 && !input.isBehind;
-  const isSafe = copies > 1 && isComplete;
+  const isSafe = copies > 1 && slotsUnderReplicated === 0 && input.isInSync;
   return {
     id: options.id,
     address: options.address,

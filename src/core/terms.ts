@@ -8,7 +8,8 @@
 //   bytes 0 to 5    0xc9 (ext 32), the length from byte 6 on, 0x54
 //   6               layout: 1
 //   7               format of the value; 128 more where it stands for "there is none", and 64 more where it
-//                   only marks that the key is being loaded, and 32 more for what is never evicted
+//                   only marks that the key is being loaded, 32 more for what is never evicted, and 16 more
+//                   where a caller pinned it
 //   8 to 13         staleMs
 //   14 to 17        loadMs
 //   18              number of tags
@@ -39,6 +40,14 @@ const NOTHING = 128;
 const LOADING = 64;
 /** It stays when there is need of room: somebody relies on it, and it is small. */
 const BOUND = 32;
+/** A caller pinned it: it is bound, and is admitted only while there is room for pinned entries. */
+const PINNED = 16;
+
+/** A value as it is stored. */
+interface Encoded {
+  readonly format: ValueFormat;
+  readonly value: Uint8Array;
+}
 
 /** What is said about a value. */
 export interface Terms {
@@ -57,11 +66,13 @@ export interface Terms {
   readonly isNothing?: boolean;
   /** Whether the value is never evicted. @default false */
   readonly isBound?: boolean;
+  /** Whether a caller pinned the value. Implies `isBound`. @default false */
+  readonly isPinned?: boolean;
 }
 
 /** The bytes of a value as its terms go before it. */
 export function withTerms(value: Uint8Array, format: ValueFormat, terms: Terms): Uint8Array {
-  const { staleMs, loadMs, tags, since = 0, isNothing = false, isBound = false } = terms;
+  const { staleMs, loadMs, tags, since = 0, isNothing = false, isBound = false, isPinned = false } = terms;
   const headBytes = tags.reduce((sum, { text }) => sum + 5 + text.length, HASHES_AT);
   const bytes = new Uint8Array(headBytes + value.length);
   const view = new DataView(bytes.buffer);
@@ -69,7 +80,7 @@ export function withTerms(value: Uint8Array, format: ValueFormat, terms: Terms):
   view.setUint32(1, bytes.length - 6);
   bytes[5] = TYPE;
   bytes[6] = LAYOUT;
-  bytes[7] = format | (isNothing ? NOTHING : 0) | (isBound ? BOUND : 0);
+  bytes[7] = format | (isNothing ? NOTHING : 0) | (isBound ? BOUND : 0) | (isPinned ? BOUND | PINNED : 0);
   view.setUint16(8, Math.floor(staleMs / 2 ** 32));
   view.setUint32(10, staleMs % 2 ** 32);
   view.setUint32(14, Math.min(loadMs, 2 ** 32 - 1));
@@ -109,6 +120,29 @@ export function isLoadingMark({ format, value }: Pick<Entry, "format" | "value">
 /** Whether the entry is never evicted. */
 export function isBound({ format, value }: Pick<Entry, "format" | "value">): boolean {
   return hasTerms(format, value) && (value[7]! & BOUND) !== 0;
+}
+
+/** Whether a caller pinned the entry. Locks are bound, but not pinned. */
+export function isPinned({ format, value }: Pick<Entry, "format" | "value">): boolean {
+  return hasTerms(format, value) && (value[7]! & PINNED) !== 0;
+}
+
+/** Whether the packed value may be bound: a cheap test that is never wrong when it says no. */
+export function mayBeBound(view: DataView, valueAt: number, valueBytes: number): boolean {
+  return (
+    valueBytes >= HASHES_AT &&
+    view.getUint8(valueAt) === EXTENSION_32 &&
+    (view.getUint8(valueAt + 7) & BOUND) !== 0
+  );
+}
+
+/** The same value, pinned. */
+export function asPinned({ format, value }: Encoded): Encoded {
+  const bytes = hasTerms(format, value)
+    ? Uint8Array.from(value)
+    : withTerms(value, format, { staleMs: 0, loadMs: 0, tags: [] });
+  bytes[7]! |= BOUND | PINNED;
+  return { format: VALUE_FORMAT.msgpack, value: bytes };
 }
 
 /** Whether terms go before the value. */
@@ -202,16 +236,13 @@ export function asHeldWithoutTerms(entry: Entry): Entry {
 }
 
 /** Another value under the terms of the one before, if that had any. */
-export function underTermsOf(
-  before: Pick<Entry, "format" | "value">,
-  next: { readonly format: ValueFormat; readonly value: Uint8Array },
-): { readonly format: ValueFormat; readonly value: Uint8Array } {
+export function underTermsOf(before: Pick<Entry, "format" | "value">, next: Encoded): Encoded {
   if (!hasTerms(before.format, before.value)) return next;
   const headBytes = uint16(before.value, 19);
   const value = new Uint8Array(headBytes + next.value.length);
   value.set(before.value.subarray(0, headBytes));
   value.set(next.value, headBytes);
-  value[7] = next.format;
+  value[7] = next.format | (before.value[7]! & (BOUND | PINNED));
   new DataView(value.buffer).setUint32(1, value.length - 6);
   return { format: VALUE_FORMAT.msgpack, value };
 }

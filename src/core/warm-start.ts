@@ -23,4 +23,6 @@ export interface WarmStart {
   readonly members: readonly FormerMember[];
   /** What was invalidated by then. */
   readonly rules: readonly InvalidationRules[];
+  /** Keys that were prepared for transactions that had not ended. @default none */
+  readonly preparedKeys?: readonly string[];
 }

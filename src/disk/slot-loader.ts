@@ -1,7 +1,9 @@
 // Puts the slots of a snapshot into a store, piece by piece.
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
+import { asLoaded } from "../core/consensus/transactions.ts";
 import type { Entry } from "../core/messages/values.ts";
+import { isPrepared } from "../core/store/entry.ts";
 import type { PackedEntry } from "../core/store/packed-entry.ts";
 import type { Store } from "../core/store/store.ts";
 import { DamagedSnapshot, type SlotPiece } from "./snapshot-format.ts";
@@ -12,19 +14,24 @@ export interface DamagedPiece {
   readonly isDamaged: true;
 }
 
+/** When the snapshot was written, and when it is loaded, in wall time. */
+export type LoadTimes = Record<"writtenMs" | "loadedMs", number>;
+
 /** Puts pieces into a store, and takes a slot out again of which one was damaged. */
 export class SlotLoader {
   readonly #store: Store;
-  readonly #wallMs: number;
+  readonly #times: LoadTimes;
   readonly #damaged = new Set<Slot>();
   /** The slot of which pieces are still to come, and how many entries it has so far. */
   #open: { readonly slot: Slot; readonly entries: number } | undefined;
   #last = -1;
   entries = 0;
+  /** See `WarmStart.preparedKeys`. */
+  readonly preparedKeys: string[] = [];
 
-  constructor(store: Store, wallMs: number) {
+  constructor(store: Store, times: LoadTimes) {
     this.#store = store;
-    this.#wallMs = wallMs;
+    this.#times = times;
   }
 
   take(piece: SlotPiece | DamagedPiece): void {
@@ -40,7 +47,7 @@ export class SlotLoader {
     this.#open = piece.isLast ? undefined : { slot, entries };
     if (!piece.isLast) return;
     this.entries += entries;
-    // Only now: a floor refuses what is older.
+
     if (piece.cleared > 0) this.#store.clear(slot, piece.cleared);
     this.#store.raiseFloor(slot, piece.floor);
   }
@@ -48,11 +55,14 @@ export class SlotLoader {
   /** Returns how many entries there were; `undefined` when one cannot be true. */
   #merge({ slot, count, entries }: SlotPiece): number | undefined {
     const store = this.#store;
+    const { writtenMs } = this.#times;
     store.expect?.(slot, count);
     try {
       for (const entry of entries) {
-        const isStored = store.mergePacked?.(slot, entry, this.#wallMs) ?? false;
-        if (!isStored) store.merge(slot, unpack(entry), this.#wallMs, { cold: true });
+        if (store.mergePacked?.(slot, entry, writtenMs) === true) continue;
+        const whole = asLoaded(unpack(entry), this.#times);
+        store.merge(slot, whole, writtenMs, { cold: true, belowFloor: true });
+        if (isPrepared(whole)) this.preparedKeys.push(whole.key);
       }
     } catch (error) {
       if (error instanceof DamagedSnapshot) return undefined;

@@ -5,6 +5,7 @@
 import { type FileHandle, open } from "node:fs/promises";
 import type { InvalidationRules } from "../core/store/invalidations.ts";
 import type { Store } from "../core/store/store.ts";
+import { readNow } from "../io/clock.ts";
 import { type DamagedPiece, SlotLoader } from "./slot-loader.ts";
 import {
   checkPreamble,
@@ -33,6 +34,8 @@ const CHUNK_BYTES = 1024 * 1024;
 export interface Loaded {
   readonly head: SnapshotHead;
   readonly rules: readonly InvalidationRules[];
+  /** See `WarmStart.preparedKeys`. */
+  readonly preparedKeys: readonly string[];
   readonly entries: number;
   readonly bytes: number;
   /** Slots that were damaged, and are not loaded; with all after the place where the file is unreadable. */
@@ -78,11 +81,18 @@ export class SnapshotReader {
   async load(store: Store): Promise<Loaded> {
     const rules = await this.rules();
     for (const each of rules) store.invalidate(each);
-    const loader = new SlotLoader(store, this.head.wallMs);
+    const loader = new SlotLoader(store, { writtenMs: this.head.wallMs, loadedMs: readNow().wallMs });
     for await (const piece of this.pieces()) loader.take(piece);
-    const { entries } = loader;
+    const { entries, preparedKeys } = loader;
     const bytes = (await this.#handle.stat()).size;
-    return { head: this.head, rules, entries, bytes, slotsDamaged: loader.finish(this.#isAtEnd()) };
+    return {
+      head: this.head,
+      rules,
+      preparedKeys,
+      entries,
+      bytes,
+      slotsDamaged: loader.finish(this.#isAtEnd()),
+    };
   }
 
   #isAtEnd(): boolean {

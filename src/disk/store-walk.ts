@@ -3,7 +3,6 @@
 // worse: each key comes with a version that it had, and the floors are those of the end.
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
-import { apartFromTransactions } from "../core/consensus/prepared.ts";
 import type { Entry } from "../core/messages/values.ts";
 import type { EntryTaker, Store } from "../core/store/store.ts";
 import type { FrameBuffer } from "./snapshot-format.ts";
@@ -104,9 +103,7 @@ export class StoreWalk {
   }
 
   #write(entry: Entry): void {
-    const kept = apartFromTransactions(entry);
-    if (kept === undefined) return;
-    this.#frames.entry(kept);
+    this.#frames.entry(entry);
     this.#entryCount++;
   }
 }

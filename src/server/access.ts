@@ -17,6 +17,7 @@ export function objectionTo(request: ClientRequest, access: Access): string | un
   switch (request.kind) {
     case "ping":
     case "confirm":
+    case "use":
       return undefined;
     case "get":
       return onKey("read", request.key, access);

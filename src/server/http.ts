@@ -38,7 +38,7 @@ export interface HttpPages {
   /** It is in the ring and answers. */
   ready(): Verdict;
   /** Losing any one node now loses nothing. */
-  safe(): Verdict;
+  safe(): Promise<Verdict>;
   /** Anything that JSON can say. */
   status(): unknown;
   /** In the Prometheus text format. */
@@ -165,7 +165,7 @@ function answerTo(
   const { path, host } = targetOf(request);
   if (path === "/healthz") return verdict(pages.health());
   if (path === "/readyz") return verdict(pages.ready());
-  if (path === "/safez") return verdict(pages.safe());
+  if (path === "/safez") return pages.safe().then(verdict);
   // A page whose own name was made to lead here (DNS rebinding) names no origin, but that name. Without a
   // secret nodes listen on loopback only.
   if (!guard.isSecured && !namesThisMachine(host))

@@ -71,6 +71,11 @@ function writeStatus(writer: MetricWriter, status: NodeStatus): void {
     ["store_tombstones", "Remembered deletes", store.tombstones],
     ["store_bytes", "Bytes of entries and what is kept about them", store.bytes],
     ["store_bytes_max", "Budget for them", store.bytesMax],
+    [
+      "store_pinned_bytes",
+      "Bytes of pinned entries and locks; writes fail at half of the budget",
+      store.pinnedBytes ?? 0,
+    ],
     ["hints", "Hints held for unreachable replicas", hints.count],
     ["hint_bytes", "Bytes of these hints", hints.bytes],
     ["requests_pending", "Requests under way on this node", status.pending],

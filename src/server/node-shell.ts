@@ -15,6 +15,7 @@ import type { DoorMessage } from "../core/messages/doors.ts";
 import type { Secrets } from "../core/messages/nodes.ts";
 import type { CommandReply, Failure } from "../core/messages/replies.ts";
 import type { Entry, ReadMode } from "../core/messages/values.ts";
+import type { SafetyVerdict } from "../core/node/safety-check.ts";
 import { NodeCore } from "../core/node-core.ts";
 import { type NodeCoreOptions, resolveNodeCoreOptions } from "../core/options.ts";
 import type { ClusterView } from "../core/replication/cluster-view.ts";
@@ -34,7 +35,7 @@ import {
   type LocalIdentity,
   type Refusal,
 } from "../io/link.ts";
-import { queueMicrotask } from "../io/timers.ts";
+import { queueMicrotask, sleep } from "../io/timers.ts";
 import { reachedItself } from "../wire/handshake.ts";
 import { resolveLinkLimits } from "../wire/limits.ts";
 import { BUILD } from "./build.ts";
@@ -75,12 +76,17 @@ export interface NodeMachine extends Machine<Input, Effect> {
   wallMs(now: Now): number;
   /** See {@link NodeCore.getAlone}. */
   getAlone: NodeCore["getAlone"];
+  /** See {@link NodeCore.safety}. */
+  safety: NodeCore["safety"];
   /** See {@link NodeCore.giveBack}. */
   giveBack?(value: Uint8Array): void;
   /** See {@link NodeCore.lineage}. */
   readonly lineage?: NodeCore["lineage"];
   isServing?(now: Now): boolean;
 }
+
+/** Between two looks at the members' answers for /safez. */
+const SAFETY_POLL_MS = 5;
 
 /** Builds the core of a node; for tests. */
 export type CreateCore = (options: NodeCoreOptions, now: Now) => NodeMachine;
@@ -332,6 +338,17 @@ export class NodeShell {
     if (!this.#credentials.isSecured) return status;
     const secrets = this.#sharing.status(this.#credentials.fingerprints, status.members);
     return { ...status, secrets };
+  }
+
+  /** Asks the other members, and resolves within a second. */
+  async checkSafety(): Promise<SafetyVerdict> {
+    const askedMs = readNow().monoMs;
+    this.#driver.feed({ kind: "checkSafety" });
+    for (;;) {
+      const verdict = this.#core.safety(askedMs, readNow());
+      if (verdict !== undefined) return verdict;
+      await sleep(SAFETY_POLL_MS);
+    }
   }
 
   get isReady(): boolean {

@@ -363,8 +363,8 @@ class NodeServer implements RunningServer {
           ? { isGood: true, line: "ok" }
           : { isGood: false, line: "stopped by a bug, see the log" },
       ready: () => this.#readiness(),
-      safe: () => {
-        const { isSafe, verdict } = this.status();
+      safe: async () => {
+        const { isSafe, verdict } = await this.#shell.checkSafety();
         return { isGood: isSafe, line: verdict };
       },
       status: () => this.status(),

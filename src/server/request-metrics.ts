@@ -10,7 +10,7 @@ import type { MetricWriter } from "./prometheus.ts";
 export type RequestKind = Exclude<ClientRequest["kind"], "ping">;
 export type RequestOutcome = "ok" | ErrorCode;
 
-/** Not those by which a client only says what it has seen or done: `confirm`. */
+/** Not those by which a client only says what it has seen or done: `confirm` and `use`. */
 const KINDS = [
   "get",
   "write",

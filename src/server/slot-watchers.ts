@@ -10,9 +10,9 @@
 // says "everything".
 
 import type { MemberId, Slot } from "../base/ids.ts";
-import { isRecordKey } from "../core/consensus/prepared.ts";
 import type { Changed, ChangedKey, DoorMessage, Watch, Watching } from "../core/messages/doors.ts";
 import type { Entry } from "../core/messages/values.ts";
+import { isRecordKey } from "../core/store/entry.ts";
 import type { StoreWatch } from "../core/store/store.ts";
 import { queueMicrotask } from "../io/timers.ts";
 import { CHANGED_KEYS_MAX } from "../wire/limits.ts";

@@ -182,7 +182,7 @@ async function load(
   if (reader === undefined) return NOTHING;
   const beganMs = monotonicMs();
   try {
-    const { head, rules, entries, bytes, slotsDamaged } = await reader.load(store);
+    const { head, rules, entries, bytes, slotsDamaged, preparedKeys } = await reader.load(store);
     const ms = Math.round(monotonicMs() - beganMs);
     const facts = { file: reader.file, entries, bytes, ms };
     if (slotsDamaged === 0) logger.info(facts, "snapshot loaded");
@@ -191,7 +191,7 @@ async function load(
     const id = owner.node as MemberId; // checked with the options
     const members = head.members.filter((member) => member.id !== id || head.node === id);
     const renamed = members.map((member) => (member.id === head.node ? { ...member, id } : member));
-    return { genesisId: head.genesisId, wallMs: head.wallMs, members: renamed, rules };
+    return { genesisId: head.genesisId, wallMs: head.wallMs, members: renamed, rules, preparedKeys };
   } finally {
     await reader.close();
   }

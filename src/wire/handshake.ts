@@ -36,11 +36,14 @@ import {
   EXACT,
   FOLLOW,
   LOADS,
+  PURGES,
+  SAFETY,
   SNAPSHOTS,
   TOPOLOGY_NEWS,
   TRANSACTIONS,
   TURNS,
 } from "../core/capabilities.ts";
+import { isPinning } from "../core/eviction/pinned-growth.ts";
 import type { Message, Path } from "../core/messages/message.ts";
 import { HASH_VERSION, ringParameters } from "../core/ring/ring.ts";
 import { packValue, unpackValue } from "./codec.ts";
@@ -117,6 +120,8 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   DEPARTED,
   ONE_LINK,
   TOPOLOGY_NEWS,
+  PURGES,
+  SAFETY,
 ]);
 
 /** What the receiver must have for the message to be sent to it; `undefined` for what every version knows. */
@@ -166,10 +171,23 @@ export function capabilityFor(message: Message): string | undefined {
       return DEPARTED;
     case "topologyNews":
       return TOPOLOGY_NEWS;
+    case "purged":
+    case "purgeAck":
+    case "absenceQuery":
+    case "absenceReply":
+    case "used":
+    case "idle":
+    case "pinnedRoom":
+    case "use":
+      return PURGES;
+    case "safetyQuery":
+    case "safetyReply":
+      return SAFETY;
     case "forward": {
       const { request } = message;
       if (request.kind !== "write") return undefined;
       const { change } = request;
+      if (isPinning(change)) return PURGES;
       if (change.type === "commit") return TRANSACTIONS;
       if (change.type === "set" && change.wantsVersion) return TURNS;
       const isOfDoors =

@@ -17,6 +17,7 @@ import type { Message, Path, PeerMessage } from "../core/messages/message.ts";
 import type { Forwarded, ForwardedRequest } from "../core/messages/replicas.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
 import type { ClientRequest } from "../core/messages/requests.ts";
+import { PACKED_ITEMS_MAX, PACKED_KEY_BYTES, PACKED_VERSION_BYTES } from "../core/purge/packed-keys.ts";
 import {
   address,
   bool,
@@ -63,6 +64,7 @@ import {
   TRANSACTION_KEYS_MAX,
 } from "./limits.ts";
 import {
+  absenceCause,
   basis,
   change,
   changedKey,
@@ -138,6 +140,10 @@ function schema<K extends Message["kind"]>(
   return { code, kind, fields: all, varying: all.filter(([, { weigh }]) => weigh !== undefined), agrees };
 }
 
+function isPackedList({ length }: Uint8Array, itemBytes: number): boolean {
+  return length % itemBytes === 0 && length <= PACKED_ITEMS_MAX * itemBytes;
+}
+
 const id = uint32;
 const notAfter = millis;
 
@@ -205,6 +211,7 @@ const REQUESTS: Schemas<ClientRequest> = {
   follow: schema("follow", 80, { id, ringId: ringIdOrNone, term: uint32, next: count }),
   replicate,
   confirm: schema("confirm", 95, { id, upTo: count, lacking: list(count, LACKING_MAX), namedBefore: count }),
+  use: schema("use", 76, { id, keys: bytes }, ({ keys }) => isPackedList(keys, PACKED_KEY_BYTES)),
 };
 
 /** What nodes say to clients. */
@@ -426,6 +433,25 @@ const PEER: Schemas<PeerMessage> = {
   askReport: schema("askReport", 100, { sinceMs: millis }),
   report: schema("report", 101, { text: bytes }),
   settle: schema("settle", 63, { record: key, isCommitted: bool, keys: list(key, TRANSACTION_KEYS_MAX) }),
+  purged: schema("purged", 70, { id, versions: bytes }, ({ versions }) =>
+    isPackedList(versions, PACKED_VERSION_BYTES),
+  ),
+  purgeAck: schema("purgeAck", 71, { id, disputed: list(uint32, PACKED_ITEMS_MAX) }),
+  absenceQuery: schema("absenceQuery", 72, {
+    id,
+    key,
+    version: positive,
+    origin: uint32,
+    isUnevictable: bool,
+    holders: list(memberId, MEMBERS_MAX),
+    askedAt: millis,
+  }),
+  absenceReply: schema("absenceReply", 73, { id, cause: absenceCause }),
+  used: schema("used", 74, { keys: bytes }, ({ keys }) => isPackedList(keys, PACKED_KEY_BYTES)),
+  idle: schema("idle", 79, { keys: bytes }, ({ keys }) => isPackedList(keys, PACKED_KEY_BYTES)),
+  pinnedRoom: schema("pinnedRoom", 75, { bytes: count }),
+  safetyQuery: schema("safetyQuery", 77, { sentMs: millis }),
+  safetyReply: schema("safetyReply", 78, { sentMs: millis, ringId: ringIdOrNone, isInSync: bool }),
 };
 
 /** What they say of their members. */

@@ -11,6 +11,7 @@ import type {
   RingState,
   Update,
 } from "../core/messages/members.ts";
+import type { AbsenceCause } from "../core/messages/purges.ts";
 import type {
   Decide,
   DecidedOperation,
@@ -88,6 +89,14 @@ export const replicateStatus = oneOf<ReplicateStatus>({
   full: 7,
 });
 export const basis = oneOf<Decide["basis"]>({ held: 0, promised: 1, again: 2 });
+export const absenceCause = oneOf<AbsenceCause>({
+  aboveFloor: 0,
+  missed: 1,
+  gone: 2,
+  superseded: 3,
+  unsure: 4,
+  retry: 5,
+});
 export const ringStatus = oneOf<"ok" | "ring">({ ok: 0, ring: 1 });
 export const clearStatus = oneOf<"ok" | "ring" | "fenced">({ ok: 0, ring: 1, fenced: 2 });
 export const liveness = oneOf<Liveness>({ alive: 0, suspect: 1, dead: 2 });
@@ -116,6 +125,7 @@ const knownErrorCode = oneOf<ErrorCode>({
   ERR_UNSUPPORTED: 12,
   ERR_LOCKED: 13,
   ERR_CONFLICT: 14,
+  ERR_FULL: 15,
 });
 /** One of a later build reads as ERR_PROTOCOL: the text beside it says what went wrong. */
 export const errorCode: Constant<ErrorCode> = {
@@ -178,7 +188,7 @@ export const change: Field<Change> = {
     if (value.type === "touch") return [2, changeTouch.pack(value)];
     if (value.type === "put") return [4, changePut.pack(value)];
     if (value.type === "commit") return [6, transactionItems.pack(value.items)];
-    return [value.integersOnly ? 5 : 3, changeIncrement.pack(value)];
+    return [value.isPinned ? 8 : value.integersOnly ? 5 : 3, changeIncrement.pack(value)];
   },
   parse(raw) {
     check(Array.isArray(raw), "an array");
@@ -189,6 +199,7 @@ export const change: Field<Change> = {
     if (raw[0] === 4) return { type: "put", ...changePut.parse(raw[1]) };
     if (raw[0] === 5) return { type: "increment", ...changeIncrement.parse(raw[1]), integersOnly: true };
     if (raw[0] === 7) return { type: "set", ...changeSet.parse(raw[1]), wantsVersion: true };
+    if (raw[0] === 8) return { type: "increment", ...changeIncrement.parse(raw[1]), isPinned: true };
     if (raw[0] === 6) return { type: "commit", items: transactionItems.parse(raw[1]) };
     check(raw[0] === 1 && raw[1] === null, "a known change");
     return { type: "delete" };

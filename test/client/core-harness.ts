@@ -360,6 +360,7 @@ export function usualAnswer(request: Request): ClientReply {
     case "clear":
     case "release":
     case "confirm":
+    case "use":
     case "invalidateAll":
       return { kind: "cleared", id };
     case "count":

@@ -199,6 +199,7 @@ export class FakeCluster {
         return { kind: "replicated", id, status: "stored", counts: true, heldVersion: version };
       }
       case "confirm":
+      case "use":
         return { kind: "cleared", id };
       case "scan": {
         const wanted = new Set<number>(request.slots);

@@ -50,7 +50,7 @@ describe("Loader", () => {
     loadTimeoutMs: 0,
     load: async (context) => {
       loads.push(context);
-      return { ttlMs: 100, staleMs: 0, tags: [], emptyMs: 0, ...over, value: await load() };
+      return { ttlMs: 100, staleMs: 0, isPinned: false, tags: [], emptyMs: 0, ...over, value: await load() };
     },
     ...over,
   });
@@ -89,6 +89,14 @@ describe("Loader", () => {
       later: (_, run) => void later.push(run),
       stats,
     });
+  });
+
+  test("loads by itself when a quorum read does not confirm the value that one replica calls fresh", async () => {
+    claims = [{ ...YOURS, ...held(4), status: "fresh" }];
+
+    const value = await loader.fetch(plan(async () => 5, { confirm: async () => undefined }));
+
+    expect(value).toBe(5);
   });
 
   test("loads once for all callers of this process, and keeps the value under the version of the claim", async () => {

@@ -38,7 +38,7 @@ describe("resolveClientOptions", () => {
       cluster: "ringhold",
       isUnref: false,
       isLazy: false,
-      keep: { ttlMs: 0, staleMs: 0, tags: [] },
+      keep: { ttlMs: 0, staleMs: 0, tags: [], isPinned: false },
     });
     expect(resolveClientOptions("a", { timeout: 9_000 }).connectTimeoutMs).toBe(9_000);
   });

@@ -17,7 +17,21 @@ interface Item {
   dropAt: number;
 }
 
-export class ModelStore implements Store {
+/** What replicas tell each other of evictions has no model: this store evicts nothing. */
+export type BasicStore = Omit<
+  Store,
+  | "listen"
+  | "hashOf"
+  | "countUse"
+  | "countRead"
+  | "reportNextRead"
+  | "reportNextReads"
+  | "usedHashes"
+  | "applyPurge"
+  | "discard"
+>;
+
+export class ModelStore implements BasicStore {
   #items: Item[] = [];
   #floors = new Map<Slot, number>();
   #cleared = new Map<Slot, number>();

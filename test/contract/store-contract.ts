@@ -8,7 +8,7 @@ import type { Hashes } from "../../src/base/hash.ts";
 import type { Slot } from "../../src/base/ids.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import type { Store } from "../../src/core/store/store.ts";
-import { ModelStore } from "./model-store.ts";
+import { type BasicStore, ModelStore } from "./model-store.ts";
 
 /** What the suite asks of the engine's constructor. */
 export interface ContractStoreOptions {
@@ -418,11 +418,16 @@ function describeBudget(make: Make): void {
     expect(store.merge(SLOT, value("k0", count + 1), T0)).toEqual({ status: "stored" });
   });
 
-  test("cold entries, however many, do not push out what callers use", () => {
+  test("cold entries, however many, do not push out what callers go on using", () => {
     const store = make({ bytesMax });
     const used = fill(store, "used", { bytes: bytesMax / 4, cold: false });
-    for (let index = 0; index < used; index++) store.get(SLOT, `used${index}`, T0);
-    fill(store, "cold", { bytes: 10 * bytesMax, cold: true });
+    for (let round = 0; round < 40; round++) {
+      for (let index = 0; index < used; index++) store.get(SLOT, `used${index}`, T0);
+      for (let index = 0; index < 50; index++) {
+        const copy = value(`cold${round}:${index}`, 1, { value: new Uint8Array(1000) });
+        expect(store.merge(SLOT, copy, T0, { cold: true, belowFloor: true })).toEqual({ status: "stored" });
+      }
+    }
 
     const kept = keysOf(store, SLOT).filter((key) => key.startsWith("used"));
     expect(kept).toHaveLength(used);
@@ -525,7 +530,7 @@ function describeProperties(make: Make): void {
     );
     type Command = typeof command extends fc.Arbitrary<infer T> ? T : never;
 
-    function apply(store: Store, step: Command, wallMs: number): unknown {
+    function apply(store: BasicStore, step: Command, wallMs: number): unknown {
       if ("entry" in step)
         return store.merge(slotOf(step.entry.key), step.entry, wallMs, { cold: step.cold });
       if ("key" in step) return store.get(slotOf(step.key), step.key, wallMs);
@@ -535,7 +540,7 @@ function describeProperties(make: Make): void {
       return store.drop(step.slot);
     }
 
-    function observe(store: Store, wallMs: number): unknown {
+    function observe(store: BasicStore, wallMs: number): unknown {
       const { entries, tombstones, expirationsTotal } = store.stats();
       return {
         slots: [SLOT, OTHER_SLOT].map((each) => ({

@@ -27,6 +27,9 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   // What a slot's index can address; no constant says it.
   "keys with the same `{tag}`": [],
   "entries and all that is kept about them": ["server MEMORY_BYTES_DEFAULT", "server MEMORY_BYTES_MAX"],
+  "pinned entries and locks": [],
+  "evictions and dropped deletes that other replicas are told of": ["core/purge PURGES_MAX"],
+  "keys that wait for a repair because their value may be stale": ["core/purge SUSPECTS_MAX"],
   "remembered deletes": ["core/store tombstoneTtlMs"],
   "what the [page](operations.md#the-page) shows of a node": [
     "dashboard SAMPLES_MAX",

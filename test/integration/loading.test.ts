@@ -1,7 +1,7 @@
 // Loading through the cache and forgetting by tag, on whole nodes within this process: real sockets, real
 // time.
 
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { type Cache, connect, type EmbeddedNode, loaded, startNode } from "../../src/index.ts";
 import { waitFor } from "../../src/local/wait.ts";
 import { closedAddress } from "../support/closed-address.ts";
@@ -40,6 +40,23 @@ function source() {
 }
 
 describe("getOrSet", () => {
+  test.each(["take", "GETDEL"])("does not store a value whose load was running during %s", async (how) => {
+    const { calls, load, open } = source();
+    const redis = await RawRedis.open(nodes[1]!.redisAddress!);
+    onTestFinished(() => redis.close());
+    const loading = one.getOrSet(`cancelled-by-${how}`, load, "1m");
+    await waitFor(() => calls.length > 0, { what: "the load to begin" });
+
+    if (how === "take") await other.take("cancelled-by-take");
+    else await redis.ask("GETDEL cancelled-by-GETDEL");
+    const { notKept } = one.stats();
+    open();
+    await loading;
+
+    await expect.poll(() => one.stats().notKept).toBe(notKept + 1);
+    expect(await other.get(`cancelled-by-${how}`, { read: "quorum" })).toBeUndefined();
+  });
+
   test("loads a value once for the callers of two clients, and all get it", async () => {
     const { calls, load, open } = source();
 

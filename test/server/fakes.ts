@@ -52,6 +52,10 @@ export class ScriptedCore implements NodeMachine {
     toPeerMono: () => 0,
   };
 
+  safety() {
+    return this.status();
+  }
+
   getAlone(): typeof NOT_ALONE {
     return NOT_ALONE;
   }

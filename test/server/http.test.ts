@@ -13,7 +13,7 @@ import { hasProgram, run } from "../support/programs.ts";
 const PAGES: HttpPages = {
   health: () => ({ isGood: true, line: "ok" }),
   ready: () => ({ isGood: false, line: "not ready: starting" }),
-  safe: () => ({ isGood: true, line: "SAFE" }),
+  safe: async () => ({ isGood: true, line: "SAFE" }),
   status: () => ({ id: "n1" }),
   metrics: () => "ringhold_ready 0\n",
 };
@@ -265,7 +265,7 @@ describe("servePages", () => {
 
   test("makes one page for somebody who has not given the secret, however many are asked for at once", async () => {
     let made = 0;
-    const safe = () => {
+    const safe = async () => {
       made++;
       return { isGood: true, line: "SAFE" };
     };

@@ -27,6 +27,10 @@ export abstract class Callers {
     this.#isStopped = true;
   }
 
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
   /** Calls under way. */
   get active(): number {
     return this.#active;
@@ -53,8 +57,12 @@ export abstract class Callers {
 
   /** A quorum read that is in the history, so that the key's replicas are compared at the end. */
   protected read(client: ClientProcess, key: string, then: (result: Settled) => void): void {
+    this.record(client, { f: "get", key, read: "quorum" }, then);
+  }
+
+  /** A call that is in the history. */
+  protected record(client: ClientProcess, operation: Operation, then: (result: Settled) => void): void {
     const { history, queue } = this.world;
-    const operation = { f: "get", key, read: "quorum" } as const;
     const id = `${client.host} ${history.operations.length}`;
     const recorded = history.begin(id, client.host, operation, queue.nowMs);
     this.call(client, operation, (result) => {
@@ -65,7 +73,6 @@ export abstract class Callers {
 
   /** Told with the run's events, so that a campaign shows that anything was done at all. */
   protected count(what: string): void {
-    const name = `sim: ${what}`;
-    this.world.eventCounts.set(name, (this.world.eventCounts.get(name) ?? 0) + 1);
+    this.world.count(`sim: ${what}`);
   }
 }

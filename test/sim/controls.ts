@@ -1,17 +1,19 @@
 // Deliberately broken variants, made by wrapping: a campaign that does not catch them proves nothing. None of
 // them needs a hook in the code under test.
 
-import { isRecordKey, settledEntry } from "../../src/core/consensus/prepared.ts";
+import { settledEntry } from "../../src/core/consensus/prepared.ts";
 import type { Effect, Input, Now } from "../../src/core/machine.ts";
 import type { FollowReply } from "../../src/core/messages/replies.ts";
 import type { ClearRequest, ClientRequest, WriteRequest } from "../../src/core/messages/requests.ts";
 import type { NodeCoreOptions } from "../../src/core/options.ts";
-import { isPrepared } from "../../src/core/store/entry.ts";
+import { isPrepared, isRecordKey } from "../../src/core/store/entry.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import type { ClientEffect, ClientInput, ClientMachine } from "./client-adapter.ts";
-import type { NodeFactory, NodeMachine, NodePorts } from "./node-process.ts";
-import { createCoreClient, createCoreNode, createDirectClient } from "./subjects.ts";
+import type { NodeFactory, NodePorts } from "./node-process.ts";
+import { PURGE_MUTANTS } from "./purge-mutants.ts";
+import { createCoreClient, createDirectClient } from "./subjects.ts";
 import type { ClientFactory, WorldOptions } from "./world.ts";
+import { WrappedNode } from "./wrapped-node.ts";
 
 export interface Control {
   readonly name: string;
@@ -22,35 +24,6 @@ export interface Control {
   readonly catches: readonly string[];
   /** @default 1 */
   readonly firstSeed?: number;
-}
-
-/** Passes everything through to a real node; variants override what they break. */
-class WrappedNode implements NodeMachine {
-  protected readonly core: NodeMachine;
-
-  constructor(options: NodeCoreOptions, ports: NodePorts, now: Now) {
-    this.core = createCoreNode(options, ports, now);
-  }
-
-  get genesisId(): string {
-    return this.core.genesisId;
-  }
-
-  get lineage() {
-    return this.core.lineage;
-  }
-
-  deadline(): number {
-    return this.core.deadline();
-  }
-
-  status(now: Now) {
-    return this.core.status(now);
-  }
-
-  step(input: Input, now: Now): readonly Effect[] {
-    return this.core.step(input, now);
-  }
 }
 
 /** Says `written` as soon as a set arrives, before anything was replicated. */
@@ -590,6 +563,7 @@ export const CONTROLS: readonly Control[] = [
     scenario: "ring-changes",
     catches: RING_CATCHES,
   },
+  ...PURGE_MUTANTS,
 ];
 
 /** @throws {Error} naming the controls there are */

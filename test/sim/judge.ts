@@ -4,6 +4,7 @@
 import { checkChanges } from "./checkers/changes.ts";
 import { findDivergence } from "./checkers/convergence.ts";
 import { checkCounter } from "./checkers/counters.ts";
+import { withoutEvictedMisses } from "./checkers/misses.ts";
 import {
   checkLinearizable,
   checkNoExpiredReads,
@@ -22,18 +23,12 @@ export interface Promises {
   readonly isLinearizable?: boolean;
   /** Reads, of one replica too, see every acknowledged quorum write. @default false */
   readonly isReadOneCurrent?: boolean;
-  /** Increments of counters with one writer are exact. @default true */
-  readonly isOwnCounterExact?: boolean;
   /**
    * Increments of shared counters are exact: only while the acting primary does not change. @default false
    */
   readonly isSharedCounterExact?: boolean;
   /** How late an expired value may be read. @default 1000 */
   readonly expiryAllowanceMs?: number;
-  /**
-   * Stores are too small for the keys: a miss says nothing, but what is found must be current. @default false
-   */
-  readonly isEvicting?: boolean;
   /** Time to come to rest. @default 60000 */
   readonly settleMs?: number;
   /** Time for replicas to agree after that. @default 30000 */
@@ -52,17 +47,17 @@ export function finish(world: World, promises: Promises = {}): void {
   world.transfers?.check();
   if (promises.isLinearizable ?? true) world.nearReaders?.check();
   if (world.hasLookers) {
-    judgeLookers(world, promises.isEvicting ?? false);
-    checkLookersAtRest(world, promises.isEvicting ?? false);
+    judgeLookers(world);
+    checkLookersAtRest(world);
   }
 }
 
 /** Waits until all natural replicas of every key that was used hold the same. */
-function awaitAgreement(world: World, { isEvicting = false, convergeMs = 30_000 }: Promises): void {
+function awaitAgreement(world: World, { convergeMs = 30_000 }: Promises): void {
   const boundMs = convergeMs;
   const keys = [...world.history.byKey().keys()];
-  if (world.runUntil(() => findDivergence(world, keys, isEvicting).length === 0, boundMs)) return;
-  const divergent = findDivergence(world, keys, isEvicting);
+  if (world.runUntil(() => findDivergence(world, keys).length === 0, boundMs)) return;
+  const divergent = findDivergence(world, keys);
   throw new Violation(
     "convergence",
     `${divergent.length} of ${keys.length} keys differ between replicas after ${boundMs} ms of quiet:\n${divergent.slice(0, 10).join("\n")}`,
@@ -95,16 +90,19 @@ export function judge(world: World, promises: Promises): void {
   const registers = new Map<string, Recorded[]>();
   const expiring = new Map<string, Recorded[]>();
   const conditional = new Map<string, Recorded[]>();
+  const isReadBound = ({ operation }: Recorded) =>
+    promises.isReadOneCurrent === true || (operation.f === "get" && operation.read === "quorum");
   for (const [key, all] of world.history.byKey()) {
-    const operations = promises.isEvicting === true ? all.filter((each) => !isMiss(each)) : all;
     const kind = /-([a-z])[^-]*$/.exec(key)?.[1];
+    const isPlain = kind === "r" || kind === "t" || kind === "a";
+    const operations = isPlain ? withoutEvictedMisses(world, all, isReadBound) : all;
     if (kind === "r") registers.set(key, operations);
     if (kind === "t") expiring.set(key, operations);
     if (kind === "a") conditional.set(key, operations);
     if (kind === "m" && (promises.isLinearizable ?? true) && checkChanges(key, operations))
       world.eventCounts.set(GIVEN_UP, (world.eventCounts.get(GIVEN_UP) ?? 0) + 1);
     if (kind === "n") checkCounter(key, operations, promises.isSharedCounterExact ?? false);
-    if (kind === "o") checkCounter(key, operations, promises.isOwnCounterExact ?? true);
+    if (kind === "o") checkCounter(key, operations, world.evicted.of(key).length === 0);
   }
   checkNoPhantoms(new Map([...registers, ...expiring, ...conditional]));
   const isInTime = (recorded: Recorded) => recorded.operation.f !== "get" || !world.isClockLate(recorded);
@@ -113,18 +111,13 @@ export function judge(world: World, promises: Promises): void {
   const isBinding = ({ operation }: Recorded) => "write" in operation && operation.write !== "async";
   checkNoStaleReads("no acknowledged write lost", registers, {
     isWriteBinding: isBinding,
-    isReadBound: ({ operation }) =>
-      promises.isReadOneCurrent === true || (operation.f === "get" && operation.read === "quorum"),
+    isReadBound,
   });
   if (promises.isLinearizable ?? true) {
     const unknown = checkLinearizable(quorumOnly(registers));
     const givenUp = world.eventCounts.get(GIVEN_UP) ?? 0;
     if (unknown.length > 0) world.eventCounts.set(GIVEN_UP, givenUp + unknown.length);
   }
-}
-
-function isMiss({ operation, type, value }: Recorded): boolean {
-  return operation.f === "get" && type === "ok" && value === undefined;
 }
 
 /** Histories without asynchronous writes, and without reads of one replica. */

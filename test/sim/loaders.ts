@@ -4,7 +4,7 @@
 // quorum read that began after a change was acknowledged never finds a number from before it.
 
 import { Callers } from "./callers.ts";
-import type { Claim, LoadOperation, Operation } from "./client-adapter.ts";
+import type { Claim } from "./client-adapter.ts";
 import type { ClientProcess } from "./client-process.ts";
 import { Violation } from "./violation.ts";
 import type { World } from "./world.ts";
@@ -75,6 +75,11 @@ export class Loaders extends Callers {
     goOn: () => void,
   ): void {
     const ttlMs = 100 + this.chance.below(this.#ttlMsMax);
+    // A change that keeps the key's queue busy, so that the delete and the store are decided in one batch.
+    if (this.chance.chance(0.2)) {
+      this.call(client, { f: "touch", key: loaded.key, ttlMs, write: "quorum" }, () => {});
+      this.#changeSource(client, this.#keys.find(({ key }) => key === loaded.key)!, "delete", () => {});
+    }
     this.call(client, { f: "keep", ...loaded, ttlMs }, (result) => {
       if (result.ok && result.outcome === true) this.count("kept");
       goOn();
@@ -84,15 +89,16 @@ export class Loaders extends Callers {
   #change(): void {
     const client = this.chance.pick(this.clients)!;
     const sourced = this.chance.pick(this.#keys)!;
+    const how = this.chance.pick(["delete", "invalidate"] as const)!;
+    this.#changeSource(client, sourced, how, () => this.later(600, () => this.#change()));
+  }
+
+  #changeSource(client: ClientProcess, sourced: Sourced, f: "delete" | "invalidate", then: () => void): void {
     const { key } = sourced;
     const number = ++sourced.number;
-    const operation = this.chance.pick<Operation | LoadOperation>([
-      { f: "delete", key, write: "quorum" },
-      { f: "invalidate", key },
-    ])!;
-    this.call(client, operation, (result) => {
+    this.call(client, f === "delete" ? { f, key, write: "quorum" } : { f, key }, (result) => {
       if (result.ok) sourced.settled = Math.max(sourced.settled, number);
-      this.later(600, () => this.#change());
+      then();
     });
   }
 }

@@ -55,12 +55,14 @@ export class Lockers extends Callers {
   readonly #protected: readonly Protected[];
   /** What a program measures time with. */
   readonly #clock: (now: Now) => number;
+  readonly #leaseMsMax: number;
   #calls = 0;
   #isOver = false;
 
-  constructor(world: World, clock: (now: Now) => number) {
+  constructor(world: World, clock: (now: Now) => number, leaseMsMax = LEASE_MS_MAX) {
     super(world, "locker", "locks", 3);
     this.#clock = clock;
+    this.#leaseMsMax = leaseMsMax;
     this.#protected = Array.from({ length: NAMES }, (_, index) => {
       return { key: `lock:x${index}`, token: 0, seen: 0, holders: new Set<Locker>() };
     });
@@ -76,7 +78,7 @@ export class Lockers extends Callers {
   }
 
   #want(client: ClientProcess): void {
-    const leaseMs = LEASE_MS_MIN + this.chance.below(LEASE_MS_MAX - LEASE_MS_MIN);
+    const leaseMs = LEASE_MS_MIN + this.chance.below(this.#leaseMsMax - LEASE_MS_MIN);
     const waitMs = this.chance.pick([0, 1_000, Number.POSITIVE_INFINITY])!;
     const wallMs = () => client.loop.now.wallMs;
     const terms = { id: `${client.host} ${++this.#calls}`, leaseMs, waitMs, as: "", wallMs };

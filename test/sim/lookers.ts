@@ -2,9 +2,7 @@
 // own new times to live. They have a client and generators of their own, so that a seed with them has the
 // luck that it would have without.
 
-import { slotOfKey } from "../../src/base/hash.ts";
 import type { Prng } from "../../src/base/prng.ts";
-import { majorityOf } from "../../src/core/replication/cluster-view.ts";
 import { checkCount, checkScan, checkTouched } from "./checkers/lookers.ts";
 import type { Operation, Settled } from "./client-adapter.ts";
 import type { ClientProcess } from "./client-process.ts";
@@ -104,31 +102,31 @@ export class Lookers {
 }
 
 /** What lookers saw during a run. @throws {Violation} */
-export function judgeLookers(world: World, isEvicting: boolean): void {
+export function judgeLookers(world: World): void {
   const { operations } = world.history;
   const touched = new Map<string, Recorded[]>();
   for (const recorded of operations) {
     const { key, f } = recorded.operation;
-    if (f === "scan" && !isEvicting) checkScan(recorded, operations);
-    if (f === "count") checkCount(recorded, operations, world.transfers === undefined ? 0 : ACCOUNTS);
+    if (f === "scan") checkScan(recorded, operations, (evicted) => world.evicted.of(evicted).length > 0);
+    if (f === "count")
+      checkCount(recorded, operations, (world.transfers === undefined ? 0 : ACCOUNTS) + world.fillersWritten);
     if (!key.startsWith(`${NAME}-x`)) continue;
     const list = touched.get(key);
     if (list === undefined) touched.set(key, [recorded]);
     else list.push(recorded);
   }
-  for (const list of touched.values()) {
+  for (const [key, list] of touched) {
+    const isEvicting = world.evicted.of(key).length > 0;
     checkTouched(list, { isEvicting, isClockLate: (recorded) => world.isClockLate(recorded) });
   }
 }
 
 /**
  * At rest a walk finds exactly what is there, and the count says how much that is, but for what expires.
- * `isEvicting`: each replica has evicted something else, and a walk goes by the first one, as reads of mode
- * `one` do, or by several.
  *
  * @throws {Violation}
  */
-export function checkLookersAtRest(world: World, isEvicting: boolean): void {
+export function checkLookersAtRest(world: World): void {
   const client = world.startClient(`${NAME}-last`);
   // The network may hold a link up for long enough to be given up even then: who asks again is answered.
   const ask = (operation: Operation): Extract<Settled, { ok: true }> => {
@@ -142,8 +140,6 @@ export function checkLookersAtRest(world: World, isEvicting: boolean): void {
   };
   // Until it has an answer a client does not know the ring.
   ask({ f: "get", key: `${NAME}-x0`, read: "quorum" });
-  const keys = [...world.history.byKey().keys()];
-  const before = new Map(keys.map((key) => [key, heldBy(world, key)]));
   const found = new Set(ask({ f: "scan", key: "" }).keys);
   const count = Number(ask({ f: "count", key: "" }).outcome);
   let expiring = 0;
@@ -156,9 +152,7 @@ export function checkLookersAtRest(world: World, isEvicting: boolean): void {
     const last = list.findLast(({ operation, type }) => operation.f === "get" && type === "ok");
     if (last === undefined) continue;
     const isThere = last.value !== undefined;
-    const held = isEvicting ? [...before.get(key)!, ...heldBy(world, key)] : [isThere];
-    const isSure = isEvicting ? [before.get(key)!, heldBy(world, key)].every(isMetByEveryWalk) : isThere;
-    if (found.has(key) ? !held.includes(true) : isSure) {
+    if (found.has(key) !== isThere) {
       const text = found.has(key) ? "was found by a walk" : "was not found by a walk";
       throw new Violation(
         "a walk finds what is there",
@@ -171,17 +165,6 @@ export function checkLookersAtRest(world: World, isEvicting: boolean): void {
     const text = `${count} keys were counted, ${found.size} found, and ${expiring} may expire`;
     throw new Violation("a count is right at rest", text, world.queue.count);
   }
-}
-
-/** A walk asks the first replica, or so many that one of them is in every majority. */
-function isMetByEveryWalk(held: readonly boolean[]): boolean {
-  return held[0] === true && held.filter(Boolean).length >= majorityOf(held.length);
-}
-
-/** Whether each replica of the key holds a value, in the order of the preference list. */
-function heldBy(world: World, key: string): readonly boolean[] {
-  const replicas = world.rings.replicasOf(world.running[0]?.ringId ?? "", key);
-  return replicas.map((id) => world.node(id).store?.peek(slotOfKey(key), key)?.value !== undefined);
 }
 
 function settle(world: World, client: ClientProcess, operation: Operation): Settled {

@@ -10,6 +10,7 @@ import { Follower } from "../../src/client/near/follower.ts";
 import { NearCache } from "../../src/client/near/near-cache.ts";
 import type { CallResult, Waiter } from "../../src/client/waiters.ts";
 import type { Now } from "../../src/core/machine.ts";
+import { bareValue } from "../../src/core/terms.ts";
 import { Callers } from "./callers.ts";
 import type { ClientEffect, ClientInput, ClientMachine, Settled } from "./client-adapter.ts";
 import { ClientProcess } from "./client-process.ts";
@@ -52,6 +53,7 @@ class NearClient implements ClientMachine {
       nowMs,
       ringId: () => view.ringId,
       call: (...call) => this.#start(...call),
+      takeUsed: () => this.#near.takeUsed(),
       wasUsed: () => this.#near.wasUsed(),
       changed: (changed) => this.#near.changed(changed),
     });
@@ -87,7 +89,11 @@ class NearClient implements ClientMachine {
       const settled: Settled =
         result instanceof Error || result.kind !== "got"
           ? { ok: false, code: "ERR_TIMEOUT", message: "", applied: "no" }
-          : { ok: true, value: result.found ? decoder.decode(result.value) : undefined, outcome: isNear };
+          : {
+              ok: true,
+              value: result.found ? decoder.decode(bareValue(result).value) : undefined,
+              outcome: isNear,
+            };
       this.#effects.push({ kind: "settle", call, settled });
     };
     const near = this.#near.get(key);

@@ -9,7 +9,6 @@ import type { NodeEvent } from "../../src/core/events.ts";
 import type { ClientHandle, Effect, Input, Introduction, Machine, Now } from "../../src/core/machine.ts";
 import { type GossipMessage, isGossip } from "../../src/core/messages/members.ts";
 import type { Message, PeerMessage } from "../../src/core/messages/message.ts";
-import type { Decide } from "../../src/core/messages/replicas.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import type { NodeCore } from "../../src/core/node-core.ts";
@@ -35,6 +34,8 @@ export interface NodeMachine extends Machine<Input, Effect> {
   status(now: Now): NodeStatus | undefined;
   /** See {@link NodeCore.lineage}. */
   readonly lineage?: NodeCore["lineage"];
+  /** See {@link NodeCore.safety}. */
+  safety?: NodeCore["safety"];
 }
 
 export interface NodePorts {
@@ -54,8 +55,8 @@ export interface NodeObserver {
   request(node: NodeProcess, client: ClientHandle, request: ClientRequest): void;
   /** Just before a reply leaves the node. */
   reply(node: NodeProcess, client: ClientHandle, message: ClientReply): void;
-  /** Just before a node tells another what it has decided. */
-  decided(message: Decide): void;
+  /** Just before a message leaves for another node. */
+  sent(message: Message): void;
   trace(source: string, text: () => string): void;
 }
 
@@ -65,7 +66,7 @@ export interface NodeEnvironment {
   readonly connections: Connections;
   readonly hashes: Hashes;
   readonly createNode: NodeFactory;
-  readonly createStore: (watch: StoreWatch) => Store;
+  readonly createStore: (watch: StoreWatch, node: NodeProcess) => Store;
   readonly observer: NodeObserver;
   /** How often nodes write snapshots; 0 for never. */
   readonly snapshotEveryMs: number;
@@ -168,7 +169,7 @@ export class NodeProcess implements Endpoint {
     this.options = resolveNodeCoreOptions({ ...input, id: this.id, generation: this.#generation });
     const term = prngFor(seed, `changes ${this.host} ${this.epoch}`).uint32() >>> 1;
     const changes = new ChangeLog(hashes, term);
-    this.store = createStore(changes);
+    this.store = createStore(changes, this);
     const prng = prngFor(seed, `node ${this.host} ${this.epoch}`);
     const warm = this.#load(this.store);
     this.#core = createNode(this.options, { store: this.store, hashes, prng, warm, changes }, now);
@@ -188,8 +189,7 @@ export class NodeProcess implements Endpoint {
     this.isWarm = file !== undefined;
     if (this.#env.snapshotEveryMs === 0) return undefined;
     if (file === undefined) return { genesisId: "", wallMs: 0, members: [], rules: [] };
-    load(file, store);
-    return file.warm;
+    return { ...file.warm, preparedKeys: load(file, store, this.loop.now.wallMs) };
   }
 
   #scheduleSnapshot(): void {
@@ -280,6 +280,13 @@ export class NodeProcess implements Endpoint {
   leave(): void {
     this.lastFaultMs = this.#env.queue.nowMs;
     this.loop.accept(() => this.#step({ kind: "leave" }));
+  }
+
+  /** Asks /safez. Returns what tells the answer; `undefined` until there is one. */
+  askSafety(): () => boolean | undefined {
+    const askedMs = this.loop.now.monoMs;
+    this.loop.accept(() => this.#step({ kind: "checkSafety" }));
+    return () => this.#core?.safety?.(askedMs, this.loop.now)?.isSafe;
   }
 
   /** An operator asks it for another place in the ring. Who asked has gone before the answer. */
@@ -375,6 +382,7 @@ export class NodeProcess implements Endpoint {
     try {
       effects = core.step(input, this.loop.now);
     } catch (error) {
+      if (error instanceof Violation) throw error;
       const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
       throw new Violation("assertion", `${this.id} on ${describe(input)}: ${text}`, this.#env.queue.count);
     }
@@ -396,7 +404,7 @@ export class NodeProcess implements Endpoint {
     for (const effect of effects) {
       this.#env.observer.trace(this.host, () => `-> ${describe(effect)}`);
       if (effect.kind === "send") {
-        if (effect.message.kind === "decide") this.#env.observer.decided(effect.message);
+        this.#env.observer.sent(effect.message);
         const { to, address, path } = effect;
         const key = `${path} ${to === "" ? `@${address}` : to}`;
         add(key, effect.message, (messages) => this.#channels.send({ to, address, path }, messages));

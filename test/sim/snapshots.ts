@@ -68,9 +68,9 @@ export class SnapshotWriting {
   }
 }
 
-/** Puts the entries of a file into an empty store. */
-export function load({ bytes, wallMs }: Snapshot, store: Store): void {
-  const loader = new SlotLoader(store, wallMs);
+/** Puts the entries of a file into an empty store. Returns the keys that are prepared for transactions. */
+export function load({ bytes, wallMs }: Snapshot, store: Store, loadedMs: number): readonly string[] {
+  const loader = new SlotLoader(store, { writtenMs: wallMs, loadedMs });
   for (let at = 0; at < bytes.length; ) {
     const header = readFrameHeader(bytes, at);
     const start = at + FRAME_HEADER_BYTES;
@@ -78,4 +78,5 @@ export function load({ bytes, wallMs }: Snapshot, store: Store): void {
       loader.take(readSlot(header, bytes.subarray(start, start + header.length)));
     at = start + paddedLength(header.length);
   }
+  return loader.preparedKeys;
 }

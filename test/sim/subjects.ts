@@ -10,7 +10,7 @@ import type { ClientTiming } from "../../src/client/timing.ts";
 import type { Now } from "../../src/core/machine.ts";
 import { type TransactionItem, VALUE_FORMAT } from "../../src/core/messages/values.ts";
 import { NodeCore } from "../../src/core/node-core.ts";
-import { bareValue, withTerms } from "../../src/core/terms.ts";
+import { asPinned, bareValue, withTerms } from "../../src/core/terms.ts";
 import { decodeFrame, encodeFrame } from "../../src/wire/codec.ts";
 import type {
   ClientEffect,
@@ -25,7 +25,7 @@ import type { Codec } from "./codec.ts";
 import type { NodeFactory } from "./node-process.ts";
 import { prngFor } from "./randomness.ts";
 import { Violation } from "./violation.ts";
-import type { ClientFactory } from "./world.ts";
+import type { ClientFactory, ClientSpec } from "./world.ts";
 
 /** Numbers of the calls that a walk over all slots consists of: above those of callers. */
 const PART_CALLS_FROM = 1e9;
@@ -51,10 +51,10 @@ export const createCoreNode: NodeFactory = (options, ports, now) => new NodeCore
 
 const createWith =
   (timing: Partial<ClientTiming>): ClientFactory =>
-  ({ seed, name, seeds, hashes, now }) => {
+  ({ seed, name, seeds, hashes, now, pins }) => {
     const prng = prngFor(seed, `client ${name}`);
     const clientId = 1 + prng.uint32();
-    return new CoreClient(new ClientCore({ seeds, clientId, timing }, { hashes, prng }, now), hashes);
+    return new CoreClient(new ClientCore({ seeds, clientId, timing }, { hashes, prng }, now), hashes, pins);
   };
 
 /** One that sends its sets to all replicas itself (`client/direct-sets.ts`). */
@@ -88,8 +88,10 @@ export class CoreClient implements ClientMachine {
   #lastPart = PART_CALLS_FROM;
 
   readonly #hashes: Hashes;
+  readonly #pins: ClientSpec["pins"];
 
-  constructor(core: ClientCore, hashes: Hashes) {
+  constructor(core: ClientCore, hashes: Hashes, pins: ClientSpec["pins"]) {
+    this.#pins = pins;
     this.#core = core;
     this.#hashes = hashes;
   }
@@ -247,17 +249,21 @@ export class CoreClient implements ClientMachine {
         return {
           kind: "write",
           key,
-          change: { type: "increment", by: operation.by, ttlMs: 0 },
+          change: {
+            type: "increment",
+            by: operation.by,
+            ttlMs: 0,
+            ...(this.#pins(key) ? { isPinned: true } : {}),
+          },
           write: operation.write,
         };
       case "set": {
         const { value, ttlMs, condition, write, ifVersion = 0 } = operation;
-        const bytes = this.#encoder.encode(value);
-        const format = VALUE_FORMAT.text;
+
         return {
           kind: "write",
           key,
-          change: { type: "set", value: bytes, format, ttlMs, condition, ifVersion },
+          change: { type: "set", ...this.#encode(key, value), ttlMs, condition, ifVersion },
           write,
         };
       }
@@ -267,9 +273,14 @@ export class CoreClient implements ClientMachine {
   #itemsOf({ items, isWriting }: CommitOperation): readonly TransactionItem[] {
     return items.map(({ key, ifVersion, value }) => ({
       ...{ key, ifVersion, condition: ifVersion === 0 ? "absent" : "version", isRead: !isWriting },
-      value: value === undefined ? undefined : this.#encoder.encode(value),
-      ...{ format: value === undefined ? VALUE_FORMAT.msgpack : VALUE_FORMAT.text, expiresAt: 0 },
+      ...(value === undefined ? { value, format: VALUE_FORMAT.msgpack } : this.#encode(key, value)),
+      expiresAt: 0,
     }));
+  }
+
+  #encode(key: string, text: string) {
+    const encoded = { value: this.#encoder.encode(text), format: VALUE_FORMAT.text };
+    return this.#pins(key) ? asPinned(encoded) : encoded;
   }
 
   #tagOf(key: string) {

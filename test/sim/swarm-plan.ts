@@ -239,6 +239,5 @@ export function runPlan(make: WorldMaker, plan: SwarmPlan): void {
   world.drainWorkloads();
   // Long enough for every fault under way to end by itself: the dead come back.
   world.run(9000);
-  const isRoomy = storeBytesMax === undefined && tombstoneShare === undefined;
-  finish(world, isRoomy ? {} : { isEvicting: true, isOwnCounterExact: false });
+  finish(world);
 }

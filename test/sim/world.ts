@@ -8,17 +8,17 @@
 import type { Hashes } from "../../src/base/hash.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
 import type { ClientHandle, Now } from "../../src/core/machine.ts";
-import type { Decide } from "../../src/core/messages/replicas.ts";
+import type { Message } from "../../src/core/messages/message.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import type { NodeCoreInput } from "../../src/core/options.ts";
 import type { NodeStatus } from "../../src/core/status.ts";
-import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import type { Store, StoreWatch } from "../../src/core/store/store.ts";
 import { AcknowledgementAuditor } from "./checkers/acknowledgements.ts";
 import { checkBounds } from "./checkers/bounds.ts";
 import { checkFounding } from "./checkers/clusters.ts";
 import { checkEviction } from "./checkers/evictions.ts";
+import { EvictedValues } from "./checkers/misses.ts";
 import { RingRegistry } from "./checkers/rings.ts";
 import type { ClientMachine } from "./client-adapter.ts";
 import { ClientProcess } from "./client-process.ts";
@@ -27,6 +27,7 @@ import { CheckedCodec, type Codec } from "./codec.ts";
 import { Connections } from "./connections.ts";
 import { TraceDigest } from "./digest.ts";
 import { EventQueue } from "./event-queue.ts";
+import { drawsFullStores, FullLoad, fullStoreOf, isPinnedWhenFull } from "./full-load.ts";
 import { History, type Recorded } from "./history.ts";
 import { Loaders } from "./loaders.ts";
 import { Lockers } from "./lockers.ts";
@@ -34,6 +35,7 @@ import { Lookers } from "./lookers.ts";
 import { drawsNearReaders, NearReaders } from "./near-readers.ts";
 import { CALM, type Heal, Network, type NetworkProfile } from "./network.ts";
 import { type NodeEnvironment, type NodeFactory, type NodeObserver, NodeProcess } from "./node-process.ts";
+import { ObservedStore } from "./observed-store.ts";
 import { prngFor } from "./randomness.ts";
 import { createCoreClient, createCoreNode, WIRE_CODEC } from "./subjects.ts";
 import { Transfers } from "./transfers.ts";
@@ -47,6 +49,8 @@ export interface ClientSpec {
   readonly seeds: readonly string[];
   readonly hashes: Hashes;
   readonly now: { readonly monoMs: number; readonly wallMs: number };
+  /** Whether what is written under the key is pinned. */
+  pins(key: string): boolean;
 }
 
 export type ClientFactory = (spec: ClientSpec) => ClientMachine;
@@ -61,6 +65,10 @@ export interface WorldOptions {
   readonly storeBytesMax?: number;
   /** Share of it for tombstones; next to nothing makes floors rise with every delete. */
   readonly tombstoneShare?: number;
+  /** Whether stores are full and keys keep expiring (full-load.ts). @default in half of the seeds */
+  readonly isFull?: boolean;
+  /** Replaces the stores; for mutants. */
+  readonly Store?: typeof ObservedStore;
   /** How often nodes write snapshots. @default never: they have none */
   readonly snapshotEveryMs?: number;
   /** Whether callers read near. @default as the seed draws */
@@ -87,6 +95,12 @@ const POLL_MS = 50;
 /** After a clock was set, until all nodes have compared theirs with it. */
 const CLOCK_COMPARED_MS = 1_000;
 
+const ROUTINE_EVENTS: ReadonlySet<NodeEvent["type"]> = new Set([
+  "readRepaired",
+  "writeReissued",
+  "writeDeduplicated",
+]);
+
 export class World implements NodeObserver {
   readonly seed: number;
   readonly queue: EventQueue;
@@ -105,6 +119,15 @@ export class World implements NodeObserver {
   readonly names = new Map<string, () => readonly string[]>();
   /** When each host last was at the edge of a cut (virtual ms). */
   readonly lastCutMs = new Map<string, number>();
+  /** What stores have evicted for want of room. */
+  readonly evicted = new EvictedValues();
+  /** See {@link WorldOptions.isFull}. Never where a scenario has stores of its own. */
+  readonly isFull: boolean;
+  /** When a node last told of anything that a healthy cluster does not do (virtual ms). */
+  lastTroubleMs = 0;
+  /** Keys that are in no history (full-load.ts). */
+  fillersWritten = 0;
+
   readonly #options: WorldOptions;
   readonly #env: NodeEnvironment;
   readonly #auditor: AcknowledgementAuditor;
@@ -114,6 +137,7 @@ export class World implements NodeObserver {
   #transfers: Transfers | undefined;
   #lockers: Lockers | undefined;
   #nearReaders: NearReaders | undefined;
+  #fullLoad: FullLoad | undefined;
   readonly #standingHeals = new Set<Heal>();
   /** When a machine that stood still went on with clocks that nobody had set. */
   readonly #lateClocks: { readonly fromMs: number; readonly untilMs: number }[] = [];
@@ -122,6 +146,7 @@ export class World implements NodeObserver {
   constructor(options: WorldOptions) {
     this.#options = options;
     this.seed = options.seed;
+    this.isFull = options.storeBytesMax === undefined && (options.isFull ?? drawsFullStores(options.seed));
     this.queue = new EventQueue(prngFor(options.seed, "scheduler"));
     this.network = new Network(options.seed, { ...CALM, ...options.network });
     const codec = new CheckedCodec(options.codec ?? WIRE_CODEC, options.codecEvery);
@@ -135,7 +160,7 @@ export class World implements NodeObserver {
       connections: this.connections,
       hashes: options.hashes,
       createNode: options.createNode ?? createCoreNode,
-      createStore: (watch) => this.#createStore(watch),
+      createStore: (watch, node) => this.#createStore(watch, node),
       observer: this,
       snapshotEveryMs: options.snapshotEveryMs ?? 0,
       resolve: (address) => this.names.get(address)?.() ?? [address],
@@ -205,8 +230,8 @@ export class World implements NodeObserver {
     this.#transfers = new Transfers(this);
   }
 
-  startLockers(): void {
-    this.#lockers = new Lockers(this, this.#options.lockClock ?? (({ monoMs }) => monoMs));
+  startLockers(leaseMsMax?: number): void {
+    this.#lockers = new Lockers(this, this.#options.lockClock ?? (({ monoMs }) => monoMs), leaseMsMax);
   }
 
   startLookers(): void {
@@ -242,6 +267,7 @@ export class World implements NodeObserver {
         seeds: addresses,
         hashes: this.#options.hashes,
         now: loop.now,
+        pins: (key) => this.isFull && isPinnedWhenFull(key),
       });
     });
     this.clients.set(name, client);
@@ -258,6 +284,7 @@ export class World implements NodeObserver {
       options: { ...WORKLOAD, ...options },
     });
     this.#workloads.push(workload);
+    if (this.isFull && this.#fullLoad?.isStopped !== false) this.#fullLoad = new FullLoad(this);
     const { hasNearReaders = drawsNearReaders(this.seed), hashes, nearStaleMs } = this.#options;
     if (hasNearReaders) this.#nearReaders ??= new NearReaders(this, hashes, nearStaleMs);
     return workload;
@@ -449,7 +476,14 @@ export class World implements NodeObserver {
 
   /** Stops the callers and waits for what they have under way: every call must settle by its deadline. */
   drainWorkloads(boundMs = 10_000): void {
-    const special = [this.#lookers, this.#loaders, this.#transfers, this.#lockers, this.#nearReaders];
+    const special = [
+      this.#lookers,
+      this.#loaders,
+      this.#transfers,
+      this.#lockers,
+      this.#nearReaders,
+      this.#fullLoad,
+    ];
     const others = special.filter((each) => each !== undefined);
     const callers = [...this.#workloads, ...others];
     for (const each of callers) each.stop();
@@ -478,8 +512,9 @@ export class World implements NodeObserver {
   // ---- observer of nodes
 
   event(node: NodeProcess, event: NodeEvent): void {
-    this.eventCounts.set(event.type, (this.eventCounts.get(event.type) ?? 0) + 1);
+    this.count(event.type);
     this.digest.addText(event.type);
+    if (!ROUTINE_EVENTS.has(event.type)) this.lastTroubleMs = this.nowMs;
     if (event.type === "ringChanged") this.rings.seen(node);
     if (event.type === "evicting") checkEviction(this, node, event.member);
     if (event.type === "genesis" && event.isFounder) checkFounding(this, node);
@@ -489,7 +524,7 @@ export class World implements NodeObserver {
   request(node: NodeProcess, client: ClientHandle, request: ClientRequest): void {
     // Where stores evict or have floors, that a replica holds nothing says nothing.
     const { storeBytesMax, tombstoneShare } = this.#options;
-    if (storeBytesMax === undefined && tombstoneShare === undefined)
+    if (storeBytesMax === undefined && tombstoneShare === undefined && !this.isFull)
       this.#auditor.request(node, client, request);
   }
 
@@ -497,16 +532,30 @@ export class World implements NodeObserver {
     this.#auditor.reply(node, client, message);
   }
 
-  decided(message: Decide): void {
-    this.#auditor.decided(message);
+  sent(message: Message): void {
+    if (message.kind === "decide") this.#auditor.decided(message);
+    if (message.kind === "absenceReply") this.count(`sim: absent, ${message.cause}`);
   }
 
-  #createStore(watch: StoreWatch): Store {
-    const { storeBytesMax: bytesMax = 64 * 1024 * 1024, tombstoneShare = 0.05, hashes } = this.#options;
+  /** Adds one to {@link eventCounts}. */
+  count(name: string): void {
+    this.eventCounts.set(name, (this.eventCounts.get(name) ?? 0) + 1);
+  }
+
+  #createStore(watch: StoreWatch, node: NodeProcess): Store {
+    const usual = this.isFull ? fullStoreOf(this.seed) : { bytesMax: 64 * 1024 * 1024, tombstoneShare: 0.05 };
+    const { storeBytesMax: bytesMax = usual.bytesMax, tombstoneShare = usual.tombstoneShare } = this.#options;
+    const { hashes, Store = ObservedStore } = this.#options;
     // Small segments, so that records cross their ends and are moved all the time; the smallest where a store
     // of a few kilobytes is to hold any.
-    const segmentBytes = bytesMax < 64 * 1024 ? 512 : 4096;
-    return new SegmentStore({ bytesMax, segmentBytes, tombstoneShare }, hashes, watch);
+    const segmentBytes = bytesMax < 64 * 1024 ? 512 : this.isFull ? 2048 : 4096;
+    const evicted = (key: string, value: string) => {
+      this.trace(node.host, () => `evicts ${key}`);
+      this.evicted.add(key, { value, atMs: this.nowMs });
+      this.count("sim: checked keys evicted");
+      this.#fullLoad?.evicted(node, key);
+    };
+    return new Store({ bytesMax, segmentBytes, tombstoneShare }, hashes, { watch, evicted });
   }
 
   #numbered(error: unknown): unknown {

@@ -41,12 +41,35 @@ const CORE_PARTS: Readonly<Record<string, readonly string[]>> = {
   ring: ["contract"],
   membership: ["contract"],
   store: ["contract"],
-  // Two halves of what a replica does: each change is decided by one of them, on what both have stored.
-  replication: ["contract", "ring", "store", "consensus"],
-  consensus: ["contract", "ring", "store", "replication"],
+  // Parts of what a replica does, which call each other: writes, atomic changes, purges and eviction.
+  replication: ["contract", "ring", "store", "consensus", "purge", "eviction"],
+  consensus: ["contract", "ring", "store", "replication", "purge"],
+  purge: ["contract", "ring", "store", "replication", "consensus"],
+  eviction: ["contract", "store", "replication", "consensus", "purge"],
   helpers: ["contract", "ring", "store", "replication"],
-  node: ["contract", "ring", "store", "replication", "consensus", "membership", "helpers"],
-  "node-core": ["contract", "ring", "store", "replication", "consensus", "membership", "helpers", "node"],
+  node: [
+    "contract",
+    "ring",
+    "store",
+    "replication",
+    "consensus",
+    "purge",
+    "eviction",
+    "membership",
+    "helpers",
+  ],
+  "node-core": [
+    "contract",
+    "ring",
+    "store",
+    "replication",
+    "consensus",
+    "purge",
+    "eviction",
+    "membership",
+    "helpers",
+    "node",
+  ],
 };
 const CORE_CONTRACT = ["capabilities", "messages", "machine", "events", "options", "terms", "warm-start"];
 

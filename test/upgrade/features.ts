@@ -3,9 +3,12 @@
 
 import { expect } from "vitest";
 import type { Cache } from "../../src/index.ts";
+import type { Release } from "./released.ts";
 
 /** Needs every node. */
 const CALLS = {
+  "a pinned value": (cache: Cache) => cache.set("pinned", "value", { pinned: true }),
+  "a pinned counter": (cache: Cache) => cache.increment("pinned counter", 1, { pinned: true }),
   "a value with tags": (cache: Cache) => cache.set("tagged", "value", { tags: ["group"] }),
   "an invalidation": (cache: Cache) => cache.invalidateTags(["group"]),
   "a transaction": (cache: Cache) =>
@@ -15,9 +18,16 @@ const CALLS = {
     }),
 } as const;
 
+/** Those of them that a release cannot do. */
+const NEWER_THAN: Record<Release, readonly string[]> = {
+  "0.1.0": Object.keys(CALLS),
+  "0.2.0": ["a pinned value", "a pinned counter"],
+};
+
 /** @param missing What the refusals name, by either of its names. */
-export async function expectOff(cache: Cache, missing: RegExp): Promise<void> {
+export async function expectOff(cache: Cache, missing: RegExp, release: Release): Promise<void> {
   for (const [what, call] of Object.entries(CALLS)) {
+    if (!NEWER_THAN[release].includes(what)) continue;
     const error = await call(cache).then(
       () => `${what} was possible`,
       (reason: unknown) => reason,
@@ -29,6 +39,9 @@ export async function expectOff(cache: Cache, missing: RegExp): Promise<void> {
 
 /** Once all members can; `tagged` is there afterwards. */
 export async function expectOn(cache: Cache): Promise<void> {
+  await CALLS["a pinned value"](cache);
+  await CALLS["a pinned counter"](cache);
+  expect(await cache.getEntry("pinned")).toMatchObject({ value: "value", pinned: true });
   await CALLS["a value with tags"](cache);
   expect(await cache.get("tagged")).toBe("value");
   await CALLS["an invalidation"](cache);

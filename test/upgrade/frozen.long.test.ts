@@ -35,7 +35,7 @@ const VALUES: readonly unknown[] = [
 let old: typeof codec & typeof errors & typeof handshake & typeof schema & typeof values;
 
 beforeAll(async () => {
-  const sources = join(await releasedPackage(), "dist", "src");
+  const sources = join(await releasedPackage("0.1.0"), "dist", "src");
   const files = [
     "base/errors.js",
     "wire/codec.js",

@@ -1,4 +1,4 @@
-// The released package, built from its commit as it was built then: with its own lockfile and its own
+// The released packages, each built from its commit as it was built then: with its own lockfile and its own
 // compiler. That takes a minute, once for each clone. What is promised to its nodes and clients is tried with
 // it, not with what this build believes of it.
 
@@ -8,9 +8,13 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { ROOT } from "../support/ensure-built.ts";
 
-const COMMIT = "fe370cd431327cd1d10f43bd38278c949e2bc90e";
-/** Ignored by git, and by all that looks through the sources. */
-const FOLDER = join(ROOT, ".tools", `released-${COMMIT.slice(0, 7)}`);
+/** The commits of the releases. */
+export const RELEASES = {
+  "0.1.0": "fe370cd431327cd1d10f43bd38278c949e2bc90e",
+  "0.2.0": "6151ef8f8122a77858f0afb1f5494e5086615856",
+} as const;
+
+export type Release = keyof typeof RELEASES;
 
 const run = promisify(execFile);
 
@@ -19,28 +23,31 @@ const run = promisify(execFile);
  *
  * @throws {Error} when this clone does not have the commit, or it cannot be built
  */
-export async function releasedPackage(): Promise<string> {
-  if (existsSync(FOLDER)) return FOLDER;
+export async function releasedPackage(release: Release): Promise<string> {
+  const commit = RELEASES[release];
+  // Ignored by git, and by all that looks through the sources.
+  const folder = join(ROOT, ".tools", `released-${commit.slice(0, 7)}`);
+  if (existsSync(folder)) return folder;
   const git = (...words: string[]) => run("git", words, { cwd: ROOT });
-  await git("cat-file", "-e", `${COMMIT}^{commit}`).catch((cause: unknown) => {
-    const message = `This clone has no commit ${COMMIT}, from which the released package is built: run \`git fetch --unshallow\` first`;
+  await git("cat-file", "-e", `${commit}^{commit}`).catch((cause: unknown) => {
+    const message = `This clone has no commit ${commit}, from which the released package is built: run \`git fetch --unshallow\` first`;
     throw new Error(message, { cause });
   });
   // Under another name until it is whole.
-  const unfinished = `${FOLDER}.${process.pid}`;
+  const unfinished = `${folder}.${process.pid}`;
   const archive = `${unfinished}.tar`;
   try {
     mkdirSync(unfinished, { recursive: true });
-    await git("archive", "--output", archive, COMMIT);
+    await git("archive", "--output", archive, commit);
     await run("tar", ["-xf", archive, "-C", unfinished]);
     await run("npm", ["ci", "--ignore-scripts"], { cwd: unfinished });
     await run("npm", ["run", "build"], { cwd: unfinished });
-    renameSync(unfinished, FOLDER);
+    renameSync(unfinished, folder);
   } finally {
     rmSync(archive, { force: true });
     rmSync(unfinished, { recursive: true, force: true });
   }
-  return FOLDER;
+  return folder;
 }
 
 /** The command that runs a node of a package. */

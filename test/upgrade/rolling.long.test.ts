@@ -11,61 +11,65 @@ import { LocalCluster } from "../../src/local/local-cluster.ts";
 import { ROOT } from "../support/ensure-built.ts";
 import { Callers } from "./callers.ts";
 import { expectOff, expectOn } from "./features.ts";
-import { commandOf, releasedPackage } from "./released.ts";
+import { commandOf, RELEASES, type Release, releasedPackage } from "./released.ts";
 
 /** A node by its name or, where the client itself knows, by its address. */
 const ANY_NODE = /node-\d|127\.0\.0\.1:\d+/;
 
-let released = "";
+const BEFORE = Object.keys(RELEASES) as Release[];
 
 beforeAll(async () => {
-  released = await releasedPackage();
+  for (const release of BEFORE) await releasedPackage(release);
 }, 600_000);
 
-test("a rolling upgrade fails no call and loses nothing, nor does taking it back half-way", async () => {
-  const cluster = await LocalCluster.start({
-    stateDirectory: mkdtempSync(join(tmpdir(), "ringhold-upgrade-")),
-    ...{ nodes: 4, basePort: 0, redisBasePort: 0, command: commandOf(released) },
-    nodeArguments: ["--redis-cluster", "--memory", "64mb", "--log-level", "info"],
-  });
-  onTestFinished(() => cluster.destroy());
-  const callers = new Callers();
-  onTestFinished(() => callers.kill());
-  await cluster.untilSafe();
-  const cache = await connect(cluster.url(), { timeout: 60_000 });
-  onTestFinished(() => cache.close());
-  await callers.start("old", released, cluster);
-  await callers.start("new", ROOT, cluster);
-  await callers.start("redis", undefined, cluster);
-  const problems: string[] = [];
-  const look = async (step: string, question: "report" | "end" = "report"): Promise<void> => {
-    for (const [name, { calls, wrong, silenceMs }] of await callers.ask(question)) {
-      console.log(`${step}: ${name} made ${calls} calls, waited at most ${Math.round(silenceMs)} ms`);
-      problems.push(...wrong.map((what) => `${step}: ${name}: ${what}`));
-    }
-  };
-  const replace = async (name: string, folder: string): Promise<void> => {
-    await cluster.restart(name, { command: commandOf(folder) });
-    await cluster.untilSafe({ timeoutMs: 180_000 });
-    await look(`${name} is of the ${folder === released ? "released" : "present"} build`);
-  };
-  /** What one of the present build says that an upgrade waits for. */
-  const waitsFor = async (name: string) => (await cluster.status(name)).lacking;
+test.each(BEFORE)(
+  "a rolling upgrade from %s fails no call and loses nothing, nor does taking it back half-way",
+  async (release) => {
+    const released = await releasedPackage(release);
+    const cluster = await LocalCluster.start({
+      stateDirectory: mkdtempSync(join(tmpdir(), "ringhold-upgrade-")),
+      ...{ nodes: 4, basePort: 0, redisBasePort: 0, command: commandOf(released) },
+      nodeArguments: ["--redis-cluster", "--memory", "64mb", "--log-level", "info"],
+    });
+    onTestFinished(() => cluster.destroy());
+    const callers = new Callers();
+    onTestFinished(() => callers.kill());
+    await cluster.untilSafe();
+    const cache = await connect(cluster.url(), { timeout: 60_000 });
+    onTestFinished(() => cache.close());
+    await callers.start("old", released, cluster);
+    await callers.start("new", ROOT, cluster);
+    await callers.start("redis", undefined, cluster);
+    const problems: string[] = [];
+    const look = async (step: string, question: "report" | "end" = "report"): Promise<void> => {
+      for (const [name, { calls, wrong, silenceMs }] of await callers.ask(question)) {
+        console.log(`${step}: ${name} made ${calls} calls, waited at most ${Math.round(silenceMs)} ms`);
+        problems.push(...wrong.map((what) => `${step}: ${name}: ${what}`));
+      }
+    };
+    const replace = async (name: string, folder: string): Promise<void> => {
+      await cluster.restart(name, { command: commandOf(folder) });
+      await cluster.untilSafe({ timeoutMs: 180_000 });
+      await look(`${name} is of the ${folder === released ? "released" : "present"} build`);
+    };
+    /** What one of the present build says that an upgrade waits for. */
+    const waitsFor = async (name: string) => (await cluster.status(name)).lacking;
 
-  await look("all nodes are of the released build");
-  for (const name of ["node-1", "node-2"]) await replace(name, ROOT);
-  expect(await waitsFor("node-1")).toMatchObject({ loads: ["node-3", "node-4"] });
-  await expectOff(cache, ANY_NODE);
-  for (const name of ["node-2", "node-1"]) await replace(name, released);
-  for (const name of ["node-1", "node-2", "node-3", "node-4"]) await replace(name, ROOT);
-  expect(await waitsFor("node-1")).toEqual({});
-  await expectOn(cache);
-  await replace("node-3", released);
-  await expectOff(cache, ANY_NODE);
-  expect(await cache.get("tagged")).toBe("value");
-  await replace("node-3", ROOT);
-  await expectOn(cache);
-  await look("at the end", "end");
+    await look("all nodes are of the released build");
+    for (const name of ["node-1", "node-2"]) await replace(name, ROOT);
+    expect(await waitsFor("node-1")).toMatchObject({ purges: ["node-3", "node-4"] });
+    await expectOff(cache, ANY_NODE, release);
+    for (const name of ["node-2", "node-1"]) await replace(name, released);
+    for (const name of ["node-1", "node-2", "node-3", "node-4"]) await replace(name, ROOT);
+    expect(await waitsFor("node-1")).toEqual({});
+    await expectOn(cache);
+    await replace("node-3", released);
+    await expectOff(cache, ANY_NODE, release);
+    expect(await cache.get("tagged")).toBe("value");
+    await replace("node-3", ROOT);
+    await expectOn(cache);
+    await look("at the end", "end");
 
-  expect(problems).toEqual([]);
-});
+    expect(problems).toEqual([]);
+  },
+);

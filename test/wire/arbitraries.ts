@@ -87,6 +87,12 @@ const changeArbitrary: fc.Arbitrary<Change> = fc.oneof(
     integersOnly: fc.constant(true as const),
   }),
   fc.record({
+    type: fc.constant("increment" as const),
+    by: finite,
+    ttlMs: millis,
+    isPinned: fc.constant(true as const),
+  }),
+  fc.record({
     type: fc.constant("put" as const),
     value: fc.option(bytes, { nil: undefined }),
     format,
@@ -224,6 +230,9 @@ const pulled = fc.nat({ max: 20 }).chain((slotsDone) => {
     isBusy: fc.boolean(),
   });
 });
+const packedList = (itemBytes: number) =>
+  fc.nat(5).chain((items) => fc.uint8Array({ minLength: items * itemBytes, maxLength: items * itemBytes }));
+
 const decidedOperations = fc.array(fc.record({ opClient: count, opSeq: count, attempt, number: finite }), {
   maxLength: 20,
 });
@@ -510,6 +519,34 @@ export const MESSAGE_ARBITRARIES = {
     isCommitted: fc.boolean(),
     keys: fc.array(key, { maxLength: 5 }),
   }),
+  use: fc.record({ kind: kind("use"), id, keys: packedList(6) }),
+  purged: fc.record({ kind: kind("purged"), id, versions: packedList(18) }),
+  purgeAck: fc.record({ kind: kind("purgeAck"), id, disputed: fc.array(id, { maxLength: 20 }) }),
+  absenceQuery: fc.record({
+    kind: kind("absenceQuery"),
+    id,
+    key,
+    version: positive,
+    origin: id,
+    isUnevictable: fc.boolean(),
+    holders: fc.array(memberId, { maxLength: 7 }),
+    askedAt: millis,
+  }),
+  absenceReply: fc.record({
+    kind: kind("absenceReply"),
+    id,
+    cause: fc.constantFrom(...(["aboveFloor", "missed", "gone", "superseded", "unsure", "retry"] as const)),
+  }),
+  used: fc.record({ kind: kind("used"), keys: packedList(6) }),
+  idle: fc.record({ kind: kind("idle"), keys: packedList(6) }),
+  pinnedRoom: fc.record({ kind: kind("pinnedRoom"), bytes: count }),
+  safetyQuery: fc.record({ kind: kind("safetyQuery"), sentMs: millis }),
+  safetyReply: fc.record({
+    kind: kind("safetyReply"),
+    sentMs: millis,
+    ringId: ringIdOrNone,
+    isInSync: fc.boolean(),
+  }),
 } satisfies Arbitraries;
 
 const all = MESSAGE_ARBITRARIES;
@@ -530,6 +567,7 @@ export const clientRequestArbitrary: fc.Arbitrary<ClientRequest> = fc.oneof(
   all.await,
   all.replicate,
   all.confirm,
+  all.use,
   all.ping,
 );
 export const clientReplyArbitrary: fc.Arbitrary<ClientReply> = fc.oneof(
@@ -564,6 +602,15 @@ export const peerMessageArbitrary: fc.Arbitrary<PeerMessage> = fc.oneof(
   all.promised,
   all.decide,
   all.settle,
+  all.purged,
+  all.purgeAck,
+  all.absenceQuery,
+  all.absenceReply,
+  all.used,
+  all.idle,
+  all.pinnedRoom,
+  all.safetyQuery,
+  all.safetyReply,
   all.catchUp,
   all.catchUpReply,
   all.doorAddress,

@@ -411,12 +411,14 @@ test("the numbers of kinds and error codes do not change", () => {
       "catchUpReply 28, probe 29, ack 30, probeRequest 31, nack 32, gossip 33, sync 34, departed 116, " +
       "doorAddress 37, publish 38, listeners 45, listening 46, overloaded 39, watch 40, watching 41, changed 42, about 120, secrets 43, snapshot 111, place 44, " +
       "claim 50, claimed 51, await 90, awaited 91, follow 80, followed 81, release 53, invalidateAll 54, invalidate 55, invalidated 56, " +
-      "promise 60, promised 61, decide 62, askReport 100, report 101, confirm 95, settle 63",
+      "promise 60, promised 61, decide 62, askReport 100, report 101, confirm 95, settle 63, " +
+      "use 76, purged 70, purgeAck 71, absenceQuery 72, absenceReply 73, used 74, idle 79, pinnedRoom 75, " +
+      "safetyQuery 77, safetyReply 78",
   );
   expect(ERROR_CODES.map((code) => `${code} ${errorCode.pack(code)}`).join(", ")).toBe(
     "ERR_INVALID_OPTION 0, ERR_INVALID_ARGUMENT 1, ERR_TOO_LARGE 2, ERR_NO_QUORUM 3, " +
       "ERR_TIMEOUT 4, ERR_OVERLOADED 5, ERR_UNREACHABLE 6, ERR_UNAUTHORIZED 7, ERR_CLOSED 8, " +
       "ERR_PROTOCOL 9, ERR_NOT_A_NUMBER 10, ERR_FORBIDDEN 11, ERR_UNSUPPORTED 12, " +
-      "ERR_LOCKED 13, ERR_CONFLICT 14",
+      "ERR_LOCKED 13, ERR_CONFLICT 14, ERR_FULL 15",
   );
 });

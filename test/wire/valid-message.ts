@@ -59,6 +59,8 @@ const shaped =
     return Object.entries(shape).every(([name, check]) => check((value as Record<string, unknown>)[name]));
   };
 
+const packedList = (itemBytes: number) => (value: unknown) =>
+  value instanceof Uint8Array && value.length % itemBytes === 0 && value.length <= 2048 * itemBytes;
 const format = among(0, 1, 2, 3);
 const outcome = or(boolean, finite);
 const entry = shaped({
@@ -87,6 +89,7 @@ const change = or(
   shaped({ type: among("touch"), ttlMs: millis }),
   shaped({ type: among("increment"), by: finite, ttlMs: millis }),
   shaped({ type: among("increment"), by: finite, ttlMs: millis, integersOnly: among(true) }),
+  shaped({ type: among("increment"), by: finite, ttlMs: millis, isPinned: among(true) }),
   shaped({
     type: among("put"),
     value: or(bytes, among(undefined)),
@@ -363,6 +366,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   awaited: { id: uint32, isTurn: boolean, format, value: bytes, version: count },
   follow: { id: uint32, ringId: or(ringId, none), term: uint32, next: count },
   confirm: { id: uint32, upTo: count, lacking: listOf(count, 1024), namedBefore: count },
+  use: { id: uint32, keys: packedList(6) },
   followed: {
     id: uint32,
     term: uint32,
@@ -381,6 +385,23 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   },
   invalidated: { id: uint32, newest: count },
   settle: { record: key, isCommitted: boolean, keys: listOf(key, 100) },
+  purged: { id: uint32, versions: packedList(18) },
+  purgeAck: { id: uint32, disputed: listOf(uint32, 2048) },
+  absenceQuery: {
+    id: uint32,
+    key,
+    version: positive,
+    origin: uint32,
+    isUnevictable: boolean,
+    holders: listOf(memberId, 4096),
+    askedAt: millis,
+  },
+  absenceReply: { id: uint32, cause: among("aboveFloor", "missed", "gone", "superseded", "unsure", "retry") },
+  used: { keys: packedList(6) },
+  idle: { keys: packedList(6) },
+  pinnedRoom: { bytes: count },
+  safetyQuery: { sentMs: millis },
+  safetyReply: { sentMs: millis, ringId: or(ringId, none), isInSync: boolean },
 };
 
 /** Whether a value is a message whose every field has a type and range that its interface allows. */

@@ -15,6 +15,7 @@ import { dataCommand, given, type WriteOptions, withWriteMode } from "./data.ts"
 
 interface SetOptions extends WriteOptions {
   readonly ttl?: number;
+  readonly pinned?: boolean;
   readonly ifAbsent?: boolean;
   readonly ifPresent?: boolean;
   readonly ifVersion?: number;
@@ -29,6 +30,7 @@ export function setCommand(): Command {
         parse: lifetime,
       }),
     )
+    .addOption(option("--pinned", "never evict it"))
     .addOption(option("--if-absent", "only when the key is absent"))
     .addOption(option("--if-present", "only when the key is present"))
     .addOption(
@@ -44,8 +46,12 @@ export function setCommand(): Command {
     .action(async (key: string, text: string, options: SetOptions) => {
       const value = await readValue(text, options.as);
       await withCache(options, async (cache) => {
-        const { ttl, ifAbsent, ifPresent, ifVersion, write } = options;
-        const isStored = await cache.set(key, value, given({ ttl, ifAbsent, ifPresent, ifVersion, write }));
+        const { ttl, pinned, ifAbsent, ifPresent, ifVersion, write } = options;
+        const isStored = await cache.set(
+          key,
+          value,
+          given({ ttl, pinned, ifAbsent, ifPresent, ifVersion, write }),
+        );
         if (options.json) printJson({ key, stored: isStored });
         else if (isStored) printLine("OK");
         else tell("not stored: the condition does not hold");

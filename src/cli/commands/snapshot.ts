@@ -143,13 +143,14 @@ async function importFrom(
 }
 
 async function store(cache: Cache, line: string): Promise<"stored" | "expired"> {
-  const { key, value, expiresAt, tags } = parseLine(line);
+  const { key, value, expiresAt, tags, pinned } = parseLine(line);
   const ttl = expiresAt === undefined ? undefined : Math.ceil(expiresAt - wallMs());
   if (ttl !== undefined && ttl <= 0) return "expired";
   await cache.set(key, value, {
     timeout: EACH_CALL_MS,
     ...(ttl === undefined ? {} : { ttl }),
     ...(tags === undefined ? {} : { tags }),
+    pinned,
   });
   return "stored";
 }

@@ -26,18 +26,19 @@ const NOT_LOADED: Origin = Object.freeze({ loadMs: 0, since: 0 });
  */
 export function encodeKept(
   value: unknown,
-  { ttlMs, staleMs, tags }: KeepPlan,
+  { ttlMs, staleMs, tags, isPinned }: KeepPlan,
   { hashes, bytesMax }: { readonly hashes: Hashes; readonly bytesMax: number },
   origin = NOT_LOADED,
 ): EncodedValue & { readonly ttlMs: number } {
   checkTagCount(tags);
   const encoded = encodeValue(origin.isNothing === true ? null : value, bytesMax);
-  const isPlain = origin === NOT_LOADED && tags.length === 0 && (ttlMs === 0 || staleMs === 0);
+  const isPlain = origin === NOT_LOADED && !isPinned && tags.length === 0 && (ttlMs === 0 || staleMs === 0);
   if (isPlain && origin.isNothing !== true) return { format: encoded.format, bytes: encoded.bytes, ttlMs };
   const terms: Terms = {
     staleMs: ttlMs === 0 ? 0 : staleMs,
     loadMs: Math.round(origin.loadMs),
     since: origin.since,
+    isPinned,
     isNothing: origin.isNothing === true,
     tags: tags.map((tag) => ({ hash: hashes.hash32(tag), text: encoder.encode(tag) })),
   };

@@ -52,6 +52,7 @@ export interface LoadedValue {
   readonly ttlMs: number;
   readonly staleMs: number;
   readonly tags: readonly string[];
+  readonly isPinned: boolean;
   /** For how long "there is none" is remembered, when the value is `undefined`; 0 for not at all. */
   readonly emptyMs: number;
 }
@@ -70,6 +71,8 @@ export interface LoadPlan {
    * somebody has counted that as well.
    */
   read?(): Promise<{ readonly value: unknown } | undefined>;
+  /** Reads with a quorum, for clients that do: a claim is answered by one replica, which may be cut off. */
+  confirm?(): Promise<{ readonly value: unknown } | undefined>;
 }
 
 /** A value as it is kept. */
@@ -233,6 +236,12 @@ export class Loader {
       }
       const { status } = claimed;
       const held = decode(claimed);
+      if (status === "fresh" && plan.confirm !== undefined) {
+        const confirmed = await plan.confirm();
+        flight.isHit = confirmed !== undefined;
+        if (confirmed === undefined) break;
+        return confirmed.value;
+      }
       flight.isHit = status === "fresh";
       if (status === "fresh") return held?.value;
       if (held !== undefined) {

@@ -39,6 +39,7 @@ export interface KeepPlan {
   readonly ttlMs: number;
   readonly staleMs: number;
   readonly tags: readonly string[];
+  readonly isPinned: boolean;
 }
 
 const NO_TAGS: readonly string[] = Object.freeze([]);
@@ -47,15 +48,18 @@ const NO_TAGS: readonly string[] = Object.freeze([]);
  * What is said, or else the defaults. Tags are added to those of the defaults. @throws {CacheError}
  * ERR_INVALID_ARGUMENT
  */
-export function resolveKeep({ ttl, staleFor, tags }: KeepOptions, defaults: KeepPlan): KeepPlan {
+export function resolveKeep({ ttl, staleFor, tags, pinned }: KeepOptions, defaults: KeepPlan): KeepPlan {
+  if (pinned !== undefined && typeof pinned !== "boolean")
+    throw invalidArgument("pinned", "true or false", pinned);
   return {
+    isPinned: pinned ?? defaults.isPinned,
     ttlMs: ttl === undefined ? defaults.ttlMs : checkLifetime(ttl),
     staleMs: staleFor === undefined ? defaults.staleMs : checkDuration("staleFor", staleFor),
     tags: tags === undefined ? defaults.tags : [...new Set([...defaults.tags, ...checkTags(tags)])],
   };
 }
 
-export const NO_KEEP: KeepPlan = Object.freeze({ ttlMs: 0, staleMs: 0, tags: NO_TAGS });
+export const NO_KEEP: KeepPlan = Object.freeze({ ttlMs: 0, staleMs: 0, tags: NO_TAGS, isPinned: false });
 
 /** What a call of `getOrSet` says. @throws {CacheError} ERR_INVALID_ARGUMENT */
 export function resolveLoad(given: LoadOptions, defaults: KeepPlan) {

@@ -91,18 +91,19 @@ export class ReadThrough {
     const { options, core } = this.#driver;
     const isQuorum = (options.read ?? core.view.defaultRead) === "quorum";
     const near = isNear && options.read !== "quorum" ? this.#driver.near?.get(key) : undefined;
-    if (near === undefined && !isQuorum && this.#hasEnded(key) && !this.#loader.isFetching(key)) {
-      const read = async () => {
-        const reply = await this.#read(key, timeoutMs);
-        return reply?.found === true ? { value: decodeValue(reply.format, reply.value) } : undefined;
-      };
-      return this.#loader.fetch({ read, ...plan }, signal);
-    }
+    if (near === undefined && !isQuorum && this.#hasEnded(key) && !this.#loader.isFetching(key))
+      return this.#loader.fetch({ read: () => this.#readValue(plan), ...plan }, signal);
     const reply = near ?? (await this.#read(key, timeoutMs));
     this.stats.read(reply?.found === true);
-    if (reply?.found !== true) return this.#loader.fetch(plan, signal);
+    if (reply?.found !== true)
+      return this.#loader.fetch(isQuorum ? { confirm: () => this.#readValue(plan), ...plan } : plan, signal);
     if (this.#isDueToRenew(reply)) this.#loader.renew(plan);
     return decodeValue(reply.format, reply.value);
+  }
+
+  async #readValue({ key, timeoutMs }: LoadPlan): Promise<{ readonly value: unknown } | undefined> {
+    const reply = await this.#read(key, timeoutMs);
+    return reply?.found === true ? { value: decodeValue(reply.format, reply.value) } : undefined;
   }
 
   #hasEnded(key: string): boolean {

@@ -1,8 +1,9 @@
 // Asks the nodes that values were read from what has changed, as long as values are read from this process's
-// memory.
+// memory, and tells the cluster which keys were read here.
 
 import { CacheError } from "../../base/errors.ts";
 import type { RingId } from "../../base/ids.ts";
+import type { PackedKeys } from "../../core/purge/packed-keys.ts";
 import { clearInterval, setInterval } from "../../io/timers.ts";
 import type { CallRequest } from "../client-machine.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
@@ -14,6 +15,9 @@ const PAUSE_MS_MIN = 20;
 /** Nobody is asked once no value has been read for so long. */
 const IDLE_MS_MAX = 30_000;
 
+/** A report that fails is not repeated: the keys are reported again when they are next served. */
+const BEST_EFFORT: Waiter = { isPatient: true, settle: () => {} };
+
 export interface FollowerPorts {
   /** Monotonic. */
   nowMs(): number;
@@ -22,6 +26,8 @@ export interface FollowerPorts {
   call(request: CallRequest, deadlineMs: number, waiter: Waiter): void;
   /** Whether any value was read or kept since this was called before. */
   wasUsed(): boolean;
+  /** See `NearCache.takeUsed`. */
+  takeUsed(): ReadonlyMap<string, PackedKeys>;
   /** The values of keys with these hashes are over. */
   changed(hashes: readonly number[]): void;
 }
@@ -61,6 +67,9 @@ export class Follower {
     if (this.#ports.wasUsed()) this.#usedMs = nowMs;
     if (ringId !== this.#ringId || nowMs - this.#usedMs > IDLE_MS_MAX) changes.clear();
     this.#ringId = ringId;
+    for (const [target, used] of this.#ports.takeUsed())
+      for (const keys of used.take())
+        this.#ports.call({ kind: "use", target, keys }, nowMs + PAUSE_MS_MAX, BEST_EFFORT);
     for (const { address, term, next } of changes.questions()) {
       const request = { kind: "follow", target: address, ringId, term, next } as const;
       const settle = (result: CallResult) => {

@@ -14,9 +14,11 @@
 // nothing out.
 
 import { LRUCache } from "lru-cache";
+import { slotOfKey } from "../../base/hash.ts";
 import { NumberMap } from "../../base/number-map.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Want } from "../../core/messages/requests.ts";
+import { PackedKeys } from "../../core/purge/packed-keys.ts";
 import { freshUntil } from "../../core/terms.ts";
 import type { CallRequest } from "../client-machine.ts";
 import type { NearStats } from "../load/load-stats.ts";
@@ -34,6 +36,10 @@ const TEXT_BYTES_MAX = 4_096;
  * hit.
  */
 const USED_MS = 100;
+/** A key that is served is reported to the cluster so often, which keeps the nodes from evicting it. */
+const REPORT_MS = 1_000;
+/** Keys that are reported as used at a time. A further one is reported when it is served again. */
+const USED_KEYS_MAX = 16_384;
 /** Places for the hashes of keys that were read once; a key takes that of the one before. */
 const SEEN_MAX = 65_536;
 /**
@@ -99,6 +105,8 @@ export class NearCache {
   /** Changes of many keys that are under way: nothing is kept meanwhile. */
   #sweeping = 0;
   readonly #seen = new Uint32Array(SEEN_MAX);
+  /** Keys that were served since {@link takeUsed}. */
+  readonly #used = new Set<string>();
   #hits = 0;
   #wasUsed = false;
 
@@ -134,6 +142,23 @@ export class NearCache {
     const wasUsed = this.#wasUsed;
     this.#wasUsed = false;
     return wasUsed;
+  }
+
+  /**
+   * The keys that were served since the last call, packed, by the address of their first replica: it counts
+   * them as read.
+   */
+  takeUsed(): ReadonlyMap<string, PackedKeys> {
+    const byAddress = new Map<string, PackedKeys>();
+    for (const key of this.#used) {
+      const address = this.#following?.firstOf(key);
+      if (address === undefined) continue;
+      const keys = byAddress.get(address) ?? new PackedKeys();
+      keys.add(slotOfKey(key), this.#hashOf(key));
+      byAddress.set(address, keys);
+    }
+    this.#used.clear();
+    return byAddress;
   }
 
   /** What a read may answer at this moment. */
@@ -172,6 +197,9 @@ export class NearCache {
       return undefined;
     }
     if (nowMs - entry.usedMs > USED_MS) {
+      // A value that is not followed is read from the cluster again soon.
+      const isNewPeriod = Math.floor(nowMs / REPORT_MS) !== Math.floor(entry.usedMs / REPORT_MS);
+      if (isNewPeriod && source !== undefined && this.#used.size < USED_KEYS_MAX) this.#used.add(key);
       entry.usedMs = Math.floor(nowMs);
       this.#entries.get(key);
     }

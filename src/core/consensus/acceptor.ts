@@ -147,6 +147,8 @@ export class Acceptor {
     const held = message.basis === "held" ? undefined : store.head(slot, entry.key);
     const merged = store.merge(slot, entry, now.wallMs);
     if (merged.status === "full") return { ...reply, status: "full" };
+    // Only the floor can have refused what was judged newer: anti-entropy can tell whether it is stale.
+    if (merged.status === "newer" && store.head(slot, entry.key) === undefined) slots.doubt(slot);
     if (merged.status === "newer" && !this.#wasStored(entry, reply.counts))
       return { ...reply, status: "newer", heldVersion: merged.heldVersion };
     promises.stored(entry.key, entry.version);

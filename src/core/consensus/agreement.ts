@@ -15,11 +15,13 @@
 
 import { mix32 } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
+import { PURGES } from "../capabilities.ts";
 import type { Now } from "../machine.ts";
 import type { Decide, DecidedOperation, RepeatedOperation } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
+import { CheckedRead } from "../purge/checked-read.ts";
 import { majorityOf } from "../replication/cluster-view.ts";
-import { type Answer, EVERYBODY_MS, Gather, type GatherResult } from "../replication/gather.ts";
+import { type Answer, EVERYBODY_MS, type GatherResult } from "../replication/gather.ts";
 import { Issue, type IssueOwner } from "../replication/issue.ts";
 import { NO_OPERATION } from "../replication/operations.ts";
 import type { Registration, Task, TaskContext } from "../replication/tasks.ts";
@@ -56,6 +58,11 @@ export interface AgreementPlan {
    * @default none
    */
   readonly dead?: DeadVersions;
+  /**
+   * Whether a value that a majority holds is stored again for a replica whose floor refuses it.
+   * @default false
+   */
+  readonly isRepair?: boolean;
 }
 
 type Gathered = Extract<GatherResult, { status: "ok" }>;
@@ -111,6 +118,8 @@ export class Agreement implements Task, IssueOwner {
   #issue: Issue | undefined;
   /** Grows while replicas refuse what is to be stored again: they know that it is dead. */
   readonly #dead: Map<number, Entry>;
+  /** A replica's floor refuses the newest value under its present version. */
+  #needsNewVersion = false;
   #isOver = false;
 
   /** @param above The version is to be newer than this. */
@@ -151,7 +160,11 @@ export class Agreement implements Task, IssueOwner {
       ...(asked === undefined ? {} : { wantsAll: true }),
       ...(asked === undefined || wantsAll ? {} : { patienceMs: EVERYBODY_MS }),
     } as const;
-    new Gather(this.#context, request, (result, at) => this.#promised(result, wantsAll, at)).start(now);
+    const plan = { request, dead: this.#dead, isRepair: this.#plan.isRepair === true };
+    new CheckedRead(this.#context, plan, (result, needsNewVersion, at) => {
+      this.#needsNewVersion = needsNewVersion;
+      this.#promised(result, wantsAll, at);
+    }).start(now);
   }
 
   #promised(result: GatherResult, askedAll: boolean, now: Now): void {
@@ -176,7 +189,8 @@ export class Agreement implements Task, IssueOwner {
     const replicas = list.length;
     const holders = newest === undefined ? [] : holdersOf(newest, answers);
     const isHeld = holders.length >= majorityOf(replicas);
-    const isForgotten = newest !== undefined && !isHeld && mayBeForgotten(newest, answers);
+    const isUnchecked = !this.#context.view.canAll(PURGES);
+    const isForgotten = isUnchecked && newest !== undefined && !isHeld && mayBeForgotten(newest, answers);
     const isFirstLacking = answers.some(
       (answer) => answer.member === list[0] && answer.reply.counts && !holders.includes(answer),
     );
@@ -191,7 +205,7 @@ export class Agreement implements Task, IssueOwner {
       this.#agreed({ entry: undefined, operations: [], findings }, now);
     else if (open !== undefined && isReplaced(newest, answers, replicas))
       this.#storeAgain(newest, [{ ...open, number: 0 }], [[], ...findings.slice(1)], now);
-    else if (isHeld && !isFirstLacking && this.#dead.size === 0)
+    else if (isHeld && !isFirstLacking && !this.#needsNewVersion && this.#dead.size === 0)
       this.#agreed({ entry: newest, operations, findings }, now);
     else this.#storeAgain(newest, operations, findings, now);
   }
@@ -307,8 +321,8 @@ function holdersOf(entry: Entry, answers: readonly Answer[]): readonly Answer[] 
 }
 
 /**
- * Whether somebody holds nothing and may have deleted or evicted something newer: what was there must not
- * come back.
+ * Whether a replica holds nothing and may have purged something newer. Decides only in a cluster with members
+ * that keep no purge log.
  */
 function mayBeForgotten(entry: Entry, answers: readonly Answer[]): boolean {
   return answers.some(

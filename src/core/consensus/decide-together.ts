@@ -6,6 +6,7 @@ import type { DecidedOperation } from "../messages/replicas.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { Change, Entry, Outcome } from "../messages/values.ts";
 import { type Current, currentFor, type Decision, decide, FOUND_NOTHING } from "../replication/decide.ts";
+import { isKept } from "../store/entry.ts";
 
 /** What a change answers. */
 export type ChangeOutcome =
@@ -51,7 +52,11 @@ export function decideTogether(
   for (const request of requests) {
     const { key, change } = request;
     const current = isInvalidated(change) ? undefined : currentFor(change, there, wallMs);
-    const decision = markedIf(marksDeletes && change.type === "delete", decide(change, current, wallMs));
+    // A load's placeholder, or a stale value, is nothing to a reader; left in place it would let the load
+    // finish.
+    const isMarked =
+      change.type === "delete" && (marksDeletes || (there !== undefined && isKept(there, wallMs)));
+    const decision = markedIf(isMarked, decide(change, current, wallMs));
     outcomes.push(outcomeOf(decision));
     if (decision.type !== "write") continue;
     const { value, format, expiresAt } = decision;

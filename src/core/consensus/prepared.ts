@@ -17,7 +17,7 @@ import {
   VALUE_FORMAT,
   type ValueFormat,
 } from "../messages/values.ts";
-import { isPrepared, PREPARED_UNTIL } from "../store/entry.ts";
+import { PREPARED_UNTIL, RECORD_PREFIX } from "../store/entry.ts";
 
 /** How a transaction ended. `lost`: nobody can tell any more, and its values are gone as if evicted. */
 export type TransactionOutcome = "lost" | "aborted" | "committed";
@@ -40,16 +40,9 @@ export interface Prepared {
   readonly after: Content;
 }
 
-/** Keys of records begin with it. They are in nobody's list of keys, and stores do not count them. */
-const RECORD_PREFIX = "\0tx:";
-
 /** The key of a transaction's record. `id`: a name in ASCII that no other transaction has. */
 export function recordKeyOf(id: string): string {
   return RECORD_PREFIX + id;
-}
-
-export function isRecordKey(key: string): boolean {
-  return key.charCodeAt(0) === 0 && key.startsWith(RECORD_PREFIX);
 }
 
 // Layout of the bytes: as with terms (`terms.ts`), a msgpack extension that no caller's value has.
@@ -167,17 +160,6 @@ export function settledEntry(entry: Entry, outcome: TransactionOutcome): Entry {
     outcome === "committed" ? after : outcome === "aborted" ? before : NOTHING;
   const origin = Math.min(0xffff_ffff, entry.origin + ORIGIN_STEPS[outcome]);
   return { ...entry, value, format, expiresAt, origin };
-}
-
-/**
- * The entry as it is where nobody will know how the transactions of today have ended: what was there before.
- * `undefined` for nothing, and for records.
- */
-export function apartFromTransactions(entry: Entry): Entry | undefined {
-  if (isRecordKey(entry.key)) return undefined;
-  if (!isPrepared(entry)) return entry;
-  const { before } = readPrepared(entry.value);
-  return before.version > 0 ? { ...entry, ...before } : undefined;
 }
 
 /** Whether the version is one that takes the place of the prepared one. */

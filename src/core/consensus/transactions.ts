@@ -16,6 +16,9 @@
 //    at which all keys are prepared and the decision nobody has changed any of them.
 //
 // Each replica settles its own copy, as `prepared.ts` says.
+//
+// Snapshots hold prepared values and records as they are, so a restart of all nodes only interrupts a
+// transaction: it ends by its record, and is aborted where there is none.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
@@ -25,7 +28,7 @@ import type { Failure, GetReply, WriteReply } from "../messages/replies.ts";
 import { type Change, type Entry, VALUE_FORMAT } from "../messages/values.ts";
 import type { ClusterView } from "../replication/cluster-view.ts";
 import type { Outbox } from "../replication/outbox.ts";
-import { isPrepared } from "../store/entry.ts";
+import { isPrepared, isRecordKey } from "../store/entry.ts";
 import type { EntryHead, Store } from "../store/store.ts";
 import {
   isSettledFrom,
@@ -49,6 +52,10 @@ const PATIENCE_WITHOUT_MS = 200;
 const RECORD_MS = 120_000;
 /** A prepared value that is older, and whose record is gone, may have been either. */
 const LOST_MS = 90_000;
+/** A record that is loaded from a snapshot is kept for so long, however long the node was down. */
+const LOADED_RECORD_MS = 900_000;
+/** For so long after a restart of all nodes a missing record still means that there never was one. */
+const RESTART_GRACE_MS = 600_000;
 /** Outcomes that are remembered; past it the record is asked again. */
 const OUTCOMES_MAX = 20_000;
 /** Transactions that this node looks after. What is prepared for others is settled by whoever meets it. */
@@ -71,6 +78,8 @@ export interface TransactionsParts {
   readonly requestMsMax: number;
   /** Sends a request wherever its key is kept. `then` hears of it later, once. */
   call(request: OwnRequest, then: (reply: OwnReply, now: Now) => void, now: Now): void;
+  /** When this process started, in wall time, if all nodes were down and start from snapshots. */
+  restartedMs(): number | undefined;
   /** The outcome has taken the place of a prepared value. */
   onSettled(entry: Entry, now: Now): void;
   /** Makes the replicas of a key agree, in the background. */
@@ -119,6 +128,15 @@ export class Transactions {
     if (outcome !== undefined) this.#settle(record, outcome, entry.key, now);
     else if (this.#open.size < OPEN_MAX || this.#open.has(record))
       this.#openFor({ record, preparedMs }, now).keys.add(entry.key);
+  }
+
+  /** Looks after the keys that came from a snapshot or a copy and are still prepared. Empties the set. */
+  resume(keys: Set<string>, now: Now): void {
+    for (const key of keys) {
+      const entry = this.#parts.store.peek(slotOfKey(key), key);
+      if (entry !== undefined && isPrepared(entry)) this.prepared(entry, now);
+    }
+    keys.clear();
   }
 
   /**
@@ -221,7 +239,7 @@ export class Transactions {
     then: (outcome: TransactionOutcome | undefined | "unknown", now: Now) => void,
   ): void {
     this.#ask(record, now, (outcome, at) =>
-      then(outcome === undefined && isLost(preparedMs, at) ? "lost" : outcome, at),
+      then(outcome === undefined && this.#isLost(preparedMs, at) ? "lost" : outcome, at),
     );
   }
 
@@ -304,14 +322,32 @@ export class Transactions {
       if (outcome !== undefined) for (const key of open.keys) this.#parts.repair(key, at);
     };
     const untilMs = now.monoMs + this.#parts.requestMsMax;
-    if (!isLost(open.preparedMs, now)) this.decide(record, { isCommitted: false, untilMs }, now, heard);
+    if (!this.#isLost(open.preparedMs, now)) this.decide(record, { isCommitted: false, untilMs }, now, heard);
     else
       this.#look({ record, preparedMs: open.preparedMs }, now, (outcome, at) =>
         heard(outcome === "unknown" ? undefined : outcome, at),
       );
   }
+
+  /** Whether the record of a value that was prepared then may have expired. */
+  #isLost(preparedMs: number, { wallMs }: Now): boolean {
+    const restartedMs = this.#parts.restartedMs();
+    const isInterrupted =
+      restartedMs !== undefined && preparedMs < restartedMs && wallMs - restartedMs < RESTART_GRACE_MS;
+    return !isInterrupted && wallMs - preparedMs > LOST_MS;
+  }
 }
 
-function isLost(preparedMs: number, { wallMs }: Now): boolean {
-  return wallMs - preparedMs > LOST_MS;
+/**
+ * An entry of a snapshot as it is loaded: a record is kept until the keys of its transaction are settled.
+ *
+ * @param writtenMs When the snapshot was written. A record that was prolonged before is not again
+ */
+export function asLoaded(
+  entry: Entry,
+  { writtenMs, loadedMs }: Record<"writtenMs" | "loadedMs", number>,
+): Entry {
+  const isFreshRecord =
+    isRecordKey(entry.key) && entry.value !== undefined && entry.expiresAt <= writtenMs + 2 * RECORD_MS;
+  return isFreshRecord ? { ...entry, expiresAt: Math.ceil(loadedMs + LOADED_RECORD_MS) } : entry;
 }

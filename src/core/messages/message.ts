@@ -4,7 +4,8 @@
 
 import type { DoorMessage } from "./doors.ts";
 import type { GossipMessage } from "./members.ts";
-import type { About, ReportMessage, Secrets } from "./nodes.ts";
+import type { About, ReportMessage, SafetyQuery, SafetyReply, Secrets } from "./nodes.ts";
+import type { PurgeMessage } from "./purges.ts";
 import type {
   CatchUp,
   CatchUpReply,
@@ -57,6 +58,9 @@ export type PeerMessage =
   | CatchUpReply
   | Invalidate
   | Invalidated
+  | PurgeMessage
+  | SafetyQuery
+  | SafetyReply
   | DoorMessage
   | Secrets
   | About

@@ -1,4 +1,6 @@
-// What nodes tell each other of themselves: for the shell, not for the core.
+// What nodes tell each other of themselves. All but the safety messages are for the shell, not for the core.
+
+import type { RingId } from "../../base/ids.ts";
 
 /**
  * Names of the secrets that the sender accepts, the one in use first. Said once per connection, and when they
@@ -33,3 +35,19 @@ export interface Report {
 
 /** For the shell, as well. */
 export type ReportMessage = AskReport | Report;
+
+/** "Do you hold all that you should?", for /safez (`node/safety-check.ts`). */
+export interface SafetyQuery {
+  readonly kind: "safetyQuery";
+  /** In the sender's monotonic clock. */
+  readonly sentMs: number;
+}
+
+export interface SafetyReply {
+  readonly kind: "safetyReply";
+  /** Of the query. */
+  readonly sentMs: number;
+  readonly ringId: RingId | "";
+  /** The sender has no slot to copy or to compare, and no hint for another member. */
+  readonly isInSync: boolean;
+}

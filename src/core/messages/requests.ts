@@ -195,6 +195,14 @@ export interface ConfirmRequest {
   readonly namedBefore: number;
 }
 
+/** The client's near cache has served these keys: they are in use. Only to nodes that know `purges`. */
+export interface UseRequest {
+  readonly kind: "use";
+  readonly id: number;
+  /** As `purge/packed-keys.ts` packs them. */
+  readonly keys: Uint8Array;
+}
+
 export type ClientRequest =
   | GetRequest
   | WriteRequest
@@ -211,4 +219,5 @@ export type ClientRequest =
   | AwaitRequest
   | Replicate
   | ConfirmRequest
+  | UseRequest
   | Ping;

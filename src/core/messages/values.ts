@@ -72,6 +72,8 @@ export type Change =
       readonly by: number;
       readonly ttlMs: number;
       readonly integersOnly?: true;
+      /** Pins the counter. Not together with `integersOnly`. */
+      readonly isPinned?: true;
     }
   | {
       readonly type: "put";

@@ -6,6 +6,7 @@
 
 import type { MemberId } from "../../base/ids.ts";
 import type { Turns } from "../consensus/turns.ts";
+import type { UseReports } from "../eviction/use-reports.ts";
 import type { ClientHandle, Input, Now } from "../machine.ts";
 import { isInRing } from "../messages/members.ts";
 import type { FollowReply, Topology } from "../messages/replies.ts";
@@ -35,12 +36,13 @@ export interface CallersParts {
   readonly outbox: Outbox;
   readonly loads: Loads;
   readonly turns: Turns;
+  readonly uses: UseReports;
   readonly changes: ChangeLog | undefined;
 }
 
 const ALWAYS_TAKEN: ReadonlySet<ClientRequest["kind"]> = new Set([
   ...(["command", "place", "snapshot"] as const),
-  ...(["follow", "release", "confirm"] as const),
+  ...(["follow", "release", "confirm", "use"] as const),
 ]);
 
 /**
@@ -122,6 +124,10 @@ export class Callers {
         return;
       case "confirm":
         coordinator.direct.confirm(client, request, now);
+        outbox.reply(client, { kind: "cleared", id: request.id });
+        return;
+      case "use":
+        this.#parts.uses.usedNear(request.keys);
         outbox.reply(client, { kind: "cleared", id: request.id });
         return;
       case "scan":

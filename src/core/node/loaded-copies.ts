@@ -21,6 +21,10 @@ const NOBODY: readonly FormerMember[] = Object.freeze([]);
 export class LoadedCopies {
   readonly #store: Store;
   readonly #warm: WarmStart | undefined;
+  /**
+   * Keys that were prepared for a transaction when they were loaded or copied, until this node is in sync.
+   */
+  readonly preparedKeys: Set<string>;
   /** Until the ring has given them a place, or they turn out to be another cluster's. */
   #isKept: boolean;
 
@@ -28,6 +32,7 @@ export class LoadedCopies {
   constructor(store: Store, warm: WarmStart | undefined) {
     this.#store = store;
     this.#warm = warm;
+    this.preparedKeys = new Set(warm?.preparedKeys);
     this.#isKept = (warm?.genesisId ?? "") !== "";
   }
 

@@ -7,10 +7,14 @@
 import type { MemberId, RingId } from "../../base/ids.ts";
 import type { Acceptor } from "../consensus/acceptor.ts";
 import type { Transactions } from "../consensus/transactions.ts";
+import type { PinnedQuota } from "../eviction/pinned-quota.ts";
+import type { UseReports } from "../eviction/use-reports.ts";
 import type { Input, Now } from "../machine.ts";
 import type { GossipMessage } from "../messages/members.ts";
 import type { PeerMessage } from "../messages/message.ts";
-import type { ClearReplica, Replicate } from "../messages/replicas.ts";
+import type { ClearReplica, Pull, PullLoaded, PullNewer, Replicate } from "../messages/replicas.ts";
+import type { PurgeHistory } from "../purge/purge-history.ts";
+import type { PurgeNotices } from "../purge/purge-notices.ts";
 import type { CatchUp } from "../replication/catch-up.ts";
 import type { Coordinator } from "../replication/coordinator.ts";
 import type { Fill } from "../replication/fill.ts";
@@ -27,6 +31,7 @@ import type { Callers } from "./callers.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 import { hasForgedVersion, type Offence, Quarantine } from "./quarantine.ts";
+import type { SafetyCheck } from "./safety-check.ts";
 
 /** What messages are handed to. */
 export interface PeersParts {
@@ -44,6 +49,13 @@ export interface PeersParts {
   readonly catchUp: CatchUp;
   readonly callers: Callers;
   readonly news: InvalidationNews;
+  readonly purges: PurgeHistory;
+  readonly notices: PurgeNotices;
+  readonly uses: UseReports;
+  readonly quota: PinnedQuota;
+  readonly safety: SafetyCheck;
+  /** Whether this node holds all that it should, and keeps no hints. */
+  isInSync(): boolean;
 }
 
 /**
@@ -89,7 +101,10 @@ export class Peers {
     if (path === "peer" && isUp) cluster.introduced(member, capabilities);
     if (path === "peer" && !isUp) cluster.parted(member);
     // It has dialled anew although a link was open: it may have given this node up, and gone on without it.
-    if (path === "peer" && isUp && heartbeats.isReachable(member)) catchUp.begin([member], now);
+    if (path === "peer" && isUp && heartbeats.isReachable(member)) {
+      catchUp.begin([member], now);
+      this.#parts.store.reportNextReads();
+    }
     if (path === "peer" && heartbeats.link(member, isUp, realNow)) this.lost(member, now);
     const gossipAddress = path === "gossip" ? address : undefined;
     cluster.membership.link(member, isUp, realNow, outbox.effects, gossipAddress);
@@ -137,6 +152,7 @@ export class Peers {
   }
 
   #back(member: MemberId, now: Now): void {
+    this.#parts.store.reportNextReads();
     this.#parts.catchUp.begin([member], now);
     this.#parts.fill.memberBack(member, now);
     this.#parts.hints.replay(now);
@@ -237,16 +253,41 @@ export class Peers {
         return;
       case "pullLoaded":
       case "pullNewer":
-      case "pull": {
+      case "pull":
         if (message.kind !== "pull" || !message.isRehearsal)
           this.#syncIfOtherRing(from, message.ringId, realNow);
-        news.tell(from);
-        const { cluster: view, slots, store } = this.#parts;
-        const answer = answerPull(message, { store, slots, view }, callers.isServing(now));
-        for (const entry of answer.entries) hints.explain(from, entry);
-        outbox.peer(from, answer);
+        this.#pull(from, message, now);
         return;
-      }
+      case "purged":
+        this.#parts.notices.received(from, message);
+        return;
+      case "purgeAck":
+        this.#parts.notices.acknowledged(from, message, now);
+        return;
+      case "absenceQuery":
+        outbox.peer(from, { kind: "absenceReply", id: message.id, cause: replica.explainAbsence(message) });
+        return;
+      case "absenceReply":
+        if (!fill.absenceReplied(from, message, now)) coordinator.absenceReplied(from, message, now);
+        return;
+      case "used":
+      case "idle":
+        this.#parts.uses.received(message);
+        return;
+      case "pinnedRoom":
+        this.#parts.quota.received(from, message.bytes, now);
+        return;
+      case "safetyQuery":
+        outbox.peer(from, {
+          kind: "safetyReply",
+          sentMs: message.sentMs,
+          ringId: cluster.ringId,
+          isInSync: this.#parts.isInSync(),
+        });
+        return;
+      case "safetyReply":
+        this.#parts.safety.replied(from, message);
+        return;
       case "pulled":
         if (message.status === "ring") this.#sync(from, realNow);
         fill.pulled(from, message, now);
@@ -281,6 +322,28 @@ export class Peers {
     // Under our own ring the sender knows whose the slot is.
     const isOfRing = message.purpose === "client" && message.ringId === cluster.ring?.id;
     if (isOfRing && reply.status === "notReplica") this.#offend(from, "owner", now);
+  }
+
+  #pull(from: MemberId, pull: Pull | PullLoaded | PullNewer, now: Now): void {
+    const { callers, cluster: view, hints, news, outbox, purges, slots, store, uses } = this.#parts;
+    news.tell(from);
+    const answer = answerPull(pull, { store, slots, view, purges }, callers.isServing(now));
+    for (const entry of answer.entries) hints.explain(from, entry);
+    outbox.peer(from, answer);
+    const done = pull.slots.slice(0, answer.slotsDone);
+    uses.sendCounts(
+      from,
+      done.filter((_, index) => answer.entitled[index] && !answer.isSame[index]),
+    );
+    if (pull.kind !== "pull" || pull.isRehearsal || answer.status !== "ok") return;
+    const begun = pull.slots.slice(
+      pull.after === "" ? 0 : 1,
+      answer.slotsDone + (answer.after === "" ? 0 : 1),
+    );
+    hints.pulling(
+      from,
+      begun.filter((slot) => slots.isEntitled(slot)),
+    );
   }
 
   #clear(from: MemberId, message: ClearReplica, now: Now): void {

@@ -14,6 +14,7 @@
 import type { MemberId } from "../../base/ids.ts";
 import type { NodeEvent } from "../events.ts";
 import type { PeerMessage } from "../messages/message.ts";
+import { unpackVersions } from "../purge/packed-keys.ts";
 import { stampOf } from "../replication/clock.ts";
 
 /** What a member said that it cannot know. */
@@ -109,6 +110,8 @@ function newestVersionIn(message: PeerMessage): number {
       const refusedBy = message.kind === "promised" ? message.refusedBy : 0;
       return Math.max(clearedVersion, refusedBy, entry?.version ?? 0, known?.version ?? 0);
     }
+    case "purged":
+      return unpackVersions(message.versions).reduce((newest, { version }) => Math.max(newest, version), 0);
     case "clearReplica":
       return message.version;
     case "clearReplicaReply":

@@ -11,13 +11,14 @@
 import type { ErrorCode } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { EXACT, TRANSACTIONS, TURNS } from "../capabilities.ts";
+import { EXACT, PURGES, TRANSACTIONS, TURNS } from "../capabilities.ts";
 import { ChangeQueues } from "../consensus/change-queues.ts";
 import { mayBeDone } from "../consensus/decision.ts";
-import { isRecordKey } from "../consensus/prepared.ts";
 import { Transaction } from "../consensus/transaction.ts";
 import type { OwnReply, OwnRequest } from "../consensus/transactions.ts";
+import { isPinning, pinnedGrowth } from "../eviction/pinned-growth.ts";
 import type { Now } from "../machine.ts";
+import type { AbsenceReply } from "../messages/purges.ts";
 import type {
   ClearReplicaReply,
   Forward,
@@ -30,7 +31,7 @@ import type {
 } from "../messages/replicas.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { TransactionItem } from "../messages/values.ts";
-import { isPrepared, SEVERAL_FROM } from "../store/entry.ts";
+import { isPrepared, isRecordKey, SEVERAL_FROM } from "../store/entry.ts";
 import { hasTerms, loadingMark } from "../terms.ts";
 import { majorityOf } from "./cluster-view.ts";
 import { changeBytes, needsCurrent } from "./decide.ts";
@@ -161,6 +162,8 @@ export class Coordinator {
       const older = this.#desk.olderMembers("tell the version of a value", TURNS);
       if (older !== undefined) return older;
     }
+    const unpinnable = isPinning(change) ? this.#desk.olderMembers("pin entries", PURGES) : undefined;
+    if (unpinnable !== undefined) return unpinnable;
     const isValue = change.type === "set" || change.type === "put";
     const hasOwnTerms = isValue && hasTerms(change.format, change.value);
     return hasOwnTerms ? this.#desk.olderMembers("keep tags and stale values") : undefined;
@@ -233,8 +236,32 @@ export class Coordinator {
   }
 
   #run(running: OwnWrite, now: Now): void {
-    const { change, key } = running.request;
+    const { store, quota } = this.#context;
+    const { request, slot } = running;
     this.#desk.pending++;
+    const bytes = pinnedGrowth(request.key, request.change, () => store.peek(slot, request.key));
+    if (bytes <= 0) {
+      this.#dispatch(running, now);
+      return;
+    }
+    const admitted = (release: () => void, at: Now) => {
+      const { answer } = running;
+      running.answer = (result, later) => {
+        release();
+        answer(result, later);
+      };
+      this.#dispatch(running, at);
+    };
+    quota.add({
+      slot,
+      bytes,
+      admitted,
+      refused: (member, at) => running.answer(pinnedFull(member, running), at),
+    });
+  }
+
+  #dispatch(running: OwnWrite, now: Now): void {
+    const { change, key } = running.request;
     if (change.type === "commit") this.#commit(running, change.items, now);
     else if (this.#isExact(running)) this.#changes.add(running);
     else if (needsCurrent(change)) this.#queues.enter(key, (at) => this.#begin(running, at), now);
@@ -293,8 +320,9 @@ export class Coordinator {
 
   /** Begins what has gathered during a step. */
   flush(now: Now): void {
+    this.reads.suspects.flush(now);
     do this.#changes.flush(now);
-    while (this.#desk.replies.flush(now));
+    while (this.#desk.replies.flush(now) || this.#context.quota.flush(now));
   }
 
   #begin(running: OwnWrite, now: Now): void {
@@ -463,6 +491,10 @@ export class Coordinator {
     this.#tasks.byId(reply.id)?.replicated?.(from, reply, now);
   }
 
+  absenceReplied(from: MemberId, reply: AbsenceReply, now: Now): void {
+    this.#tasks.byId(reply.id)?.absenceReplied?.(from, reply, now);
+  }
+
   clearReplied(from: MemberId, reply: ClearReplicaReply, now: Now): void {
     this.#tasks.byId(reply.id)?.clearReplied?.(from, reply, now);
   }
@@ -509,6 +541,18 @@ export class Coordinator {
   deadline(): number {
     return this.#tasks.deadline();
   }
+}
+
+/** An earlier attempt of a refused write may have been admitted elsewhere. */
+function pinnedFull(member: MemberId, { request }: OwnWrite): WriteResult {
+  const message = `Pinned entries fill half of the memory of node ${member}: delete some, or give the nodes more memory`;
+  return {
+    status: "failed",
+    code: "ERR_FULL",
+    message,
+    applied: request.attempt > 1 ? "maybe" : "no",
+    elsewhere: false,
+  };
 }
 
 /** Enough replicas have it; but they may have been evicted, with this node, since it was begun. */

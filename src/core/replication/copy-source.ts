@@ -47,7 +47,7 @@ export const SLOT_QUEUED = 3;
 export const SLOT_LATER = 4;
 
 /** A question under way. */
-interface Asked {
+export interface Asked {
   readonly id: number;
   readonly slots: readonly Slot[];
   readonly sentMs: number;
@@ -65,6 +65,8 @@ export class CopySource {
   /** For the first queued slot: the last key that came, "" for none, and the keys that came so far. */
   after = "";
   partialKeys = new Set<string>();
+  /** While that slot comes in parts: when the first was asked for, and the newest version held here then. */
+  partialStart: { readonly askedMs: number; readonly newest: number } | undefined;
   /** Slots of which something was sent that could not be stored yet. */
   readonly refused = new Set<Slot>();
   /** The next question may be sent from this instant on (monotonic ms). */
@@ -176,6 +178,7 @@ export class CopySource {
 
   #forgetPartial(): void {
     this.after = "";
+    this.partialStart = undefined;
     if (this.partialKeys.size > 0) this.partialKeys = new Set();
   }
 }

@@ -18,14 +18,22 @@ import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/id
 import type { Promises } from "../consensus/promises.ts";
 import type { Transactions } from "../consensus/transactions.ts";
 import type { Now } from "../machine.ts";
+import type { AbsenceReply } from "../messages/purges.ts";
 import type { Pull, PullLoaded, PullNewer, PullReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
-import type { Store } from "../store/store.ts";
+import type { PurgeHistory } from "../purge/purge-history.ts";
+import { UnmatchedValues, type UnmatchedValuesParts } from "../purge/unmatched-values.ts";
+import { isKept, isUnevictable } from "../store/entry.ts";
+import type { MergeResult } from "../store/store.ts";
 import type { HybridClock } from "./clock.ts";
-import type { ClusterView } from "./cluster-view.ts";
-import { CopySource, SLOT_COPIED, SLOT_LATER, SLOT_NO_AUTHORITY, SLOT_UNKNOWN } from "./copy-source.ts";
-import type { Outbox } from "./outbox.ts";
-import type { SlotStates } from "./slot-states.ts";
+import {
+  type Asked,
+  CopySource,
+  SLOT_COPIED,
+  SLOT_LATER,
+  SLOT_NO_AUTHORITY,
+  SLOT_UNKNOWN,
+} from "./copy-source.ts";
 
 const PULL_TIMEOUT_MS = 2_000;
 /** After a source failed to answer, it rests for this long. */
@@ -33,23 +41,21 @@ const SOURCE_REST_MS = 100;
 /** A member that is filling a slot is asked for it again after this. */
 const ASK_AGAIN_MS = 1_000;
 
-export interface CopyParts {
-  readonly store: Store;
+export interface CopyParts extends UnmatchedValuesParts {
   readonly clock: HybridClock;
-  readonly view: ClusterView;
-  readonly outbox: Outbox;
-  readonly nextId: () => number;
+  readonly purges: PurgeHistory;
   /** Whether this node serves callers at the moment. */
   isServing(now: Now): boolean;
   /** Called when a member turns out to lack the key's version that this node holds. */
   lags(member: MemberId, key: string, slot: Slot, now: Now): void;
+  /** Called when a member turns out to hold values of the slot that may be stale. */
+  mayBeStale(member: MemberId, slot: Slot, now: Now): void;
   /** Whether this node knows that the entry's operation completed under another version. */
   isDead(entry: Entry): boolean;
   /** The entry was stored, or was held already. */
   copied(entry: Entry, slot: Slot, now: Now): void;
   readonly promises: Promises;
   readonly transactions: Pick<Transactions, "keeps">;
-  readonly slots: SlotStates;
   /** Counts what all copies of this node receive. */
   readonly received: CopyCounts;
 }
@@ -118,10 +124,23 @@ export interface CopyJob {
   done(slot: Slot, sources: number, now: Now): void;
 }
 
+/** What a source has sent of one slot. */
+interface SlotAnswer {
+  readonly reply: PullReply;
+  /** Of the slot in the reply. */
+  readonly index: number;
+  /** The keys that came, those of other slots among them. */
+  readonly keys: ReadonlySet<string>;
+  readonly askedMs: number;
+  /** A newer version may have been written while the slot came in parts, behind the source's cursor. */
+  readonly newest: number;
+}
+
 /** See the top of the file. Bounded by the number of members times slots. */
 export class Copy {
   readonly #parts: CopyParts;
   readonly #job: CopyJob;
+  readonly #unmatched: UnmatchedValues;
   readonly #sources = new Map<MemberId, CopySource>();
   /** Sources by list of candidates. The lists are few, because slots share them. */
   readonly #byCandidates = new Map<readonly MemberId[], readonly CopySource[]>();
@@ -150,6 +169,9 @@ export class Copy {
   constructor(parts: CopyParts, job: CopyJob) {
     this.#parts = parts;
     this.#job = job;
+    this.#unmatched = new UnmatchedValues(parts, (slot, isSettled, now) =>
+      this.#resolved(slot, isSettled, now),
+    );
     this.#fresh = job.slots;
     this.#isUrgent = job.slots.length > 0 && job.isUrgent(job.slots[0]!);
     this.#remaining = job.slots.length;
@@ -180,6 +202,7 @@ export class Copy {
 
   /** When {@link pump} has something to send. */
   deadline(): number {
+    if (this.#unmatched.isBacklogged) return Number.POSITIVE_INFINITY;
     const atMs = this.#nextSource()?.nextMs ?? Number.POSITIVE_INFINITY;
     if (!this.#asksOne) return atMs;
     return this.#askedCount() > 0 ? Number.POSITIVE_INFINITY : Math.max(atMs, this.#restUntilMs);
@@ -201,6 +224,7 @@ export class Copy {
       if (isLost || !this.#parts.view.isUsable(source.member)) this.#giveBack(source, now);
     }
     this.#lookAtSources();
+    this.#unmatched.tick(now);
     const asksAgain = now.monoMs >= this.#askAgainMs;
     if (asksAgain) this.#askAgainMs = now.monoMs + ASK_AGAIN_MS;
     for (const slot of this.#idle) {
@@ -216,7 +240,7 @@ export class Copy {
   /** Sends the questions that are due: one to each source, or, while callers are served here, one in all. */
   pump(now: Now): void {
     this.#asksOne = this.#parts.isServing(now) && !this.#isUrgent;
-    while (!this.#isResting(now)) {
+    while (!this.#isResting(now) && !this.#unmatched.isBacklogged) {
       const source = this.#nextSource();
       if (source === undefined || source.nextMs > now.monoMs) return;
       this.#ask(source, now);
@@ -273,8 +297,24 @@ export class Copy {
 
   #finish(slot: Slot, now: Now): void {
     this.#idle.delete(slot);
-    this.#remaining--;
-    this.#job.done(slot, this.#copied[slot]! + this.#blank[slot]!, now);
+    this.#unmatched.resolve(slot, this.#job.isOfLoaded !== true && !this.#job.isRehearsal, now);
+  }
+
+  #resolved(slot: Slot, isSettled: boolean, now: Now): void {
+    if (isSettled) {
+      this.#remaining--;
+      this.#job.done(slot, this.#copied[slot]! + this.#blank[slot]!, now);
+      return;
+    }
+    for (const source of this.#sources.values()) source.status[slot] = SLOT_UNKNOWN;
+    this.#copied[slot] = 0;
+    this.#blank[slot] = 0;
+    this.#idle.add(slot);
+  }
+
+  /** Takes a source's answer about a value that it lacks. Returns false when it was not for this job. */
+  absenceReplied(from: MemberId, reply: AbsenceReply, now: Now): boolean {
+    return this.#unmatched.replied(from, reply, now);
   }
 
   #ask(source: CopySource, now: Now): void {
@@ -310,11 +350,13 @@ export class Copy {
     );
     this.#restUntilMs = now.monoMs + source.restMs;
     this.#lookAtSources();
-    this.#merge(source, reply.entries, now);
-    this.#slotsDone(source, asked.slots, reply, now);
+    this.#merge(source, reply.entries, asked.sentMs, now);
+    this.#slotsDone(source, asked, reply, now);
     if (reply.after !== "") {
       source.after = reply.after;
       const rest = asked.slots[reply.slotsDone];
+      if (rest !== undefined)
+        source.partialStart ??= { askedMs: asked.sentMs, newest: this.#parts.store.newest(rest) };
       for (const { key } of reply.entries) if (slotOfKey(key) === rest) source.partialKeys.add(key);
     }
     this.pump(now);
@@ -328,12 +370,12 @@ export class Copy {
     received.largest = { entries: this.entriesReceived, bytes: this.bytesReceived, ms: Math.round(ms) };
   }
 
-  #merge(source: CopySource, entries: readonly Entry[], now: Now): void {
+  #merge(source: CopySource, entries: readonly Entry[], askedMs: number, now: Now): void {
     const { store, clock, promises, transactions, received, slots, isDead } = this.#parts;
     let bytes = 0;
     for (const entry of entries) {
       const slot = slotOfKey(entry.key);
-      const before = this.#copied[slot]! > 0 ? store.digest(slot).sum : undefined;
+      const before = store.digest(slot).sum;
       bytes += entry.key.length + (entry.value?.length ?? 0);
       // Taken however far it is ahead of this node's clock. Other replicas took it, and a copy without it
       // would count all the same.
@@ -352,12 +394,19 @@ export class Copy {
         source.refused.add(slot);
         continue;
       }
-      const { status } = store.merge(slot, entry, now.wallMs, { cold: true });
+      const status = this.#store(source, entry, { slot, askedMs }, now);
+      // A replica that lacks a lock or a pinned entry must not take part in quorums.
+      if (status === "retry" || (status === "full" && !slots.counts(slot) && isUnevictable(entry))) {
+        slots.doubt(slot);
+        source.refused.add(slot);
+        continue;
+      }
       if (status === "stored") this.#parts.copied(entry, slot, now);
       if (status === "newer" && store.head(slot, entry.key) !== undefined) {
         this.#tellUncopied(entry.key, slot, now);
-      } else if (before !== undefined && store.digest(slot).sum !== before) {
+      } else if (status === "stored" && store.digest(slot).sum !== before) {
         // The sources that were copied before do not hold this.
+        this.#unmatched.added(slot, entry);
         for (const other of this.#sources.values()) {
           if (other !== source && other.status[slot] === SLOT_COPIED) this.#tell(other, entry.key, slot, now);
         }
@@ -367,6 +416,39 @@ export class Copy {
     this.#bytesReceived += bytes;
     received.entriesTotal += entries.length;
     received.bytesTotal += bytes;
+  }
+
+  /**
+   * Stores a copied entry; below the floor too, if this node has only missed it. `retry`: it cannot tell now.
+   */
+  #store(
+    { member }: CopySource,
+    entry: Entry,
+    { slot, askedMs }: { readonly slot: Slot; readonly askedMs: number },
+    now: Now,
+  ): MergeResult["status"] | "retry" {
+    const { store, slots, purges, mayBeStale } = this.#parts;
+    const { key, version, origin, value } = entry;
+    const { status } = store.merge(slot, entry, now.wallMs, { cold: true });
+    if (status !== "newer" || version <= store.clearedVersion(slot) || store.head(slot, key) !== undefined)
+      return status;
+    const isInSync = slots.counts(slot);
+    if (isInSync && !isKept(entry, now.wallMs)) return status;
+    if (this.#job.isOfLoaded === true && version <= purges.inheritedFloor(slot)) return status;
+    const question = {
+      key,
+      version,
+      origin,
+      isUnevictable: isUnevictable(entry),
+      holders: [member],
+      askedAt: askedMs,
+    };
+    const cause = isInSync ? purges.causeOf(slot, question) : purges.loggedCauseOf(slot, question);
+    if (cause === "missed")
+      return store.merge(slot, entry, now.wallMs, { cold: true, belowFloor: true }).status;
+    if (cause === "unsure" && value === undefined) purges.inherit(slot, version);
+    else if (cause === "unsure") mayBeStale(member, slot, now);
+    return cause === "retry" ? cause : status;
   }
 
   /**
@@ -387,22 +469,11 @@ export class Copy {
     if (!this.#job.isRehearsal && view.ring?.isReplica(slot, member) === true) lags(member, key, slot, now);
   }
 
-  /**
-   * Tells of what this node holds and the source did not send. The source lacks it, or has evicted or
-   * forgotten it.
-   */
-  #tellMissing(source: CopySource, slot: Slot, floor: number, keys: ReadonlySet<string>, now: Now): void {
-    for (const { key, version } of this.#parts.store.heads(slot)) {
-      if (version > floor && !keys.has(key)) this.#tell(source, key, slot, now);
-    }
-  }
-
-  #slotsDone(source: CopySource, slots: readonly Slot[], reply: PullReply, now: Now): void {
+  #slotsDone(source: CopySource, { slots, sentMs }: Asked, reply: PullReply, now: Now): void {
     const isSame = reply.isSame.every((each) => each);
-    const keys =
-      !isSame && (this.#job.isComparison || reply.floors.some((floor) => floor > 0))
-        ? new Set([...source.partialKeys, ...reply.entries.map(({ key }) => key)])
-        : NO_KEYS;
+    const keys = isSame ? NO_KEYS : new Set([...source.partialKeys, ...reply.entries.map(({ key }) => key)]);
+    const whole = { askedMs: sentMs, newest: Number.POSITIVE_INFINITY };
+    const first = source.partialStart ?? whole;
     source.taken(reply.slotsDone);
     for (let index = 0; index < reply.slotsDone; index++) {
       const slot = slots[index]!;
@@ -422,7 +493,7 @@ export class Copy {
         this.#blank[slot]! += 1;
       if (isEntitled) {
         if (this.#job.isOwing(slot, source.member)) this.#copied[slot]! += 1;
-        this.#takeOver(source, slot, { reply, index, keys }, now);
+        this.#takeOver(source, slot, { reply, index, keys, ...(index === 0 ? first : whole) }, now);
       }
       if (this.#underWay[slot] === 0) this.#place(slot, now);
     }
@@ -437,41 +508,27 @@ export class Copy {
   #takeOver(
     source: CopySource,
     slot: Slot,
-    answer: { readonly reply: PullReply; readonly index: number; readonly keys: ReadonlySet<string> },
+    { reply, index, keys, askedMs, newest }: SlotAnswer,
     now: Now,
   ): void {
-    const { reply, index, keys } = answer;
-    const { store } = this.#parts;
+    const { store, slots, purges } = this.#parts;
     // What the source did not send may be older, and not missing.
     if ((this.#job.since ?? 0) > 0) return;
     const floor = reply.floors[index] ?? 0;
-    const isSame = reply.isSame[index] === true;
-    if (floor > 0 && !isSame) this.#dropForgotten(slot, floor, keys, now);
-    if (!isSame && this.#job.isComparison) this.#tellMissing(source, slot, floor, keys, now);
-    store.raiseFloor(slot, floor);
+    const unsent =
+      reply.isSame[index] === true ? [] : [...store.heads(slot)].filter(({ key }) => !keys.has(key));
+    this.#unmatched.sourceCopied(
+      slot,
+      { member: source.member, floor, askedMs },
+      unsent.filter(({ version }) => version <= newest),
+    );
+    // The source takes a hint for what is above its floor.
+    if (this.#job.isComparison)
+      for (const { key, version } of unsent) if (version > floor) this.#tell(source, key, slot, now);
+    if (slots.counts(slot)) store.raiseFloor(slot, floor);
+    else purges.inherit(slot, floor);
     const cleared = reply.cleared[index] ?? 0;
     if (cleared > store.clearedVersion(slot)) store.clear(slot, cleared);
-  }
-
-  /**
-   * Drops what the source does not hold and what is not newer than the source's floor. It may have been
-   * deleted there, and the tombstone dropped: keeping it would bring a deleted value back.
-   */
-  #dropForgotten(slot: Slot, floor: number, keys: ReadonlySet<string>, now: Now): void {
-    const { store } = this.#parts;
-    const kept: Entry[] = [];
-    let isAnyForgotten = false;
-    for (const entry of store.entries(slot)) {
-      if (entry.version <= floor && entry.value !== undefined && !keys.has(entry.key)) isAnyForgotten = true;
-      else kept.push(entry);
-    }
-    if (!isAnyForgotten) return;
-    const cleared = store.clearedVersion(slot);
-    const ownFloor = store.floor(slot);
-    store.drop(slot);
-    if (cleared > 0) store.clear(slot, cleared);
-    for (const entry of kept) store.merge(slot, entry, now.wallMs, { cold: true });
-    store.raiseFloor(slot, ownFloor);
   }
 
   /** The member's answers are lost with its link. */

@@ -7,7 +7,7 @@ import type { ErrorCode } from "../../base/errors.ts";
 import { preparedOver } from "../consensus/prepared.ts";
 import { type Change, type Entry, type Outcome, VALUE_FORMAT, type ValueFormat } from "../messages/values.ts";
 import { isKept, isLive, isPrepared } from "../store/entry.ts";
-import { bareValue, freshUntil, hasTerms, standsForNothing, underTermsOf } from "../terms.ts";
+import { asPinned, bareValue, freshUntil, hasTerms, standsForNothing, underTermsOf } from "../terms.ts";
 
 /** `keep`: nothing is to be written. `write`: this is. `refuse`: the call itself is wrong. */
 export type Decision =
@@ -127,7 +127,7 @@ function conditionHolds(
 }
 
 function increment(
-  { by, ttlMs, integersOnly }: Extract<Change, { type: "increment" }>,
+  { by, ttlMs, integersOnly, isPinned }: Extract<Change, { type: "increment" }>,
   current: Current | undefined,
   wallMs: number,
 ): Decision {
@@ -148,7 +148,8 @@ function increment(
   const expiresAt = current?.expiresAt ?? instantAfter(ttlMs, wallMs);
   // Adding zero turns a negative zero into the zero that decimal text can carry.
   const number = { value: asciiBytes(String(sum + 0)), format: VALUE_FORMAT.number };
-  const { value, format } = current === undefined ? number : underTermsOf(current, number);
+  const counter = current === undefined ? number : underTermsOf(current, number);
+  const { value, format } = isPinned ? asPinned(counter) : counter;
   return { type: "write", outcome: sum + 0, value, format, expiresAt };
 }
 

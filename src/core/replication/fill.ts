@@ -8,6 +8,7 @@
 
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import type { Now } from "../machine.ts";
+import type { AbsenceReply } from "../messages/purges.ts";
 import type { PullReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import type { Ring } from "../ring/ring.ts";
@@ -152,6 +153,13 @@ export class Fill {
   pulled(from: MemberId, reply: PullReply, now: Now): void {
     const copy = this.#copies().find((job) => job.pulled(from, reply, now));
     if (copy?.isDone === true) this.advance(now);
+  }
+
+  /** Returns false when the reply is not to a query of a copy. */
+  absenceReplied(from: MemberId, reply: AbsenceReply, now: Now): boolean {
+    const copy = this.#copies().find((job) => job.absenceReplied(from, reply, now));
+    if (copy?.isDone === true) this.advance(now);
+    return copy !== undefined;
   }
 
   /** The member can be reached again. */

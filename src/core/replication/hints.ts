@@ -162,6 +162,18 @@ export class Hints {
     this.#markForSync(this.#target(member), slot, now);
   }
 
+  /** Whether some member still has to be sent the key. */
+  has(key: string): boolean {
+    for (const { hints } of this.#targets.values()) if (hints.has(key)) return true;
+    return false;
+  }
+
+  /** The member is pulling these slots from their first key on: it need not be told to any more. */
+  pulling(member: MemberId, slots: readonly Slot[]): void {
+    const slotsToSync = this.#targets.get(member)?.slotsToSync;
+    for (const slot of slots) slotsToSync?.delete(slot);
+  }
+
   /** Remembers that `member` has not heard that the slot was cleared. One clear is kept for each slot. */
   addClear(member: MemberId, slot: Slot, clear: ClearHint): void {
     const { cleared } = this.#target(member);

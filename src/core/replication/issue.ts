@@ -125,6 +125,7 @@ export class Issue implements Task {
     this.#isOwnDue = false;
     this.#id = this.#context.register(this);
     clock.observe(entry.version, now.wallMs);
+    if (this.#plan.write === "async") this.#context.purges.wroteAsync(this.#plan.slot, entry.version);
     if (this.#list.includes(view.self) && !this.#admitSelf(now)) return;
     for (const member of this.#list) if (member !== view.self) this.#send(member, now);
     if (this.#needed() === 1) this.#storeOwn(now);

@@ -4,6 +4,7 @@
 import type { Slot } from "../../base/ids.ts";
 import type { Pull, PullLoaded, PullNewer, PullReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
+import type { PurgeHistory } from "../purge/purge-history.ts";
 import type { Store } from "../store/store.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import type { SlotStates } from "./slot-states.ts";
@@ -15,10 +16,15 @@ const ANSWER_ENTRIES_MAX = 128;
 /** Answers one pull. `isBusy`: whether callers are served here. */
 export function answerPull(
   pull: Pull | PullLoaded | PullNewer,
-  parts: { readonly store: Store; readonly slots: SlotStates; readonly view: ClusterView },
+  parts: {
+    readonly store: Store;
+    readonly slots: SlotStates;
+    readonly view: ClusterView;
+    readonly purges: PurgeHistory;
+  },
   isBusy: boolean,
 ): PullReply {
-  const { store, slots, view } = parts;
+  const { store, slots, view, purges } = parts;
   const reply = { kind: "pulled", id: pull.id, isBusy } as const;
   const nothing = { entries: [], slotsDone: 0, floors: [], cleared: [], entitled: [], isSame: [], after: "" };
   const isOfLoaded = pull.kind === "pullLoaded";
@@ -63,7 +69,8 @@ export function answerPull(
     status: "ok",
     entries,
     slotsDone: done.length,
-    floors: done.map(({ slot }) => store.floor(slot)),
+    // A loaded copy is incomplete: what it has purged since its snapshot says nothing about other keys.
+    floors: done.map(({ slot }) => (slots.isWarming(slot) ? purges.inheritedFloor(slot) : store.floor(slot))),
     cleared: done.map(({ slot }) => store.clearedVersion(slot)),
     entitled: done.map(({ isEntitled }) => isEntitled),
     isSame: done.map(({ isSame }) => isSame),

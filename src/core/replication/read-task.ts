@@ -7,9 +7,9 @@
 //
 // Four things can stand in the way of a write-back:
 // - `newer`: a write overtook the read. Gather again.
-// - A replica cannot take the version. It has no room; or it holds nothing and has a floor above the version,
-//   so that it cannot tell an old value from a deleted one. Then the majority has to come from the others.
-//   Where it cannot, a value below floors is given up rather than brought back.
+// - A replica cannot take the version. If it has no room, the majority has to come from the others. If its
+//   floor refuses a value that is not stale (`purge/checked-read.ts`), the value is stored again under a new
+//   version. Members without a purge log cannot tell: there a value below floors is given up.
 // - `ring`, again and again: replicas have promised something newer. They have to agree
 //   (`consensus/agreement.ts`).
 // - `fenced`: the newest version is dead. An abandoned attempt wrote it, and the operation completed under
@@ -17,15 +17,16 @@
 //   everywhere.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
-import { EXACT } from "../capabilities.ts";
+import { EXACT, PURGES } from "../capabilities.ts";
 import { Agreement } from "../consensus/agreement.ts";
 import { attemptAbove, newestAlive } from "../consensus/dead-versions.ts";
 import type { Now } from "../machine.ts";
 import type { ReplicateReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
+import { CheckedRead } from "../purge/checked-read.ts";
 import { compareVersions, isOfSeveral } from "../store/entry.ts";
 import { majorityOf } from "./cluster-view.ts";
-import { type Answer, Gather, type GatherResult } from "./gather.ts";
+import type { Answer, GatherResult } from "./gather.ts";
 import { NO_OPERATION } from "./operations.ts";
 import type { Registration, Task, TaskContext } from "./tasks.ts";
 
@@ -90,7 +91,11 @@ export class ReadTask implements Task {
       except,
       ...(patienceMs === undefined ? {} : { wantsAll: true, patienceMs }),
     } as const;
-    new Gather(this.#context, request, (result, at) => this.#gathered(result, at)).start(now);
+    const plan = { request, dead: this.#dead, isRepair: patienceMs !== undefined };
+    new CheckedRead(this.#context, plan, (result, needsNewVersion, at) => {
+      if (needsNewVersion && mode === "quorum") this.#agree(at);
+      else this.#gathered(result, at);
+    }).start(now);
   }
 
   #gathered(result: GatherResult, now: Now): void {
@@ -211,7 +216,14 @@ export class ReadTask implements Task {
     const { key, slot, deadlineMs } = this.#request;
     this.#context.forget(this);
     const dead = this.#dead.size > 0 ? { dead: this.#dead } : {};
-    const plan = { key, slot, deadlineMs, asked: undefined, ...dead };
+    const plan = {
+      key,
+      slot,
+      deadlineMs,
+      asked: undefined,
+      isRepair: this.#request.patienceMs !== undefined,
+      ...dead,
+    };
     const above = Math.max(this.#newest?.version ?? 0, ...this.#dead.keys());
     new Agreement(this.#context, plan, above, (agreed, at) => {
       if (agreed.status === "ok") this.#finish({ status: "ok", entry: agreed.entry }, at);
@@ -226,7 +238,7 @@ export class ReadTask implements Task {
   #newer(from: MemberId, heldVersion: number, now: Now): void {
     this.#context.clock.observe(heldVersion, now.wallMs);
     const answer = this.#answers.find(({ member }) => member === from);
-    if (answer !== undefined && answer.reply.entry === undefined) {
+    if (answer !== undefined && answer.reply.entry === undefined && !this.#context.view.canAll(PURGES)) {
       if (this.#refusedEmpty.has(from)) {
         this.#refusing.add(from);
         this.#isBelowFloor = true;

@@ -11,13 +11,14 @@ import type { Now } from "../machine.ts";
 import type { GetReply } from "../messages/replies.ts";
 import type { CountRequest, GetRequest, ScanRequest } from "../messages/requests.ts";
 import type { Entry, ReadScope } from "../messages/values.ts";
+import { SuspectKeys } from "../purge/suspect-keys.ts";
 import type { Standing } from "../store/change-log.ts";
 import { isKept, isLive, isPrepared } from "../store/entry.ts";
 import { isLoadingMark } from "../terms.ts";
 import { isTooFarAhead } from "./clock.ts";
 import { type Desk, NOT_IN_RING, OUT_OF_TOUCH } from "./desk.ts";
 import type { Found } from "./loads.ts";
-import { ReadTask } from "./read-task.ts";
+import { type ReadResult, ReadTask } from "./read-task.ts";
 import type { ReplyTo } from "./replies.ts";
 import { countSlots, scanSlots } from "./slot-questions.ts";
 import type { TaskContext } from "./tasks.ts";
@@ -33,6 +34,7 @@ export class Reads {
   readonly #desk: Desk;
   readonly #context: TaskContext;
   readonly #repairs = new Set<string>();
+  readonly suspects = new SuspectKeys((key, now, then) => this.#repairSuspect(key, now, then));
 
   constructor(desk: Desk) {
     this.#desk = desk;
@@ -40,12 +42,8 @@ export class Reads {
   }
 
   get(request: GetRequest, replyTo: ReplyTo, now: Now): void {
-    const { view, store } = this.#context;
+    const { store } = this.#context;
     const slot = slotOfKey(request.key);
-    if (view.ring === undefined) {
-      this.#desk.replies.fail(replyTo, "ERR_NO_QUORUM", NOT_IN_RING, { elsewhere: true });
-      return;
-    }
     if (isTooLate(request.notAfter, now)) {
       this.#desk.replies.fail(
         replyTo,
@@ -57,7 +55,7 @@ export class Reads {
       );
       return;
     }
-    const obstacle = this.#desk.state.readObstacle(now);
+    const obstacle = this.#obstacle(now);
     if (obstacle !== undefined) {
       this.#desk.replies.fail(replyTo, "ERR_NO_QUORUM", obstacle, { elsewhere: true });
       return;
@@ -67,7 +65,7 @@ export class Reads {
       this.#desk.replies.fail(replyTo, "ERR_NO_QUORUM", OUT_OF_TOUCH, { elsewhere: true });
       return;
     }
-    if (this.#mayAnswerAlone(slot, request.read)) {
+    if (this.#mayAnswerAlone(slot, request.read) && !this.suspects.has(request.key)) {
       const entry = liveOf(store.get(slot, request.key, now.wallMs), now);
       if (entry !== undefined || !this.#isFloorAhead(slot, now)) {
         this.#found(replyTo, request, entry, now);
@@ -123,7 +121,8 @@ export class Reads {
    */
   getAlone(key: string, read: ReadScope, now: Now): Entry | undefined | typeof NOT_ALONE {
     const slot = slotOfKey(key);
-    if (this.#context.view.ring === undefined || !this.#mayAnswerAlone(slot, read)) return NOT_ALONE;
+    if (this.#obstacle(now) !== undefined || !this.#mayAnswerAlone(slot, read) || this.suspects.has(key))
+      return NOT_ALONE;
     if (read === "quorum" && !this.#desk.state.hasLease(now)) return NOT_ALONE;
     const entry = liveOf(this.#context.store.get(slot, key, now.wallMs), now);
     if (entry !== undefined) return isPrepared(entry) ? NOT_ALONE : entry;
@@ -135,7 +134,7 @@ export class Reads {
    * now.
    */
   find(key: string, now: Now, then: (found: Found | undefined, now: Now) => void): void {
-    const { store, view, options, transactions } = this.#context;
+    const { store, options, transactions } = this.#context;
     const slot = slotOfKey(key);
     const found = (held: Entry | undefined, at: Now) => {
       if (held === undefined || !isPrepared(held)) then({ entry: keptOf(held, at) }, at);
@@ -144,11 +143,11 @@ export class Reads {
           then(seen && { entry: keptOf(seen.entry, later) }, later),
         );
     };
-    if (view.ring === undefined || this.#desk.state.readObstacle(now) !== undefined) {
+    if (this.#obstacle(now) !== undefined) {
       then(undefined, now);
       return;
     }
-    if (this.#mayAnswerAlone(slot, "one")) {
+    if (this.#mayAnswerAlone(slot, "one") && !this.suspects.has(key)) {
       const entry = store.get(slot, key, now.wallMs);
       if (keptOf(entry, now) !== undefined || !this.#isFloorAhead(slot, now)) {
         found(entry, now);
@@ -171,16 +170,21 @@ export class Reads {
    */
   standing(now: Now): Standing {
     const { view, slots, transactions } = this.#context;
-    const isWhole = slots.doubtfulCount === 0 && slots.warmingCount === 0;
+    const isWhole = slots.doubtfulCount === 0 && slots.warmingCount === 0 && this.suspects.size === 0;
     const { state } = this.#desk;
     // Without the lease the others may have evicted this node, and changed everything since.
-    const isFit = state.readObstacle(now) === undefined && !state.isBehind() && state.hasLease(now);
+    const isFit = this.#obstacle(now) === undefined && !state.isBehind() && state.hasLease(now);
     return {
       ringId: view.ring?.id ?? "",
-      ageMs: view.ring !== undefined && isWhole && isFit ? state.silenceMs(now) : Number.POSITIVE_INFINITY,
+      ageMs: isWhole && isFit ? state.silenceMs(now) : Number.POSITIVE_INFINITY,
       isFirst: (slot) => view.ring?.ownerOf(slot) === view.self,
       unsettled: transactions.unsettled(),
     };
+  }
+
+  /** The one guard of all reads: why this node must not answer any now; `undefined` when it may. */
+  #obstacle(now: Now): string | undefined {
+    return this.#context.view.ring === undefined ? NOT_IN_RING : this.#desk.state.readObstacle(now);
   }
 
   #mayAnswerAlone(slot: Slot, read: ReadScope): boolean {
@@ -221,7 +225,9 @@ export class Reads {
 
   scan(request: ScanRequest, replyTo: ReplyTo, now: Now): void {
     const { slots, store } = this.#context;
-    const mayAnswer = (slot: Slot) => (request.isAlone ? this.#mayListAlone(slot, now) : slots.counts(slot));
+    const isFit = this.#obstacle(now) === undefined;
+    const mayAnswer = (slot: Slot) =>
+      isFit && (request.isAlone ? this.#mayListAlone(slot, now) : slots.counts(slot));
     const found = scanSlots(request, { store, wallMs: now.wallMs }, mayAnswer);
     if (found !== undefined) this.#desk.replies.send(replyTo, { kind: "scanned", id: replyTo.id, ...found });
     else
@@ -237,7 +243,7 @@ export class Reads {
   #mayListAlone(slot: Slot, now: Now): boolean {
     const { view } = this.#context;
     const list = view.ring?.preferenceList(slot) ?? [];
-    if (this.#isFloorAhead(slot, now)) return false;
+    if (this.#isFloorAhead(slot, now) || this.suspects.size > 0) return false;
     return this.#mayAnswerAlone(slot, "one") && list.every((member) => view.answers(member));
   }
 
@@ -258,10 +264,33 @@ export class Reads {
       return;
     }
     this.#repairs.add(key);
+    this.#readAll(key, now, () => this.#repairs.delete(key));
+  }
+
+  /** This node's value of the key may be stale: see {@link SuspectKeys}. */
+  suspect(key: string): void {
+    const { slots } = this.#context;
+    const slot = slotOfKey(key);
+    if (slots.counts(slot) && !this.suspects.add(key)) slots.doubt(slot);
+  }
+
+  #repairSuspect(key: string, now: Now, then: (isRepaired: boolean, now: Now) => void): void {
+    if (this.#context.slots.counts(slotOfKey(key)))
+      this.#readAll(key, now, ({ status }, at) => then(status === "ok", at));
+    else then(true, now);
+  }
+
+  #readAll(key: string, now: Now, then: (result: ReadResult, now: Now) => void): void {
     const deadlineMs = now.monoMs + this.#context.options.requestMsMax;
     // The majority may agree already: what is to be mended may be on the one that is slow to answer.
-    const request = { key, slot, mode: "quorum", deadlineMs, patienceMs: REPAIR_PATIENCE_MS } as const;
-    new ReadTask(this.#context, request, () => this.#repairs.delete(key)).start(now);
+    const request = {
+      key,
+      slot: slotOfKey(key),
+      mode: "quorum",
+      deadlineMs,
+      patienceMs: REPAIR_PATIENCE_MS,
+    } as const;
+    new ReadTask(this.#context, request, then).start(now);
   }
 }
 

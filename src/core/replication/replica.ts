@@ -27,6 +27,7 @@ import type { MemberId, Slot } from "../../base/ids.ts";
 import type { Promises } from "../consensus/promises.ts";
 import type { Transactions } from "../consensus/transactions.ts";
 import type { Now } from "../machine.ts";
+import type { AbsenceCause } from "../messages/purges.ts";
 import type {
   ClearReplica,
   ClearReplicaReply,
@@ -37,6 +38,7 @@ import type {
   ReplicateStatus,
 } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
+import type { AbsenceQuestion, PurgeHistory } from "../purge/purge-history.ts";
 import { compareVersions, isOf, isOfSeveral } from "../store/entry.ts";
 import type { EntryHead, Store } from "../store/store.ts";
 import { type HybridClock, isTooFarAhead, stampOf } from "./clock.ts";
@@ -53,6 +55,7 @@ export interface ReplicaParts {
   readonly operations: OperationTable;
   readonly slots: SlotStates;
   readonly promises: Promises;
+  readonly purges: PurgeHistory;
   readonly view: ClusterView;
   readonly outbox: Outbox;
   readonly clockSkewMsMax: number;
@@ -97,6 +100,8 @@ export class Replica {
     const known = operations.find(request.opClient, request.opSeq);
     if (request.opClient > 0) operations.fence(request.opClient, request.opSeq, request.attempt);
     const entry = store.peek(slot, request.key);
+    // Every replica is asked, so the use needs no report.
+    if (entry?.value !== undefined) store.countUse(slot, store.hashOf(request.key));
     const knowledge = known.version > 0 ? { version: known.version, outcome: known.number } : undefined;
     if (isFormer) {
       const counts = slots.countedUntilLost(slot, request.begunAt);
@@ -117,6 +122,16 @@ export class Replica {
       clearedVersion,
       known: knowledge,
     };
+  }
+
+  /**
+   * Why this replica lacks a version that others hold. One that it has missed, it fetches by anti-entropy.
+   */
+  explainAbsence(question: AbsenceQuestion): AbsenceCause {
+    const slot = slotOfKey(question.key);
+    const cause = this.#parts.purges.causeOf(slot, question);
+    if (cause === "missed") this.#parts.slots.doubt(slot);
+    return cause;
   }
 
   /** Whether this replica has ever stored the operation, whatever came later. */
@@ -157,7 +172,7 @@ export class Replica {
     slot = slotOfKey(request.entry.key),
   ): ReplicateReply {
     const reply = this.judge(request, { from, slot }, now);
-    const { store, operations, clock, slots, promises } = this.#parts;
+    const { store, operations, clock, slots, promises, purges } = this.#parts;
     const { entry } = request;
     // Another replica may store what is refused here as older or by a fence. What this node writes from now
     // on has to be above it.
@@ -170,6 +185,9 @@ export class Replica {
     if (merged.status === "full") return { ...reply, status: "full" };
     const { version, opClient, opSeq, opAttempt: attempt } = entry;
     if (merged.status === "newer" && !isHeldAsFloor) {
+      // The floor may have refused a write that the others acknowledge: anti-entropy can tell.
+      if (store.head(slot, entry.key) === undefined && version > store.clearedVersion(slot))
+        slots.doubt(slot);
       // A repair asks whether something newer is here: "stored" would say that nothing is.
       const known = operations.find(opClient, opSeq);
       const isKept = request.purpose === "client" && wasStored(entry, known, slots.counts(slot));
@@ -178,6 +196,7 @@ export class Replica {
       this.#parts.onStored(entry, now);
       return reply;
     }
+    if (isHeldAsFloor) purges.purged({ slot, hash: store.hashOf(entry.key), version, origin: entry.origin });
     promises.stored(entry.key, version);
     const isCounted = slots.counts(slot);
     const stored = { version, attempt, number: rememberedOf(entry), isCounted };

@@ -23,7 +23,7 @@ export interface RunningWrite {
   /** Whether some replica may hold it already. */
   wasSent: boolean;
   /** Called once. */
-  readonly answer: (result: WriteResult, now: Now) => void;
+  answer: (result: WriteResult, now: Now) => void;
   /** Repeats that came here meanwhile; and the latest of their last instants. */
   repeats: Repeat[] | undefined;
   notAfter: number;

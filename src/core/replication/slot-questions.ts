@@ -1,10 +1,9 @@
 // Questions about whole slots that one replica answers from its own copy: which keys there are, and how many.
 
 import type { Slot } from "../../base/ids.ts";
-import { isRecordKey } from "../consensus/prepared.ts";
 import type { ScanReply } from "../messages/replies.ts";
 import type { CountRequest, ScanRequest } from "../messages/requests.ts";
-import { isExpired } from "../store/entry.ts";
+import { isExpired, isRecordKey } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 
 /** Bytes of keys in one answer to a scan. */

@@ -7,7 +7,9 @@ import type { MemberId } from "../../base/ids.ts";
 import { NumberMap } from "../../base/number-map.ts";
 import type { Acceptor } from "../consensus/acceptor.ts";
 import type { Transactions } from "../consensus/transactions.ts";
+import type { PinnedQuota } from "../eviction/pinned-quota.ts";
 import type { Now } from "../machine.ts";
+import type { AbsenceReply } from "../messages/purges.ts";
 import type {
   ClearReplicaReply,
   Invalidated,
@@ -16,6 +18,7 @@ import type {
   ReplicateReply,
 } from "../messages/replicas.ts";
 import type { ReplicationOptions } from "../options.ts";
+import type { PurgeHistory } from "../purge/purge-history.ts";
 import type { Store } from "../store/store.ts";
 import type { HybridClock } from "./clock.ts";
 import type { ClusterView } from "./cluster-view.ts";
@@ -37,6 +40,7 @@ export interface Task {
   replicated?(from: MemberId, reply: ReplicateReply, now: Now): void;
   clearReplied?(from: MemberId, reply: ClearReplicaReply, now: Now): void;
   invalidated?(from: MemberId, reply: Invalidated, now: Now): void;
+  absenceReplied?(from: MemberId, reply: AbsenceReply, now: Now): void;
 }
 
 /** What tasks work with. */
@@ -49,6 +53,8 @@ export interface TaskContext {
   readonly acceptor: Acceptor;
   readonly transactions: Transactions;
   readonly hints: Hints;
+  readonly purges: PurgeHistory;
+  readonly quota: PinnedQuota;
   readonly outbox: Outbox;
   readonly options: ReplicationOptions;
   /** For {@link Entry.origin}. */

@@ -2,7 +2,7 @@
 // helpers, shared by the store engines and by replication, so that every replica decides the same.
 
 import type { Entry } from "../messages/values.ts";
-import { freshUntil, standsForNothing } from "../terms.ts";
+import { freshUntil, isBound, standsForNothing } from "../terms.ts";
 import type { EntryHead } from "./store.ts";
 
 /** The part of an entry that orders it among the versions of its key. */
@@ -17,6 +17,18 @@ export const PREPARED_UNTIL = Number.MAX_SAFE_INTEGER - 1;
 /** Whether the entry is prepared for a transaction. */
 export function isPrepared({ expiresAt }: Pick<Entry, "expiresAt">): boolean {
   return expiresAt === PREPARED_UNTIL;
+}
+
+/** Keys of transactions' records begin with it. They are in no list of keys, and stores do not count them. */
+export const RECORD_PREFIX = "\0tx:";
+
+export function isRecordKey(key: string): boolean {
+  return key.charCodeAt(0) === 0 && key.startsWith(RECORD_PREFIX);
+}
+
+/** Whether the entry may go only by delete or expiry: it is pinned, a lock, or part of a transaction. */
+export function isUnevictable(entry: Pick<Entry, "key" | "format" | "value" | "expiresAt">): boolean {
+  return isBound(entry) || isPrepared(entry) || isRecordKey(entry.key);
 }
 
 /**

@@ -8,12 +8,18 @@
 //    way there.
 
 import { assert } from "../../base/assert.ts";
-import { type Entry, VALUE_FORMAT } from "../messages/values.ts";
-import { isBound, TERMS_BYTES_MAX } from "../terms.ts";
-import { tombstoneOf as asTombstone, type EntryVersion, isPrepared } from "./entry.ts";
+import type { Entry } from "../messages/values.ts";
+import { TERMS_BYTES_MAX } from "../terms.ts";
+import {
+  tombstoneOf as asTombstone,
+  compareVersions,
+  type EntryVersion,
+  isPrepared,
+  isSameVersion,
+} from "./entry.ts";
 import type { KeyBuffer } from "./key-buffer.ts";
 import { copyWords, Lender } from "./lender.ts";
-import { COLD, FIRST_OFFSET, Log, type Queue } from "./log.ts";
+import { FIRST_OFFSET, Log, MAIN, type Queue } from "./log.ts";
 import { copyValue, type PackedEntry } from "./packed-entry.ts";
 import {
   assertHeader,
@@ -55,7 +61,7 @@ import {
 import type { SegmentPool } from "./segment-pool.ts";
 import { SlotIndex } from "./slot-index.ts";
 import { SlotLedger } from "./slot-ledger.ts";
-import type { EntryHead } from "./store.ts";
+import type { EntryHead, HashedVersion } from "./store.ts";
 import { readUtf8 } from "./utf8.ts";
 
 /**
@@ -122,6 +128,18 @@ export class Holdings {
       if (key.isAt(words, keyAt(words, at), keyBytesAt(words, at))) return ref;
     }
     return 0;
+  }
+
+  /** Of the records under the hash: the one with that version, or else the oldest. 0 for none. */
+  findVersion(wanted: HashedVersion): number {
+    const { index } = this;
+    let oldest = 0;
+    for (let ref = index.seek(wanted.slot, wanted.hash); ref !== 0; ref = index.next()) {
+      const version = this.versionOf(ref);
+      if (isSameVersion(version, wanted)) return ref;
+      if (oldest === 0 || compareVersions(version, this.versionOf(oldest)) < 0) oldest = ref;
+    }
+    return oldest;
   }
 
   isTombstone(ref: number): boolean {
@@ -298,6 +316,7 @@ export class Holdings {
     const ref = isInPlace ? replaced : this.log.append(put.queue, size);
     const words = this.log.wordsOf(ref);
     const keyWord = writeHeader(words, this.log.wordOf(ref), entry, place);
+
     for (let number = 0; number < chunks.length; number++) {
       words[keyWord - chunks.length + number] = chunks[number]!;
     }
@@ -314,7 +333,7 @@ export class Holdings {
   }
 
   /**
-   * Stores a value that is not large and whose key is not held, where it is evicted first. There must be
+   * Stores a value that is not large and whose key is not held, in the main queue. There must be
    * room, as for {@link put}.
    */
   putPacked(slot: number, key: KeyBuffer, entry: PackedEntry): void {
@@ -328,7 +347,7 @@ export class Holdings {
     place.dueMs = entry.expiresAt;
     place.inlineBytes = valueBytes;
     place.valueBytes = valueBytes;
-    const ref = this.log.append(COLD, entrySize(entry, place));
+    const ref = this.log.append(MAIN, entrySize(entry, place));
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
     const keyWord = writeHeader(words, at, entry, place);
@@ -389,14 +408,6 @@ export class Holdings {
     const version = { version: versionAt(words, at), origin: originAt(words, at) };
     const isValue = (words[at]! & TOMBSTONE) === 0 && !isOwnAt(words, at);
     this.ledger.subtract(slotAt(words, at), hashAt(words, at), version, isValue);
-  }
-
-  /** Whether the value has to stay although there is need of room: locks and transactions go by it. */
-  isBound(ref: number): boolean {
-    const words = this.log.wordsOf(ref);
-    const at = this.log.wordOf(ref);
-    if (isOwnAt(words, at) || isPrepared({ expiresAt: dueAt(words, at) })) return true;
-    return formatAt(words, at) === VALUE_FORMAT.msgpack && isBound(this.beginningOf(ref));
   }
 
   /** Marks an entry and its chunks dead. */

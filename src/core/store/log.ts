@@ -15,13 +15,14 @@ import { assert } from "../../base/assert.ts";
 import { DEAD, sizeAt } from "./record.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 
-/** The queues: transfers nobody asked for, new, proven, deleted. */
-export const COLD = 1;
+/** The queues: pinned entries and locks, new values, proven values, tombstones, entries of transactions. */
+export const PINNED = 1;
 export const SMALL = 2;
 export const MAIN = 3;
 export const TOMBSTONES = 4;
-const QUEUE_COUNT = 5;
-export type Queue = typeof COLD | typeof SMALL | typeof MAIN | typeof TOMBSTONES;
+export const TRANSACTIONS = 5;
+const QUEUE_COUNT = 6;
+export type Queue = typeof PINNED | typeof SMALL | typeof MAIN | typeof TOMBSTONES | typeof TRANSACTIONS;
 
 /** What the processor's cache holds together. */
 const LINE_WORDS = 16;
@@ -149,7 +150,7 @@ export class Log {
   /** Bytes in closed segments that no live record uses: what cleaning could win. */
   get deadBytes(): number {
     let dead = 0;
-    for (let queue = COLD; queue <= TOMBSTONES; queue++) {
+    for (let queue = PINNED; queue < QUEUE_COUNT; queue++) {
       dead += this.#segments[queue]! * this.#segmentBytes - this.#liveBytes[queue]!;
       for (const segment of [this.#open[queue]!, this.#receiving[queue]!]) {
         if (segment !== NONE) dead -= this.#segmentBytes - this.#live[segment]!;

@@ -4,17 +4,17 @@
 // A segment is emptied in one of two ways:
 // - Cleaned: its live records move into a receiving segment of the same queue and about the same age. The
 //   gain is what was dead. This comes first where it gains enough, because eviction costs hits.
-// - Evicted, as S3-FIFO does (Yang et al., SOSP 2023): the oldest segment of a queue. First of the cold
-//   queue, which has what transfers brought and nobody has asked for; then of the small one while it is over
-//   a tenth of all; then of the main one. What was used moves to the main queue, and so does what locks and
-//   transactions go by. The rest goes, and a ghost remembers it.
+// - Evicted, as S3-FIFO does (Yang et al., SOSP 2023): the oldest segment of a queue. Of the small queue
+//   while it is over a tenth of both, otherwise of the main one. What was used moves to the main queue. The
+//   rest goes, and a ghost remembers it. The queues of pinned entries and of transactions are only ever
+//   cleaned.
 //
 // Expired values are evicted like others here: turning them into tombstones is the sweeper's work.
 
 import { Ghosts } from "./ghosts.ts";
 import type { Holdings } from "./holdings.ts";
-import { COLD, FIRST_OFFSET, MAIN, NONE, SMALL, TOMBSTONES } from "./log.ts";
-import { CHUNK, DEAD, hashAt, setUsesAt, sizeAt, slotAt, usesAt } from "./record.ts";
+import { FIRST_OFFSET, MAIN, NONE, SMALL, TOMBSTONES } from "./log.ts";
+import { CHUNK, DEAD, hashAt, setUsesAt, sizeAt, USES_MAX, usesAt } from "./record.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 
 /** S3-FIFO's share of the small queue. */
@@ -32,9 +32,11 @@ const GAIN_MIN = 0.125;
 /** What a record costs beside its bytes, in bytes of copying: the index and the ledger are touched. */
 const RECORD_COST = 256;
 /**
- * After so many segments in one go without enough room, used values are evicted as well: the step must end.
+ * A step must end, also when every value that it meets is in use. Each time it has done this much work
+ * without finding room, it evicts values with one more use. It is the cost of moving some 300 KiB of small
+ * records, about a millisecond.
  */
-const PATIENCE_SEGMENTS = 4;
+const COST_PER_USE = 2 ** 20;
 
 /** A value goes: told while its record is still there. */
 export type OnEvicted = (ref: number) => void;
@@ -45,6 +47,7 @@ export class Reclaimer {
   readonly #pool: SegmentPool;
   readonly #onEvicted: OnEvicted;
   readonly #dropTombstone: (ref: number) => void;
+  readonly #onIdle: (ref: number) => void;
   readonly ghosts = new Ghosts();
 
   #victim = NONE;
@@ -58,31 +61,33 @@ export class Reclaimer {
       readonly pool: SegmentPool;
       /** Removes a tombstone before its time and raises the floor. */
       readonly dropTombstone: (ref: number) => void;
+      /** A value was given another turn, and has no use left. */
+      readonly onIdle: (ref: number) => void;
     },
     onEvicted: OnEvicted,
   ) {
     this.#holdings = parts.holdings;
     this.#pool = parts.pool;
     this.#dropTombstone = parts.dropTombstone;
+    this.#onIdle = parts.onIdle;
     this.#onEvicted = onEvicted;
   }
 
   /** Works until about `cost` bytes' worth is done, or nothing is left to do. */
   work(cost: number): void {
     let rest = cost;
-    while (rest > 0 && (this.#hasVictim() || this.#choose(false))) rest -= this.#empty(rest, false);
+    while (rest > 0 && (this.#hasVictim() || this.#choose(false))) rest -= this.#empty(rest, 0);
   }
 
   /** Works until so many segments are free. Returns false when that cannot be had. */
   free(segments: number): boolean {
-    const { segmentBytes } = this.#pool;
-    let patience = PATIENCE_SEGMENTS * (segmentBytes + (RECORD_COST * segmentBytes) / 128);
-    let rounds = 4 * (this.#pool.inUse + segments);
+    let cost = 0;
+    let rounds = (USES_MAX + 2) * (this.#pool.inUse + segments);
     while (this.#pool.freeCount < segments) {
       if (rounds-- <= 0) return false;
-      const isHard = patience <= 0;
-      if (!this.#hasVictim() && !this.#choose(isHard)) return false;
-      patience -= this.#empty(Number.POSITIVE_INFINITY, isHard);
+      const usesEvicted = Math.floor(cost / COST_PER_USE);
+      if (!this.#hasVictim() && !this.#choose(usesEvicted > 0)) return false;
+      cost += this.#empty(Number.POSITIVE_INFINITY, usesEvicted);
     }
     return true;
   }
@@ -107,6 +112,7 @@ export class Reclaimer {
   }
 
   #maybeClean(gainMin: number): boolean {
+    if (!this.#mayMove()) return false;
     const { log, index } = this.#holdings;
     const { segmentBytes } = this.#pool;
     const dead = log.deadBytes;
@@ -126,7 +132,7 @@ export class Reclaimer {
     const small = log.liveBytes(SMALL);
     const main = log.liveBytes(MAIN);
     const isSmallFull = small > (small + main) * SMALL_SHARE;
-    for (const queue of isSmallFull ? ([COLD, SMALL, MAIN] as const) : ([COLD, MAIN, SMALL] as const)) {
+    for (const queue of isSmallFull ? ([SMALL, MAIN] as const) : ([MAIN, SMALL] as const)) {
       const oldest = log.oldest(queue);
       if (oldest !== NONE) return this.#begin(oldest, true);
     }
@@ -148,8 +154,12 @@ export class Reclaimer {
     return true;
   }
 
-  /** Goes on through the victim. Returns what it cost; the victim is gone when its last live record is. */
-  #empty(budget: number, isHard: boolean): number {
+  /**
+   * Goes on through the victim. Returns what it cost; the victim is gone when its last live record is.
+   *
+   * @param usesEvicted Values with at most this use count are evicted
+   */
+  #empty(budget: number, usesEvicted: number): number {
     const { log } = this.#holdings;
     const segment = this.#victim;
     const words = this.#pool.wordsOf(segment);
@@ -161,22 +171,22 @@ export class Reclaimer {
       cost += 16;
       if ((words[at]! & DEAD) !== 0) continue;
       cost += size + RECORD_COST;
-      this.#dispose(log.refOf(segment, at), words, at, isHard);
+      this.#dispose(log.refOf(segment, at), words, at, usesEvicted);
     }
     return Math.max(cost, 1);
   }
 
-  #dispose(ref: number, words: Int32Array, at: number, isHard: boolean): void {
+  #dispose(ref: number, words: Int32Array, at: number, usesEvicted: number): void {
     const { log } = this.#holdings;
     if (this.#holdings.isForeign(words, at)) {
       log.kill(ref);
       return;
     }
     const queue = log.queueOf(ref);
-    // Without a free segment to receive it, a record cannot be kept.
-    const mayMove = this.#pool.freeCount > 0 || this.#pool.hasReserve;
-    if (!this.#isEvicting && mayMove) {
-      this.#holdings.move(ref, queue, this.#victim);
+    const mayMove = this.#mayMove();
+    if (!this.#isEvicting) {
+      if (mayMove) this.#holdings.move(ref, queue, this.#victim);
+      else this.#victim = NONE;
       return;
     }
     if (queue === TOMBSTONES) {
@@ -188,23 +198,26 @@ export class Reclaimer {
     const entryWords = log.wordsOf(entry);
     const entryAt = log.wordOf(entry);
     const uses = usesAt(entryWords, entryAt);
-    const isKept = (uses > 0 && !isHard) || this.#holdings.isBound(entry);
-    if (!isKept || !mayMove) {
-      this.#evict(entry, hashAt(entryWords, entryAt));
+    if (uses <= usesEvicted || !mayMove) {
+      this.evict(entry);
       return;
     }
     const moved = this.#holdings.move(ref, MAIN, undefined);
-    if (!isChunk)
-      setUsesAt(log.wordsOf(moved), log.wordOf(moved), queue === MAIN ? Math.max(0, uses - 1) : 0);
+    if (isChunk) return;
+    setUsesAt(log.wordsOf(moved), log.wordOf(moved), uses - 1);
+    if (uses === 1) this.#onIdle(moved);
   }
 
-  /**
-   * What is older than an evicted value must not take its place: the slot's floor remembers how new it was.
-   */
-  #evict(ref: number, hash: number): void {
-    const { ledger, log } = this.#holdings;
+  /** Without a free segment to receive it, a record cannot be kept. */
+  #mayMove(): boolean {
+    return this.#pool.freeCount > 0 || this.#pool.hasReserve;
+  }
+
+  /** Evicts one value. */
+  evict(ref: number): void {
+    const { log } = this.#holdings;
     const queue = log.queueOf(ref);
-    ledger.raiseFloor(slotAt(log.wordsOf(ref), log.wordOf(ref)), this.#holdings.versionOf(ref).version);
+    const hash = hashAt(log.wordsOf(ref), log.wordOf(ref));
     this.#onEvicted(ref);
     this.#holdings.remove(ref);
     if (queue !== MAIN) {

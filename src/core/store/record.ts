@@ -5,7 +5,8 @@
 // There are two kinds: an entry (a value or a tombstone), and a chunk, which is a piece of a value that is
 // too large for one record. A header, with the bits of each part:
 //
-//  word 0   format 2, tombstone 1, dead 1, uses 2, due 1, large 1, chunk 1, wide 1, slot 14, generation 8
+//  word 0   format 2, tombstone 1, dead 1, uses 2, due 1, large 1, chunk 1, wide 1, slot 14, generation 6,
+//           reported 2
 //  word 1   key length 11, length of the value in the record 16, check 5
 //  word 2   hash of the key                 word 5   origin
 //  word 3   version, low 32 bits            word 6   operation's client, low 32 bits
@@ -19,9 +20,9 @@
 //
 // A chunk has word 0, its length in word 1, its owner's hash in word 2, its number in word 3, then its bytes.
 //
-// *Dead* and *uses* change in place. A check covers everything else of a header, so that a wrong bit is an
-// assertion and not an answer. The bytes of keys and values have no check: it would cost as much as the rest
-// of a read.
+// *Dead*, *uses* and *reported* change in place. A check covers everything else of a header, so that a wrong
+// bit is an assertion and not an answer. The bytes of keys and values have no check: it would cost as much as
+// the rest of a read.
 
 import { assert } from "../../base/assert.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
@@ -39,8 +40,13 @@ export const CHUNK = 1 << 8;
 export const WIDE = 1 << 9;
 const SLOT_SHIFT = 10;
 const GENERATION_SHIFT = 24;
-const OWNER_MASK = -1 << SLOT_SHIFT;
-const MUTABLE = DEAD | (USES_MAX << USES_SHIFT);
+export const GENERATIONS = 64;
+/** The store's report epoch, 1 to 3, in which a read of the entry was last reported; 0 for none. */
+const REPORTED_SHIFT = 30;
+export const REPORT_EPOCHS = 3;
+const REPORTED_MASK = REPORT_EPOCHS << REPORTED_SHIFT;
+const OWNER_MASK = (-1 << SLOT_SHIFT) & ~REPORTED_MASK;
+const MUTABLE = DEAD | (USES_MAX << USES_SHIFT) | REPORTED_MASK;
 
 const HEADER_WORDS = 9;
 export const CHUNK_HEADER_BYTES = 16;
@@ -228,7 +234,7 @@ export function slotAt(words: Int32Array, at: number): number {
 }
 
 export function generationAt(words: Int32Array, at: number): number {
-  return words[at]! >>> GENERATION_SHIFT;
+  return (words[at]! >>> GENERATION_SHIFT) & (GENERATIONS - 1);
 }
 
 export function hashAt(words: Int32Array, at: number): number {
@@ -241,6 +247,20 @@ export function usesAt(words: Int32Array, at: number): number {
 
 export function setUsesAt(words: Int32Array, at: number, uses: number): void {
   words[at] = (words[at]! & ~(USES_MAX << USES_SHIFT)) | (uses << USES_SHIFT);
+}
+
+/** Raises the use count, unless it is saturated. */
+export function countUseAt(words: Int32Array, at: number): void {
+  const uses = usesAt(words, at);
+  if (uses < USES_MAX) setUsesAt(words, at, uses + 1);
+}
+
+export function reportedAt(words: Int32Array, at: number): number {
+  return words[at]! >>> REPORTED_SHIFT;
+}
+
+export function setReportedAt(words: Int32Array, at: number, epoch: number): void {
+  words[at] = (words[at]! & ~REPORTED_MASK) | (epoch << REPORTED_SHIFT);
 }
 
 export function versionAt(words: Int32Array, at: number): number {

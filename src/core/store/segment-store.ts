@@ -19,24 +19,53 @@ import type { Hashes } from "../../base/hash.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
 import { type Entry, VALUE_FORMAT } from "../messages/values.ts";
-import { freshUntil, hasTerms, madeAt, standsForNothing } from "../terms.ts";
-import { compareVersions, headOf, isExpired, tombstoneOf } from "./entry.ts";
+import { freshUntil, hasTerms, isBound, madeAt, mayBeBound, standsForNothing } from "../terms.ts";
+import { compareVersions, headOf, isExpired, isPrepared, isUnevictable, tombstoneOf } from "./entry.ts";
 import { Ghosts } from "./ghosts.ts";
 import { Holdings } from "./holdings.ts";
 import { type InvalidationRules, Invalidations } from "./invalidations.ts";
 import { KeyBuffer } from "./key-buffer.ts";
-import { COLD, FIRST_OFFSET, type Log, MAIN, NONE, type Queue, SMALL, TOMBSTONES } from "./log.ts";
+import {
+  FIRST_OFFSET,
+  type Log,
+  MAIN,
+  NONE,
+  PINNED,
+  type Queue,
+  SMALL,
+  TOMBSTONES,
+  TRANSACTIONS,
+} from "./log.ts";
 import { PackedEntry } from "./packed-entry.ts";
 import { Reclaimer } from "./reclaimer.ts";
-import { DEAD, dueAt, hashAt, setUsesAt, sizeAt, slotAt, TOMBSTONE, USES_MAX, usesAt } from "./record.ts";
+import {
+  countUseAt,
+  DEAD,
+  dueAt,
+  hashAt,
+  originAt,
+  REPORT_EPOCHS,
+  reportedAt,
+  setReportedAt,
+  sizeAt,
+  slotAt,
+  TOMBSTONE,
+  USES_MAX,
+  usesAt,
+  versionAt,
+} from "./record.ts";
 import { type AllocateMemory, SegmentPool } from "./segment-pool.ts";
 import {
   type EntryHead,
   type EntryTaker,
+  type HashedVersion,
+  type MergeOptions,
   type MergeResult,
   NO_WATCH,
+  type PurgeResult,
   RESERVED_SHARE_MAX,
   type Store,
+  type StoreListener,
   type StoreStats,
   type StoreWatch,
 } from "./store.ts";
@@ -83,6 +112,9 @@ const SWEEPS_PER_REFUSAL = 50;
 
 const STORED: MergeResult = Object.freeze({ status: "stored" });
 const FULL: MergeResult = Object.freeze({ status: "full" });
+const ABSENT: PurgeResult = Object.freeze({ status: "absent" });
+const DONE: PurgeResult = Object.freeze({ status: "done" });
+const NO_LISTENER: StoreListener = Object.freeze({ purged: () => {}, used: () => {}, idle: () => {} });
 
 /** Records that are fetched from memory at once. */
 const LOOK_AHEAD = 32;
@@ -115,6 +147,12 @@ export interface SegmentStoreOptions {
   readonly segmentBytes?: number;
 }
 
+/** Where a value is put, and with which use count. */
+interface Place {
+  readonly queue: Queue;
+  readonly uses: number;
+}
+
 /** An entry that is newer than what is held under its key. */
 interface Arrival {
   readonly slot: Slot;
@@ -133,6 +171,10 @@ export class SegmentStore implements Store {
   readonly #packedBytesMax: number;
   readonly #freeWanted: number;
   readonly #watch: StoreWatch;
+  readonly #hashes: Hashes;
+  #listener = NO_LISTENER;
+  /** An entry that is marked with another epoch has its next read reported. */
+  #reportEpoch = 1;
   readonly #pool: SegmentPool;
   readonly #holdings: Holdings;
   readonly #log: Log;
@@ -174,6 +216,7 @@ export class SegmentStore implements Store {
     allocate?: AllocateMemory,
   ) {
     this.#watch = watch;
+    this.#hashes = hashes;
     this.#options = resolveSegmentStoreOptions(options);
     const { bytesMax, segmentBytes, tombstoneShare } = this.#options;
     const countMax = Math.max(1, Math.floor(bytesMax / segmentBytes));
@@ -190,10 +233,15 @@ export class SegmentStore implements Store {
         holdings: this.#holdings,
         pool: this.#pool,
         dropTombstone: (ref) => this.#dropTombstone(ref),
+        onIdle: (ref) => {
+          const { slot, hash } = this.#hashedVersionOf(ref);
+          this.#listener.idle(slot, hash);
+        },
       },
       (ref) => {
         this.#evictionsTotal++;
         this.#tellGone(ref);
+        this.#notePurged(this.#hashedVersionOf(ref));
       },
     );
     this.#sweeper = new Sweeper(this.#holdings, {
@@ -224,8 +272,7 @@ export class SegmentStore implements Store {
     if ((words[at]! & TOMBSTONE) !== 0) return undefined;
     const dueMs = dueAt(words, at);
     if (dueMs !== 0 && wallMs >= dueMs) return undefined;
-    const uses = usesAt(words, at);
-    if (uses < USES_MAX) setUsesAt(words, at, uses + 1);
+    this.#countReadAt(slot, words, at);
     const entry = holdings.entryOf(ref, key);
     if (entry.value !== undefined) holdings.lender.lend(entry.value);
     return entry;
@@ -235,13 +282,14 @@ export class SegmentStore implements Store {
     this.#holdings.lender.giveBack(value);
   }
 
-  merge(slot: Slot, entry: Entry, wallMs: number, options?: { readonly cold?: boolean }): MergeResult {
+  merge(slot: Slot, entry: Entry, wallMs: number, options?: MergeOptions): MergeResult {
     this.#wallMs = wallMs;
     const held = this.#find(slot, entry.key);
     const { hash } = this.#key;
     this.#foundSlot = NO_SLOT;
     if (held === 0) {
-      const floor = this.#holdings.ledger.floor(slot);
+      const { ledger } = this.#holdings;
+      const floor = options?.belowFloor === true ? ledger.cleared(slot) : ledger.floor(slot);
       if (entry.version <= floor) return { status: "newer", heldVersion: floor };
     } else {
       const heldVersion = this.#holdings.versionOf(held);
@@ -261,6 +309,83 @@ export class SegmentStore implements Store {
     return result;
   }
 
+  listen(listener: StoreListener): void {
+    this.#listener = listener;
+  }
+
+  hashOf(key: string): number {
+    return this.#hashes.hash32(key) | 0;
+  }
+
+  countUse(slot: Slot, hash: number): void {
+    const ref = this.#holdings.index.seek(slot, hash);
+    if (ref !== 0) countUseAt(this.#log.wordsOf(ref), this.#log.wordOf(ref));
+  }
+
+  countRead(slot: Slot, hash: number): void {
+    const ref = this.#holdings.index.seek(slot, hash);
+    if (ref !== 0) this.#countReadAt(slot, this.#log.wordsOf(ref), this.#log.wordOf(ref));
+  }
+
+  #countReadAt(slot: Slot, words: Int32Array, at: number): void {
+    if (usesAt(words, at) === USES_MAX && reportedAt(words, at) === this.#reportEpoch) return;
+    countUseAt(words, at);
+
+    setReportedAt(words, at, this.#reportEpoch);
+    this.#listener.used(slot, hashAt(words, at));
+  }
+
+  reportNextRead(slot: Slot, hash: number): void {
+    const ref = this.#holdings.index.seek(slot, hash);
+    if (ref !== 0) setReportedAt(this.#log.wordsOf(ref), this.#log.wordOf(ref), 0);
+  }
+
+  reportNextReads(): void {
+    this.#reportEpoch = (this.#reportEpoch % REPORT_EPOCHS) + 1;
+  }
+
+  usedHashes(slot: Slot): readonly number[] {
+    const hashes: number[] = [];
+    for (const ref of this.#holdings.index.refs(slot)) {
+      const words = this.#log.wordsOf(ref);
+      const at = this.#log.wordOf(ref);
+      for (let uses = usesAt(words, at); uses > 0; uses--) hashes.push(hashAt(words, at));
+    }
+    return hashes;
+  }
+
+  applyPurge(purged: HashedVersion, isFinal: boolean): PurgeResult {
+    const holdings = this.#holdings;
+    const ref = holdings.findVersion(purged);
+    if (ref === 0) return ABSENT;
+    const order = compareVersions(holdings.versionOf(ref), purged);
+    if (order > 0 || (order === 0 && holdings.isTombstone(ref))) return DONE;
+    this.#foundSlot = NO_SLOT;
+    if (holdings.isTombstone(ref)) {
+      this.#dropTombstone(ref);
+      return ABSENT;
+    }
+    const dueMs = holdings.dueOf(ref);
+    const key = holdings.keyOf(ref);
+    if ((dueMs !== 0 && dueMs <= this.#wallMs) || this.#isOver(ref, key)) {
+      this.#expire(ref, this.#wallMs);
+      return this.applyPurge(purged, isFinal);
+    }
+    const queue = this.#log.queueOf(ref);
+    if (order < 0 || (!isFinal && queue !== SMALL && queue !== MAIN)) return { status: "disputed", key };
+    this.#reclaimer.evict(ref);
+    return DONE;
+  }
+
+  discard(slot: Slot, key: string): void {
+    const ref = this.#find(slot, key);
+    if (ref === 0) return;
+    this.#foundSlot = NO_SLOT;
+    this.raiseFloor(slot, this.#holdings.versionOf(ref).version);
+    this.#tellGone(ref);
+    this.#holdings.remove(ref);
+  }
+
   expect(slot: Slot, count: number): void {
     if (count > 0 && this.#makeRoom(0)) this.#holdings.index.maybeBegin(slot, count);
   }
@@ -270,10 +395,10 @@ export class SegmentStore implements Store {
     this.#foundSlot = NO_SLOT;
     const holdings = this.#holdings;
     const { ledger } = holdings;
-    const { valueBytes, version } = entry;
+    const { valueBytes } = entry;
     const key = this.#key;
     if (valueBytes === undefined || holdings.isLarge(valueBytes) || isExpired(entry, wallMs)) return false;
-    if (this.invalidations.seq > 0 || ledger.cleared(slot) > 0 || version <= ledger.floor(slot)) return false;
+    if (this.invalidations.seq > 0 || ledger.cleared(slot) > 0 || isUnevictablePacked(entry)) return false;
     if (this.#watch.watches(slot) || !key.maybeSetPacked(entry)) return false;
     if (holdings.find(slot, key.hash, key) !== 0) return false;
     if (key.length + valueBytes > this.#packedBytesMax) return false;
@@ -398,6 +523,7 @@ export class SegmentStore implements Store {
       tombstones: ledger.total - ledger.values,
       bytes: this.#pool.inUse * this.#pool.segmentBytes + this.#reclaimer.ghosts.bytes,
       bytesMax: this.#options.bytesMax,
+      pinnedBytes: this.#log.liveBytes(PINNED),
       evictionsTotal: this.#evictionsTotal,
       expirationsTotal: this.#expirationsTotal,
     };
@@ -457,24 +583,22 @@ export class SegmentStore implements Store {
     if (!this.#makeRoom(valueBytes) || !holdings.index.hasRoom(slot, hash)) return FULL;
     // Making room may have moved or evicted it.
     const replaced = this.#log.killed === killed ? held : holdings.find(slot, hash, key);
-    const { queue, uses } = this.#placeOf(replaced, hash, isCold);
+    const { queue, uses } = unevictablePlaceOf(entry) ?? this.#placeOf(replaced, hash, isCold);
     holdings.put({ slot, hash, key, entry, queue, uses, dueMs, replaced });
+    if (isCold && queue === MAIN && uses === 0) this.#listener.idle(slot, hash);
     return STORED;
   }
 
   /**
-   * What callers use stays where it is, whoever brings its next version; what transfers bring is cold until
-   * it is used.
+   * A key stays in its queue whoever brings its next version. A copy of a new key goes to the main queue: the
+   * other replicas know its age, and their purge notices remove it if it is evicted there first.
    */
-  #placeOf(held: number, hash: number, isCold: boolean): { readonly queue: Queue; readonly uses: number } {
+  #placeOf(held: number, hash: number, isCold: boolean): Place {
     const heldQueue = held === 0 ? TOMBSTONES : this.#log.queueOf(held);
-    if (heldQueue === TOMBSTONES) {
-      if (isCold) return { queue: COLD, uses: 0 };
-      return { queue: this.#reclaimer.ghosts.recall(hash) ? MAIN : SMALL, uses: 0 };
-    }
+    if (heldQueue === TOMBSTONES)
+      return { queue: isCold || this.#reclaimer.ghosts.recall(hash) ? MAIN : SMALL, uses: 0 };
     const uses = usesAt(this.#log.wordsOf(held), this.#log.wordOf(held));
-    if (isCold) return { queue: heldQueue, uses };
-    return { queue: heldQueue === MAIN ? MAIN : SMALL, uses: Math.min(USES_MAX, uses + 1) };
+    return { queue: heldQueue === SMALL ? SMALL : MAIN, uses: isCold ? uses : Math.min(USES_MAX, uses + 1) };
   }
 
   #holdTombstone({ slot, hash, entry, held }: Arrival, dropAt: number): void {
@@ -488,7 +612,7 @@ export class SegmentStore implements Store {
     if (!hasRoom) {
       // It would go at once: the floor speaks for it (rule 2).
       if (replaced !== 0) holdings.remove(replaced);
-      this.raiseFloor(slot, entry.version);
+      this.#notePurged({ slot, hash, version: entry.version, origin: entry.origin });
       return;
     }
     holdings.put({ slot, hash, key, entry, queue: TOMBSTONES, uses: 0, dueMs: dropAt, replaced });
@@ -497,9 +621,20 @@ export class SegmentStore implements Store {
 
   /** Forgets a tombstone, at its time or before: from now on the floor speaks for it (rule 2). */
   #dropTombstone(ref: number): void {
-    const slot = slotAt(this.#log.wordsOf(ref), this.#log.wordOf(ref));
-    this.#holdings.ledger.raiseFloor(slot, this.#holdings.versionOf(ref).version);
+    this.#notePurged(this.#hashedVersionOf(ref));
     this.#holdings.remove(ref);
+  }
+
+  #notePurged(purged: HashedVersion): void {
+    this.raiseFloor(purged.slot, purged.version);
+    this.#listener.purged(purged);
+  }
+
+  #hashedVersionOf(ref: number): HashedVersion {
+    const words = this.#log.wordsOf(ref);
+    const at = this.#log.wordOf(ref);
+    const slot = slotAt(words, at) as Slot;
+    return { slot, hash: hashAt(words, at), version: versionAt(words, at), origin: originAt(words, at) };
   }
 
   /**
@@ -602,6 +737,17 @@ export class SegmentStore implements Store {
     const arrival = { slot, hash: hashAt(words, at), entry, held: ref };
     this.#holdTombstone(arrival, wallMs + this.#options.tombstoneTtlMs);
   }
+}
+
+/** The place of an entry that is never evicted; `undefined` for others. */
+function unevictablePlaceOf(entry: Entry): Place | undefined {
+  if (!isUnevictable(entry)) return undefined;
+  return { queue: isBound(entry) ? PINNED : TRANSACTIONS, uses: 0 };
+}
+
+function isUnevictablePacked(entry: PackedEntry): boolean {
+  const { view, keyAt, valueAt, valueBytes = 0 } = entry;
+  return isPrepared(entry) || view.getUint8(keyAt) === 0 || mayBeBound(view, valueAt, valueBytes);
 }
 
 /**

@@ -3,16 +3,15 @@
 // slot with many records is dropped by raising its generation; the records are buried later, when somebody
 // walks over them.
 //
-// Invariant: a generation is not used again before every record of its last use is buried. Generations have 8
-// bits, so a slot can be dropped that way 255 times between two burials; then its records are removed one by
+// Invariant: a generation is not used again before every record of its last use is buried. Generations have 6
+// bits, so a slot can be dropped that way 63 times between two burials; then its records are removed one by
 // one.
 
 import { SLOT_COUNT } from "../../base/ids.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
 import { addToDigest, entryHash, subtractFromDigest } from "./digest.ts";
 import type { EntryVersion } from "./entry.ts";
-
-const GENERATIONS = 256;
+import { GENERATIONS } from "./record.ts";
 
 /** A slot's numbers lie side by side, in one line of the processor's cache: a write needs most of them. */
 const STRIDE = 8;
@@ -109,7 +108,7 @@ export class SlotLedger {
     return this.#slots[slot * STRIDE + NEWEST]!;
   }
 
-  /** From 0 to 255. */
+  /** From 0 to 63. */
   generation(slot: number): number {
     return this.#generations[slot]!;
   }
@@ -129,7 +128,7 @@ export class SlotLedger {
     slots[at + ALL] = 0;
     slots[at + VALUES] = 0;
     slots[at + NEWEST] = 0;
-    this.#generations[slot]!++;
+    this.#generations[slot] = (this.generation(slot) + 1) % GENERATIONS;
     slots[at + RAISED]!++;
   }
 

@@ -4,11 +4,10 @@
 // Rules:
 // 1. A key has at most one entry: a value or a tombstone. The newest by (version, origin) wins, whatever the
 //    order of arrival.
-// 2. Dropping a tombstone raises the slot's floor to its version. An older version of a key that is absent is
-//    then refused. So a late hint or a returning replica cannot bring a deleted value back.
-// 3. Evicting a value for space leaves no tombstone, but raises the floor as well. Another replica may have
-//    missed the evicted version and hold the value before it, which would otherwise become the newest there
-//    is.
+// 2. Dropping a tombstone or evicting a value *purges* the entry: the slot's floor rises to its version, and
+//    an older version of an absent key is refused from then on. So a late write cannot bring back a deleted
+//    value. The floor never removes an entry; `purge/purge-log.ts` decides what an absent key means.
+// 3. Pinned entries, locks and the entries of running transactions are never evicted.
 // 4. An expired entry is a miss from its instant on. It is kept as a tombstone, without its bytes, because
 //    its version still has to win.
 // 5. Bytes, tombstones included, stay within the budget; tombstones within their share of it.
@@ -19,11 +18,50 @@
 import type { Slot } from "../../base/ids.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
+import type { EntryVersion } from "./entry.ts";
 import type { InvalidationRules, Invalidations } from "./invalidations.ts";
 import type { PackedEntry } from "./packed-entry.ts";
 
 /** The most of the budget that {@link Store.reserve} leaves to others. */
 export const RESERVED_SHARE_MAX = 0.25;
+
+/** The most of the budget that is admitted for pinned entries (`eviction/pinned-quota.ts`). */
+export const PINNED_SHARE_MAX = 0.5;
+
+export interface MergeOptions {
+  /** The entry is a copy (hint, repair, transfer), not a caller's write: storing it is no use of the key. */
+  readonly cold?: boolean;
+  /** Stores the entry although the floor covers it: the caller has checked that it is not stale. */
+  readonly belowFloor?: boolean;
+}
+
+/** One version of a key, identified by the key's hash. */
+export interface HashedVersion extends EntryVersion {
+  readonly slot: Slot;
+  /** {@link Store.hashOf} the key. */
+  readonly hash: number;
+}
+
+/** The outcome of {@link Store.applyPurge}. */
+export type PurgeResult =
+  /** Nothing is held under the hash. */
+  | { readonly status: "absent" }
+  /** The version was removed, or a newer one is held. */
+  | { readonly status: "done" }
+  /** An older value, or the same version pinned, is still held under `key`. */
+  | { readonly status: "disputed"; readonly key: string };
+
+/**
+ * Receives what the other replicas have to be told. Called within the store's calls: must not use the store.
+ */
+export interface StoreListener {
+  /** An entry was evicted, or a tombstone dropped. */
+  purged(purged: HashedVersion): void;
+  /** A read raised an entry's use count, or was the first since {@link Store.reportNextRead}. */
+  used(slot: Slot, hash: number): void;
+  /** An entry is in the main queue with a use count of 0: it is evicted unless it is used before its turn. */
+  idle(slot: Slot, hash: number): void;
+}
 
 /** The outcome of {@link Store.merge}. */
 export type MergeResult =
@@ -43,6 +81,8 @@ export interface StoreStats {
   /** Bytes accounted for: keys, values, per-entry overhead. */
   readonly bytes: number;
   readonly bytesMax: number;
+  /** Of `bytes`: pinned entries and locks. Nodes of 0.2.0 and before do not say. */
+  readonly pinnedBytes?: number;
   readonly evictionsTotal: number;
   readonly expirationsTotal: number;
 }
@@ -119,11 +159,44 @@ export interface Store {
    * the next one. Need not be called.
    */
   giveBack?(value: Uint8Array): void;
+  /** Keeps `entry` if it is newer than what is held. */
+  merge(slot: Slot, entry: Entry, wallMs: number, options?: MergeOptions): MergeResult;
+
+  /** Sets the one listener. */
+  listen(listener: StoreListener): void;
+
+  /** The 32-bit hash, signed, by which replicas name the key to each other. */
+  hashOf(key: string): number;
+
+  /** Counts a use of the value with that hash, if there is one. The listener is not told. */
+  countUse(slot: Slot, hash: number): void;
+
+  /** Does what {@link Store.get} does for eviction, for the value with that hash. */
+  countRead(slot: Slot, hash: number): void;
+
+  /** The listener is told of the next read of the value with that hash. */
+  reportNextRead(slot: Slot, hash: number): void;
+
+  /** The same for all values. Constant cost. */
+  reportNextReads(): void;
+
+  /** The hashes of the slot's values, each as often as its use count. */
+  usedHashes(slot: Slot): readonly number[];
+
   /**
-   * Keeps `entry` if it is newer than what is held. `cold` inserts it where it is evicted first (transfers
-   * and repair must not push out what callers use).
+   * Applies another replica's purge: exactly that version is purged here too. An older value stays, because
+   * the hash may be another key's and the purged version may never have been acknowledged.
+   *
+   * @param isFinal Whether the version is purged even if it is pinned
    */
-  merge(slot: Slot, entry: Entry, wallMs: number, options?: { readonly cold?: boolean }): MergeResult;
+  applyPurge(purged: HashedVersion, isFinal: boolean): PurgeResult;
+
+  /**
+   * Removes a stale entry that the other replicas do not have, and raises the floor. The listener is not
+   * told.
+   */
+  discard(slot: Slot, key: string): void;
+
   /** The highest version that an absent key of the slot may not be at or below; 0 for none. */
   floor(slot: Slot): number;
   /** Everything of the slot up to this version has been cleared; 0 for none. */
@@ -151,8 +224,8 @@ export interface Store {
   /** So many entries are about to come to the slot: what they need is got ready at once. */
   expect?(slot: Slot, count: number): void;
   /**
-   * Does as {@link Store.merge} with `cold`, for a value that is new to the store and simple to store.
-   * Returns false for others, and has done nothing then.
+   * Does as {@link Store.merge} with `cold` and `belowFloor`, for a value that is new to the store and simple
+   * to store. Returns false for others, and has done nothing then.
    */
   mergePacked?(slot: Slot, entry: PackedEntry, wallMs: number): boolean;
   /**

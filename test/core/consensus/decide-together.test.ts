@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { decideTogether } from "../../../src/core/consensus/decide-together.ts";
 import type { WriteRequest } from "../../../src/core/messages/requests.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
+import { loadingMark } from "../../../src/core/terms.ts";
 import { entry, version, WALL_MS } from "../replication/fixture.ts";
 import { setTo } from "../replication/trio.ts";
 
@@ -22,6 +23,23 @@ function requests(...changes: readonly Change[]): WriteRequest[] {
 }
 
 describe("decideTogether", () => {
+  it("lets a delete cancel the load whose value is decided in the same batch", () => {
+    const placeholder = entry({ format: 0, value: loadingMark(1) });
+    const store: Change = {
+      type: "put",
+      value: Uint8Array.of(1),
+      format: 2,
+      expiresAt: 0,
+      condition: "version",
+      ifVersion: placeholder.version,
+    };
+
+    const { content, outcomes } = decideTogether(requests({ type: "delete" }, store), placeholder, AT);
+
+    expect(outcomes).toMatchObject([{ outcome: false }, { outcome: false }]);
+    expect(content).toMatchObject({ value: undefined });
+  });
+
   it("lets each change see those before it, and answers each", () => {
     const changes = requests(
       increment,

@@ -1,6 +1,5 @@
 import { describe, expect, it } from "vitest";
 import {
-  apartFromTransactions,
   isSettledFrom,
   prepareChange,
   preparedOver,
@@ -54,15 +53,6 @@ describe("a prepared value", () => {
 
     expect(settledEntry(kept, "committed")).toMatchObject({ value: OLD, format: 1, expiresAt: 7 });
     expect(settledEntry(absent, "committed").value).toBeUndefined();
-  });
-
-  it("is in a snapshot what was there before", () => {
-    const kept = [prepared({}, { value: OLD }), prepared(), entry({ key: RECORD })].map(
-      apartFromTransactions,
-    );
-
-    expect(kept[0]).toMatchObject({ value: OLD, format: 1, expiresAt: 7, version: version(1) });
-    expect(kept.slice(1)).toEqual([undefined, undefined]);
   });
 
   it("is lost when its bytes are broken", () => {

@@ -87,6 +87,16 @@ describe("Coordinator.get", () => {
     expect(textOf(trio.reply(trio.get(key, "one")))).toBe("v");
   });
 
+  test("gives no answer alone before this node has compared its clock", () => {
+    const trio = new Trio(hashes);
+    const key = trio.keyOf("a");
+    trio.put("a", entry({ key }));
+
+    trio.a.change.isTimeKnown = false;
+
+    expect(trio.coordinator.reads.getAlone(key, "one", trio.now)).toBe(NOT_ALONE);
+  });
+
   test("answers alone as any replica, with what it has, when any may answer", () => {
     const trio = new Trio(hashes);
     const key = trio.keyOf("b");

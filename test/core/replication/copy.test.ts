@@ -43,10 +43,16 @@ function makeCopy(over: Partial<CopyJob> = {}) {
   const isDead = (copied: Entry) => a.replica.isDead(copied);
   const copy = new Copy({ ...a, isServing: () => false, lags, isDead, copied: () => {} }, job);
   const pulls: [string, Pull][] = [];
+  const queries: [string, string][] = [];
   /** Delivers what was asked, and the answers, until nothing more is asked. `deaf` members hear nothing. */
   const deliver = (ms: number, deaf: readonly string[] = []) => {
     for (let batch = sent(a.outbox.take()); batch.length > 0; batch = sent(a.outbox.take())) {
       for (const [to, message] of batch) {
+        if (message.kind === "absenceQuery") {
+          queries.push([to, message.key]);
+          const cause = nodes.get(to)!.replica.explainAbsence(message);
+          copy.absenceReplied(to as MemberId, { kind: "absenceReply", id: message.id, cause }, at(ms));
+        }
         if (message.kind !== "pull") continue;
         pulls.push([to, message]);
         if (!deaf.includes(to))
@@ -58,7 +64,7 @@ function makeCopy(over: Partial<CopyJob> = {}) {
     copy.advance(at(ms));
     deliver(ms, deaf);
   };
-  return { ...a, node: (id: string) => nodes.get(id)!, copy, done, pulls, told, advance };
+  return { ...a, node: (id: string) => nodes.get(id)!, copy, done, pulls, queries, told, advance };
 }
 
 const COMPARISON = { isComparison: true, enough: () => 1 };
@@ -249,6 +255,30 @@ describe("Copy", () => {
     expect(pulls).toHaveLength(11);
     expect(store.count(SLOT)).toBe(1_300);
     expect(store.digest(SLOT)).toEqual(source.digest(SLOT));
+  });
+
+  test("takes the entries below the floor that this node's own purges have raised", () => {
+    const { node, store, advance } = makeCopy({ needed: () => 1 });
+    node("b").store.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
+    store.raiseFloor(SLOT, version(5));
+
+    advance(10);
+
+    expect(store.peek(SLOT, "k")?.version).toBe(version(1));
+  });
+
+  test("keeps a value that one source lacks below its floor, and asks that source why", () => {
+    const { node, store, change, done, advance, queries } = makeCopy();
+    change.hasPurgeLogs = true;
+    for (const holder of [store, node("c").store])
+      holder.merge(SLOT, entry({ version: version(1) }), at(1).wallMs);
+    node("b").store.raiseFloor(SLOT, version(5));
+
+    advance(10);
+
+    expect(queries).toEqual([["b", "k"]]);
+    expect(done).toEqual([[SLOT, 2]]);
+    expect(store.peek(SLOT, "k")?.version).toBe(version(1));
   });
 
   test("drops what the source may have deleted and forgotten, and keeps the rest as it is", () => {

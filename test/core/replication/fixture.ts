@@ -3,14 +3,19 @@
 
 import type { Hashes } from "../../../src/base/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
+import { PURGES } from "../../../src/core/capabilities.ts";
 import { Acceptor } from "../../../src/core/consensus/acceptor.ts";
 import { Promises } from "../../../src/core/consensus/promises.ts";
 import { Transactions, type TransactionsParts } from "../../../src/core/consensus/transactions.ts";
+import { PinnedQuota } from "../../../src/core/eviction/pinned-quota.ts";
 import type { Effect, Now } from "../../../src/core/machine.ts";
 import type { PeerMessage } from "../../../src/core/messages/message.ts";
 import type { Replicate } from "../../../src/core/messages/replicas.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { REPLICATION_DEFAULTS } from "../../../src/core/options.ts";
+import { PurgeHistory } from "../../../src/core/purge/purge-history.ts";
+import { PurgeLog } from "../../../src/core/purge/purge-log.ts";
+import { SlotPeers } from "../../../src/core/purge/slot-peers.ts";
 import { HybridClock, stampOf } from "../../../src/core/replication/clock.ts";
 import type { ClusterView } from "../../../src/core/replication/cluster-view.ts";
 import { noCopies } from "../../../src/core/replication/copy.ts";
@@ -64,8 +69,12 @@ export function makeFixture(
   const change = {
     isSettled: true,
     isTimeKnown: true,
+    /** When all nodes restarted from snapshots. */
+    restartedMs: undefined as number | undefined,
     /** Whether all members can take part in decisions. */
     isExact: false,
+    /** Whether all members keep a purge log. */
+    hasPurgeLogs: false,
     /** Who has not said that it can take part. */
     lacking: [] as readonly MemberId[],
     newcomers: [] as readonly MemberId[],
@@ -90,7 +99,7 @@ export function makeFixture(
     isCondemned: () => false,
     hasLeft: (member) => left.has(member),
     lacking: () => change.lacking,
-    canAll: () => change.isExact,
+    canAll: (capability) => (capability === PURGES ? change.hasPurgeLogs : change.isExact),
     toPeerMono: (_member, monoMs) => (change.peersAheadMs === undefined ? 0 : monoMs + change.peersAheadMs),
   };
   const store = new SegmentStore({ bytesMax: 64 * 1024 * 1024 }, hashes);
@@ -104,6 +113,11 @@ export function makeFixture(
   const options = { ...REPLICATION_DEFAULTS, hintsPerTargetMax: 5 };
   const repaired: string[] = [];
   const busy = { isBusy: false };
+  const log = new PurgeLog();
+  const purges = new PurgeHistory({ log, store, slots, peers: new SlotPeers(view) }, false);
+  store.listen({ purged: (purged) => purges.purged(purged), used: () => {}, idle: () => {} });
+  const suspects: string[] = [];
+  const askedToCompare: string[] = [];
   const promises = new Promises();
   /** What a whole node would do with its own requests. */
   const own: { call: TransactionsParts["call"] } = { call: () => {} };
@@ -114,11 +128,13 @@ export function makeFixture(
     ...{ store, view, outbox, requestMsMax: options.requestMsMax },
     call: (...request) => own.call(...request),
     onSettled: onStored,
+    restartedMs: () => change.restartedMs,
     repair: (key) => repaired.push(key),
   });
   const copies = {
     ...{ store, clock, operations, slots, promises, transactions, view, outbox, clockSkewMsMax: 500 },
     onStored,
+    purges,
     isTimeKnown: () => change.isTimeKnown,
   };
   const replica = new Replica(copies);
@@ -160,6 +176,14 @@ export function makeFixture(
     acceptor,
     replicate,
     repaired,
+    log,
+    purges,
+    suspects,
+    askedToCompare,
+    quota: new PinnedQuota({ store, view, outbox }),
+    suspect: (key: string) => void suspects.push(key),
+    mayBeStale: (member: MemberId) => void askedToCompare.push(member),
+    hasHint: (key: string) => hints.has(key),
   };
 }
 

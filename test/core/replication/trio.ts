@@ -11,6 +11,7 @@ import type { PeerMessage } from "../../../src/core/messages/message.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { ClearRequest, WriteRequest } from "../../../src/core/messages/requests.ts";
 import type { Change, Entry } from "../../../src/core/messages/values.ts";
+import { unpackVersions } from "../../../src/core/purge/packed-keys.ts";
 import { Coordinator } from "../../../src/core/replication/coordinator.ts";
 import { SEVERAL_FROM } from "../../../src/core/store/entry.ts";
 import { FIRST_TRY } from "../../first-try.ts";
@@ -224,6 +225,14 @@ export class Trio {
       }
       case "settle":
         transactions.settle(message, now);
+        return;
+      case "absenceQuery": {
+        const cause = replica.explainAbsence(message);
+        coordinator.absenceReplied(from, { kind: "absenceReply", id: message.id, cause }, now);
+        return;
+      }
+      case "purged":
+        for (const purged of unpackVersions(message.versions)) this.node(from).store.applyPurge(purged, true);
         return;
       case "forward":
       case "catchUpReply":

@@ -14,7 +14,7 @@ import { ARENA_SEGMENTS, SegmentPool } from "../../../src/core/store/segment-poo
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import type { Store, StoreWatch } from "../../../src/core/store/store.ts";
 import { withTerms } from "../../../src/core/terms.ts";
-import { ModelStore } from "../../contract/model-store.ts";
+import { type BasicStore, ModelStore } from "../../contract/model-store.ts";
 import {
   describeStore,
   SLOT,
@@ -117,9 +117,9 @@ class Giver {
 class Player {
   version = 10;
   wallMs = T0;
-  readonly #stores: readonly Store[];
+  readonly #stores: readonly BasicStore[];
 
-  constructor(stores: readonly Store[]) {
+  constructor(stores: readonly BasicStore[]) {
     this.#stores = stores;
   }
 
@@ -167,7 +167,7 @@ function seen(entry: Entry | undefined, wallMs: number): unknown {
   return isOver ? { ...entry, value: undefined, format: 0, expiresAt: 0 } : entry;
 }
 
-function heldBy(store: Store, slot: Slot, wallMs: number): unknown[] {
+function heldBy(store: BasicStore, slot: Slot, wallMs: number): unknown[] {
   const entries = [...store.entries(slot)].sort((a, b) => (a.key < b.key ? -1 : 1));
   return entries.map((entry) => seen(entry, wallMs));
 }
@@ -251,7 +251,7 @@ describe("SegmentStore against the obvious store", () => {
   });
 
   /** Each key is held as in the model, or not at all; counts and digests are those of what is held. */
-  function expectSubset(store: Store, model: Store, wallMs: number): void {
+  function expectSubset(store: Store, model: BasicStore, wallMs: number): void {
     // What was invalidated becomes a tombstone as it is found, and may push out something else.
     for (const slot of SLOTS) for (const { key } of [...store.entries(slot)]) store.peek(slot, key);
     let entries = 0;
@@ -482,7 +482,8 @@ describe("SegmentStore", () => {
 
 describe("Holdings", () => {
   /** The bits that say how often an entry was used: any value of them is right. */
-  const USES = 0b11_0000;
+  /** The use count and the report epoch change in place. */
+  const USES = 0b11_0000 | (0b11 << 30);
 
   test.each([
     ["a value", value("some key", 2 ** 40 + 5, { expiresAt: T0 }), 11],

@@ -7,10 +7,8 @@ import type { World } from "../world.ts";
 
 /**
  * Keys whose natural replicas differ, with what each holds. Meant for a settled cluster.
- *
- * @param isEvicting Whether holding nothing agrees with everything.
  */
-export function findDivergence(world: World, keys: Iterable<string>, isEvicting: boolean): string[] {
+export function findDivergence(world: World, keys: Iterable<string>): string[] {
   const ringId = world.running[0]?.ringId ?? "";
   const divergent: string[] = [];
   for (const key of keys) {
@@ -18,8 +16,8 @@ export function findDivergence(world: World, keys: Iterable<string>, isEvicting:
       const entry = world.nodes.get(id)?.store?.peek(slotOfKey(key), key);
       return { id, text: describeEntry(entry, EPOCH_MS + world.nowMs) };
     });
-    const telling = isEvicting ? held.filter(({ text }) => text !== NOTHING) : held;
-    if (telling.some(({ text }) => text !== telling[0]!.text)) {
+
+    if (held.some(({ text }) => text !== held[0]!.text)) {
       divergent.push(`${key}: ${held.map(({ id, text }) => `${id} ${text}`).join(", ")}`);
     }
   }

@@ -6,6 +6,7 @@
 // - A key that one caller writes has the times to live that it was given: it is there until the last of them
 //   ends, and is gone then. Touching never brings it back.
 
+import { isFiller } from "../full-load.ts";
 import { describeRecorded, type Recorded } from "../history.ts";
 import { isAccount } from "../transfers.ts";
 import { Violation } from "../violation.ts";
@@ -18,8 +19,12 @@ const NOTICED_MS = 2_000;
 /** How far clocks of the cluster may be off when something expires. */
 const EXPIRY_ALLOWANCE_MS = 1_000;
 
-/** @throws {Violation} */
-export function checkScan(scan: Recorded, operations: readonly Recorded[]): void {
+/** @param wasEvicted Whether a store has evicted the key. @throws {Violation} */
+export function checkScan(
+  scan: Recorded,
+  operations: readonly Recorded[],
+  wasEvicted = (_key: string) => false,
+): void {
   if (scan.type !== "ok" || scan.keys === undefined) return;
   const found = new Set(scan.keys);
   const written = new Set<string>();
@@ -46,14 +51,15 @@ export function checkScan(scan: Recorded, operations: readonly Recorded[]): void
   }
   for (const [key, write] of present) {
     // What removes may take effect as long as nobody knows how it ended.
-    if (found.has(key) || operations.some((other) => endsAfter(other, write, scan))) continue;
+    if (found.has(key) || wasEvicted(key) || operations.some((other) => endsAfter(other, write, scan)))
+      continue;
     throw new Violation(
       "a walk finds what is there",
       `${describeRecorded(scan)}: ${key} is missing\n${describeRecorded(write)}`,
     );
   }
   for (const key of found) {
-    if (!written.has(key) && !isAccount(key))
+    if (!written.has(key) && !isAccount(key) && !isFiller(key))
       throw new Violation("a walk finds what is there", `${key}: nobody wrote it`);
   }
 }

@@ -21,6 +21,12 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   "src/core/replication/reads.ts": { REPAIRS_MAX: 4 },
   "src/core/replication/hints.ts": { CLEAR_SLOTS_MAX: 16 },
   "src/core/replication/direct-writes.ts": { UNCONFIRMED_MAX: 16 },
+  // A node that is away for some seconds loses purge notices, and a batch of them is soon full.
+  "src/core/purge/purge-log.ts": { PURGES_MAX: 256 },
+  "src/core/purge/packed-keys.ts": { PACKED_ITEMS_MAX: 32 },
+  "src/core/purge/suspect-keys.ts": { SUSPECTS_MAX: 8, SUSPECT_REPAIRS_MAX: 2 },
+  "src/core/purge/unmatched-values.ts": { QUERIES_IN_FLIGHT_MAX: 2 },
+
   // Calls wait for room.
   "src/client/window.ts": { START: 2, SIZE_MIN: 1 },
   "src/client/read-group.ts": { GROUP_READS_MAX: 3 },

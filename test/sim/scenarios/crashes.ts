@@ -36,6 +36,29 @@ export const crash: Scenario = {
   },
 };
 
+export const heldLocks: Scenario = {
+  name: "held-locks",
+  title:
+    "Locks with long leases are held while one node after another is killed and started again: each has one holder.",
+  run(make, seed) {
+    const chance = prngFor(seed, "scenario");
+    const world = make();
+    world.bootCluster(3);
+    world.startClient("c1");
+
+    world.startWorkload({ name: "w", callers: 1, keys: 1, weights: { set: 1 } });
+    world.startLockers(60_000);
+    for (const id of chance.shuffled(NODES.slice(0, 3))) {
+      world.run(1_000 + chance.below(4_000));
+      world.crash(id, chance.chance(0.3));
+      world.run(chance.pick([50, 3_000])!);
+      world.restart(id);
+      world.awaitSettled(`${id} to be back`, 30_000);
+    }
+    finish(world);
+  },
+};
+
 export const behind: Scenario = {
   name: "behind",
   title:
@@ -65,12 +88,6 @@ export const behind: Scenario = {
   },
 };
 
-/**
- * A restarted node has called the others by then. Before, nobody may know that it was gone: it lost its power
- * without a word, and was back sooner than any real process is.
- */
-const CALL_MS = 300;
-
 export const rollingCrash: Scenario = {
   name: "rolling-crash",
   title:
@@ -85,19 +102,24 @@ export const rollingCrash: Scenario = {
       world.crash(id, chance.chance(0.3));
       world.run(chance.pick([10, 100, 1000])!);
       world.restart(id);
-      world.run(CALL_MS);
       // No more than an operator can see: what any one node says of the cluster.
-      const witness = chance.pick(NODES)!;
-      world.await(
-        `${witness} to say that it is safe`,
-        () => world.node(witness).status?.isSafe === true,
-        60_000,
-      );
+      awaitSafez(world, chance.pick(NODES)!);
     }
     finish(world);
     checkLoaded(world, "quorum");
   },
 };
+
+/** Asks one node's /safez again and again, until it says yes. */
+function awaitSafez(world: World, witness: string): void {
+  let answer = world.node(witness).askSafety();
+  const isSafe = () => {
+    const said = answer();
+    if (said === false) answer = world.node(witness).askSafety();
+    return said === true;
+  };
+  world.await(`${witness} to say that it is safe`, isSafe, 60_000);
+}
 
 export const fullRestart: Scenario = {
   name: "full-restart",

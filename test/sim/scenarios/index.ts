@@ -4,18 +4,19 @@ import type { Scenario } from "../run-seed.ts";
 import { loss, stalls } from "./bad-links.ts";
 import { calm } from "./calm.ts";
 import { clockOffset, clockOfPair } from "./clocks.ts";
-import { asyncCrash, behind, crash, fullRestart, rollingCrash } from "./crashes.ts";
+import { asyncCrash, behind, crash, fullRestart, heldLocks, rollingCrash } from "./crashes.ts";
 import { deaths } from "./deaths.ts";
 import { formation } from "./formation.ts";
 import { gray } from "./gray.ts";
 import { joinAndLeave, twin } from "./membership.ts";
+import { overlap } from "./overlap.ts";
 import { evictedPair, longCut, oneWay, partition } from "./partitions.ts";
 import { pause } from "./pauses.ts";
 import { replacement, surge } from "./replacement.ts";
 import { ringChanges } from "./ring-changes.ts";
 import { asleep, sleep } from "./sleep.ts";
 import { changes, clearing, dense, forgetful, loading, locks, pressure, swarm, transfers } from "./swarm.ts";
-import { warm } from "./warm.ts";
+import { warm, warmTransfers } from "./warm.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -30,9 +31,12 @@ export const SCENARIOS: readonly Scenario[] = [
   gray,
   crash,
   behind,
+  overlap,
+  heldLocks,
   rollingCrash,
   fullRestart,
   warm,
+  warmTransfers,
   asyncCrash,
   pause,
   asleep,

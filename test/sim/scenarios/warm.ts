@@ -34,6 +34,32 @@ export const warm: Scenario = {
   },
 };
 
+export const warmTransfers: Scenario = {
+  name: "warm-transfers",
+  title:
+    "All nodes are stopped while transactions run, and are down for longer than a record is kept: each transaction is there whole or not at all.",
+  run(make, seed) {
+    const chance = prngFor(seed, "scenario");
+    const world = make({ snapshotEveryMs: 5_000, network: { delayMs: chance.pick([3, 15])! } });
+    world.bootCluster(5);
+    world.startClient("c1");
+    world.startWorkload({ name: "w", callers: 1, pauseMs: 200 });
+    world.startTransfers();
+    for (let round = 0; round < 4; round++) {
+      world.run(500 + chance.below(1_500));
+      for (const id of chance.shuffled(NODES)) {
+        world.stop(id);
+        world.run(chance.pick([0, 0, 5, 30])!);
+      }
+      world.run(chance.pick([0, 0, 150_000])!);
+      startAll(world, chance);
+      world.awaitSettled("everybody to be back", 60_000);
+    }
+    world.run(1_000);
+    finish(world);
+  },
+};
+
 function restartOne(world: World, chance: Prng): void {
   const id = chance.pick(NODES)!;
   if (chance.chance(0.5)) world.stop(id);

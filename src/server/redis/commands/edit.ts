@@ -143,10 +143,6 @@ class EditTask {
 
   #write(reply: GetReply, leave: Leave, answer: Reply): void {
     const isDelete = leave.value === undefined;
-    if (isDelete && !reply.found) {
-      this.#end(answer);
-      return;
-    }
     const change: Change = {
       type: "put",
       value: leave.value === reply.value ? new Uint8Array(reply.value) : leave.value,

@@ -145,12 +145,12 @@ const getset: KeyHandler = (call, context) => {
   }));
 };
 
+/** Deletes also where it finds nothing: that cancels a running load of the key. */
 const getdel: KeyHandler = (call, context) =>
-  edit(call, context, call.key(1), (held) =>
-    held === undefined
-      ? { reply: null }
-      : { reply: held.value, leave: { value: undefined, format: 0, expiresAt: 0 } },
-  );
+  edit(call, context, call.key(1), (held) => ({
+    reply: held?.value ?? null,
+    leave: { value: undefined, format: 0, expiresAt: 0 },
+  }));
 
 const getex: KeyHandler = (call, context) => {
   const key = call.key(1);

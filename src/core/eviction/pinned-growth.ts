@@ -1,0 +1,42 @@
+// How many bytes a write adds to the pinned entries of a replica: what `pinned-quota.ts` admits.
+
+import { readPrepared } from "../consensus/prepared.ts";
+import type { Change, Content, Entry } from "../messages/values.ts";
+import { isPrepared } from "../store/entry.ts";
+import { isPinned } from "../terms.ts";
+
+/** A record's header and padding, at most. */
+const RECORD_BYTES = 64;
+/** A counter with its metadata, at most. */
+const COUNTER_BYTES = 64;
+
+/** Whether the change itself asks for a pinned entry. */
+export function isPinning(change: Change): boolean {
+  if (change.type === "commit") return change.items.some(isPinned);
+  if (change.type === "increment") return change.isPinned === true;
+  return (change.type === "set" || change.type === "put") && isPinned(contentOf(change));
+}
+
+/**
+ * 0 or less for a write that needs no admission: one that pins nothing, or replaces a pinned entry that is at
+ * least as large. So a counter can be changed and a session renewed while the quota is used up.
+ *
+ * @param peek The entry under the key on this node
+ */
+export function pinnedGrowth(key: string, change: Change, peek: () => Entry | undefined): number {
+  // An edit of a version keeps the entry's metadata, and with it the pin.
+  const isEdit = change.type === "put" && change.condition === "version" && !isPrepared(change);
+  if (change.type === "commit" || !(isEdit || isPinning(change))) return 0;
+  const held = peek();
+  const before = held && (isPrepared(held) ? readPrepared(held.value).before : held);
+  const bytes =
+    change.type === "set" || change.type === "put" ? (contentOf(change).value?.length ?? 0) : COUNTER_BYTES;
+  if (before?.value !== undefined && isPinned(before))
+    return change.type === "increment" ? 0 : bytes - before.value.length;
+  return isPinning(change) ? RECORD_BYTES + key.length + bytes : 0;
+}
+
+/** What the key is to hold in the end. */
+function contentOf(change: Extract<Change, { type: "set" | "put" }>): Pick<Content, "format" | "value"> {
+  return change.type === "put" && isPrepared(change) ? readPrepared(change.value).after : change;
+}

@@ -1,0 +1,133 @@
+// Admission of pinned entries: a coordinator refuses a write that would take any replica of the key past half
+// of its memory. The refusal comes before anything is sent, so the write is certainly not applied. Replicas
+// store what was admitted.
+//
+// Each node tells the others how much room it has left. All coordinators admit at once, so each keeps no more
+// than its share of that room in flight, and further writes wait for those. The limit can then be exceeded by
+// about one entry for each coordinator.
+
+import type { MemberId, Slot } from "../../base/ids.ts";
+import { PURGES } from "../capabilities.ts";
+import type { Now } from "../machine.ts";
+import type { ClusterView } from "../replication/cluster-view.ts";
+import type { Outbox } from "../replication/outbox.ts";
+import { PINNED_SHARE_MAX, type Store } from "../store/store.ts";
+
+/**
+ * The part of the room that all coordinators together keep in flight. A coordinator learns of the others'
+ * writes a round trip or two late, so the whole room would be given away more than once.
+ */
+const IN_FLIGHT_SHARE = 1 / 4;
+/** The room is reported again when it has changed by this part. */
+const CHANGE_SHARE = 1 / 16;
+/** While less than this part of the quota is left, the report is repeated every so often. */
+const SHORT_SHARE = 1 / 4;
+const REPEAT_MS = 1_000;
+/** An older report is ignored: its sender has room again, or is gone. */
+const REPORT_LIFE_MS = 5_000;
+
+export interface PinnedQuotaParts {
+  readonly store: Store;
+  readonly view: ClusterView;
+  readonly outbox: Outbox;
+}
+
+/** A write that adds `bytes` to the pinned entries of the slot's replicas. */
+export interface PinnedWrite {
+  readonly slot: Slot;
+  readonly bytes: number;
+  /** The write may start. It must call `release` when it has ended. */
+  admitted(release: () => void, now: Now): void;
+  /** The member has no room for it. */
+  refused(member: MemberId, now: Now): void;
+}
+
+/** Waiting writes are bounded by the coordinator's requests in flight. */
+export class PinnedQuota {
+  readonly #parts: PinnedQuotaParts;
+  readonly #rooms = new Map<MemberId, { readonly bytes: number; readonly atMs: number }>();
+  #waiting: PinnedWrite[] = [];
+  #inFlightBytes = 0;
+  /** Whether a write has come or ended since the last flush. */
+  #isDue = false;
+  #reported: { readonly bytes: number; readonly atMs: number } | undefined;
+
+  constructor(parts: PinnedQuotaParts) {
+    this.#parts = parts;
+  }
+
+  /** The write is admitted or refused by a later {@link flush}, in the order of arrival. */
+  add(write: PinnedWrite): void {
+    this.#waiting.push(write);
+    this.#isDue = true;
+  }
+
+  /** To be called at the end of each step. Returns whether any write was admitted or refused. */
+  flush(now: Now): boolean {
+    if (!this.#isDue) return false;
+    this.#isDue = false;
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    let count = 0;
+    while (count < waiting.length && this.#maybeDecide(waiting[count]!, now)) count++;
+    this.#waiting = waiting.slice(count).concat(this.#waiting);
+    return count > 0;
+  }
+
+  #maybeDecide(write: PinnedWrite, now: Now): boolean {
+    const { member, bytes: room } = this.#tightest(write.slot, now);
+    const coordinators = this.#parts.view.ring?.members.length ?? 1;
+    const isWithinShare = (this.#inFlightBytes + write.bytes) * coordinators <= room * IN_FLIGHT_SHARE;
+    if (write.bytes > room) {
+      write.refused(member, now);
+    } else if (isWithinShare || this.#inFlightBytes === 0) {
+      this.#inFlightBytes += write.bytes;
+      write.admitted(() => this.#release(write.bytes), now);
+    } else {
+      return false;
+    }
+    return true;
+  }
+
+  #release(bytes: number): void {
+    this.#inFlightBytes -= bytes;
+    this.#isDue = true;
+  }
+
+  /** The replica of the slot with the least room. */
+  #tightest(slot: Slot, now: Now): { readonly member: MemberId; readonly bytes: number } {
+    const { view } = this.#parts;
+    let tightest = { member: view.self, bytes: this.#own().room };
+    for (const member of view.ring?.preferenceList(slot) ?? []) {
+      const room = this.#rooms.get(member);
+      if (room !== undefined && now.monoMs - room.atMs < REPORT_LIFE_MS && room.bytes < tightest.bytes)
+        tightest = { member, bytes: room.bytes };
+    }
+    return tightest;
+  }
+
+  received(from: MemberId, bytes: number, now: Now): void {
+    this.#rooms.set(from, { bytes, atMs: now.monoMs });
+  }
+
+  /**
+   * Tells the other members this node's room, if that is due. To be called often, and after a pinned write.
+   */
+  maybeReport(now: Now): void {
+    const { view, outbox } = this.#parts;
+    const { room, quota } = this.#own();
+    const { bytes, atMs } = this.#reported ?? { bytes: quota, atMs: now.monoMs };
+    const isRepeatDue = room < quota * SHORT_SHARE && now.monoMs - atMs >= REPEAT_MS;
+    if ((Math.abs(room - bytes) <= bytes * CHANGE_SHARE && !isRepeatDue) || !view.canAll(PURGES)) return;
+    this.#reported = { bytes: room, atMs: now.monoMs };
+    for (const { id } of view.ring?.members ?? [])
+      if (id !== view.self && view.isUsable(id)) outbox.peer(id, { kind: "pinnedRoom", bytes: room });
+    for (const member of this.#rooms.keys()) if (!view.isMember(member)) this.#rooms.delete(member);
+  }
+
+  #own(): { readonly room: number; readonly quota: number } {
+    const { bytesMax, pinnedBytes = 0 } = this.#parts.store.stats();
+    const quota = Math.floor(bytesMax * PINNED_SHARE_MAX);
+    return { room: Math.max(0, quota - pinnedBytes), quota };
+  }
+}

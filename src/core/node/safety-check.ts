@@ -1,0 +1,98 @@
+// The answer behind /safez: may any one node be lost now?
+//
+// A node's own view is not enough. A member that died silently looks alive until its heartbeats are missed,
+// and a member may still be catching up with writes that this node knows nothing about. So every member is
+// asked, and only answers to questions that were sent after the caller asked count.
+
+import type { MemberId, RingId } from "../../base/ids.ts";
+import { SAFETY } from "../capabilities.ts";
+import type { Now } from "../machine.ts";
+import type { SafetyReply } from "../messages/nodes.ts";
+import type { Outbox } from "../replication/outbox.ts";
+import type { Cluster } from "./cluster.ts";
+import type { Heartbeats } from "./heartbeats.ts";
+
+/** A member that has not answered by then counts as missing. Below the 1 s that probes usually wait. */
+const SAFETY_TIMEOUT_MS = 750;
+/** Callers within this time share one round of questions: /safez needs no secret. */
+const ROUND_SPACING_MS = 20;
+
+export interface SafetyCheckParts {
+  readonly cluster: Cluster;
+  readonly heartbeats: Heartbeats;
+  readonly outbox: Outbox;
+}
+
+/** Whether a node may be lost, and one line for people. */
+export interface SafetyVerdict {
+  readonly isSafe: boolean;
+  readonly verdict: string;
+}
+
+/** Instants are monotonic. */
+export class SafetyCheck {
+  readonly #parts: SafetyCheckParts;
+  readonly #replies = new Map<MemberId, SafetyReply>();
+  #sentMs = Number.NEGATIVE_INFINITY;
+  #isDue = false;
+
+  constructor(parts: SafetyCheckParts) {
+    this.#parts = parts;
+  }
+
+  /** Has the members asked, at once or with the next {@link tick} that may. */
+  ask(now: Now): void {
+    this.#isDue = true;
+    this.tick(now);
+  }
+
+  tick(now: Now): void {
+    if (!this.#isDue || now.monoMs - this.#sentMs < ROUND_SPACING_MS) return;
+    const { cluster, outbox } = this.#parts;
+    this.#isDue = false;
+    this.#sentMs = now.monoMs;
+    for (const member of this.#replies.keys()) if (!cluster.isMember(member)) this.#replies.delete(member);
+    // Of a member of an earlier release a heartbeat shows at least that it is alive.
+    for (const member of this.#others())
+      outbox.peer(member, { kind: cluster.can(member, SAFETY) ? "safetyQuery" : "ping", sentMs: now.monoMs });
+  }
+
+  replied(from: MemberId, reply: SafetyReply): void {
+    if (reply.sentMs >= (this.#replies.get(from)?.sentMs ?? 0)) this.#replies.set(from, reply);
+  }
+
+  /**
+   * @param own What this node says by itself
+   * @param askedMs When {@link ask} was called
+   * @returns `undefined` while members may still answer
+   */
+  verdict(own: SafetyVerdict, askedMs: number, now: Now): SafetyVerdict | undefined {
+    if (!own.isSafe) return own;
+    const { ringId } = this.#parts.cluster;
+    const states = this.#others().map((member) => ({
+      member,
+      state: this.#stateOf(member, askedMs, ringId),
+    }));
+    const named = (wanted: string) =>
+      states.filter(({ state }) => state === wanted).map(({ member }) => member);
+    const [behind, silent] = [named("behind"), named("silent")];
+    if (behind.length > 0)
+      return { isSafe: false, verdict: `DEGRADED: copies are being repaired on ${behind.join(", ")}` };
+    if (silent.length === 0) return own;
+    if (now.monoMs - askedMs < SAFETY_TIMEOUT_MS) return undefined;
+    return { isSafe: false, verdict: `DEGRADED: no answer from ${silent.join(", ")}` };
+  }
+
+  #stateOf(member: MemberId, askedMs: number, ringId: RingId | ""): "inSync" | "behind" | "silent" {
+    const { cluster, heartbeats } = this.#parts;
+    if (!cluster.can(member, SAFETY)) return heartbeats.answeredMs(member) >= askedMs ? "inSync" : "silent";
+    const reply = this.#replies.get(member);
+    if (reply === undefined || reply.sentMs < askedMs) return "silent";
+    return reply.isInSync && reply.ringId === ringId ? "inSync" : "behind";
+  }
+
+  #others(): readonly MemberId[] {
+    const { cluster } = this.#parts;
+    return cluster.ringMemberIds().filter((member) => member !== cluster.self);
+  }
+}

@@ -1,0 +1,91 @@
+// What this node knows of the keys that it does not hold: whether it purged a version, or never received it.
+//
+// The purge log answers for this process's own purges. Purges from before this node held the slot are known
+// only as a floor that came with a snapshot or a copy: the *inherited floor*.
+
+import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import type { AbsenceCause, AbsenceQuery } from "../messages/purges.ts";
+import type { SlotStates } from "../replication/slot-states.ts";
+import { compareVersions } from "../store/entry.ts";
+import type { HashedVersion, Store } from "../store/store.ts";
+import type { PurgeLog } from "./purge-log.ts";
+import type { SlotPeers } from "./slot-peers.ts";
+
+export interface PurgeHistoryParts {
+  readonly log: PurgeLog;
+  readonly store: Store;
+  readonly slots: SlotStates;
+  readonly peers: SlotPeers;
+}
+
+/** An {@link AbsenceQuery} with `askedAt` in this node's clock. */
+export type AbsenceQuestion = Omit<AbsenceQuery, "kind" | "id">;
+
+export class PurgeHistory {
+  readonly #parts: PurgeHistoryParts;
+  /** Up to this version the store's floor may stand for purges that are not in the log. */
+  readonly #inheritedMax = new Float64Array(SLOT_COUNT);
+  /** The newest asynchronous write that this node coordinated: it may be acknowledged without a majority. */
+  readonly #asyncMax = new Float64Array(SLOT_COUNT);
+
+  /** @param isLoaded Whether the store holds a snapshot */
+  constructor(parts: PurgeHistoryParts, isLoaded: boolean) {
+    this.#parts = parts;
+    const { store } = parts;
+    for (let slot = 0 as Slot; isLoaded && slot < SLOT_COUNT; slot++)
+      this.#inheritedMax[slot] = Math.max(store.floor(slot), store.newest(slot));
+  }
+
+  /** The store has purged a version. A copy of a slot that this node has no part in yet concerns no peer. */
+  purged(purged: HashedVersion): void {
+    const { log, slots, peers } = this.#parts;
+    const { slot } = purged;
+    if (!slots.isEntitled(slot) && !slots.isWarming(slot)) return;
+    const others = peers.of(slot);
+    if (others.length > 0) log.add(purged, others);
+  }
+
+  /** A source of this node's copy of the slot has purged up to that version. */
+  inherit(slot: Slot, version: number): void {
+    this.#parts.store.raiseFloor(slot, version);
+    this.#inheritedMax[slot] = Math.max(this.#inheritedMax[slot]!, version);
+  }
+
+  inheritedFloor(slot: Slot): number {
+    return Math.min(this.#parts.store.floor(slot), this.#inheritedMax[slot]!);
+  }
+
+  wroteAsync(slot: Slot, version: number): void {
+    this.#asyncMax[slot] = Math.max(this.#asyncMax[slot]!, version);
+  }
+
+  /** Why this node, which is or was an in-sync replica of the slot, lacks the version. */
+  causeOf(slot: Slot, question: AbsenceQuestion): AbsenceCause {
+    const { store, slots, peers } = this.#parts;
+    const { key, version } = question;
+    const held = store.head(slot, key);
+    if (!slots.isEntitled(slot) || (held !== undefined && compareVersions(held, question) > 0))
+      return "retry";
+    if (held !== undefined || version > store.floor(slot)) return "aboveFloor";
+    // A holder that is sent no notices has confirmed nothing.
+    const others = peers.of(slot);
+    const holders =
+      version <= this.inheritedFloor(slot) ? [] : question.holders.filter((id) => others.includes(id));
+    return this.loggedCauseOf(slot, { ...question, holders });
+  }
+
+  /** The same by the log alone, for a node that is copying the slot: its sources answer for older purges. */
+  loggedCauseOf(slot: Slot, question: AbsenceQuestion): AbsenceCause {
+    const { log, store } = this.#parts;
+    const { key, version, isUnevictable, holders, askedAt } = question;
+    const mayBeAsync = version < this.#asyncMax[slot]!;
+    const purged = log.newestOf(slot, store.hashOf(key));
+    const order = purged === undefined ? -1 : compareVersions(purged, question);
+    // An unevictable version was purged because it expired here, and this node's clock may be wrong.
+    if (order === 0 && !isUnevictable) return "gone";
+    if (order >= 0) return order > 0 && mayBeAsync ? "gone" : "superseded";
+    const hasConfirmed = (holder: MemberId) => log.unconfirmedFloor(holder, slot) < version;
+    if (holders.some(hasConfirmed)) return log.covers(askedAt) ? "missed" : "retry";
+    return mayBeAsync && !isUnevictable ? "gone" : "unsure";
+  }
+}

@@ -1,0 +1,119 @@
+// Purge notices: each replica tells the others which versions it has purged, in batches, until they confirm.
+//
+// A receiver that holds the same version evicts it, so a key is evicted on all of its replicas or on none. A
+// receiver that holds an older value disputes the notice and has the key repaired by a quorum read; the
+// notice is repeated until the value is gone or replaced.
+
+import type { MemberId, Slot } from "../../base/ids.ts";
+import { PURGES } from "../capabilities.ts";
+import type { Now } from "../machine.ts";
+import type { PurgeAck, Purged } from "../messages/purges.ts";
+import type { ClusterView } from "../replication/cluster-view.ts";
+import type { Outbox } from "../replication/outbox.ts";
+import type { SlotStates } from "../replication/slot-states.ts";
+import type { Store } from "../store/store.ts";
+import { PACKED_ITEMS_MAX, packVersions, unpackVersions } from "./packed-keys.ts";
+import type { PurgeLog } from "./purge-log.ts";
+
+/** A batch that is not confirmed, and a notice that is disputed, are sent again after this. */
+const RESEND_MS = 500;
+
+export interface PurgeNoticesParts {
+  readonly log: PurgeLog;
+  readonly store: Store;
+  readonly view: ClusterView;
+  readonly slots: SlotStates;
+  readonly outbox: Outbox;
+  readonly nextId: () => number;
+  /** This node's value of the key may be stale. */
+  suspect(key: string): void;
+  /** The member has lost notices of the slot, and has to compare it. */
+  mayBeStale(member: MemberId, slot: Slot, now: Now): void;
+}
+
+/** One batch is in flight to a peer at a time. */
+interface Channel {
+  /** The number in the log from which on nothing was sent. */
+  next: number;
+  inFlight: { readonly id: number; readonly numbers: readonly number[]; readonly sentMs: number } | undefined;
+  /** The first notice that was disputed since the last resend, and when. */
+  disputed: { readonly number: number; readonly atMs: number } | undefined;
+}
+
+/** Both ends of the exchange. Bounded by the members of two rings. */
+export class PurgeNotices {
+  readonly #parts: PurgeNoticesParts;
+  readonly #channels = new Map<MemberId, Channel>();
+
+  constructor(parts: PurgeNoticesParts) {
+    this.#parts = parts;
+  }
+
+  /** Sends what is due. To be called every few tens of milliseconds. */
+  tick(now: Now): void {
+    const { log, view, mayBeStale } = this.#parts;
+    if (log.end === 1) return;
+    for (const [peer, slots] of log.takeOverflowed()) for (const slot of slots) mayBeStale(peer, slot, now);
+    if (!view.canAll(PURGES)) return;
+    const formers = view.isSettled ? [] : (view.previousRing?.members ?? []);
+    for (const { id } of [...(view.ring?.members ?? []), ...formers])
+      if (id !== view.self && view.isUsable(id)) this.#send(id, now);
+  }
+
+  ringChanged(): void {
+    const { log, view } = this.#parts;
+    const isPeer = (member: MemberId) =>
+      view.ring?.has(member) === true || view.previousRing?.has(member) === true;
+    log.retainPeers(isPeer);
+    for (const member of this.#channels.keys()) if (!isPeer(member)) this.#channels.delete(member);
+  }
+
+  #send(peer: MemberId, now: Now): void {
+    const { log, outbox, nextId } = this.#parts;
+    const channel = this.#channels.get(peer) ?? { next: 1, inFlight: undefined, disputed: undefined };
+    this.#channels.set(peer, channel);
+    const { inFlight, disputed } = channel;
+    if (inFlight !== undefined && now.monoMs - inFlight.sentMs < RESEND_MS) return;
+    if (inFlight !== undefined) channel.next = inFlight.numbers[0]!; // no batch is empty
+    const numbers = log.unconfirmed(peer, { from: channel.next, countMax: PACKED_ITEMS_MAX });
+    const isCaughtUp = numbers.length < PACKED_ITEMS_MAX;
+    channel.next = isCaughtUp ? log.end : numbers.at(-1)! + 1;
+    channel.inFlight = numbers.length === 0 ? undefined : { id: nextId(), numbers, sentMs: now.monoMs };
+    if (isCaughtUp && disputed !== undefined && now.monoMs - disputed.atMs >= RESEND_MS) {
+      channel.next = disputed.number;
+      channel.disputed = undefined;
+    }
+    if (channel.inFlight === undefined) return;
+    const versions = packVersions(numbers.map((number) => log.at(number)));
+    outbox.peer(peer, { kind: "purged", id: channel.inFlight.id, versions });
+  }
+
+  acknowledged(from: MemberId, { id, disputed }: PurgeAck, now: Now): void {
+    const channel = this.#channels.get(from);
+    if (channel?.inFlight?.id !== id) return;
+    const { numbers } = channel.inFlight;
+    const isDisputed = new Set(disputed);
+    channel.inFlight = undefined;
+    for (const [index, number] of numbers.entries()) {
+      if (!isDisputed.has(index)) this.#parts.log.confirm(from, number, now.monoMs);
+      else if (number < (channel.disputed?.number ?? Number.POSITIVE_INFINITY))
+        channel.disputed = { number, atMs: now.monoMs };
+    }
+    if (numbers.length === PACKED_ITEMS_MAX) this.#send(from, now);
+  }
+
+  received(from: MemberId, { id, versions }: Purged): void {
+    const { store, slots, outbox, suspect } = this.#parts;
+    const disputed: number[] = [];
+    for (const [index, purged] of unpackVersions(versions).entries()) {
+      const result = store.applyPurge(purged, id === 0);
+      // Having confirmed, this node must not take an older version that is still in flight.
+      if (result.status === "absent" && !slots.isForeign(purged.slot))
+        store.raiseFloor(purged.slot, purged.version);
+      if (result.status !== "disputed") continue;
+      disputed.push(index);
+      suspect(result.key);
+    }
+    if (id !== 0) outbox.peer(from, { kind: "purgeAck", id, disputed });
+  }
+}

@@ -1,0 +1,34 @@
+// The other members that hold a slot: its replicas, and until a ring change has settled its former replicas
+// too, because new replicas still copy from them.
+
+import type { MemberId, Slot } from "../../base/ids.ts";
+import type { ClusterView } from "../replication/cluster-view.ts";
+import { rememberByLists } from "../ring/list-pairs.ts";
+import type { Ring } from "../ring/ring.ts";
+
+const NONE: readonly MemberId[] = Object.freeze([]);
+
+/** Slots with the same peers share one array. */
+export class SlotPeers {
+  readonly #view: ClusterView;
+  #ring: Ring | undefined;
+  #join: (list: readonly MemberId[], former: readonly MemberId[]) => readonly MemberId[] = () => NONE;
+
+  constructor(view: ClusterView) {
+    this.#view = view;
+  }
+
+  /** Without this node, and without repeats. Empty while there is no ring. */
+  of(slot: Slot): readonly MemberId[] {
+    const { ring, previousRing, isSettled, self } = this.#view;
+    if (ring === undefined) return NONE;
+    if (ring !== this.#ring) {
+      this.#ring = ring;
+      this.#join = rememberByLists((list, former) =>
+        [...new Set([...list, ...former])].filter((id) => id !== self),
+      );
+    }
+    const former = isSettled || previousRing === undefined ? NONE : previousRing.preferenceList(slot);
+    return this.#join(ring.preferenceList(slot), former);
+  }
+}

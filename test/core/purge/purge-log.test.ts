@@ -1,0 +1,60 @@
+import { describe, expect, test } from "vitest";
+import type { MemberId, Slot } from "../../../src/base/ids.ts";
+import { PurgeLog } from "../../../src/core/purge/purge-log.ts";
+
+const [B, C] = ["b", "c"] as MemberId[] as [MemberId, MemberId];
+const SLOT = 7 as Slot;
+const ALL = { from: 1, countMax: 100 };
+const CAPACITY = 65_536;
+
+const purged = (version: number, hash = 1, slot = SLOT) => ({ slot, hash, version, origin: 0 });
+
+/** Pushes everything before out of the log. */
+function overflow(log: PurgeLog): void {
+  for (let count = 0; count < CAPACITY; count++) log.add(purged(1, 0, 0 as Slot), []);
+}
+
+describe("PurgeLog", () => {
+  test("keeps a version for each peer until that peer confirms it", () => {
+    const log = new PurgeLog();
+    log.add(purged(10), [B, C]);
+    log.add(purged(11), [C]);
+
+    log.confirm(C, 1, 0);
+
+    expect(log.unconfirmed(B, ALL)).toEqual([1]);
+    expect(log.unconfirmed(C, ALL)).toEqual([2]);
+  });
+
+  test("knows the newest version of a key, and nothing of other keys and slots", () => {
+    const log = new PurgeLog();
+    for (const each of [purged(12), purged(10), purged(99, 2), purged(98, 1, 8 as Slot)]) log.add(each, [B]);
+
+    expect(log.newestOf(SLOT, 1)?.version).toBe(12);
+    expect(log.newestOf(SLOT, 3)).toBeUndefined();
+  });
+
+  test("raises the floor of only the peers that have not confirmed a version that it drops", () => {
+    const log = new PurgeLog();
+    log.add(purged(10), [B, C]);
+    log.confirm(B, 1, 500);
+
+    overflow(log);
+
+    expect(log.newestOf(SLOT, 1)).toBeUndefined();
+    expect([log.unconfirmedFloor(B, SLOT), log.unconfirmedFloor(C, SLOT)]).toEqual([0, 10]);
+    expect(log.takeOverflowed()).toEqual(new Map([[C, new Set([SLOT])]]));
+    expect(log.takeOverflowed().size).toBe(0);
+  });
+
+  test("does not cover a moment before the confirmation of a version that it has dropped", () => {
+    const log = new PurgeLog();
+    log.add(purged(10), [B]);
+    log.confirm(B, 1, 500);
+    expect(log.covers(400)).toBe(true);
+
+    overflow(log);
+
+    expect([log.covers(400), log.covers(501)]).toEqual([false, true]);
+  });
+});

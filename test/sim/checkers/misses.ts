@@ -1,0 +1,87 @@
+// Every miss of an acknowledged key has a cause: a delete, or a value that expired or that some replica
+// evicted for want of room, and that no acknowledged write had replaced when the read began. What a replica
+// forgot about other keys is no cause.
+
+import { describeRecorded, type Recorded } from "../history.ts";
+import { Violation } from "../violation.ts";
+import type { World } from "../world.ts";
+
+/** How far the cluster's clocks may be ahead when a value expires. */
+const EXPIRY_ALLOWANCE_MS = 1_000;
+
+interface Eviction {
+  readonly value: string;
+  readonly atMs: number;
+}
+
+/** By key: the values that stores have evicted for want of room. */
+export class EvictedValues {
+  readonly #byKey = new Map<string, Eviction[]>();
+
+  add(key: string, eviction: Eviction): void {
+    const evictions = this.#byKey.get(key) ?? [];
+    evictions.push(eviction);
+    this.#byKey.set(key, evictions);
+  }
+
+  of(key: string): readonly Eviction[] {
+    return this.#byKey.get(key) ?? [];
+  }
+}
+
+/**
+ * The operations of one key without the misses that an eviction explains: the checkers of registers know only
+ * deletes.
+ *
+ * @param isBound Whether a read must see every acknowledged write
+ * @throws {Violation} at the first such read that misses without a cause
+ */
+export function withoutEvictedMisses(
+  world: World,
+  operations: readonly Recorded[],
+  isBound: (read: Recorded) => boolean,
+): Recorded[] {
+  const writes = operations.filter(
+    ({ operation, type, outcome }) =>
+      type !== "fail" &&
+      (operation.f === "set" ? outcome !== false : ["delete", "clear"].includes(operation.f)),
+  );
+  return operations.filter((read) => {
+    if (read.operation.f !== "get" || read.type !== "ok" || read.value !== undefined) return true;
+    const last = lastAcknowledged(writes, read);
+    const current = writes.filter((write) => write.callMs <= read.returnMs && !isReplaced(write, last));
+    if (current.some((write) => wasEvicted(world, write, read))) return false;
+    if (last === undefined || !isBound(read) || current.some((write) => leavesNothing(world, write, read)))
+      return true;
+    const text = `${describeRecorded(read)}\nalthough nothing deleted, expired or evicted ${describeRecorded(last)}`;
+    throw new Violation("every miss has a cause", text);
+  });
+}
+
+/** Of the quorum writes that were acknowledged before the read began, the one that began last. */
+function lastAcknowledged(writes: readonly Recorded[], read: Recorded): Recorded | undefined {
+  return writes.findLast(
+    ({ operation, type, returnMs }) =>
+      type === "ok" && returnMs < read.callMs && "write" in operation && operation.write !== "async",
+  );
+}
+
+function isReplaced(write: Recorded, last: Recorded | undefined): boolean {
+  return last !== undefined && write !== last && write.type === "ok" && write.returnMs <= last.callMs;
+}
+
+function wasEvicted(world: World, { operation }: Recorded, read: Recorded): boolean {
+  if (operation.f !== "set") return false;
+  return world.evicted
+    .of(operation.key)
+    .some(({ value, atMs }) => value === operation.value && atMs <= read.returnMs);
+}
+
+function leavesNothing(world: World, write: Recorded, read: Recorded): boolean {
+  const { operation } = write;
+  if (operation.f !== "set") return true;
+  if (operation.ttlMs === 0) return false;
+  const isClockWrong =
+    world.isClockLate(write) || [...world.nodes.values()].some(({ loop }) => loop.clock.wasOff);
+  return isClockWrong || write.callMs + operation.ttlMs - EXPIRY_ALLOWANCE_MS <= read.returnMs;
+}

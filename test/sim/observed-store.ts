@@ -1,0 +1,68 @@
+// A node's store with an onlooker: tells which values it evicts for want of room. What a store removes
+// because another replica said so is not among them, and so has to be explained by an eviction somewhere
+// else.
+
+import type { Hashes } from "../../src/base/hash.ts";
+import type { Slot } from "../../src/base/ids.ts";
+import { SegmentStore, type SegmentStoreOptions } from "../../src/core/store/segment-store.ts";
+import {
+  type HashedVersion,
+  type PurgeResult,
+  type StoreWatch,
+  watchBoth,
+} from "../../src/core/store/store.ts";
+import { bareValue, isBound } from "../../src/core/terms.ts";
+import { isFiller } from "./full-load.ts";
+import { Violation } from "./violation.ts";
+
+export interface StoreObserver {
+  readonly watch: StoreWatch;
+
+  evicted(key: string, value: string): void;
+}
+
+export class ObservedStore extends SegmentStore {
+  readonly #told: { isTold: boolean };
+
+  constructor(options: SegmentStoreOptions, hashes: Hashes, { watch, evicted }: StoreObserver) {
+    const told = { isTold: false };
+    const decoder = new TextDecoder();
+    const held = new Map<string, { readonly text: string; readonly isBound: boolean }>();
+    let evictions = 0;
+    const onlooker: StoreWatch = {
+      watches: () => true,
+      changed(_slot, entry) {
+        if (!isFiller(entry.key))
+          held.set(entry.key, { text: decoder.decode(bareValue(entry).value), isBound: isBound(entry) });
+      },
+      gone: (_slot, key) => {
+        // Values that expire are gone too, and are not counted.
+        const isEvicted = this.stats().evictionsTotal > evictions;
+        evictions += Number(isEvicted);
+        const value = held.get(key);
+        if (value === undefined || !isEvicted || told.isTold) return;
+        if (value.isBound) throw new Violation("pinned entries and locks are never evicted", key);
+        evicted(key, value.text);
+      },
+      cleared: () => {},
+    };
+    super(options, hashes, watchBoth(watch, onlooker));
+    this.#told = told;
+  }
+
+  override applyPurge(purged: HashedVersion, isFinal: boolean): PurgeResult {
+    return this.#whileTold(() => super.applyPurge(purged, isFinal));
+  }
+
+  override discard(slot: Slot, key: string): void {
+    this.#whileTold(() => super.discard(slot, key));
+  }
+
+  #whileTold<T>(run: () => T): T {
+    const { isTold } = this.#told;
+    this.#told.isTold = true;
+    const result = run();
+    this.#told.isTold = isTold;
+    return result;
+  }
+}

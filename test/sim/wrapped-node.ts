@@ -1,0 +1,39 @@
+// The base of mutants of a node.
+
+import type { Effect, Input, Now } from "../../src/core/machine.ts";
+import type { NodeCoreOptions } from "../../src/core/options.ts";
+import type { NodeMachine, NodePorts } from "./node-process.ts";
+import { createCoreNode } from "./subjects.ts";
+
+/** Passes everything through to a real node; variants override what they break. */
+export class WrappedNode implements NodeMachine {
+  protected readonly core: NodeMachine;
+
+  constructor(options: NodeCoreOptions, ports: NodePorts, now: Now) {
+    this.core = createCoreNode(options, ports, now);
+  }
+
+  get genesisId(): string {
+    return this.core.genesisId;
+  }
+
+  get lineage() {
+    return this.core.lineage;
+  }
+
+  deadline(): number {
+    return this.core.deadline();
+  }
+
+  status(now: Now) {
+    return this.core.status(now);
+  }
+
+  safety(askedMs: number, now: Now) {
+    return this.core.safety?.(askedMs, now);
+  }
+
+  step(input: Input, now: Now): readonly Effect[] {
+    return this.core.step(input, now);
+  }
+}
