@@ -17,6 +17,8 @@ const STORE_BYTES = 256 * 1024;
 /** A store's memory is written once in some five seconds. */
 const FILLER_BYTES = 3_000;
 const FILLER_PAUSE_MS_MAX = 80;
+/** Scenarios that wait for minutes go on at a tenth of that pace, or a seed would take minutes too. */
+const FAST_MS = 60_000;
 /** Written at the start: enough to fill the stores of five nodes. */
 const FIRST_FILLERS = 140;
 /** Long keys, so that few tombstones overflow their share. */
@@ -30,8 +32,14 @@ export function drawsFullStores(seed: number): boolean {
   return seed % 2 === 0;
 }
 
-export function fullStoreOf(seed: number): { readonly bytesMax: number; readonly tombstoneShare: number } {
-  return { bytesMax: STORE_BYTES, tombstoneShare: prngFor(seed, "full stores").pick([0.05, 0.01])! };
+/** In a third of the seeds some nodes have far more memory: their queues do not turn when the others' do. */
+export function fullStoreOf(
+  seed: number,
+  host: string,
+): { readonly bytesMax: number; readonly tombstoneShare: number } {
+  const isLarge = seed % 3 === 0 && prngFor(seed, `memory of ${host}`).chance(0.4);
+  const tombstoneShare = prngFor(seed, "full stores").pick([0.05, 0.01])!;
+  return { bytesMax: STORE_BYTES * (isLarge ? 32 : 1), tombstoneShare };
 }
 
 /** They are in no history. */
@@ -84,7 +92,7 @@ export class FullLoad extends Callers {
   }
 
   #fill(): void {
-    this.later(FILLER_PAUSE_MS_MAX, () => {
+    this.later(FILLER_PAUSE_MS_MAX * (this.world.nowMs < FAST_MS ? 1 : 10), () => {
       this.#writeFiller();
       const key = this.#fillerKey().padEnd(EXPIRING_KEY_BYTES, "k");
       this.call(this.#client, { ...SET, key, value: "1", ttlMs: 50 + this.chance.below(300) }, () => {});

@@ -102,14 +102,15 @@ export const PURGE_MUTANTS: readonly Control[] = [
       isFull: true,
       createNode: dropping("used"),
     },
-    scenario: "calm",
+    scenario: "eviction",
     catches: ["a key in use is not evicted"],
   },
   {
     name: "silent-aging",
-    title: "a replica does not say when it is about to evict a key, so only the key's first read is reported",
+    title:
+      "a replica does not say when it is about to evict a key, so one with more memory stops reporting its reads",
     overrides: { isFull: true, createNode: dropping("idle") },
-    scenario: "crash",
+    scenario: "eviction",
     catches: ["a key in use is not evicted"],
   },
   {

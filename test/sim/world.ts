@@ -543,7 +543,9 @@ export class World implements NodeObserver {
   }
 
   #createStore(watch: StoreWatch, node: NodeProcess): Store {
-    const usual = this.isFull ? fullStoreOf(this.seed) : { bytesMax: 64 * 1024 * 1024, tombstoneShare: 0.05 };
+    const usual = this.isFull
+      ? fullStoreOf(this.seed, node.host)
+      : { bytesMax: 64 * 1024 * 1024, tombstoneShare: 0.05 };
     const { storeBytesMax: bytesMax = usual.bytesMax, tombstoneShare = usual.tombstoneShare } = this.#options;
     const { hashes, Store = ObservedStore } = this.#options;
     // Small segments, so that records cross their ends and are moved all the time; the smallest where a store

@@ -37,6 +37,8 @@ const RECORD_COST = 256;
  * records, about a millisecond.
  */
 const COST_PER_USE = 2 ** 20;
+/** After so many segments in one step it evicts: cleaning gains nothing where records fill segments badly. */
+const CLEANINGS_MAX = 4;
 
 /** A value goes: told while its record is still there. */
 export type OnEvicted = (ref: number) => void;
@@ -61,7 +63,7 @@ export class Reclaimer {
       readonly pool: SegmentPool;
       /** Removes a tombstone before its time and raises the floor. */
       readonly dropTombstone: (ref: number) => void;
-      /** A value was given another turn, and has no use left. */
+      /** A value was given another turn, and has at most one use left. */
       readonly onIdle: (ref: number) => void;
     },
     onEvicted: OnEvicted,
@@ -82,12 +84,11 @@ export class Reclaimer {
   /** Works until so many segments are free. Returns false when that cannot be had. */
   free(segments: number): boolean {
     let cost = 0;
-    let rounds = (USES_MAX + 2) * (this.#pool.inUse + segments);
-    while (this.#pool.freeCount < segments) {
-      if (rounds-- <= 0) return false;
-      const usesEvicted = Math.floor(cost / COST_PER_USE);
-      if (!this.#hasVictim() && !this.#choose(usesEvicted > 0)) return false;
-      cost += this.#empty(Number.POSITIVE_INFINITY, usesEvicted);
+    const roundsMax = CLEANINGS_MAX + (USES_MAX + 2) * (this.#pool.inUse + segments);
+    for (let round = 0; this.#pool.freeCount < segments; round++) {
+      if (round >= roundsMax) return false;
+      if (!this.#hasVictim() && !this.#choose(round >= CLEANINGS_MAX)) return false;
+      cost += this.#empty(Number.POSITIVE_INFINITY, Math.floor(cost / COST_PER_USE));
     }
     return true;
   }
@@ -102,9 +103,9 @@ export class Reclaimer {
   }
 
   /** Picks the next segment to empty. */
-  #choose(isHard: boolean): boolean {
+  #choose(mustEvict: boolean): boolean {
     return (
-      (!isHard && this.#maybeClean(GAIN_MIN)) ||
+      (!mustEvict && this.#maybeClean(GAIN_MIN)) ||
       this.#maybeEvict() ||
       this.#maybeClean(0.01) ||
       this.#maybeDropTombstones()
@@ -205,7 +206,7 @@ export class Reclaimer {
     const moved = this.#holdings.move(ref, MAIN, undefined);
     if (isChunk) return;
     setUsesAt(log.wordsOf(moved), log.wordOf(moved), uses - 1);
-    if (uses === 1) this.#onIdle(moved);
+    if (uses <= 2) this.#onIdle(moved);
   }
 
   /** Without a free segment to receive it, a record cannot be kept. */

@@ -6,6 +6,7 @@ import { calm } from "./calm.ts";
 import { clockOffset, clockOfPair } from "./clocks.ts";
 import { asyncCrash, behind, crash, fullRestart, heldLocks, rollingCrash } from "./crashes.ts";
 import { deaths } from "./deaths.ts";
+import { eviction } from "./eviction.ts";
 import { formation } from "./formation.ts";
 import { gray } from "./gray.ts";
 import { joinAndLeave, twin } from "./membership.ts";
@@ -20,6 +21,7 @@ import { warm, warmTransfers } from "./warm.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
+  eviction,
   deaths,
   formation,
   partition,

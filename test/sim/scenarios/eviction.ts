@@ -1,0 +1,17 @@
+// A full cache without faults, for long enough that the eviction queues turn many times.
+
+import { finish } from "../judge.ts";
+import type { Scenario } from "../run-seed.ts";
+
+export const eviction: Scenario = {
+  name: "eviction",
+  title: "Three full nodes, at times of unequal memory, evict for a minute: no key that is in use goes.",
+  run(make) {
+    const world = make({ isFull: true });
+    world.bootCluster(3);
+    world.startClient("c1");
+    world.startWorkload({ name: "w", callers: 2, keys: 8, pauseMs: 200 });
+    world.run(55_000);
+    finish(world, { isReadOneCurrent: true });
+  },
+};
