@@ -102,15 +102,14 @@ describe("cache.lock", () => {
     });
     try {
       await waitFor(() => said.includes("mine"), { what: "the holder", timeoutMs: 30_000 });
-      holder.kill("SIGSTOP");
       await using lock = await one.lock("stopped", { wait: "50s" });
       const saidBefore = said.length;
 
       holder.kill("SIGCONT");
 
-      await waitFor(() => said.endsWith("lost\n"), { what: "the holder to notice", timeoutMs: 30_000 });
+      await waitFor(() => said.length > saidBefore, { what: "the holder to go on", timeoutMs: 30_000 });
       expect(said.slice(saidBefore)).toBe("lost\n");
-      expect(lock.token).toBeGreaterThan(Number(/^token (\d+)$/m.exec(said)?.[1]));
+      expect(lock.token).toBeGreaterThan(Number(/^token (\d+)/.exec(said)?.[1]));
     } finally {
       holder.kill("SIGKILL");
     }

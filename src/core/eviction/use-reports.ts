@@ -5,9 +5,8 @@
 //
 // 1. A read that raises the entry's use count is reported, so the replicas' counts rise together. Once the
 //    count is at its maximum of 3 and the entry is marked as reported, further reads are not.
-// 2. When eviction lowers an entry's use count to 1 or 0, the replica tells its peers that the entry is
-//    *idle*. They clear the mark, so the next read is reported again. It has two turns of the main queue to
-//    come: one turn can be very short, when nearly all entries are in use.
+// 2. When eviction lowers an entry's use count to 0, the replica tells its peers that the entry is *idle*.
+//    They clear the mark, so the next read is reported again. It has a whole turn of the main queue to come.
 // 3. When a link was down, reports may have been lost: all marks are cleared.
 // 4. A replica that copies a slot is told the use counts of its entries.
 

@@ -63,7 +63,7 @@ export class Reclaimer {
       readonly pool: SegmentPool;
       /** Removes a tombstone before its time and raises the floor. */
       readonly dropTombstone: (ref: number) => void;
-      /** A value was given another turn, and has at most one use left. */
+      /** A value was given another turn, and has no use left. */
       readonly onIdle: (ref: number) => void;
     },
     onEvicted: OnEvicted,
@@ -75,10 +75,11 @@ export class Reclaimer {
     this.#onEvicted = onEvicted;
   }
 
-  /** Works until about `cost` bytes' worth is done, or nothing is left to do. */
-  work(cost: number): void {
+  /** Works until about `cost` bytes' worth is done, `freeGoal` segments are free, or nothing is left. */
+  work(cost: number, { freeGoal = Number.POSITIVE_INFINITY } = {}): void {
     let rest = cost;
-    while (rest > 0 && (this.#hasVictim() || this.#choose(false))) rest -= this.#empty(rest, 0);
+    while (rest > 0 && this.#pool.freeCount < freeGoal && (this.#hasVictim() || this.#choose(false)))
+      rest -= this.#empty(rest, 0);
   }
 
   /** Works until so many segments are free. Returns false when that cannot be had. */
@@ -206,7 +207,7 @@ export class Reclaimer {
     const moved = this.#holdings.move(ref, MAIN, undefined);
     if (isChunk) return;
     setUsesAt(log.wordsOf(moved), log.wordOf(moved), uses - 1);
-    if (uses <= 2) this.#onIdle(moved);
+    if (uses === 1) this.#onIdle(moved);
   }
 
   /** Without a free segment to receive it, a record cannot be kept. */

@@ -504,10 +504,10 @@ export class SegmentStore implements Store {
     this.#sweeper.sweep(wallMs, budget);
     if (budget > 0) {
       this.#largeWanted *= LARGE_DECAY;
-      if (this.#isShort()) this.#reclaimer.work(budget * RECLAIM_PER_UNIT);
+      this.#reclaimer.work(budget * RECLAIM_PER_UNIT, { freeGoal: this.#sweepGoal() });
       this.#pool.maybeRelease(Math.ceil(this.#pool.countMax * IDLE_SHARE));
     }
-    return this.#isShort() ? wallMs : this.#sweeper.nextDueMs();
+    return this.#pool.freeCount < this.#sweepGoal() ? wallMs : this.#sweeper.nextDueMs();
   }
 
   reserve(bytes: number): boolean {
@@ -537,9 +537,9 @@ export class SegmentStore implements Store {
     return this.#log.killed;
   }
 
-  /** Fewer segments are free than the next writes may need. */
-  #isShort(): boolean {
-    return this.#pool.freeCount < Math.max(this.#freeWanted, this.#largeWanted);
+  /** The free segments that the next writes may need. */
+  #sweepGoal(): number {
+    return Math.max(this.#freeWanted, this.#largeWanted);
   }
 
   /**

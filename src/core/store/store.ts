@@ -59,7 +59,7 @@ export interface StoreListener {
   purged(purged: HashedVersion): void;
   /** A read raised an entry's use count, or was the first since {@link Store.reportNextRead}. */
   used(slot: Slot, hash: number): void;
-  /** An entry is in the main queue with a use count of 0 or 1: unless it is used, it is soon evicted. */
+  /** An entry is in the main queue with a use count of 0: it is evicted unless it is used before its turn. */
   idle(slot: Slot, hash: number): void;
 }
 

@@ -441,6 +441,17 @@ describe("SegmentStore", () => {
     expect(fill()).toBeGreaterThan(5);
   });
 
+  test("evicts no more in a sweep than the next writes need, however large its budget", () => {
+    const store = new SegmentStore({ bytesMax: 256 * 1024 }, TEST_HASHES);
+    for (let version = 1; version <= 200; version++)
+      store.merge(SLOT, value(`k${version}`, version, { value: new Uint8Array(3_000) }), T0);
+    const { entries } = store.stats();
+
+    store.sweep(T0, 2_000);
+
+    expect(store.stats().entries).toBeGreaterThan(0.85 * entries);
+  });
+
   test("refuses what is too large for the memory that there is, and evicts nothing for it", () => {
     const options = { bytesMax: 10 * ARENA_BYTES, segmentBytes: 512 };
     const store = new SegmentStore(options, TEST_HASHES, undefined, new Giver(ARENA_BYTES).give);
