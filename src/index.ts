@@ -27,8 +27,8 @@ export {
 } from "./client/cache.ts";
 export type { ReadFrom } from "./client/client-machine.ts";
 export type { CacheStats } from "./client/load/load-stats.ts";
-export type { LoadContext } from "./client/load/loader.ts";
 export { type LoadOptions, loaded } from "./client/load/options.ts";
+export type { LoadContext } from "./client/load/ports.ts";
 export type { Election, Leader } from "./client/locks/election.ts";
 export type { Lock } from "./client/locks/lock.ts";
 export type { CacheOptions, ClientSecret, ConnectTarget } from "./client/options.ts";

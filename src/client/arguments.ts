@@ -156,7 +156,7 @@ export const OPTION_NAMES = {
   delete: [...WRITE_NAMES, "ifVersion"],
   increment: [...WRITE_NAMES, "ttl", "pinned"],
   setMany: [...WRITE_NAMES, ...KEEP_NAMES],
-  getOrSet: [...CALL_NAMES, ...KEEP_NAMES, "loadTimeout", "emptyFor", "near"],
+  getOrSet: [...CALL_NAMES, ...KEEP_NAMES, "loadTimeout", "emptyFor", "near", "onError"],
   keys: [...CALL_NAMES, "prefix"],
   transactionSet: KEEP_NAMES,
   transactionIncrement: ["ttl", "pinned"],

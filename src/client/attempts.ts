@@ -317,12 +317,11 @@ export function isDependent(request: CallRequest): boolean {
 }
 
 function waitsForOthers(request: CallRequest): boolean {
-  return (request.kind === "await" || request.kind === "claim") && request.waitMs > 0;
+  return (request.kind === "queue" || request.kind === "claim") && request.waitMs > 0;
 }
 
 /** What the node takes beside its own work: it may wait for what another client does. */
 function waitingMs(request: CallRequest): number {
-  if (request.kind === "await") return request.waitMs + MARK_MS;
-  if (request.kind === "claim") return request.waitMs + MARK_MS;
+  if (request.kind === "queue" || request.kind === "claim") return request.waitMs + MARK_MS;
   return request.kind === "write" && request.change.type === "commit" ? COMMIT_MS : 0;
 }

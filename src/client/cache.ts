@@ -2,7 +2,6 @@
 // driver, and turns replies into values; everything that is hard (routing, failover, deadlines) is in
 // `client-core.ts`.
 
-import { randomUUID } from "node:crypto";
 import type { Applied } from "../base/errors.ts";
 import { CacheError } from "../base/errors.ts";
 import { slotOfKey } from "../base/hash.ts";
@@ -13,7 +12,8 @@ import type { Want } from "../core/messages/requests.ts";
 import type { Change, Outcome } from "../core/messages/values.ts";
 import { freshUntil, hasTerms, isPinned, tagsOf } from "../core/terms.ts";
 import { loadHashes } from "../io/hashes.ts";
-import { nextTurn } from "../io/timers.ts";
+import { unlessAborted } from "../io/shared-signal.ts";
+import { nextTurn, sleep } from "../io/timers.ts";
 import { RULES_MAX } from "../wire/limits.ts";
 import { type Caller, checkMany, listablePrefixes } from "./access.ts";
 import {
@@ -47,16 +47,18 @@ import {
 import { tellOfCalls } from "./call-news.ts";
 import type { CallReply, CallRequest, GetOptions } from "./client-machine.ts";
 import type { Dial } from "./connections.ts";
-import { type CallLimits, ClientDriver, closedError } from "./driver.ts";
-import { encodeKept } from "./load/encode.ts";
+import { type CallLimits, ClientDriver, closedError, withApplied } from "./driver.ts";
+import { invalidate } from "./invalidate.ts";
+import { KeyQueues } from "./key-queues.ts";
+import { counterTerms, encodeKept } from "./load/encode.ts";
 import type { CacheStats } from "./load/load-stats.ts";
-import type { LoadContext } from "./load/loader.ts";
 import { checkTags, type KeepPlan, type LoadOptions, resolveKeep, resolveLoad } from "./load/options.ts";
+import type { LoadContext } from "./load/ports.ts";
 import { ReadThrough } from "./load/read-through.ts";
 import { Election } from "./locks/election.ts";
-import { type AskOfLock, type Lock, takeLock } from "./locks/lock.ts";
+import type { Lock } from "./locks/lock.ts";
+import { Locks } from "./locks/locks.ts";
 import { resolveCandidate, resolveLock } from "./locks/options.ts";
-import { askOfLock } from "./locks/ports.ts";
 import { clearAll, readMany, writeMany } from "./many.ts";
 import type { ManyLimits } from "./many-calls.ts";
 import { type CacheOptions, type ConnectTarget, resolveClientOptions } from "./options.ts";
@@ -64,7 +66,6 @@ import { deleteOf, type ReadThenWritePorts, setKeepingTtl, take } from "./read-t
 import { scanKeys, sweepSlots } from "./sweep.ts";
 import { type RunPorts, runTransaction } from "./transactions/run.ts";
 import type { Transaction } from "./transactions/transaction.ts";
-import { decodeValue } from "./values.ts";
 import { decodedValue, OutcomeWaiter, outcomeIn, SingleWaiter, ValueWaiter, type Waiter } from "./waiters.ts";
 
 type SetChange = Extract<Change, { type: "set" }>;
@@ -85,7 +86,14 @@ const NOT_FOUND: GetReply = Object.freeze({
 interface View {
   readonly prefix: string;
   readonly keep: KeepPlan;
-  readonly source: ReadThrough | undefined;
+  readonly shared: Shared;
+}
+
+/** What a cache and its views have in common beside their driver. */
+interface Shared {
+  readonly source: ReadThrough;
+  readonly locks: Locks;
+  readonly transactions: KeyQueues;
 }
 
 /** A value with what the cluster knows of it. */
@@ -166,8 +174,8 @@ export async function connect(target: string | ConnectTarget, options: CacheOpti
 export async function connectWith(target: unknown, options: unknown = {}, dial?: Dial): Promise<Cache> {
   const resolved = resolveClientOptions(target, options);
   const driver = new ClientDriver(resolved, await loadHashes(), dial);
-  const ready = driver.ready(resolved.connectTimeoutMs);
-  if (resolved.isLazy || (await ready)) return new Cache(driver);
+  if (resolved.isLazy) driver.connectBehind();
+  if (resolved.isLazy || (await driver.ready(resolved.connectTimeoutMs))) return new Cache(driver);
   const error = driver.connectError();
   await driver.close();
   throw error;
@@ -204,16 +212,22 @@ export class Cache {
   readonly #prefix: string;
   readonly #keep: KeepPlan;
   readonly #source: ReadThrough;
+  readonly #shared: Shared;
+  /** The tags of the counters that it creates. */
+  readonly #counterTerms: Uint8Array | undefined;
 
   /** Use {@link connect}, or {@link Cache.view}. */
-  constructor(
-    driver: ClientDriver,
-    view: View = { prefix: "", keep: driver.options.keep, source: undefined },
-  ) {
+  constructor(driver: ClientDriver, view?: View) {
     this.#driver = driver;
-    this.#prefix = view.prefix;
-    this.#keep = view.keep;
-    this.#source = view.source ?? new ReadThrough(driver);
+    this.#prefix = view?.prefix ?? "";
+    this.#keep = view?.keep ?? driver.options.keep;
+    this.#counterTerms = counterTerms(this.#keep, driver.hashes);
+    this.#shared = view?.shared ?? {
+      source: new ReadThrough(driver),
+      locks: new Locks(driver),
+      transactions: new KeyQueues(),
+    };
+    this.#source = this.#shared.source;
     this.#plainGet = this.#getOptions("value", {});
   }
 
@@ -233,7 +247,7 @@ export class Cache {
     }
     // No async function: it would be a second promise, and two turns of the queue, for every call.
     return new Promise<T | undefined>((resolve, reject) => {
-      const waiter = new ValueWaiter(resolve as (value: unknown) => void, reject, this.#source.stats);
+      const waiter = new ValueWaiter(resolve as (value: unknown) => void, reject, this.#source);
       this.#startRead(key, "value", options, waiter, reject);
     });
   }
@@ -250,7 +264,7 @@ export class Cache {
   async getEntry<T = unknown>(key: string, options?: ReadOptions): Promise<CacheEntry<T> | undefined> {
     const reply = await this.#read(key, "entry", options);
     if (!reply.found) return undefined;
-    const value = decodeValue(reply.format, reply.value) as T;
+    const value = this.#source.decode(reply.format, reply.value) as T;
     const expiresAt = freshUntil(reply);
     const tags = tagsIn(reply);
     return {
@@ -277,9 +291,9 @@ export class Cache {
 
   /**
    * Stores a value: anything that msgpack can carry, with Map, Set, Date, BigInt, typed arrays and
-   * `undefined` within objects. Texts and byte arrays come back as they were (a Buffer as a Uint8Array),
-   * objects of classes as plain ones, errors with their own properties and without their stack. The value is
-   * copied at once.
+   * `undefined` within objects. Texts and byte arrays come back as they were (a Buffer as a Uint8Array,
+   * unless option `buffers`), objects of classes as plain ones, errors with their own properties and without
+   * their stack. The value is copied at once.
    *
    * @param options Options, or just the ttl.
    * @returns `true` if stored, `false` if the condition did not hold
@@ -315,7 +329,7 @@ export class Cache {
   /**
    * The value under a key, loaded and kept where the cache does not have it: once in the whole cluster,
    * however many callers ask. Where the cache gives no answer the value is loaded all the same, and no error
-   * is thrown because of it.
+   * is thrown because of it. Each caller gets its own copy, as `get` would return it, also on a miss.
    *
    * What is not fresh any more is answered at once for as long as `staleFor` says, while one caller renews
    * it. A value that was written, deleted or invalidated since the load began is never replaced by what was
@@ -343,7 +357,11 @@ export class Cache {
     const run = async (context: LoadContext<unknown>) =>
       plan.complete(await load({ ...context, key } as LoadContext<T>));
     const { loadTimeoutMs } = plan;
-    const asked = { key: name, timeoutMs: this.#timeoutOf(given), loadTimeoutMs, load: run };
+    const onError = (error: unknown): void => {
+      // There is no caller left to tell when the handler fails.
+      new Promise((resolve) => resolve(given.onError?.(error, { key }))).catch(() => undefined);
+    };
+    const asked = { key: name, timeoutMs: this.#timeoutOf(given), loadTimeoutMs, load: run, onError };
     const limits = { signal: given.signal, isNear: given.near !== false };
     return (await this.#source.get(asked, limits)) as T;
   }
@@ -363,14 +381,8 @@ export class Cache {
     if (this.#driver.isClosed) await this.#refuse("no");
     const hashes = list.map((tag) => this.#driver.hashes.hash32(tag));
     const limits = this.#limits(given);
-    for (let at = 0; at < hashes.length; at += RULES_MAX) {
-      const request = {
-        kind: "invalidateAll",
-        tags: hashes.slice(at, at + RULES_MAX),
-        prefixes: [],
-      } as const;
-      await this.#driver.call(request, limits);
-    }
+    for (let at = 0; at < hashes.length; at += RULES_MAX)
+      await invalidate(this.#driver, { tags: hashes.slice(at, at + RULES_MAX), prefixes: [] }, limits);
   }
 
   /**
@@ -387,7 +399,7 @@ export class Cache {
     const name = this.#prefix + checkPrefix(prefix);
     if (name === this.#prefix) throw invalidArgument("prefix", "at least one character", prefix);
     const keep = resolveKeep(checkOptions<KeepOptions & CallOptions>(defaults, KEEP_NAMES), this.#keep);
-    return new Cache(this.#driver, { prefix: checkPrefix(name), keep, source: this.#source });
+    return new Cache(this.#driver, { prefix: checkPrefix(name), keep, shared: this.#shared });
   }
 
   /**
@@ -429,7 +441,7 @@ export class Cache {
     const name = this.#nameOf(key);
     const given = checkOptions<WriteOptions>(options, OPTION_NAMES.write);
     const taken = await take(this.#readThenWrite(name, given));
-    return taken && (decodedValue(taken) as T);
+    return taken && (decodedValue(taken, this.#source.decode) as T);
   }
 
   /**
@@ -465,13 +477,21 @@ export class Cache {
       const amount = checkIncrement(by);
       const given = checkTtlOptions<IncrementOptions>(options, OPTION_NAMES.increment);
       const change = this.#incrementChange(amount, given);
+      const orUntagged = (error: unknown): void => {
+        const { terms, ...untagged } = change;
+        // While a cluster is upgraded, it tags no counters.
+        const isUnsupported = error instanceof CacheError && error.code === "ERR_UNSUPPORTED";
+        if (terms !== undefined && isUnsupported)
+          resolve(this.#write(name, untagged, given) as Promise<number>);
+        else reject(error);
+      };
+      const done = (outcome: Outcome): void => resolve(Number(outcome));
       if (given.signal !== undefined) {
-        resolve(this.#write(name, change, given) as Promise<number>);
+        this.#write(name, change, given).then(done, orUntagged);
         return;
       }
       const request = this.#writeRequest(name, change, given);
-      const waiter = new OutcomeWaiter((outcome) => resolve(Number(outcome)), reject);
-      this.#driver.gatherIncrement(request, this.#timeoutOf(given), waiter);
+      this.#driver.gatherIncrement(request, this.#timeoutOf(given), new OutcomeWaiter(done, orUntagged));
     });
   }
 
@@ -488,10 +508,9 @@ export class Cache {
    */
   async lock(name: string, options?: LockOptions): Promise<Lock> {
     const given = checkOptions<LockOptions>(options, OPTION_NAMES.lock);
-    const { waitMs, leaseMs } = resolveLock(given);
-    const { wallMs } = this.#driver;
-    const plan = { name, id: randomUUID(), waitMs, leaseMs, signal: given.signal, as: "", wallMs };
-    return takeLock(this.#askOfLock(name, given.timeout), plan);
+    const plan = { ...resolveLock(given), name, key: this.#lockKey(name), as: "", signal: given.signal };
+    if (this.#driver.isClosed) await this.#refuse("no");
+    return this.#shared.locks.take({ ...plan, timeoutMs: this.#timeoutOf(given) });
   }
 
   /**
@@ -505,9 +524,16 @@ export class Cache {
    */
   election(name: string, options?: ElectionOptions): Election {
     const given = checkOptions<ElectionOptions & CallOptions>(options, OPTION_NAMES.election);
-    const { leaseMs } = resolveLock(given);
-    const { wallMs } = this.#driver;
-    return new Election(this.#askOfLock(name), { name, leaseMs, as: resolveCandidate(given.as), wallMs });
+    const plan = {
+      ...resolveLock({ lease: given.lease, wait: Number.POSITIVE_INFINITY }),
+      name,
+      key: this.#lockKey(name),
+      as: resolveCandidate(given.as),
+      timeoutMs: this.#driver.options.timeoutMs,
+    };
+    const { locks } = this.#shared;
+    const take = (signal: AbortSignal | undefined) => locks.take({ ...plan, signal });
+    return new Election({ ask: locks.askOf(plan), take, wallMs: this.#driver.wallMs });
   }
 
   /**
@@ -532,17 +558,22 @@ export class Cache {
     const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
     if (this.#driver.isClosed) await this.#refuse("no");
     const read = { want: "entry", read: "quorum", readFrom: "first" } as const;
+    const call = (request: CallRequest) =>
+      this.#driver.call(request, { ...this.#limits(given), isPart: true });
     const ports: RunPorts = {
       nameOf: (key) => this.#nameOf(key),
-      read: (key) =>
-        this.#driver.call({ kind: "get", key, ...read }, this.#limits(given)) as Promise<GetReply>,
+      read: (key) => call({ kind: "get", key, ...read }) as Promise<GetReply>,
+      decode: this.#source.decode,
       setChange: (value, keep) => this.#unconditional(value, resolveKeep(keep, this.#keep)),
       incrementChange: (by, keep) => this.#incrementChange(by, keep),
       wallMs: this.#driver.wallMs,
       commit: async (record, items) =>
-        (await this.#write(record, { type: "commit", items }, { ...given, write: "quorum" })) === true,
+        outcomeIn(await call(this.#writeRequest(record, { type: "commit", items }, { write: "quorum" }))) ===
+        true,
+      bytesMax: () => this.#driver.core.view.valueBytesMax,
+      queues: this.#shared.transactions,
     };
-    return runTransaction(ports, run, given.signal);
+    return this.#driver.inFlight.track(runTransaction(ports, run, given.signal));
   }
 
   /**
@@ -559,8 +590,9 @@ export class Cache {
     const list = this.#namesOf(keys);
     const given = checkOptions<ReadOptions>(options, OPTION_NAMES.read);
     if (this.#driver.isClosed) await this.#refuse();
+    if (this.#driver.firstAttempt !== undefined) await this.#awaitFirstAttempt(given);
     checkMany(this.#caller(), "read", list);
-    if (this.#isExpected()) return list.map(() => undefined);
+    if (this.#isUnconnected()) return list.map(() => undefined);
     const get = this.#getOptions("value", given);
     const near = this.#isNear(get, given) ? this.#driver.near : undefined;
     const found = list.map((key) => near?.get(key));
@@ -570,7 +602,7 @@ export class Cache {
     const replies = found.map((reply) => reply ?? read[next++]!);
     const { stats } = this.#source;
     for (const { found } of replies) stats.read(found);
-    return replies.map((reply) => decodedValue(reply) as T | undefined);
+    return replies.map((reply) => decodedValue(reply, this.#source.decode) as T | undefined);
   }
 
   /**
@@ -626,7 +658,7 @@ export class Cache {
 
   /**
    * All keys, in no particular order, a page at a time. Keys that come or go meanwhile may or may not be
-   * among them; a key that stays is, and may come twice while nodes are missing. `timeout` is for each page.
+   * among them; a key that stays comes once. `timeout` is for each page.
    *
    * @example
    * ```ts
@@ -666,8 +698,7 @@ export class Cache {
     if (this.#prefix === "") {
       await clearAll(this.#driver, this.#manyLimits(given));
     } else {
-      const request = { kind: "invalidateAll", tags: [], prefixes: [this.#prefix] } as const;
-      await this.#driver.call(request, this.#limits(given));
+      await invalidate(this.#driver, { tags: [], prefixes: [this.#prefix] }, this.#limits(given));
     }
   }
 
@@ -740,9 +771,9 @@ export class Cache {
   }
 
   /**
-   * Lets the calls under way end (each has its deadline), then closes the connections. New calls fail with
-   * ERR_CLOSED from now on. Idempotent: joins a close in progress. Of a view it closes nothing: the cache
-   * that it is a view of goes on.
+   * Releases its locks and lets the calls in flight end, then closes the connections. Loads, renewals and
+   * transactions get five seconds. New calls fail with ERR_CLOSED from now on. Idempotent: joins a close in
+   * progress. Of a view it closes nothing: the cache that it is a view of goes on.
    *
    * @example
    * ```ts
@@ -779,10 +810,20 @@ export class Cache {
   ): void {
     const name = this.#nameOf(key);
     const given = checkOptions<ReadOptions>(options, OPTION_NAMES.read);
+    if (this.#driver.firstAttempt !== undefined && !this.#driver.isClosed) {
+      const startMs = this.#driver.nowMs();
+      const read = (): void => {
+        const timeout = Math.max(1, this.#timeoutOf(given) - (this.#driver.nowMs() - startMs));
+        if (this.#driver.firstAttempt !== undefined) waiter.settle(NOT_FOUND);
+        else this.#startRead(key, want, { ...given, timeout }, waiter, reject);
+      };
+      this.#awaitFirstAttempt(given).then(read).catch(reject);
+      return;
+    }
     const isPlain = options === undefined && want === "value";
     const get = isPlain ? this.#plainGet : this.#getOptions(want, given);
     const near = this.#isNear(get, given) ? this.#driver.near?.get(name) : undefined;
-    if (near !== undefined || this.#isExpected()) {
+    if (near !== undefined || this.#isUnconnected()) {
       waiter.settle(near ?? NOT_FOUND);
       return;
     }
@@ -811,18 +852,15 @@ export class Cache {
     };
   }
 
-  #askOfLock(name: unknown, timeout?: number): AskOfLock {
+  #lockKey(name: unknown): string {
     checkKey(name);
-    const key = this.#nameOf(`lock:${name}`);
-    return askOfLock(key, this.#driver.hashes, (request) =>
-      this.#driver.call(request, this.#limits({ timeout })),
-    );
+    return this.#nameOf(`lock:${name}`);
   }
 
   /** The value that this process read a moment ago; `undefined` for none. */
   #near(key: string): Promise<unknown> | undefined {
     try {
-      const value = this.#driver.near?.value(this.#prefix + key);
+      const value = this.#driver.near?.value(this.#prefix + key, this.#source.decode);
       if (value === undefined) return undefined;
       this.#source.stats.read(true);
       return Promise.resolve(value);
@@ -843,13 +881,30 @@ export class Cache {
     return { want, read: given.read ?? options.read, readFrom: given.readFrom ?? options.readFrom };
   }
 
-  /** Whether a lazy client has not found its cluster yet. */
-  #isExpected(): boolean {
-    return this.#driver.options.isLazy && this.#driver.core.view.ring === undefined && !this.#driver.isClosed;
+  /** Waits for a lazy client's first attempt to connect, within the call's timeout. */
+  async #awaitFirstAttempt(given: CallOptions): Promise<void> {
+    const ended = new AbortController();
+    const timeout = sleep(this.#timeoutOf(given), ended.signal);
+    await unlessAborted(Promise.race([this.#driver.firstAttempt, timeout]), given.signal).finally(() =>
+      ended.abort(),
+    );
+  }
+
+  /**
+   * Whether a lazy client has not found its cluster yet.
+   *
+   * @throws {CacheError} ERR_UNAUTHORIZED when the nodes refuse it
+   */
+  #isUnconnected(applied?: Applied): boolean {
+    const { options, core, isClosed } = this.#driver;
+    if (!options.isLazy || core.view.ring !== undefined || isClosed) return false;
+    const refusal = this.#driver.refusal();
+    if (refusal !== undefined) throw withApplied(refusal, applied);
+    return true;
   }
 
   #writeRequest<C extends Change>(key: string, change: C, given: WriteOptions) {
-    if (this.#isExpected()) {
+    if (this.#driver.firstAttempt === undefined && this.#isUnconnected("no")) {
       const message = "No node of the cluster has been reached yet";
       throw new CacheError("ERR_UNREACHABLE", message, { applied: "no" });
     }
@@ -864,7 +919,8 @@ export class Cache {
 
   #incrementChange(by: number, { ttl, pinned }: IncrementOptions): Extract<Change, { type: "increment" }> {
     const keep = resolveKeep({ ttl, pinned }, this.#keep);
-    const change = { type: "increment", by, ttlMs: keep.ttlMs } as const;
+    const terms = this.#counterTerms;
+    const change = { type: "increment", by, ttlMs: keep.ttlMs, ...(terms && { terms }) } as const;
     return keep.isPinned ? { ...change, isPinned: true } : change;
   }
 

@@ -9,11 +9,19 @@ import type { Alarmed } from "../base/alarms.ts";
 import { type Applied, CacheError, cacheErrorWithoutStack } from "../base/errors.ts";
 import { slotOfKey } from "../base/hash.ts";
 import type { Slot } from "../base/ids.ts";
-import { FOLLOW, LOADS, PURGES, TRANSACTIONS, TURNS } from "../core/capabilities.ts";
+import {
+  FOLLOW,
+  INVALIDATE_UP_TO,
+  LOADS,
+  LOCK_QUEUES,
+  PURGES,
+  TRANSACTIONS,
+  TURNS,
+} from "../core/capabilities.ts";
 import { isPinning } from "../core/eviction/pinned-growth.ts";
 import type { ClientReply, Failure } from "../core/messages/replies.ts";
 import type { ClientRequest } from "../core/messages/requests.ts";
-import type { ReadMode, ReadScope } from "../core/messages/values.ts";
+import { isTaggedIncrement, type ReadMode, type ReadScope } from "../core/messages/values.ts";
 import { changeBytes } from "../core/replication/decide.ts";
 import { hasTerms } from "../core/terms.ts";
 import type { List } from "./call-queue.ts";
@@ -244,6 +252,7 @@ const WRITES: ReadonlySet<CallRequest["kind"]> = new Set([
   "command",
   "release",
   "invalidateAll",
+  "invalidateUpTo",
 ]);
 
 /** What a node has to be able to do to be sent the request; `undefined` for what every node can. */
@@ -257,11 +266,13 @@ export function capabilityOf(request: CallRequest): string | undefined {
       return FOLLOW;
     case "use":
       return PURGES;
-    case "await":
-      return TURNS;
+    case "queue":
+      return LOCK_QUEUES;
+    case "invalidateUpTo":
+      return INVALIDATE_UP_TO;
     case "write": {
       const { change } = request;
-      if (isPinning(change)) return PURGES;
+      if (isPinning(change) || isTaggedIncrement(change)) return PURGES;
       if (change.type === "commit") return TRANSACTIONS;
       if (change.type === "set" && change.wantsVersion) return TURNS;
       const isValue = change.type === "set" || change.type === "put";
@@ -344,7 +355,8 @@ export function buildRequest(
     case "command":
       return { kind: "command", id, command: request.command, member: request.member };
     case "claim":
-    case "await":
+    case "queue":
+    case "invalidateUpTo":
     case "invalidateAll":
       return { id, notAfter, ...request };
     case "use":
@@ -369,7 +381,8 @@ const REPLY_KINDS = {
   command: "commanded",
   follow: "followed",
   claim: "claimed",
-  await: "awaited",
+  queue: "queued",
+  invalidateUpTo: "written",
   release: "cleared",
   invalidateAll: "cleared",
   use: "cleared",

@@ -12,15 +12,17 @@ import type {
   CountReply,
   FollowReply,
   GetReply,
+  QueueReply,
   ScanReply,
   WriteReply,
 } from "../core/messages/replies.ts";
 import type {
-  AwaitRequest,
   ClaimRequest,
   ClientRequest,
   FollowRequest,
   InvalidateRequest,
+  InvalidateUpToRequest,
+  QueueRequest,
   ReleaseRequest,
   UseRequest,
   Want,
@@ -64,7 +66,8 @@ export type CallRequest =
   | { readonly kind: "clear"; readonly slots: readonly Slot[] }
   /** As in `core/messages/requests.ts`; they need nodes that know them. */
   | ({ readonly kind: "claim" } & Pick<ClaimRequest, "key" | "isEarly" | "waitMs">)
-  | ({ readonly kind: "await" } & Pick<AwaitRequest, "key" | "tag" | "waitMs">)
+  | Omit<QueueRequest, "id" | "notAfter">
+  | Omit<InvalidateUpToRequest, "id" | "notAfter">
   | ({ readonly kind: "release"; readonly target: string } & Omit<ReleaseRequest, "kind" | "id">)
   | ({ readonly kind: "invalidateAll" } & Pick<InvalidateRequest, "tags" | "prefixes">)
   | ({ readonly kind: "follow"; readonly target: string } & Omit<FollowRequest, "kind" | "id">)
@@ -86,6 +89,7 @@ export type CallReply =
   | CountReply
   | CommandReply
   | FollowReply
+  | QueueReply
   | AwaitReply
   | Claimed;
 

@@ -19,10 +19,11 @@ import { Clockwork } from "../io/clockwork.ts";
 import { dialLink } from "../io/link.ts";
 import { shareSignal } from "../io/shared-signal.ts";
 import { clearTimeout, queueMicrotask, setImmediate, setTimeout } from "../io/timers.ts";
-import { storyOf } from "./call.ts";
 import { ClientCore } from "./client-core.ts";
 import type { CallReply, CallRequest, ClientEffect, ClientInput, GetOptions } from "./client-machine.ts";
 import { Connections, type Dial } from "./connections.ts";
+import { connectError, hasFailedOnce, isHopeless } from "./first-contact.ts";
+import { InFlight } from "./in-flight.ts";
 import { type IncrementRequest, Increments } from "./increments.ts";
 import { Follower } from "./near/follower.ts";
 import { NearCache, type NearOptions } from "./near/near-cache.ts";
@@ -64,6 +65,11 @@ export class ClientDriver {
   /** Values that were read a moment ago; `undefined` unless it was asked for. */
   readonly near: NearCache | undefined;
   #follower: Follower | undefined;
+  /** Loads and transactions; their requests are parts (`isPart`). */
+  readonly inFlight = new InFlight();
+  readonly #closeTasks: (() => Promise<unknown>)[] = [];
+  #firstAttempt: Promise<void> | undefined;
+  #hasWarned = false;
   readonly #connections: Connections;
   readonly #waiters = new NumberMap<Waiter>();
   readonly #inputs: ClientInput[] = [];
@@ -156,13 +162,40 @@ export class ClientDriver {
       timer = setTimeout(() => resolve(false), timeoutMs);
       this.#onChange = () => {
         if (this.core.view.ring !== undefined && this.core.connected.length > 0) resolve(true);
-        else if (this.#isHopeless()) resolve(false);
+        else if (this.#isOver || isHopeless(this.core)) resolve(false);
+        else if (this.options.isLazy && hasFailedOnce(this.core)) resolve(false);
       };
       this.feed({ kind: "tick" });
     });
     clearTimeout(timer);
     this.#onChange = undefined;
     return isReady;
+  }
+
+  /** Begins to connect for a lazy client. */
+  connectBehind(): void {
+    this.#firstAttempt = this.ready(this.options.connectTimeoutMs).then(() => {
+      this.#firstAttempt = undefined;
+      this.refusal();
+    });
+  }
+
+  /** Resolves when a lazy client's first attempt to connect has ended; `undefined` from then on. */
+  get firstAttempt(): Promise<void> | undefined {
+    return this.#firstAttempt;
+  }
+
+  /**
+   * ERR_UNAUTHORIZED where the nodes have refused this client from the start. The first time it is also a
+   * warning of the process: `getOrSet` goes on without the cache, and would hide it.
+   */
+  refusal(): CacheError | undefined {
+    if (this.#toldMs >= 0 || !this.core.failures.some(({ code }) => code === "ERR_UNAUTHORIZED"))
+      return undefined;
+    const error = this.connectError();
+    if (!this.#hasWarned) process.emitWarning(error.message, { type: "RingholdWarning", code: error.code });
+    this.#hasWarned = true;
+    return error;
   }
 
   /** When a node first told the ring, on the clock of {@link ClientDriver.nowMs}; minus infinity before. */
@@ -172,20 +205,7 @@ export class ClientDriver {
 
   /** Why {@link ClientDriver.ready} was false: names each seed and what it said. */
   connectError(): CacheError {
-    const waiting = this.core.connected.map((address) => ({
-      address,
-      code: "ERR_UNREACHABLE",
-      reason: "connected, but it is not part of a ring yet",
-    }));
-    const failures = [...waiting, ...this.core.failures];
-    const codes = failures.map(({ code }) => code);
-    const isRefused = codes.includes("ERR_UNAUTHORIZED");
-    const isForeign = codes.length > 0 && codes.every((code) => code === "ERR_PROTOCOL");
-    return new CacheError(
-      isRefused ? "ERR_UNAUTHORIZED" : isForeign ? "ERR_PROTOCOL" : "ERR_UNREACHABLE",
-      `Cannot connect to the cluster (${storyOf(failures)})`,
-      { details: { seeds: failures } },
-    );
+    return connectError(this.core);
   }
 
   /** Makes one call. Rejects with its error, or with the signal's reason. */
@@ -380,6 +400,11 @@ export class ClientDriver {
     };
   }
 
+  /** The task is run when `close` is called, which waits for it. Its calls are parts (`isPart`). */
+  beforeClose(task: () => Promise<unknown>): void {
+    this.#closeTasks.push(task);
+  }
+
   get isClosed(): boolean {
     return this.#closing !== undefined;
   }
@@ -392,6 +417,8 @@ export class ClientDriver {
 
   async #close(): Promise<void> {
     this.#endGathering();
+
+    await Promise.all(this.#closeTasks.map((task) => task()));
     if (this.#waiters.size > 0 || this.#held > 0) {
       await new Promise<void>((resolve) => {
         this.#onIdle = resolve;
@@ -400,6 +427,7 @@ export class ClientDriver {
     this.#isLeaving = true;
     this.feed({ kind: "close" });
     this.#isOver = true;
+    this.#onChange?.();
     this.#follower?.stop();
     this.#clockwork.stop();
     await this.#connections.gone();
@@ -461,9 +489,14 @@ export class ClientDriver {
     const waiter = this.#waiters.take(callId);
     if (waiter === undefined) return;
     if (!(result instanceof CacheError)) waiter.settle(result, address);
-    else if (callId >= this.#enteringId) this.#refuse(waiter, withRetryAfter(result));
-    else waiter.settle(withRetryAfter(result));
+    else if (callId >= this.#enteringId) this.#refuse(waiter, this.#explained(result));
+    else waiter.settle(this.#explained(result));
     this.#maybeIdle();
+  }
+
+  #explained(error: CacheError): CacheError {
+    const refusal = error.code === "ERR_UNREACHABLE" ? this.refusal() : undefined;
+    return refusal === undefined ? withRetryAfter(error) : withApplied(refusal, error.applied);
   }
 
   #maybeIdle(): void {
@@ -476,18 +509,6 @@ export class ClientDriver {
     const ownMs = this.#clockwork.ownMs(this.nowMs());
     if (replies.length === 1) this.feed({ kind: "message", address, message: replies[0]!, ownMs });
     else this.feed({ kind: "messages", address, messages: replies, ownMs });
-  }
-
-  // ---- connecting
-
-  /** Whether every seed has said that it will not have this client: trying again changes nothing. */
-  #isHopeless(): boolean {
-    const failures = this.core.failures;
-    return (
-      this.core.connected.length === 0 &&
-      failures.length > 0 &&
-      failures.every(({ code }) => code === "ERR_UNAUTHORIZED" || code === "ERR_PROTOCOL")
-    );
   }
 
   // ---- time
@@ -507,6 +528,12 @@ function withRetryAfter(error: CacheError): CacheError {
   if (code !== "ERR_OVERLOADED" || details.retryAfterMs !== undefined) return error;
   const more = { details: { ...details, retryAfterMs: RETRY_AFTER_MS }, cause };
   return cacheErrorWithoutStack(code, message, applied === undefined ? more : { ...more, applied });
+}
+
+/** The same error, saying that of a write. */
+export function withApplied(error: CacheError, applied: Applied | undefined): CacheError {
+  const { code, message, details } = error;
+  return applied === undefined ? error : new CacheError(code, message, { details, applied });
 }
 
 function isSameRead(a: GetOptions, b: GetOptions): boolean {

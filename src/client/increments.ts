@@ -73,6 +73,7 @@ class Group implements Waiter {
     const isAlike =
       change.ttlMs === own.ttlMs &&
       change.isPinned === own.isPinned &&
+      change.terms === own.terms &&
       write === ownWrite &&
       timeoutMs === this.#timeoutMs;
     // Fractions are rounded with each step; and where all go one way, none of them goes further than their

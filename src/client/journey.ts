@@ -294,7 +294,7 @@ export class Journey {
       this.#parts.attempts.end(attempt, now, out);
     } else if (isReplyTo(call.request, message)) {
       // What waits for other clients says nothing of the node.
-      const isWaiting = message.kind === "claimed" || message.kind === "awaited";
+      const isWaiting = message.kind === "claimed" || message.kind === "queued";
       if (call.target === "" && !isWaiting) link.answered(attempt.sentMs, now, this.#ownMs);
       if (message.kind === "got") link.answerBytes.sample(message.value.length);
       const result = message.kind === "claimed" ? { ...message, address: link.address } : message;
@@ -396,10 +396,8 @@ export class Journey {
     const failures = this.#links.failures.filter(
       ({ address }) => call.target === "" || address === call.target,
     );
-    if (this.#links.up.length === 0 && now.monoMs >= call.deadlineMs) {
-      this.#outage.prove();
+    if (this.#links.up.length === 0 && now.monoMs >= call.deadlineMs && this.#outage.prove())
       this.hastenWaiting();
-    }
     if (isCutOff) this.#settle(call, call.unreachable(failures), now, out);
     else if (call.refusedBy !== "" && !call.isUnanswered)
       this.#settle(call, call.overloaded(call.refusedBy, RETRY_AFTER_MS), now, out);

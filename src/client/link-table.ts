@@ -32,6 +32,8 @@ export interface LinkObserver {
 
 /** Addresses named in an error. */
 const FAILURES_MAX = 16;
+/** The reason given for an address whose first dial has not ended. */
+export const NO_ANSWER_YET = "not answered yet";
 /** Seeds that are dialled at a time. */
 const SEEDS_MAX = 64;
 /**
@@ -133,7 +135,7 @@ export class LinkTable {
     for (const link of this.#links.values()) {
       if (link.phase === "up" || (link.phase === "unused" && link.failure === undefined)) continue;
       if (failures.length === FAILURES_MAX) break;
-      const { reason, code } = link.failure ?? { reason: "not answered yet", code: "ERR_UNREACHABLE" };
+      const { reason, code } = link.failure ?? { reason: NO_ANSWER_YET, code: "ERR_UNREACHABLE" };
       failures.push({ address: link.address, reason, code });
     }
     return failures;

@@ -14,6 +14,8 @@ import type { KeepOptions, Ttl } from "./arguments.ts";
 import { READ_FROM, type ReadFrom } from "./client-machine.ts";
 import { type KeepPlan, NO_KEEP, resolveKeep } from "./load/options.ts";
 import type { NearOptions } from "./near/near-cache.ts";
+import { decodeWithBuffers } from "./value-buffers.ts";
+import { type Decode, decodeValue } from "./values.ts";
 
 /** How a client behaves. Everything has a default. */
 export interface CacheOptions extends KeepOptions {
@@ -62,10 +64,16 @@ export interface CacheOptions extends KeepOptions {
   readonly unref?: boolean | undefined;
   /**
    * Whether {@link connect} resolves at once and connects behind, so that a program starts although its cache
-   * has not. Until then calls fail, and `getOrSet` loads.
+   * has not. The first calls wait for the first attempt to connect. After that, until a node is found, reads
+   * miss, writes fail, and `getOrSet` loads.
    * @default false
    */
   readonly lazy?: boolean | undefined;
+  /**
+   * Whether bytes come back as a `Buffer`, also inside objects. Otherwise they are a plain `Uint8Array`.
+   * @default false
+   */
+  readonly buffers?: boolean | undefined;
   /**
    * Keeps what this process reads, and answers with it for a moment. `memory`: how much of it, 64 MiB unless
    * given. `staleFor`: how old an answer may be, a second unless given. `true` for both.
@@ -101,6 +109,7 @@ export interface ResolvedClientOptions {
   readonly cluster: string;
   readonly isUnref: boolean;
   readonly isLazy: boolean;
+  readonly decode: Decode;
   /** How values are kept unless a call says otherwise. */
   readonly keep: KeepPlan;
   readonly near: NearOptions | undefined;
@@ -125,6 +134,7 @@ const OPTION_NAMES = Object.keys({
   cluster: 0,
   unref: 0,
   lazy: 0,
+  buffers: 0,
   ttl: 0,
   staleFor: 0,
   tags: 0,
@@ -167,6 +177,7 @@ export function resolveClientOptions(target: unknown, options: unknown = {}): Re
     cluster: resolveCluster(given.cluster ?? "ringhold"),
     isUnref: boolean("unref", given.unref ?? false),
     isLazy: boolean("lazy", given.lazy ?? false),
+    decode: boolean("buffers", given.buffers ?? false) ? decodeWithBuffers : decodeValue,
     keep: resolveDefaults(given),
     near: resolveNear(given.near),
   });

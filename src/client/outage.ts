@@ -32,9 +32,11 @@ export class Outage {
     this.#nextDials = new RetryBudget(NEXT_DIALS, nowMs);
   }
 
-  /** A call has waited for its whole time in vain. */
-  prove(): void {
+  /** A call has waited for its whole time in vain. Returns whether it is the first of this outage. */
+  prove(): boolean {
+    const isFirst = this.#provenMs !== this.#links.awaySinceMs;
     this.#provenMs = this.#links.awaySinceMs;
+    return isFirst;
   }
 
   /** A call that may take so long begins to wait. Whatever could be dialled has been. */

@@ -4,14 +4,17 @@
 // What was acknowledged may be missing on one replica of three for a while. So a slot is asked of its first
 // replica, which knows whether it may answer alone (as for reads of mode `one`, and in touch with all the
 // others); where that one cannot be asked or may not, of N - W + 1 replicas that count, one of which has
-// whatever was acknowledged. Then a key may come twice. What was acknowledged since a cut that the first
-// replica has not noticed yet may be missed.
+// whatever was acknowledged. The walk leaves out the keys that come again. What was acknowledged since a cut
+// that the first replica has not noticed yet may be missed.
 
 import { batchesOf } from "../base/batches.ts";
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 import { sourcesNeeded } from "../core/replication/cluster-view.ts";
 import { SLOTS_MAX } from "../wire/limits.ts";
 import type { ClientCore } from "./client-core.ts";
+
+/** Keys that are remembered while their slots are asked of several nodes. Past it a key may come twice. */
+const SEEN_MAX = 1_000_000;
 
 /** Slots to be asked of one node. */
 export interface SlotBatch {
@@ -42,6 +45,8 @@ export class SlotWalk {
   #batches: (SlotBatch & { readonly isAlone: boolean })[];
   /** Of slots that several are asked about: who has been, or will be. */
   readonly #chosen = new Map<Slot, Set<string>>();
+  /** Keys of the slots that may be asked about again. */
+  readonly #seen = new Set<string>();
   #after = "";
 
   constructor(routing: SlotRouting) {
@@ -56,6 +61,15 @@ export class SlotWalk {
   get question(): SlotQuestion | undefined {
     const batch = this.#batches[0];
     return batch === undefined ? undefined : { ...batch, after: this.#after };
+  }
+
+  /** The keys of an answer that have not come before. To be called before {@link SlotWalk.answered}. */
+  unseen({ keys, slotsDone }: { readonly keys: readonly string[]; readonly slotsDone: number }): string[] {
+    const unseen = keys.filter((key) => !this.#seen.has(key));
+    // The slots of earlier answers are done, and no other node is asked about them.
+    if (this.#batches[0]?.isAlone === true && slotsDone > 0) this.#seen.clear();
+    for (const key of unseen) if (this.#seen.size < SEEN_MAX) this.#seen.add(key);
+    return unseen;
   }
 
   /** The first `slotsDone` slots of the question are done, and the next one up to the key `after`. */

@@ -103,8 +103,7 @@ export interface ScanOptions {
 }
 
 /**
- * All keys, a page at a time, in no particular order. A key that is there throughout is yielded at least
- * once.
+ * All keys, a page at a time, in no particular order. A key that is there throughout is yielded once.
  */
 export async function* scanKeys(
   driver: ClientDriver,
@@ -120,8 +119,9 @@ export async function* scanKeys(
     try {
       checkConnected(driver, question);
       const page = await scanPage(driver, question, { deadlineMs, options });
+      const keys = walk.unseen(page);
       walk.answered(page);
-      if (page.keys.length > 0) yield page.keys;
+      if (keys.length > 0) yield keys;
       // Whoever reads the keys may take their time.
       deadlineMs = driver.nowMs() + options.timeoutMs;
     } catch (error) {

@@ -23,6 +23,9 @@ export interface EncodedValue {
   readonly bytes: Uint8Array;
 }
 
+/** Turns stored bytes into a value: {@link decodeValue}, or `decodeWithBuffers`. */
+export type Decode = (format: ValueFormat, bytes: Uint8Array) => unknown;
+
 /** Stand-ins for what is packed as an extension. Private, so that no value of a user can be one. */
 class StandIn<T> {
   readonly subject: T;

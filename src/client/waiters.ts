@@ -4,7 +4,7 @@ import type { CacheError } from "../base/errors.ts";
 import type { Outcome } from "../core/messages/values.ts";
 import type { CallReply } from "./client-machine.ts";
 import type { LoadStats } from "./load/load-stats.ts";
-import { decodeValue } from "./values.ts";
+import type { Decode } from "./values.ts";
 
 /** How a call ended. */
 export type CallResult = CallReply | CacheError;
@@ -55,16 +55,22 @@ export class SingleWaiter implements Waiter {
   }
 }
 
+/** How a client counts and decodes what it reads. */
+export interface Reader {
+  readonly stats: LoadStats;
+  readonly decode: Decode;
+}
+
 /** The end of one `get` as a promise of its value. */
 export class ValueWaiter implements Waiter {
   readonly #resolve: (value: unknown) => void;
   readonly #reject: (error: unknown) => void;
-  readonly #stats: LoadStats;
+  readonly #reader: Reader;
 
-  constructor(resolve: (value: unknown) => void, reject: (error: unknown) => void, stats: LoadStats) {
+  constructor(resolve: (value: unknown) => void, reject: (error: unknown) => void, reader: Reader) {
     this.#resolve = resolve;
     this.#reject = reject;
-    this.#stats = stats;
+    this.#reader = reader;
   }
 
   settle(result: CallResult): void {
@@ -72,9 +78,9 @@ export class ValueWaiter implements Waiter {
       this.#reject(result);
       return;
     }
-    this.#stats.read(result.kind === "got" && result.found);
+    this.#reader.stats.read(result.kind === "got" && result.found);
     try {
-      this.#resolve(decodedValue(result));
+      this.#resolve(decodedValue(result, this.#reader.decode));
     } catch (error) {
       this.#reject(error);
     }
@@ -98,8 +104,8 @@ export class OutcomeWaiter implements Waiter {
 }
 
 /** The value that a reply to a `get` holds. @throws {CacheError} ERR_PROTOCOL when its bytes are no value */
-export function decodedValue(reply: CallReply): unknown {
-  return reply.kind === "got" && reply.found ? decodeValue(reply.format, reply.value) : undefined;
+export function decodedValue(reply: CallReply, decode: Decode): unknown {
+  return reply.kind === "got" && reply.found ? decode(reply.format, reply.value) : undefined;
 }
 
 export function outcomeIn(reply: CallReply): Outcome {

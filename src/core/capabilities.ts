@@ -38,11 +38,17 @@ export const DEPARTED = "departed";
 /** A client takes changes of the topology (`topology-news.ts`). */
 export const TOPOLOGY_NEWS = "topology-news";
 
-/** Purge notices, use reports and pinned entries (`purge/`, `eviction/`). */
+/** Purge notices, use reports, pinned entries and tagged counters (`purge/`, `eviction/`). */
 export const PURGES = "purges";
 
 /** Tells another node whether it is in sync (`node/safety-check.ts`). */
 export const SAFETY = "safety";
+
+/** Keeps wait queues for locks (`consensus/lock-queues.ts`). */
+export const LOCK_QUEUES = "lock-queues";
+
+/** Invalidates up to a version that the client names, so that a repeated request ends nothing more. */
+export const INVALIDATE_UP_TO = "invalidate-up-to";
 
 /** What needs every member of the ring. */
 export const CLUSTER_CAPABILITIES: readonly string[] = [LOADS, EXACT, TRANSACTIONS, PURGES];

@@ -16,6 +16,7 @@ import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Prng } from "../base/prng.ts";
 import { PURGES } from "./capabilities.ts";
 import { Acceptor } from "./consensus/acceptor.ts";
+import { LockQueues } from "./consensus/lock-queues.ts";
 import { ORIGIN_MAX } from "./consensus/prepared.ts";
 import { Promises } from "./consensus/promises.ts";
 import { Transactions } from "./consensus/transactions.ts";
@@ -122,6 +123,7 @@ export class NodeCore implements Machine<Input, Effect> {
   readonly #changes: ChangeLog | undefined;
   readonly #loads: Loads;
   readonly #turns: Turns;
+  readonly #lockQueues: LockQueues;
   readonly #news: InvalidationNews;
   readonly #peers: Peers;
   readonly #genesis: Genesis;
@@ -197,9 +199,12 @@ export class NodeCore implements Machine<Input, Effect> {
     const operations = new OperationTable(replication.operationsMax);
     const turns = new Turns(store, outbox);
     this.#turns = turns;
+    const lockQueues = new LockQueues(store, outbox);
+    this.#lockQueues = lockQueues;
     const onStored = (entry: Entry, at: Now) => {
       this.#loads.stored(entry.key, entry.version, at);
       turns.stored(entry);
+      lockQueues.stored(entry.key, at);
       if (isPrepared(entry)) transactions.prepared(entry, at);
       if (isPinned(entry)) quota.maybeReport(at);
     };
@@ -289,6 +294,7 @@ export class NodeCore implements Machine<Input, Effect> {
       outbox,
       loads,
       turns,
+      lockQueues,
       uses,
       changes,
     });
@@ -569,6 +575,7 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#callers.review(now);
     this.#loads.tick(now);
     this.#turns.tick(now);
+    this.#lockQueues.tick(now);
     this.#uses.tick();
     this.#notices.tick(now);
     this.#quota.maybeReport(now);

@@ -64,3 +64,10 @@ export function quickMs(): number {
 export function wallMs(): number {
   return readWall();
 }
+
+/** As {@link wallMs}, with fractions of a millisecond unless the clock was set since this process started. */
+export function preciseWallMs(): number {
+  const now = readNow();
+  const preciseMs = performance.timeOrigin + now.monoMs;
+  return Math.abs(preciseMs - now.wallMs) <= 2 ? preciseMs : now.wallMs;
+}

@@ -43,9 +43,11 @@ export function objectionTo(request: ClientRequest, access: Access): string | un
       return mayUseAllKeys(grants, "delete") ? undefined : denied(access, "delete all keys");
     case "claim":
     case "await":
+    case "queue":
     case "release":
       return onKey("read", request.key, access);
     case "invalidateAll":
+    case "invalidateUpTo":
       // Entries with a tag may be anywhere.
       if (request.tags.length > 0 && !mayUseAllKeys(grants, "delete"))
         return denied(access, "invalidate tags");

@@ -174,7 +174,9 @@ export class ClientLinks {
   /** What was asked, where the answer comes before the core returns. */
   #kindAtOnce(message: CountedReply, feeding: Feeding): RequestKind {
     if (message.kind === "failed") return this.#feedingKind;
-    if (message.kind !== "cleared") return REQUEST_OF[message.kind];
+    const isAmbiguous =
+      message.kind === "cleared" || (message.kind === "written" && this.#feedingKind === "invalidateAll");
+    if (!isAmbiguous) return REQUEST_OF[message.kind];
     feeding.kinds ??= new Map(
       feeding.requests.flatMap((request) => (request.kind === "ping" ? [] : [[request.id, kindOf(request)]])),
     );
@@ -338,9 +340,12 @@ const REQUEST_OF = {
   claimed: "claim",
   followed: "follow",
   awaited: "await",
+  queued: "await",
 } as const;
 
 function kindOf(request: ClientRequest): RequestKind {
   if (request.kind === "replicate") return "write";
+  if (request.kind === "queue") return "await";
+  if (request.kind === "invalidateUpTo") return "invalidateAll";
   return request.kind === "ping" ? "get" : request.kind;
 }

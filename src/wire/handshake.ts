@@ -35,7 +35,9 @@ import {
   DIRECT,
   EXACT,
   FOLLOW,
+  INVALIDATE_UP_TO,
   LOADS,
+  LOCK_QUEUES,
   PURGES,
   SAFETY,
   SNAPSHOTS,
@@ -45,6 +47,7 @@ import {
 } from "../core/capabilities.ts";
 import { isPinning } from "../core/eviction/pinned-growth.ts";
 import type { Message, Path } from "../core/messages/message.ts";
+import { isTaggedIncrement } from "../core/messages/values.ts";
 import { HASH_VERSION, ringParameters } from "../core/ring/ring.ts";
 import { packValue, unpackValue } from "./codec.ts";
 import {
@@ -122,6 +125,8 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   TOPOLOGY_NEWS,
   PURGES,
   SAFETY,
+  LOCK_QUEUES,
+  INVALIDATE_UP_TO,
 ]);
 
 /** What the receiver must have for the message to be sent to it; `undefined` for what every version knows. */
@@ -165,6 +170,11 @@ export function capabilityFor(message: Message): string | undefined {
     case "await":
     case "awaited":
       return TURNS;
+    case "queue":
+    case "queued":
+      return LOCK_QUEUES;
+    case "invalidateUpTo":
+      return INVALIDATE_UP_TO;
     case "confirm":
       return DIRECT;
     case "departed":
@@ -187,7 +197,7 @@ export function capabilityFor(message: Message): string | undefined {
       const { request } = message;
       if (request.kind !== "write") return undefined;
       const { change } = request;
-      if (isPinning(change)) return PURGES;
+      if (isPinning(change) || isTaggedIncrement(change)) return PURGES;
       if (change.type === "commit") return TRANSACTIONS;
       if (change.type === "set" && change.wantsVersion) return TURNS;
       const isOfDoors =

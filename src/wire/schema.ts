@@ -208,6 +208,14 @@ const REQUESTS: Schemas<ClientRequest> = {
     notAfter,
   }),
   await: schema("await", 90, { id, key, tag: uint32, waitMs: millis, notAfter }),
+  queue: schema("queue", 92, { id, key, tag: uint32, arrivedAt: millis, waitMs: millis, notAfter }),
+  invalidateUpTo: schema("invalidateUpTo", 57, {
+    id,
+    tags: list(uint32, RULES_MAX),
+    prefixes: list(keyPart, RULES_MAX),
+    version: count,
+    notAfter,
+  }),
   follow: schema("follow", 80, { id, ringId: ringIdOrNone, term: uint32, next: count }),
   replicate,
   confirm: schema("confirm", 95, { id, upTo: count, lacking: list(count, LACKING_MAX), namedBefore: count }),
@@ -262,6 +270,10 @@ const REPLIES: Schemas<ClientReply> = {
     version: count,
   }),
   awaited: schema("awaited", 91, { id, isTurn: bool, format, value: bytes, version: count }),
+  queued: schema("queued", 93, {
+    id,
+    status: oneOf<"free" | "first" | "behind">({ free: 0, first: 1, behind: 2 }),
+  }),
   followed: schema("followed", 81, {
     id,
     term: uint32,

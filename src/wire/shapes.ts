@@ -167,6 +167,13 @@ const changePut = struct<Omit<Extract<Change, { type: "put" }>, "type">>({
 });
 const changeIncrement = struct<{ by: number; ttlMs: number }>({ by: finite, ttlMs: millis });
 
+const changeTaggedIncrement = struct<{ by: number; ttlMs: number; isPinned: boolean; terms: Uint8Array }>({
+  by: finite,
+  ttlMs: millis,
+  isPinned: bool,
+  terms: bytes,
+});
+
 const transactionItems = list(
   struct<TransactionItem>({
     key,
@@ -188,6 +195,9 @@ export const change: Field<Change> = {
     if (value.type === "touch") return [2, changeTouch.pack(value)];
     if (value.type === "put") return [4, changePut.pack(value)];
     if (value.type === "commit") return [6, transactionItems.pack(value.items)];
+    const { terms } = value;
+    if (terms !== undefined)
+      return [9, changeTaggedIncrement.pack({ ...value, isPinned: value.isPinned === true, terms })];
     return [value.isPinned ? 8 : value.integersOnly ? 5 : 3, changeIncrement.pack(value)];
   },
   parse(raw) {
@@ -200,6 +210,10 @@ export const change: Field<Change> = {
     if (raw[0] === 5) return { type: "increment", ...changeIncrement.parse(raw[1]), integersOnly: true };
     if (raw[0] === 7) return { type: "set", ...changeSet.parse(raw[1]), wantsVersion: true };
     if (raw[0] === 8) return { type: "increment", ...changeIncrement.parse(raw[1]), isPinned: true };
+    if (raw[0] === 9) {
+      const { isPinned, ...rest } = changeTaggedIncrement.parse(raw[1]);
+      return { type: "increment", ...rest, ...(isPinned ? { isPinned } : {}) };
+    }
     if (raw[0] === 6) return { type: "commit", items: transactionItems.parse(raw[1]) };
     check(raw[0] === 1 && raw[1] === null, "a known change");
     return { type: "delete" };
@@ -208,6 +222,7 @@ export const change: Field<Change> = {
     if (value.type === "set") changeSet.weigh?.(value, cost);
     else if (value.type === "put") changePut.weigh?.(value, cost);
     else if (value.type === "commit") transactionItems.weigh?.(value.items, cost);
+    else if (value.type === "increment" && value.terms !== undefined) bytes.weigh?.(value.terms, cost);
     // The others are as small as any message's fields of fixed size.
   },
 };

@@ -78,7 +78,7 @@ test.each([
 });
 
 test.each([
-  { kind: "await", tag: 1, waitMs: 500 },
+  { kind: "queue", arrivedAt: 1, tag: 1, waitMs: 500 },
   { kind: "claim", isEarly: false, waitMs: 400 },
 ] as const)("ClientCore holds no call up for those that wait for other clients ($kind)", (waiting) => {
   const harness = Harness.connected({ nodes: 1, replicas: 1 });

@@ -1,5 +1,6 @@
 import fc from "fast-check";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { Alarms } from "../../src/base/alarms.ts";
 import type { RingId } from "../../src/base/ids.ts";
 import type { CallRequest } from "../../src/client/client-machine.ts";
 import { CLIENT_TIMING } from "../../src/client/timing.ts";
@@ -509,6 +510,19 @@ describe("ClientCore deadlines", () => {
 
     expect(Math.max(...waits)).toBeLessThanOrEqual(250);
     expect(waits.filter((ms) => ms > 1).length).toBeLessThanOrEqual(5);
+  });
+
+  test("ClientCore sets a few alarms for each call that expires in an outage, however many wait", () => {
+    const harness = Harness.connected();
+    for (const node of harness.nodes) harness.kill(node);
+    const set = vi.spyOn(Alarms.prototype, "set");
+    onTestFinished(() => set.mockRestore());
+
+    const callIds = Array.from({ length: 500 }, (_, index) => harness.get(`k${index}`, 20));
+    harness.advance(20);
+
+    expect(callIds.every((callId) => harness.settled.has(callId))).toBe(true);
+    expect(set.mock.calls.length).toBeLessThan(30 * callIds.length);
   });
 
   test("ClientCore lets a call outlast an outage that is shorter than its time", () => {

@@ -347,6 +347,10 @@ export function usualAnswer(request: Request): ClientReply {
       return { kind: "got", id, found: false, format: 0, value: new Uint8Array(0), version: 0, expiresAt: 0 };
     case "follow":
       return { kind: "followed", id, term: 0, next: 0, status: "lost", ageMs: 0, changed: [] };
+    case "queue":
+      return { kind: "queued", id, status: "free" };
+    case "invalidateUpTo":
+      return { kind: "written", id, outcome: 1 };
     case "await":
       return { kind: "awaited", id, isTurn: false, format: 0, value: new Uint8Array(0), version: 0 };
     case "write":

@@ -1,8 +1,10 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { CacheError } from "../../src/base/errors.ts";
 import type { CallReply, CallRequest, Claimed } from "../../src/client/client-machine.ts";
+import { InFlight } from "../../src/client/in-flight.ts";
 import { LoadStats } from "../../src/client/load/load-stats.ts";
-import { type LoadContext, type LoadedValue, Loader, type LoadPlan } from "../../src/client/load/loader.ts";
+import { Loader } from "../../src/client/load/loader.ts";
+import type { LoadContext, LoadedValue, LoadPlan } from "../../src/client/load/ports.ts";
 
 const NONE = {
   kind: "claimed",
@@ -42,19 +44,44 @@ describe("Loader", () => {
   let loads: LoadContext<unknown>[];
   /** Whether the node that gives rights keeps the key. */
   let isReplica: boolean;
-  let later: (() => void)[];
+  let timers: Set<{ readonly ms: number; readonly run: () => void }>;
+  /** How long a claim takes; as long as it waits unless set. */
+  let claimMs: number | undefined;
+  let errors: unknown[];
 
   const plan = (load: () => Promise<unknown>, over: Partial<LoadPlan & LoadedValue> = {}): LoadPlan => ({
     key: "k",
     timeoutMs: 30,
     loadTimeoutMs: 0,
+    onError: (error) => void errors.push(error),
     load: async (context) => {
       loads.push(context);
-      return { ttlMs: 100, staleMs: 0, isPinned: false, tags: [], emptyMs: 0, ...over, value: await load() };
+      return {
+        ttlMs: 100,
+        staleMs: 0,
+        isPinned: false,
+        tags: [],
+        emptyMs: 0,
+        isStorable: true,
+        ...over,
+        value: await load(),
+      };
     },
     ...over,
   });
   const kinds = () => calls.map(({ kind }) => kind);
+  /** Lets so much time pass for the timers that were set for just that long. */
+  const fire = async (ms: number) => {
+    await vi.waitFor(() => expect([...timers].map((timer) => timer.ms)).toContain(ms));
+    nowMs += ms;
+    for (const timer of [...timers]) if (timer.ms === ms && timers.delete(timer)) timer.run();
+    await new Promise(setImmediate);
+  };
+  const setTimer = (ms: number, run: () => void) => {
+    const timer = { ms, run };
+    timers.add(timer);
+    return () => void timers.delete(timer);
+  };
 
   beforeEach(() => {
     calls = [];
@@ -64,7 +91,9 @@ describe("Loader", () => {
     nowMs = 0;
     isKept = true;
     isReplica = false;
-    later = [];
+    timers = new Set();
+    claimMs = undefined;
+    errors = [];
     deletion = deferred();
     stats = new LoadStats();
     loader = new Loader({
@@ -74,19 +103,24 @@ describe("Loader", () => {
         if (request.kind === "write" && request.change.type === "put" && request.change.value === undefined)
           await deletion.promise;
         if (request.kind === "write") return { kind: "written", id: 0, outcome: isKept };
-        nowMs += 50;
+        nowMs += claimMs ?? (request.kind === "claim" ? request.waitMs : 0);
         const answer = claims.length > 1 ? claims.shift()! : claims[0]!;
         if (answer instanceof CacheError) throw answer;
         return answer;
       },
       release: (request) => calls.push(request),
-      decode: ({ found, value }) => (found ? { value: value[0] } : undefined),
-      encode: ({ value, ttlMs }) => ({ value: new Uint8Array([Number(value)]), format: 2, ttlMs }),
+      copyOf: ({ found, value }) => (found ? () => value[0] : undefined),
+      encode({ value, ttlMs, emptyMs, isStorable }) {
+        const bytes = new Uint8Array([Number(value)]);
+        const isStored = isStorable && (value !== undefined || emptyMs > 0);
+        return { copy: () => value, storable: isStored ? { value: bytes, format: 2, ttlMs } : undefined };
+      },
       nowMs: () => nowMs,
       wallMs: () => 1_000,
-      pause: async () => {},
-      keeps: () => isReplica,
-      later: (_, run) => void later.push(run),
+      isReplica: () => isReplica,
+      after: setTimer,
+      later: setTimer,
+      inFlight: new InFlight(),
       stats,
     });
   });
@@ -177,10 +211,9 @@ describe("Loader", () => {
   ])("sees to a stale value once more, for %s", async (_, answer, load) => {
     claims = [answer, { ...YOURS, ...held(4) }];
     const value = await loader.fetch(plan(load));
-    await vi.waitFor(() => expect(later).toHaveLength(1));
     const before = loads.length;
 
-    later[0]!();
+    await fire(600);
 
     await vi.waitFor(() => expect(loads).toHaveLength(before + 1));
     expect(value).toBe(4);
@@ -199,7 +232,7 @@ describe("Loader", () => {
   test("reads for those who may load nothing", async () => {
     claims = [new CacheError("ERR_FORBIDDEN", "reads only")];
 
-    const value = await loader.fetch({ ...plan(async () => 1), read: async () => ({ value: 6 }) });
+    const value = await loader.fetch({ ...plan(async () => 1), read: async () => () => 6 });
 
     expect([value, loads, stats.snapshot().hits]).toEqual([6, [], 1]);
   });
@@ -216,7 +249,7 @@ describe("Loader", () => {
     const reason = new Error("no database");
 
     await expect(loader.fetch(plan(() => Promise.reject(reason)))).rejects.toBe(reason);
-    expect(calls[1]).toMatchObject({ kind: "release", target: "a:1", version: 7, restMs: 0 });
+    expect(calls[1]).toMatchObject({ kind: "release", target: "a:1", version: 7, restMs: 500 });
     expect(stats).toMatchObject({ loadsTotal: 1, loadErrorsTotal: 1 });
   });
 
@@ -226,7 +259,7 @@ describe("Loader", () => {
     const value = await loader.fetch(plan(() => Promise.reject(new Error("no database"))));
     await new Promise(setImmediate);
 
-    expect(value).toBe(4);
+    expect([value, errors]).toEqual([4, [new Error("no database")]]);
     expect(calls[1]).toMatchObject({ kind: "release", restMs: 500 });
   });
 
@@ -269,7 +302,7 @@ describe("Loader", () => {
     claims = [{ ...NONE, status: "taken" }];
 
     expect(await loader.fetch(plan(async () => 8, { loadTimeoutMs: 200 }))).toBe(8);
-    expect(kinds()).toHaveLength(4);
+    expect(calls.map((call) => call.kind === "claim" && call.isEarly)).toEqual([false, false, false, true]);
   });
 
   test.each([
@@ -302,15 +335,51 @@ describe("Loader", () => {
     await expect(waiting[1]).rejects.toThrow("both left");
 
     expect([meanwhile, loads[0]?.signal.aborted]).toEqual([false, true]);
+    expect(calls[1]).toMatchObject({ kind: "release", restMs: 1 });
     source.reject(loads[0]?.signal.reason);
     await new Promise(setImmediate);
-    expect(kinds()).toContain("release");
+    expect(kinds()).toEqual(["claim", "release"]);
+  });
+
+  test("pauses between claims that the node refuses at once, and then loads by itself", async () => {
+    claims = [{ ...NONE, status: "taken" }];
+    claimMs = 0;
+
+    const value = loader.fetch(plan(async () => 8, { timeoutMs: 1_000 }));
+    for (const ms of [10, 30, 90]) await fire(ms);
+
+    expect([await value, kinds().length, stats.aloneTotal]).toEqual([8, 4, 1]);
+  });
+
+  test("lets a caller that shares a hung load take over after 30 s", async () => {
+    claims = [YOURS, { ...NONE, status: "taken" }];
+    void loader.fetch(plan(() => new Promise(() => {})));
+    const other = loader.fetch(plan(async () => 2));
+    await fire(400);
+
+    nowMs += 30_000;
+    claims = [YOURS];
+    await fire(400);
+
+    expect(await other).toBe(2);
+    expect(calls.findLast(({ kind }) => kind === "claim")).toMatchObject({ isEarly: true, waitMs: 1 });
+  });
+
+  test("lets others renew a value whose renewal has hung for 30 s", async () => {
+    claims = [{ ...YOURS, ...held(4) }];
+    await loader.fetch(plan(() => new Promise(() => {})));
+
+    await fire(30_000);
+
+    expect(kinds()).toEqual(["claim", "release"]);
   });
 
   test("rejects and aborts a load that takes longer than it may", async () => {
     claims = [YOURS];
 
     const late = loader.fetch(plan(() => new Promise(() => {}), { loadTimeoutMs: 200 }));
+
+    await Promise.all([fire(200), late.catch(() => {})]);
 
     await expect(late).rejects.toMatchObject({ code: "ERR_TIMEOUT" });
     expect(loads[0]?.signal.aborted).toBe(true);

@@ -9,7 +9,7 @@ import type { LockState } from "../../src/client/locks/lock-state.ts";
 
 const LEASE_MS = 1_000;
 
-/** The entry of one lock, and callers who ask for it at once whatever they want to know. */
+/** The entry of one lock, and callers that poll it: the node keeps no queue. */
 class Cluster {
   nowMs = 0;
   state: LockState | undefined;
@@ -18,7 +18,15 @@ class Cluster {
 
   terms(id: string, terms: Partial<LockTerms>): LockTerms {
     const wallMs = () => this.nowMs;
-    return { id, leaseMs: LEASE_MS, waitMs: Number.POSITIVE_INFINITY, as: "", wallMs, ...terms };
+    return {
+      id,
+      leaseMs: LEASE_MS,
+      waitMs: Number.POSITIVE_INFINITY,
+      as: "",
+      wallMs,
+      arrivedAt: this.nowMs,
+      ...terms,
+    };
   }
 
   want(id: string, terms: Partial<LockTerms> = {}): LockMachine {
@@ -34,7 +42,8 @@ class Cluster {
   }
 
   answer(request: LockRequest): LockAnswer {
-    if (request.kind === "await") return { kind: "read", held: undefined };
+    if (request.kind === "queue")
+      return { kind: "queued", status: this.state === undefined ? "free" : "none" };
     if (request.kind === "read") {
       const { state, version } = this;
       return { kind: "read", held: state === undefined ? undefined : { state, version } };
@@ -71,20 +80,35 @@ describe("LockMachine", () => {
     expect(machine.token).toBe(1);
   });
 
-  test("gives it to those who wait, in their order, with tokens that rise", () => {
+  test("gives it to one waiter after the other, with tokens that rise", () => {
     const cluster = new Cluster();
     const all = ["a", "b", "c"].map((id) => cluster.want(id));
     const tokens: number[] = [];
 
-    for (const machine of all) {
+    for (const _ of all) {
       cluster.pass(LEASE_MS);
-      expect(all.filter((each) => each.isHeld(cluster.nowMs))).toEqual([machine]);
-      tokens.push(machine.token);
-      cluster.run(machine, machine.leave());
+      const holders = all.filter((each) => each.isHeld(cluster.nowMs));
+      expect(holders).toHaveLength(1);
+      tokens.push(holders[0]!.token);
+      cluster.run(holders[0]!, holders[0]!.leave());
     }
 
     expect(tokens).toEqual(tokens.toSorted((a, b) => a - b));
     expect(cluster.state).toBeUndefined();
+  });
+
+  test("passes it to a released client that waits in the entry", () => {
+    const cluster = new Cluster();
+    const machine = cluster.want("a");
+    cluster.answer({
+      kind: "write",
+      state: { ...cluster.state!, waiting: ["old"] },
+      version: cluster.version,
+    });
+
+    cluster.run(machine, machine.leave());
+
+    expect(cluster.state).toMatchObject({ holder: "old", beat: 0 });
   });
 
   test("has lost it by its own clock before anybody else has it", () => {
@@ -116,7 +140,8 @@ describe("LockMachine", () => {
 
   test("watches an abandoned lock for a lease, and does not wait for those who died waiting", () => {
     const cluster = new Cluster();
-    for (const id of ["a", "b", "c"]) cluster.want(id);
+    cluster.want("a");
+    cluster.state = { ...cluster.state!, waiting: ["b", "c"] };
     cluster.killAll();
     cluster.pass(10 * LEASE_MS);
 
@@ -156,7 +181,7 @@ describe("LockMachine", () => {
   test("is left alone for a whole lease when it took the lock anew, for the first answer came late", () => {
     const cluster = new Cluster();
     const late = new LockMachine(cluster.terms("late", { waitMs: 5_000 }), () => 0, 0);
-    const request = late.start(0)!;
+    const request = late.answered(late.start(0)!, { kind: "queued", status: "free" }, 0)!;
     const answer = cluster.answer(request);
     const other = cluster.want("other");
 

@@ -31,14 +31,13 @@ function changeIn(request: CallRequest | undefined) {
 }
 
 describe("The entry of a lock", () => {
-  test("names whose turn it is with the tag that this one waits for", async () => {
+  test("names a released client whose turn it is with the tag that it waits for", async () => {
     const { ask, asked } = cluster(() => ({ kind: "written", id: 1, outcome: 77 }));
 
     const written = await ask({ kind: "write", state: given, version: 5 });
-    await ask({ kind: "await", id: "ada", waitMs: 500 });
 
     expect(written).toEqual({ kind: "written", isStored: true, version: 77 });
-    expect(asked[1]).toMatchObject({ kind: "await", tag: tagHashesOf(changeIn(asked[0]).value)[0] });
+    expect(tagHashesOf(changeIn(asked[0]).value)).toEqual([hashes.hash32("ada")]);
   });
 
   test("outlives its lease by an hour, so that it does not expire by clocks that are off", async () => {
@@ -57,11 +56,11 @@ describe("The entry of a lock", () => {
     });
 
     const written = await ask({ kind: "write", state: given, version: 5 });
-    const told = await ask({ kind: "await", id: "ada", waitMs: 500 });
+    const told = await ask({ kind: "queue", arrivedAt: 1, id: "ada", waitMs: 500 });
 
     expect(written).toEqual({ kind: "written", isStored: true, version: 0 });
     const { format, value } = changeIn(asked[1]);
     expect(hasTerms(format, value)).toBe(false);
-    expect(told).toEqual({ kind: "read", held: undefined });
+    expect(told).toEqual({ kind: "queued", status: "none" });
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { type LockState, without, withWaiting } from "../../src/client/locks/lock-state.ts";
+import { isLockState, type LockState, released } from "../../src/client/locks/lock-state.ts";
 
 const held: LockState = {
   holder: "a",
@@ -13,7 +13,7 @@ const held: LockState = {
 
 describe("The state of a lock", () => {
   test("gives the turn to the first who waits when its holder goes, for a second", () => {
-    expect(without(held, "a", 70)).toEqual({
+    expect(released(held, 70)).toEqual({
       holder: "b",
       leaseMs: 1_000,
       beat: 0,
@@ -25,18 +25,12 @@ describe("The state of a lock", () => {
   });
 
   test("is gone with the last one", () => {
-    expect(without({ ...held, waiting: [] }, "a", 70)).toBeUndefined();
+    expect(released({ ...held, waiting: [] }, 70)).toBeUndefined();
   });
 
-  test("loses one who waits, and leaves the lock to its holder", () => {
-    expect(without(held, "b", 70)).toEqual({ ...held, waiting: ["c"] });
-  });
+  test("is told from other values", () => {
+    const others = ["token", 1, null, [], {}, { ...held, waiting: [1] }, { ...held, leaseMs: Number.NaN }];
 
-  test("takes everybody once, at the end, and at most a thousand", () => {
-    const full = { ...held, waiting: Array.from({ length: 1_000 }, (_, index) => `w${index}`) };
-
-    expect(withWaiting(held, "d").waiting).toEqual(["b", "c", "d"]);
-    expect(withWaiting(held, "c")).toBe(held);
-    expect(withWaiting(full, "d")).toBe(full);
+    expect([held, ...others].map(isLockState)).toEqual([true, ...others.map(() => false)]);
   });
 });

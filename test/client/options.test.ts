@@ -1,6 +1,7 @@
 import { runInNewContext } from "node:vm";
 import { describe, expect, test } from "vitest";
 import { resolveClientOptions } from "../../src/client/options.ts";
+import { decodeValue } from "../../src/client/values.ts";
 
 describe("resolveClientOptions", () => {
   test.each([
@@ -38,6 +39,7 @@ describe("resolveClientOptions", () => {
       cluster: "ringhold",
       isUnref: false,
       isLazy: false,
+      decode: decodeValue,
       keep: { ttlMs: 0, staleMs: 0, tags: [], isPinned: false },
     });
     expect(resolveClientOptions("a", { timeout: 9_000 }).connectTimeoutMs).toBe(9_000);

@@ -33,6 +33,22 @@ function walk(all: SlotRouting, fails: (address: string, isAlone: boolean) => bo
 }
 
 describe("SlotWalk", () => {
+  test("gives each key once, also where a node fails halfway and two others are asked", () => {
+    const walk = new SlotWalk(routing());
+    const keys: string[] = [];
+    const answer = (page: { keys: string[]; slotsDone: number; after: string }) => {
+      keys.push(...walk.unseen(page));
+      walk.answered(page);
+    };
+
+    answer({ keys: ["in slot 0", "in slot 1"], slotsDone: 1, after: "in slot 1" });
+    walk.failed();
+    answer({ keys: ["in slot 1", "on both"], slotsDone: 1_023, after: "" });
+    answer({ keys: ["in slot 1", "on both", "on one"], slotsDone: 1_023, after: "" });
+
+    expect(keys).toEqual(["in slot 0", "in slot 1", "on both", "on one"]);
+  });
+
   test("asks the first replica of each slot alone", () => {
     const askedOf = walk(routing(), () => false);
 

@@ -1,12 +1,16 @@
 // Loading through the cache and forgetting by tag, on whole nodes within this process: real sockets, real
 // time.
 
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { type Cache, connect, type EmbeddedNode, loaded, startNode } from "../../src/index.ts";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { Cache } from "../../src/client/cache.ts";
+import { ClientDriver } from "../../src/client/driver.ts";
+import { resolveClientOptions } from "../../src/client/options.ts";
+import { connect, type EmbeddedNode, loaded, startNode } from "../../src/index.ts";
+import { loadHashes } from "../../src/io/hashes.ts";
 import { waitFor } from "../../src/local/wait.ts";
 import { closedAddress } from "../support/closed-address.ts";
 import { RawRedis } from "../support/raw-redis.ts";
-import { startThree, stopNodes, untilIdle } from "../support/redis-nodes.ts";
+import { startThree, stopNodes } from "../support/redis-nodes.ts";
 
 const TIMEOUT = { timeout: 5_000 };
 let nodes: readonly EmbeddedNode[];
@@ -140,9 +144,24 @@ describe("invalidateTags", () => {
     await other.invalidateTags("y");
 
     expect(await one.getMany(["a", "b", "c"])).toEqual([undefined, undefined, 3]);
-    await untilIdle(nodes);
+
     expect(await other.set("a", 4, { tags: ["y"] })).toBe(true);
     expect(await one.get("a")).toBe(4);
+  });
+
+  test("ends no later value when its requests arrive once more", async () => {
+    const driver = new ClientDriver(resolveClientOptions(nodes[0]!.url, TIMEOUT), await loadHashes());
+    const cache = new Cache(driver);
+    onTestFinished(() => cache.close());
+    await driver.ready(5_000);
+    const call = vi.spyOn(driver, "call");
+    await cache.invalidateTags("repeated");
+    const requests = call.mock.calls.map(([request]) => request);
+    await cache.set("stored after", 1, { tags: ["repeated"] });
+
+    for (const request of requests) await driver.call(request, { deadlineMs: driver.nowMs() + 5_000 });
+
+    expect(await other.get("stored after", { read: "quorum" })).toBe(1);
   });
 
   test("is known to a node that joins later", async () => {

@@ -2,7 +2,9 @@
 
 import { spawn } from "node:child_process";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { LockState } from "../../src/client/locks/lock-state.ts";
 import { type Cache, connect, type EmbeddedNode } from "../../src/index.ts";
 import { waitFor } from "../../src/local/wait.ts";
 import { ROOT } from "../support/ensure-built.ts";
@@ -58,12 +60,12 @@ describe("cache.lock", () => {
     const order: number[] = [];
     const waiting: Promise<void>[] = [];
     for (let index = 0; index < 4; index++) {
-      const waits = other.lock("queue", { wait: "50s" }).then(async (lock) => {
+      const waits = [one, other][index % 2]!.lock("queue", { wait: "50s" }).then(async (lock) => {
         order.push(index);
         await lock.release();
       });
       waiting.push(waits);
-      await waitFor(async () => (await waitersOf("queue")) === index + 1, { what: "its place in the queue" });
+      await untilQueued([one, other][index % 2]!, "queue");
     }
 
     await first.release();
@@ -125,15 +127,18 @@ describe("cache.lock", () => {
   });
 
   test("leaves the queue when its caller stops waiting", async () => {
-    await using _ = await one.lock("left");
+    const first = await one.lock("left");
     const controller = new AbortController();
     const waits = other.lock("left", { wait: Number.POSITIVE_INFINITY, signal: controller.signal });
-    await waitFor(async () => (await waitersOf("left")) === 1, { what: "its place in the queue" });
+    await untilQueued(other, "left");
 
     controller.abort(new Error("enough"));
 
     await expect(waits).rejects.toThrow("enough");
-    expect(await waitersOf("left")).toBe(0);
+    await first.release();
+    expect(await one.has("lock:left", { read: "quorum" })).toBe(false);
+    await using next = await other.lock("left", { wait: "50s" });
+    expect(next.token).toBeGreaterThan(first.token);
   });
 
   test("refuses what makes no sense, and sends nothing", async () => {
@@ -157,7 +162,7 @@ describe("cache.election", () => {
     const term = await ada.campaign();
     await waitFor(() => changes.includes("ada"), { what: "the news of a leader" });
     const next = bob.campaign();
-    await waitFor(async () => (await waitersOf("boss")) === 1, { what: "the second candidate" });
+    await untilQueued(other, "boss");
     await term.release();
     await using second = await next;
     await follow;
@@ -176,14 +181,22 @@ describe("cache.election", () => {
   });
 });
 
-/** A program takes the lock, and ends without giving it back. */
+/** Stores what a program leaves that has just died with the lock. */
 async function abandon(name: string): Promise<void> {
-  const dying = await connect(nodes[2]!.url, { timeout: 5_000 });
-  await dying.lock(name, { lease: "1s" });
-  await dying.close();
+  const state = {
+    holder: "dead",
+    leaseMs: 1_000,
+    beat: 1,
+    beatAt: Date.now(),
+    token: 0,
+    as: "",
+    waiting: [],
+  };
+  await one.set(`lock:${name}`, state satisfies LockState);
 }
 
-async function waitersOf(name: string): Promise<number> {
-  const state = await one.get<{ readonly waiting: readonly string[] }>(`lock:${name}`, { read: "quorum" });
-  return state?.waiting.length ?? -1;
+/** A read of the lock's key follows the client's request for it, on the same connection. */
+async function untilQueued(cache: Cache, name: string): Promise<void> {
+  await setImmediate();
+  await cache.has(`lock:${name}`);
 }

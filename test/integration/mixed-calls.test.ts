@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Cache, connect, type EmbeddedNode } from "../../src/index.ts";
 import { waitFor } from "../../src/local/wait.ts";
-import { startThree, stopNodes, untilIdle } from "../support/redis-nodes.ts";
+import { startThree, stopNodes } from "../support/redis-nodes.ts";
 
 interface Kept {
   readonly value: number;
@@ -108,7 +108,6 @@ test("a cache answers as a Map does after any calls, one after the other", async
 
       const entry = await cache.getEntry(key);
       expect(entry && { value: entry.value, tags: entry.tags ?? [] }, name).toEqual(model.get(key));
-      await untilIdle(nodes);
     }
   });
 

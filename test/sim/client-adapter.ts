@@ -42,11 +42,13 @@ export type Operation =
 export interface Claim {
   readonly status: "fresh" | "taken" | "yours";
   readonly version: number;
+  readonly address: string;
 }
 
 /** What loading through the cache consists of (`loaders.ts`). The tag of a key is the key. */
 export type LoadOperation =
-  | { readonly f: "claim"; readonly key: string; readonly waitMs: number }
+  | { readonly f: "claim"; readonly key: string; readonly waitMs: number; readonly isEarly: boolean }
+  | { readonly f: "release"; readonly key: string; readonly claim: Claim; readonly restMs: number }
   | {
       readonly f: "keep";
       readonly key: string;
@@ -54,7 +56,8 @@ export type LoadOperation =
       readonly claim: Claim;
       readonly ttlMs: number;
     }
-  | { readonly f: "invalidate"; readonly key: string };
+  /** `version`: as in `InvalidateUpToRequest`; left out for the one step of released clients. */
+  | { readonly f: "invalidate"; readonly key: string; readonly version?: number };
 
 /** What an account is to hold: `undefined` for what is there. Version 0: nothing was there. */
 export interface CommitItem {

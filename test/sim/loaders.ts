@@ -3,8 +3,9 @@
 // right to load, reads the source some time later, and keeps what it read, some time after that. Promise: a
 // quorum read that began after a change was acknowledged never finds a number from before it.
 
+import { ABANDONED_REST_MS } from "../../src/core/messages/requests.ts";
 import { Callers } from "./callers.ts";
-import type { Claim } from "./client-adapter.ts";
+import type { Claim, Settled } from "./client-adapter.ts";
 import type { ClientProcess } from "./client-process.ts";
 import { Violation } from "./violation.ts";
 import type { World } from "./world.ts";
@@ -14,6 +15,7 @@ const LOADERS = 5;
 const TTL_MS_MAX = 3_000;
 /** How long a load may take before and after it reads the source. */
 const LOAD_MS_MAX = 300;
+const FAILED_REST_MS = 500;
 
 interface Sourced {
   readonly key: string;
@@ -58,10 +60,15 @@ export class Loaders extends Callers {
 
   #claim(client: ClientProcess, sourced: Sourced, goOn: () => void): void {
     const { key } = sourced;
-    this.call(client, { f: "claim", key, waitMs: 50 }, (result) => {
+    this.call(client, { f: "claim", key, waitMs: 50, isEarly: this.chance.chance(0.1) }, (result) => {
       if (!result.ok || result.claim?.status !== "yours") return goOn();
       this.count("loads");
       const { claim } = result;
+      // Some loads fail, and some lose their callers and store all the same: others then share the
+      // placeholder.
+      const restMs = this.chance.pick([0, 0, 0, ABANDONED_REST_MS, FAILED_REST_MS])!;
+      if (restMs > 0) this.later(50, () => this.call(client, { f: "release", key, claim, restMs }, () => {}));
+      if (restMs === FAILED_REST_MS) return goOn();
       this.later(LOAD_MS_MAX, () => {
         const value = String(sourced.number);
         this.later(LOAD_MS_MAX, () => this.#keep(client, { key, value, claim }, goOn));
@@ -96,9 +103,15 @@ export class Loaders extends Callers {
   #changeSource(client: ClientProcess, sourced: Sourced, f: "delete" | "invalidate", then: () => void): void {
     const { key } = sourced;
     const number = ++sourced.number;
-    this.call(client, f === "delete" ? { f, key, write: "quorum" } : { f, key }, (result) => {
+    const done = (result: Settled) => {
       if (result.ok) sourced.settled = Math.max(sourced.settled, number);
       then();
-    });
+    };
+    if (f === "delete") this.call(client, { f, key, write: "quorum" }, done);
+    else if (this.chance.chance(0.3)) this.call(client, { f, key }, done);
+    else
+      this.call(client, { f, key, version: 0 }, (first) =>
+        first.ok ? this.call(client, { f, key, version: Number(first.outcome) }, done) : then(),
+      );
   }
 }

@@ -81,7 +81,14 @@ export class Lockers extends Callers {
     const leaseMs = LEASE_MS_MIN + this.chance.below(this.#leaseMsMax - LEASE_MS_MIN);
     const waitMs = this.chance.pick([0, 1_000, Number.POSITIVE_INFINITY])!;
     const wallMs = () => client.loop.now.wallMs;
-    const terms = { id: `${client.host} ${++this.#calls}`, leaseMs, waitMs, as: "", wallMs };
+    const terms = {
+      id: `${client.host} ${++this.#calls}`,
+      leaseMs,
+      waitMs,
+      as: "",
+      wallMs,
+      arrivedAt: wallMs(),
+    };
     const machine = new LockMachine(terms, () => this.chance.float(), this.#clock(client.loop.now));
     const what = this.chance.pick(this.#protected)!;
     const locker: Locker = { client, machine, what, leaseMs, sleptMs: 0, isDead: false };

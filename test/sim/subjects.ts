@@ -221,7 +221,11 @@ export class CoreClient implements ClientMachine {
           read: operation.read,
         };
       case "claim":
-        return { kind: "claim", key, isEarly: false, waitMs: operation.waitMs };
+        return { kind: "claim", key, isEarly: operation.isEarly, waitMs: operation.waitMs };
+      case "release": {
+        const { claim, restMs } = operation;
+        return { kind: "release", target: claim.address, key, version: claim.version, restMs };
+      }
       case "keep": {
         const { value, claim, ttlMs } = operation;
         const terms = { staleMs: 0, loadMs: 0, since: claim.version, tags: [this.#tagOf(key)] };
@@ -235,8 +239,13 @@ export class CoreClient implements ClientMachine {
         return lockRequest(key, operation.request, this.#hashes);
       case "commit":
         return { kind: "write", key, change: { type: "commit", items: this.#itemsOf(operation) } };
-      case "invalidate":
-        return { kind: "invalidateAll", tags: [this.#tagOf(key).hash], prefixes: [] };
+      case "invalidate": {
+        const { version } = operation;
+        const rules = { tags: [this.#tagOf(key).hash], prefixes: [] };
+        return version === undefined
+          ? { kind: "invalidateAll", ...rules }
+          : { kind: "invalidateUpTo", ...rules, version };
+      }
       case "delete":
         return { kind: "write", key, change: { type: "delete" }, write: operation.write };
       case "touch": {
@@ -302,8 +311,8 @@ export class CoreClient implements ClientMachine {
       return { ok: true, value, outcome: undefined, version: result.version };
     }
     if (result.kind === "claimed") {
-      const { status, version } = result;
-      return { ok: true, value: undefined, outcome: undefined, claim: { status, version } };
+      const { status, version, address } = result;
+      return { ok: true, value: undefined, outcome: undefined, claim: { status, version, address } };
     }
     if (result.kind === "cleared") return { ok: true, value: undefined, outcome: true };
     if (result.kind === "written") return { ok: true, value: undefined, outcome: result.outcome };

@@ -28,14 +28,6 @@ export async function startThree(): Promise<readonly EmbeddedNode[]> {
   return three;
 }
 
-/** Until none has a request under way: the second attempt of an invalidation may outlast its call. */
-export async function untilIdle(some: readonly EmbeddedNode[]): Promise<void> {
-  await waitFor(() => some.every((node) => node.status().pending === 0), {
-    what: "the nodes to be idle",
-    intervalMs: 1,
-  });
-}
-
 export async function dial(node: EmbeddedNode): Promise<RawRedis> {
   return closedLater(await RawRedis.open(node.redisAddress!));
 }

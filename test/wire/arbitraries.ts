@@ -92,6 +92,16 @@ const changeArbitrary: fc.Arbitrary<Change> = fc.oneof(
     ttlMs: millis,
     isPinned: fc.constant(true as const),
   }),
+  fc.record(
+    {
+      type: fc.constant("increment" as const),
+      by: finite,
+      ttlMs: millis,
+      terms: bytes,
+      isPinned: fc.constant(true as const),
+    },
+    { requiredKeys: ["type", "by", "ttlMs", "terms"] },
+  ),
   fc.record({
     type: fc.constant("put" as const),
     value: fc.option(bytes, { nil: undefined }),
@@ -429,6 +439,24 @@ export const MESSAGE_ARBITRARIES = {
     version: count,
   }),
   await: fc.record({ kind: kind("await"), id, key, tag: id, waitMs: millis, notAfter: millis }),
+  queue: fc.record({
+    kind: kind("queue"),
+    id,
+    key,
+    tag: id,
+    arrivedAt: millis,
+    waitMs: millis,
+    notAfter: millis,
+  }),
+  queued: fc.record({ kind: kind("queued"), id, status: fc.constantFrom("free", "first", "behind") }),
+  invalidateUpTo: fc.record({
+    kind: kind("invalidateUpTo"),
+    id,
+    tags: fc.array(id, { maxLength: 20 }),
+    prefixes: fc.array(text, { maxLength: 20 }),
+    version: count,
+    notAfter: millis,
+  }),
   awaited: fc.record({
     kind: kind("awaited"),
     id,
@@ -565,6 +593,8 @@ export const clientRequestArbitrary: fc.Arbitrary<ClientRequest> = fc.oneof(
   all.invalidateAll,
   all.follow,
   all.await,
+  all.queue,
+  all.invalidateUpTo,
   all.replicate,
   all.confirm,
   all.use,
@@ -585,6 +615,7 @@ export const clientReplyArbitrary: fc.Arbitrary<ClientReply> = fc.oneof(
   all.claimed,
   all.followed,
   all.awaited,
+  all.queued,
   all.replicated,
 );
 export const peerMessageArbitrary: fc.Arbitrary<PeerMessage> = fc.oneof(

@@ -3,7 +3,7 @@
 import type { Hashes } from "../../base/hash.ts";
 import { type Terms, withTerms } from "../../core/terms.ts";
 import { type EncodedValue, encodeValue } from "../values.ts";
-import { checkTagCount, type KeepPlan } from "./options.ts";
+import { checkTagCount, type KeepPlan, NO_KEEP } from "./options.ts";
 
 const encoder = new TextEncoder();
 
@@ -44,4 +44,10 @@ export function encodeKept(
   };
   const bytes = withTerms(encoded.bytes, encoded.format, terms);
   return { format: 0, bytes, ttlMs: ttlMs === 0 ? 0 : ttlMs + staleMs };
+}
+
+/** The tags as terms of an empty value, for a counter; `undefined` for none. */
+export function counterTerms({ tags }: KeepPlan, hashes: Hashes): Uint8Array | undefined {
+  if (tags.length === 0) return undefined;
+  return encodeKept("", { ...NO_KEEP, tags }, { hashes, bytesMax: 0 }).bytes;
 }

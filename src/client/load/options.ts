@@ -1,6 +1,7 @@
 // What callers say about values that are loaded or tagged, and how it is checked.
 
 import { CacheError } from "../../base/errors.ts";
+import { parseDurationMs } from "../../base/units.ts";
 import { TAG_BYTES_MAX, TAGS_MAX } from "../../core/terms.ts";
 import { hasUtf8LengthWithin } from "../../wire/fields.ts";
 import {
@@ -12,7 +13,7 @@ import {
   type Ttl,
 } from "../arguments.ts";
 import { isWellFormed } from "../value-check.ts";
-import type { LoadedValue } from "./loader.ts";
+import type { LoadedValue } from "./ports.ts";
 
 /** What {@link Cache.getOrSet} takes. */
 export interface LoadOptions extends KeepOptions, CallOptions {
@@ -31,6 +32,11 @@ export interface LoadOptions extends KeepOptions, CallOptions {
   readonly emptyFor?: Ttl | undefined;
   /** As for `get`. @default true */
   readonly near?: boolean | undefined;
+  /**
+   * Told when a renewal in the background fails, which no caller sees. What it throws is ignored.
+   * @default only counted, as `loadErrors`
+   */
+  readonly onError?: ((error: unknown, context: { readonly key: string }) => unknown) | undefined;
 }
 
 /** How a value is kept, in numbers. */
@@ -64,6 +70,8 @@ export const NO_KEEP: KeepPlan = Object.freeze({ ttlMs: 0, staleMs: 0, tags: NO_
 /** What a call of `getOrSet` says. @throws {CacheError} ERR_INVALID_ARGUMENT */
 export function resolveLoad(given: LoadOptions, defaults: KeepPlan) {
   const keep = resolveKeep(given, defaults);
+  if (given.onError !== undefined && typeof given.onError !== "function")
+    throw invalidArgument("onError", "a function", given.onError);
   const emptyMs = given.emptyFor === undefined ? 0 : checkDuration("emptyFor", given.emptyFor);
   return {
     loadTimeoutMs: given.loadTimeout === undefined ? 0 : checkDuration("loadTimeout", given.loadTimeout),
@@ -102,7 +110,7 @@ class Loaded {
 
 /**
  * For what `load` returns: the value, and how it is to be kept where that is known only now. What is left out
- * is as the call says.
+ * is as the call says. With a `ttl` of 0 or less the value is returned and not stored.
  *
  * @example
  * ```ts
@@ -122,10 +130,13 @@ export function loaded<T>(value: T, options: KeepOptions & Pick<LoadOptions, "em
 
 /** What `load` returned, with everything that the call and its defaults say. */
 function completeLoaded(result: unknown, keep: KeepPlan, emptyMs: number): LoadedValue {
-  if (!(result instanceof Loaded)) return { ...keep, emptyMs, value: result };
-  const { emptyFor } = result.options;
+  if (!(result instanceof Loaded)) return { ...keep, emptyMs, value: result, isStorable: true };
+  const { emptyFor, ttl } = result.options;
+  const ttlMs = typeof ttl === "string" ? parseDurationMs(ttl) : ttl;
+  const isStorable = !(typeof ttlMs === "number" && ttlMs <= 0);
   return {
-    ...resolveKeep(result.options, keep),
+    ...resolveKeep(isStorable ? result.options : { ...result.options, ttl: undefined }, keep),
+    isStorable,
     emptyMs: emptyFor === undefined ? emptyMs : checkDuration("emptyFor", emptyFor),
     value: result.value,
   };

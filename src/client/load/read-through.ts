@@ -11,14 +11,16 @@ import { CacheError } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { freshUntil, hasTerms, loadMsOf, standsForNothing } from "../../core/terms.ts";
-import { setTimeout, sleep } from "../../io/timers.ts";
+import { unlessAborted } from "../../io/shared-signal.ts";
+import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import type { CallReply } from "../client-machine.ts";
-import type { ClientDriver } from "../driver.ts";
-import { decodeValue } from "../values.ts";
+import { type ClientDriver, closedError } from "../driver.ts";
+import type { Decode } from "../values.ts";
 import { SingleWaiter, type Waiter } from "../waiters.ts";
-import { encodeKept } from "./encode.ts";
+import { encodeKept, type Origin } from "./encode.ts";
 import { LoadStats } from "./load-stats.ts";
-import { Loader, type LoadPlan } from "./loader.ts";
+import { Loader } from "./loader.ts";
+import type { Copy, Encoded, LoadedValue, LoadPlan } from "./ports.ts";
 
 interface ReadLimits {
   readonly signal: AbortSignal | undefined;
@@ -29,23 +31,29 @@ interface ReadLimits {
 /** Of so many slots it is remembered when the value ends that was read there last. */
 const ENDS = 4_096;
 
-const PATIENT: Waiter = { isPatient: true, settle: () => {} };
+const PATIENT: Waiter = { isPatient: true, isPart: true, settle: () => {} };
+const PART = Object.freeze({ isPart: true });
+/** Errors of a read that has used up the caller's time. */
+const SILENCE: readonly string[] = ["ERR_TIMEOUT", "ERR_UNREACHABLE"];
+const NOTHING: Copy = () => undefined;
 
-/** See the top of the file. */
 export class ReadThrough {
   readonly #driver: ClientDriver;
   readonly #loader: Loader;
   /** In the cluster's wall time; `undefined` before the first call. A guess: it says what to ask first. */
   #endsMs: Float64Array | undefined;
   readonly stats = new LoadStats();
+  readonly decode: Decode;
 
   constructor(driver: ClientDriver) {
     this.#driver = driver;
+    this.decode = driver.options.decode;
     const { stats } = this;
     // A right that waits for a moment, and a value that is kept, spare everybody loads.
     const limits = (timeoutMs = driver.options.timeoutMs) => ({
       deadlineMs: driver.nowMs() + timeoutMs,
       isPatient: true,
+      isPart: true,
     });
     this.#loader = new Loader({
       call: async (request, timeoutMs) => {
@@ -54,56 +62,84 @@ export class ReadThrough {
         return reply;
       },
       release: (request) => void driver.start(request, limits().deadlineMs, PATIENT),
-      keeps(address, key) {
+      isReplica(address, key) {
         const { view } = driver.core;
         return view.preferenceList(slotOfKey(key)).some((id) => view.member(id)?.address === address);
       },
-      decode: ({ found, format, value }) => {
-        if (!found) return undefined;
-        return { value: standsForNothing({ format, value }) ? undefined : decodeValue(format, value) };
-      },
-      encode: (loaded, loadMs, since) => {
-        const isNone = loaded.value === undefined;
-        const plan = isNone ? { ...loaded, ttlMs: loaded.emptyMs, staleMs: 0 } : loaded;
-        const { hashes, core } = driver;
-        const cluster = { hashes, bytesMax: core.view.valueBytesMax };
-        const { format, bytes, ttlMs } = encodeKept(loaded.value, plan, cluster, {
-          loadMs,
-          since,
-          isNothing: isNone,
-        });
-        return { value: bytes, format, ttlMs };
-      },
+      copyOf: (reply) => this.#copyOf(reply),
+      encode: (loaded, origin) => this.#encode(loaded, origin),
       nowMs: () => driver.nowMs(),
       wallMs: driver.wallMs,
-      async pause(ms, signal) {
-        await sleep(ms, signal);
-        signal.throwIfAborted();
-      },
-      later: (ms, run) => void setTimeout(run, ms).unref(),
+      after: (ms, run) => cancelling(setTimeout(run, ms)),
+      later: (ms, run) => cancelling(setTimeout(run, ms).unref()),
       stats,
+      inFlight: driver.inFlight,
+    });
+    driver.beforeClose(async () => {
+      await driver.inFlight.drain();
+      this.#loader.renewals.abort(closedError());
     });
   }
 
   async get(plan: LoadPlan, { signal, isNear }: ReadLimits): Promise<unknown> {
     signal?.throwIfAborted();
     const { key, timeoutMs } = plan;
-    const { options, core } = this.#driver;
+    const { options, core, inFlight } = this.#driver;
     const isQuorum = (options.read ?? core.view.defaultRead) === "quorum";
     const near = isNear && options.read !== "quorum" ? this.#driver.near?.get(key) : undefined;
-    if (near === undefined && !isQuorum && this.#hasEnded(key) && !this.#loader.isFetching(key))
-      return this.#loader.fetch({ read: () => this.#readValue(plan), ...plan }, signal);
-    const reply = near ?? (await this.#read(key, timeoutMs));
-    this.stats.read(reply?.found === true);
-    if (reply?.found !== true)
-      return this.#loader.fetch(isQuorum ? { confirm: () => this.#readValue(plan), ...plan } : plan, signal);
-    if (this.#isDueToRenew(reply)) this.#loader.renew(plan);
-    return decodeValue(reply.format, reply.value);
+    const read = () => this.#readValue(plan);
+    inFlight.begin();
+    try {
+      if (near === undefined && !isQuorum && this.#hasEnded(key) && !this.#loader.isFetching(key))
+        return await this.#loader.fetch({ read, ...plan }, signal);
+      const reply = near ?? (await unlessAborted(this.#read(key, timeoutMs), signal));
+      const isFound = !(reply instanceof CacheError) && reply.found;
+      this.stats.read(isFound);
+      if (!isFound) {
+        const isCacheSilent = reply instanceof CacheError && SILENCE.includes(reply.code);
+        return await this.#loader.fetch(
+          { ...plan, isCacheSilent, ...(isQuorum && { confirm: read }) },
+          signal,
+        );
+      }
+      if (this.#isDueToRenew(reply)) this.#loader.renewals.start(plan);
+      return this.decode(reply.format, reply.value);
+    } finally {
+      inFlight.end();
+    }
   }
 
-  async #readValue({ key, timeoutMs }: LoadPlan): Promise<{ readonly value: unknown } | undefined> {
+  async #readValue({ key, timeoutMs }: LoadPlan): Promise<Copy | undefined> {
     const reply = await this.#read(key, timeoutMs);
-    return reply?.found === true ? { value: decodeValue(reply.format, reply.value) } : undefined;
+    return reply instanceof CacheError ? undefined : this.#copyOf(reply);
+  }
+
+  #copyOf({ found, format, value }: Pick<GetReply, "found" | "format" | "value">): Copy | undefined {
+    if (!found) return undefined;
+    return standsForNothing({ format, value }) ? NOTHING : () => this.decode(format, value);
+  }
+
+  #encode(loaded: LoadedValue, origin: Origin): Encoded {
+    const isNothing = loaded.value === undefined;
+    if (isNothing && loaded.emptyMs === 0) return { copy: NOTHING, storable: undefined };
+    const { hashes, core } = this.#driver;
+    const plan = isNothing ? { ...loaded, ttlMs: loaded.emptyMs, staleMs: 0 } : loaded;
+    try {
+      const unlimited = { hashes, bytesMax: Number.POSITIVE_INFINITY };
+      const { format, bytes, ttlMs } = encodeKept(loaded.value, plan, unlimited, { ...origin, isNothing });
+      const copy = isNothing ? NOTHING : () => this.decode(format, bytes);
+      const isTooLarge = bytes.length > core.view.valueBytesMax;
+      if (isTooLarge && loaded.isStorable) this.stats.lostTotal++;
+      return {
+        copy,
+        storable: loaded.isStorable && !isTooLarge ? { value: bytes, format, ttlMs } : undefined,
+      };
+    } catch (error) {
+      if (!(error instanceof CacheError) || error.code !== "ERR_TOO_LARGE") throw error;
+      // It has more objects than a value may have, so there is no hit to be like.
+      this.stats.lostTotal++;
+      return { copy: () => structuredClone(loaded.value), storable: undefined };
+    }
   }
 
   #hasEnded(key: string): boolean {
@@ -116,8 +152,8 @@ export class ReadThrough {
     this.#endsMs[slotOfKey(key) % ENDS] = held.found ? freshUntil(held) || Number.POSITIVE_INFINITY : 0;
   }
 
-  /** `undefined` when the cache gives no answer: then the value is loaded. */
-  async #read(key: string, timeoutMs: number): Promise<GetReply | undefined> {
+  /** An error where the cache gives no answer: then the value is loaded. */
+  async #read(key: string, timeoutMs: number): Promise<GetReply | CacheError> {
     const get = {
       want: "entry",
       read: this.#driver.options.read,
@@ -125,13 +161,12 @@ export class ReadThrough {
     } as const;
     try {
       const reply = await new Promise<CallReply>((resolve, reject) => {
-        this.#driver.gather(key, get, timeoutMs, new SingleWaiter(resolve, reject));
+        this.#driver.gather(key, get, timeoutMs, new SingleWaiter(resolve, reject, PART));
       });
       this.#noteEnd(key, reply as GetReply);
       return reply as GetReply;
     } catch (error) {
-      if (error instanceof CacheError && error.code !== "ERR_CLOSED" && error.code !== "ERR_FORBIDDEN")
-        return undefined;
+      if (error instanceof CacheError && error.code !== "ERR_FORBIDDEN") return error;
       throw error;
     }
   }
@@ -141,4 +176,8 @@ export class ReadThrough {
     const leftMs = freshUntil(reply) - this.#driver.wallMs();
     return leftMs < -Math.log(Math.random()) * loadMsOf(reply.value);
   }
+}
+
+function cancelling(timer: NodeJS.Timeout): () => void {
+  return () => clearTimeout(timer);
 }

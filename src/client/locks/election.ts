@@ -1,16 +1,20 @@
 // Who leads, among all who ask for it under one name: whoever has the lock of that name.
 
-import { randomUUID } from "node:crypto";
 import { CacheError } from "../../base/errors.ts";
 import { sleep } from "../../io/timers.ts";
-import { type AskOfLock, type Lock, type LockPlan, takeLock } from "./lock.ts";
+import type { AskOfLock, Lock } from "./lock.ts";
 import type { LockAnswer } from "./lock-machine.ts";
 import { goneAfterMs } from "./lock-state.ts";
 
 /** Who follows the election looks this often. */
 const LOOK_MS = 250;
 
-type ElectionPlan = Pick<LockPlan, "name" | "leaseMs" | "as" | "wallMs">;
+interface ElectionPorts {
+  readonly ask: AskOfLock;
+  /** Waits for the lock until the signal aborts. */
+  take(signal: AbortSignal | undefined): Promise<Lock>;
+  wallMs(): number;
+}
 
 /** The leader, as others see it. */
 export interface Leader {
@@ -25,13 +29,11 @@ export interface Leader {
  * `for await (const leader of election)`, with `undefined` while nobody leads.
  */
 export class Election implements AsyncIterable<Leader | undefined> {
-  readonly #ask: AskOfLock;
-  readonly #plan: ElectionPlan;
+  readonly #ports: ElectionPorts;
 
   /** Use `Cache.election`. */
-  constructor(ask: AskOfLock, plan: ElectionPlan) {
-    this.#ask = ask;
-    this.#plan = plan;
+  constructor(ports: ElectionPorts) {
+    this.#ports = ports;
   }
 
   /**
@@ -39,24 +41,23 @@ export class Election implements AsyncIterable<Leader | undefined> {
    * step down. Where the cluster cannot be reached it goes on trying until `signal` aborts.
    */
   campaign({ signal }: { readonly signal?: AbortSignal | undefined } = {}): Promise<Lock> {
-    const waitMs = Number.POSITIVE_INFINITY;
-    return takeLock(this.#ask, { ...this.#plan, id: randomUUID(), waitMs, signal });
+    return this.#ports.take(signal);
   }
 
   /** Who leads now, `undefined` for nobody. One that has just died leads until its lease is over. */
   async leader(): Promise<Leader | undefined> {
-    const answer = await this.#ask({ kind: "read", from: "quorum" });
+    const answer = await this.#ports.ask({ kind: "read", from: "quorum" });
     if (answer.kind === "failed") throw answer.error;
-    return leaderIn(answer, this.#plan.wallMs());
+    return leaderIn(answer, this.#ports.wallMs());
   }
 
   /** The present leader, and then each change, until the loop ends or the cache is closed. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Leader | undefined, void, undefined> {
     let last: string | undefined;
     for (;;) {
-      const answer = await this.#ask({ kind: "read", from: "quorum" });
+      const answer = await this.#ports.ask({ kind: "read", from: "quorum" });
       if (answer.kind !== "failed") {
-        const leader = leaderIn(answer, this.#plan.wallMs());
+        const leader = leaderIn(answer, this.#ports.wallMs());
         const text = leader === undefined ? "" : `${leader.token} ${leader.name}`;
         if (text !== last) yield leader;
         last = text;

@@ -4,7 +4,7 @@
 //   asking: take it --> held: count on --> lost: not renewed in time
 //      |     ^                   \            |
 //      v     |                    v           v
-//   wait for the turn           leaving: give it to the next one --> over
+//   wait in the queue           leaving: release it --> over
 //
 // Invariants:
 // 1. Whoever holds the lock by its own clock (`isHeld`) is named in what is stored, and nobody has seen its
@@ -14,25 +14,19 @@
 // 3. A call that finds the lock abandoned watches that one beat to the end, however briefly it may wait.
 //    Otherwise callers who all wait for less than a lease would never get the lock of one that died.
 
-import {
-  goneAfterMs,
-  HOLD_SHARE,
-  type LockState,
-  seemsAbandoned,
-  without,
-  withWaiting,
-} from "./lock-state.ts";
+import { FOREIGN, goneAfterMs, HOLD_SHARE, type LockState, released, seemsAbandoned } from "./lock-state.ts";
 
 /** Renewals in the time of a lease: two may fail before it is in danger. */
 const BEATS = 3;
 /** After a renewal that failed the next one is tried so much sooner. */
 const RETRY_SHARE = 4;
 /**
- * Who waits is told when its turn has come, and looks this often all the same: the news may be lost, and the
- * holder may die.
+ * The first waiter is told when the lock is free, and reads it this often all the same: the node may be
+ * behind, and the holder may die. The others only renew their place in the queue.
  */
-const AWAIT_MS = 500;
-/** Where nobody tells it looks so much later for each one before it, up to the longest pause. */
+const FIRST_WAIT_MS = 500;
+const BEHIND_WAIT_MS = 1_000;
+/** After a conflict, and where the node keeps no queue: the pause grows by so much, up to the longest. */
 const LOOK_MS = 10;
 const LOOK_MS_MAX = 500;
 /** Rounds of leaving a state that others change all the time. */
@@ -49,11 +43,13 @@ export type LockRequest =
   | { readonly kind: "read"; readonly from: "quorum" | "first" }
   /** Replaces just that version, 0 for none. `undefined` removes it. */
   | { readonly kind: "write"; readonly state: LockState | undefined; readonly version: number }
-  /** To be told when it is the caller's turn: answered by then with what is stored, or with nothing. */
-  | { readonly kind: "await"; readonly id: string; readonly waitMs: number };
+  /** Waits in the node's queue until the lock is free, or for so long. 0 leaves the queue. */
+  | { readonly kind: "queue"; readonly id: string; readonly arrivedAt: number; readonly waitMs: number };
 
 export type LockAnswer =
   | { readonly kind: "read"; readonly held: HeldState | undefined }
+  /** `none`: the node keeps no queue. */
+  | { readonly kind: "queued"; readonly status: "free" | "first" | "behind" | "none" }
   /** `isStored`: whether just that version was there. `version`: what is stored has; 0 for unknown. */
   | { readonly kind: "written"; readonly isStored: boolean; readonly version: number }
   /** `isPassing`: asking again may help. */
@@ -66,6 +62,8 @@ export interface LockTerms {
   readonly leaseMs: number;
   /** Infinity: until it leaves. */
   readonly waitMs: number;
+  /** When the call was made, in the cluster's wall time: its place among the waiters. */
+  readonly arrivedAt: number;
   /** What an election calls its candidate; "" for plain locks. */
   readonly as: string;
   /** The cluster's time. When it is wrong, a call may take longer. */
@@ -80,6 +78,7 @@ interface Watched {
   readonly sinceMs: number;
   /** It is the first that the call saw, and seemed abandoned then. */
   readonly isAbandoned: boolean;
+  readonly isForeign: boolean;
 }
 
 type Then = (answer: LockAnswer, nowMs: number) => LockRequest | undefined;
@@ -105,7 +104,10 @@ export class LockMachine {
    * count the lease from that.
    */
   #takes = 0;
-  #conflicts = 0;
+  #pauses = 0;
+  /** The node may hold a place in the queue for this call. */
+  #isQueued = false;
+  #isFirst = true;
   #leaveRounds = 0;
   #isLeaving = false;
   #error: unknown;
@@ -130,6 +132,16 @@ export class LockMachine {
     return this.#error;
   }
 
+  /** Whether {@link leave} was called. */
+  get isLeft(): boolean {
+    return this.#isLeaving;
+  }
+
+  /** Whether the lock's key held a value that is no lock, when it was read last. */
+  get isForeign(): boolean {
+    return this.#watched?.isForeign === true;
+  }
+
   /** To be asked before anything is done under the lock: time may have passed unnoticed. */
   isHeld(nowMs: number): boolean {
     return this.#phase === "held" && nowMs < this.#untilMs;
@@ -144,8 +156,10 @@ export class LockMachine {
   // ---- inputs. Each returns what to ask next, if anything.
 
   start(nowMs: number): LockRequest | undefined {
-    // Mostly it is free: nobody looks before the first try.
-    return this.#take(undefined, 0, nowMs);
+    if (this.#phase !== "asking") return undefined;
+    // Mostly it is free. But a caller that may wait must not overtake those that do.
+    if (this.#terms.waitMs === 0) return this.#take(undefined, 0, nowMs);
+    return nowMs < this.#untilMs ? this.#queue(nowMs) : this.#look();
   }
 
   answered(request: LockRequest, answer: LockAnswer, nowMs: number): LockRequest | undefined {
@@ -177,21 +191,22 @@ export class LockMachine {
     if (this.#isLeaving) return undefined;
     this.#isLeaving = true;
     // What is under way might take the lock after it was left.
-    const isWriting = this.#request !== undefined && this.#request.kind !== "await";
+    const isWriting = this.#request !== undefined && this.#request.kind !== "queue";
     if (this.#phase === "asking" && isWriting) return undefined;
     return this.#phase === "over" ? undefined : this.#leave(this.#stored);
   }
 
   // ---- asking
 
-  #take(next: LockState | undefined, version: number, sinceMs: number): LockRequest {
+  /** @param before The state that it replaces. */
+  #take(before: LockState | undefined, version: number, sinceMs: number): LockRequest {
     const { id, leaseMs, as } = this.#terms;
     const beat = ++this.#takes;
     const beatAt = this.#terms.wallMs();
-    const state = { holder: id, leaseMs, beat, beatAt, token: 0, as, waiting: next?.waiting ?? [] };
+    const state = { holder: id, leaseMs, beat, beatAt, token: 0, as, waiting: before?.waiting ?? [] };
     return this.#write(state, version, ({ isStored, version: storedAs }, nowMs) => {
       // Mostly somebody has it. Who finds it free, and is late again, only keeps the others from it.
-      if (!isStored) return this.#conflicts++ === 0 ? this.#look() : this.#restAfterConflict(nowMs);
+      if (!isStored) return beat === 1 ? this.#look() : this.#backOff(nowMs);
       if (storedAs > 0) return this.#hold({ state, version: storedAs }, sinceMs, nowMs);
       // Nobody else writes this holder, so it does not matter who tells the version.
       return this.#read("first", (told, at) => {
@@ -234,21 +249,13 @@ export class LockMachine {
       this.#wakeMs = Math.min(goneMs, nowMs + LOOK_MS_MAX);
       return undefined;
     }
-    const next = nowMs >= goneMs ? without(state, state.holder, this.#terms.wallMs()) : state;
-    // Whoever's turn it is tries again at once.
-    if (next === undefined || next.holder === id) return this.#take(next, version, nowMs);
-    if (nowMs >= this.#untilMs) return this.#leave(held);
-    const wanted = withWaiting(next, id);
-    if (wanted === state) return this.#rest(wanted, nowMs);
-    return this.#write(wanted, version, ({ isStored }, at) => {
-      if (isStored) return this.#rest(wanted, at);
-      this.#conflicts++;
-      return this.#restAfterConflict(at);
-    });
+    // An earlier try of this call may have been stored after all.
+    if (nowMs >= goneMs || state.holder === id) return this.#take(state, version, nowMs);
+    return nowMs >= this.#untilMs ? this.#leave(held) : this.#queue(nowMs);
   }
 
-  #restAfterConflict(nowMs: number): undefined {
-    return this.#restFor(LOOK_MS * this.#conflicts * this.#random(), nowMs);
+  #backOff(nowMs: number): undefined {
+    return this.#restFor(LOOK_MS * ++this.#pauses * (0.5 + this.#random() / 2), nowMs);
   }
 
   #watch(state: LockState | undefined, nowMs: number): Watched {
@@ -256,20 +263,28 @@ export class LockMachine {
     if (beat === this.#watched?.beat) return this.#watched;
     const isFirst = this.#watched === undefined && state !== undefined && state.holder !== this.#terms.id;
     const isAbandoned = isFirst && seemsAbandoned(state, this.#terms.wallMs());
-    this.#watched = { beat, sinceMs: nowMs, isAbandoned };
+    this.#watched = { beat, sinceMs: nowMs, isAbandoned, isForeign: state === FOREIGN };
     return this.#watched;
   }
 
-  /** Until its turn has come, or for a while. */
-  #rest({ waiting }: LockState, nowMs: number): LockRequest {
-    const { id } = this.#terms;
-    this.#conflicts = 0;
-    const waitMs = Math.max(0, Math.min(AWAIT_MS, this.#untilMs - nowMs));
-    return this.#ask({ kind: "await", id, waitMs }, (answer, at) => {
-      if (answer.kind === "read" && answer.held !== undefined) return this.#looked(answer.held, at);
-      if (at - nowMs >= waitMs) return this.#look();
-      return this.#restFor(LOOK_MS * (1 + Math.max(0, waiting.indexOf(id))), at);
+  /** Waits until the lock is free, or for a while. */
+  #queue(nowMs: number): LockRequest {
+    const waitMs = Math.min(this.#isFirst ? FIRST_WAIT_MS : BEHIND_WAIT_MS, this.#untilMs - nowMs);
+    this.#isQueued = true;
+    return this.#ask(this.#queueRequest(waitMs), (answer, at) => {
+      const status = answer.kind === "queued" ? answer.status : "none";
+      this.#isQueued = status === "first" || status === "behind";
+      this.#isFirst = status !== "behind";
+      if (status === "free") return this.#take(undefined, 0, at);
+      if (at >= this.#untilMs) return this.#look();
+      if (at - nowMs < waitMs / 2) return this.#backOff(at);
+      return this.#isFirst ? this.#look() : this.#queue(at);
     });
+  }
+
+  #queueRequest(waitMs: number): LockRequest {
+    const { id, arrivedAt } = this.#terms;
+    return { kind: "queue", id, arrivedAt, waitMs };
   }
 
   #restFor(ms: number, nowMs: number): undefined {
@@ -281,7 +296,7 @@ export class LockMachine {
   #renew(nowMs: number): LockRequest {
     const known = this.#stored;
     this.#stored = undefined;
-    // Where it is out of date, because somebody has begun to wait, it is read.
+    // Where it is out of date, because a released client has begun to wait, it is read.
     if (known !== undefined) return this.#countOn(known, nowMs, (at) => this.#renew(at));
     return this.#ask({ kind: "read", from: "quorum" }, (answer, at) => {
       if (answer.kind !== "read") return this.#renewSoon(at);
@@ -319,6 +334,11 @@ export class LockMachine {
   /** @param known What is probably stored: saves a question. */
   #leave(known: HeldState | undefined): LockRequest | undefined {
     this.#phase = "leaving";
+    if (this.#isQueued) {
+      this.#isQueued = false;
+      return this.#ask(this.#queueRequest(0), () => this.#leave(known));
+    }
+    if (this.#takes === 0) return this.#end();
     if (known !== undefined) return this.#withdraw(known);
     return this.#ask({ kind: "read", from: "quorum" }, (answer) =>
       answer.kind === "read" ? this.#withdraw(answer.held) : this.#end(),
@@ -326,17 +346,16 @@ export class LockMachine {
   }
 
   #withdraw(held: HeldState | undefined): LockRequest | undefined {
-    const { id } = this.#terms;
-    const isIn = held !== undefined && (held.state.holder === id || held.state.waiting.includes(id));
-    if (!isIn || this.#leaveRounds++ >= LEAVE_ROUNDS_MAX) return this.#end();
+    if (held?.state.holder !== this.#terms.id || this.#leaveRounds++ >= LEAVE_ROUNDS_MAX) return this.#end();
     const { state, version } = held;
-    return this.#ask({ kind: "write", state: without(state, id, this.#terms.wallMs()), version }, (answer) =>
+    return this.#ask({ kind: "write", state: released(state, this.#terms.wallMs()), version }, (answer) =>
       answer.kind === "written" && !answer.isStored ? this.#leave(undefined) : this.#end(),
     );
   }
 
   #end(): undefined {
     this.#phase = "over";
+    this.#request = undefined;
   }
 
   // ---- requests

@@ -1,7 +1,8 @@
 // What is stored under the key of a lock, and how it goes on: pure rules.
 //
-// The state names who has the lock and who waits for it, first come first. Whoever changes it replaces just
-// the version that it read, so all see one order of changes.
+// The state names who has the lock. Whoever changes it replaces just the version that it read, so all see
+// one order of changes. Released clients also queue in it (`waiting`), and a holder passes the lock to them
+// first. Today's clients queue at the key's first node (`core/consensus/lock-queues.ts`).
 //
 // No clock decides who has it. The holder counts its `beat` on, a few times in each lease. Who has seen the
 // same beat for longer than the lease by its own clock takes the holder for gone (`WATCH_FACTOR`); by then
@@ -27,8 +28,16 @@ export interface LockState {
 /** Whose turn it is has so long to take it. */
 const TURN_MS = 1_000;
 
-/** Those who wait in order. Whoever comes later looks now and then, and takes what it finds free. */
-const WAITING_MAX = 1_000;
+/** Stands for a value under the lock's key that is no lock state: held until the value is gone. */
+export const FOREIGN: LockState = Object.freeze({
+  holder: "",
+  leaseMs: Number.POSITIVE_INFINITY,
+  beat: 0,
+  beatAt: 0,
+  token: 0,
+  as: "",
+  waiting: [],
+});
 
 /** The holder ends the lock after this share of the lease. */
 export const HOLD_SHARE = 0.9;
@@ -48,17 +57,19 @@ export function seemsAbandoned(state: LockState, wallMs: number): boolean {
   return Math.abs(wallMs - state.beatAt) >= goneAfterMs(state);
 }
 
-/** The state once the caller `id` waits in it. The same one when it does already, or too many do. */
-export function withWaiting(state: LockState, id: string): LockState {
-  const { waiting } = state;
-  if (waiting.includes(id) || waiting.length >= WAITING_MAX) return state;
-  return { ...state, waiting: [...waiting, id] };
+/** Whether a stored value is the state of a lock. */
+export function isLockState(value: unknown): value is LockState {
+  if (typeof value !== "object" || value === null) return false;
+  const { holder, leaseMs, beat, beatAt, token, as, waiting } = value as Record<keyof LockState, unknown>;
+  return (
+    Array.isArray(waiting) &&
+    [holder, as, ...waiting].every((text) => typeof text === "string") &&
+    [leaseMs, beat, beatAt, token].every(Number.isFinite)
+  );
 }
 
-/** The state once the caller `id` neither has the lock nor waits for it; `undefined` when nobody is left. */
-export function without(state: LockState, id: string, wallMs: number): LockState | undefined {
-  const waiting = state.waiting.filter((each) => each !== id);
-  if (state.holder !== id) return { ...state, waiting };
+/** The state once its holder has released it; `undefined` when no waiter is named in it. */
+export function released({ waiting }: LockState, wallMs: number): LockState | undefined {
   const [next, ...others] = waiting;
   if (next === undefined) return undefined;
   return { holder: next, leaseMs: TURN_MS, beat: 0, beatAt: wallMs, token: 0, as: "", waiting: others };

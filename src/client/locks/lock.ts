@@ -14,33 +14,40 @@ import {
 /** Reads or replaces the state of one lock. Never rejects. */
 export type AskOfLock = (request: LockRequest) => Promise<LockAnswer>;
 
-/** What `Cache.lock` was asked for. */
-export interface LockPlan extends LockTerms {
-  readonly name: string;
-  readonly signal: AbortSignal | undefined;
-}
-
 /** A machine with its requests and its timer. */
-class LockCall {
+export class LockCall {
   readonly machine: LockMachine;
   readonly #ask: AskOfLock;
   #phase: LockPhase = "asking";
   #timer: NodeJS.Timeout | undefined;
   #timerMs = Number.POSITIVE_INFINITY;
-  /** Told of every new phase. */
-  onPhase: (phase: LockPhase) => void = () => {};
+  #isStarted = false;
+  readonly #listeners: ((phase: LockPhase) => void)[] = [];
 
   constructor(ask: AskOfLock, terms: LockTerms) {
     this.#ask = ask;
     this.machine = new LockMachine(terms, Math.random, monotonicMs());
   }
 
+  /** Tells the listener of every new phase. */
+  onPhase(listener: (phase: LockPhase) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Does nothing the second time. */
   start(): void {
+    if (this.#isStarted) return;
+    this.#isStarted = true;
     this.#go(this.machine.start(monotonicMs()));
   }
 
-  leave(): void {
-    this.#go(this.machine.leave());
+  /** Resolves when it neither has the lock nor waits for it. */
+  leave(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#go(this.machine.leave());
+      if (this.#phase === "over") resolve();
+      else this.onPhase((phase) => phase === "over" && resolve());
+    });
   }
 
   #go(request: LockRequest | undefined): void {
@@ -49,7 +56,7 @@ class LockCall {
     const { phase } = this.machine;
     if (phase === this.#phase) return;
     this.#phase = phase;
-    this.onPhase(phase);
+    for (const listener of this.#listeners) listener(phase);
   }
 
   async #carryOut(request: LockRequest): Promise<void> {
@@ -72,32 +79,6 @@ class LockCall {
   }
 }
 
-/**
- * @throws {CacheError} ERR_LOCKED when somebody else keeps it for longer than the plan waits
- */
-export function takeLock(ask: AskOfLock, plan: LockPlan): Promise<Lock> {
-  return new Promise((resolve, reject) => {
-    const { name, signal } = plan;
-    signal?.throwIfAborted();
-    const call = new LockCall(ask, plan);
-    const leave = () => call.leave();
-    call.onPhase = (phase) => {
-      if (phase !== "held" && phase !== "over") return;
-      signal?.removeEventListener("abort", leave);
-      if (phase === "held") resolve(new Lock(name, call));
-      else if (signal?.aborted === true) reject(signal.reason);
-      else reject(call.machine.error ?? lockedError(name));
-    };
-    signal?.addEventListener("abort", leave);
-    call.start();
-  });
-}
-
-function lockedError(name: string): CacheError {
-  const message = `The lock ${name} is taken`;
-  return new CacheError("ERR_LOCKED", message, { details: { name }, applied: "no" });
-}
-
 /** A lock that this program has. Use it with `await using`, or call {@link Lock.release}. */
 export class Lock {
   readonly name: string;
@@ -116,12 +97,12 @@ export class Lock {
     this.name = name;
     this.token = call.machine.token;
     this.#call = call;
-    call.onPhase = () => this.#end();
+    call.onPhase(() => this.#end());
   }
 
   /**
    * Aborts before anybody else can have the lock: when it could not be renewed in time, and when it is
-   * released.
+   * released, also by closing the cache.
    */
   get signal(): AbortSignal {
     this.#ended ??= new AbortController();
@@ -135,13 +116,7 @@ export class Lock {
    * the lock ends with its lease.
    */
   release(): Promise<void> {
-    this.#released ??= new Promise((resolve) => {
-      this.#call.onPhase = (phase) => {
-        this.#end();
-        if (phase === "over") resolve();
-      };
-      this.#call.leave();
-    });
+    this.#released ??= this.#call.leave();
     return this.#released;
   }
 
@@ -152,7 +127,7 @@ export class Lock {
 
   #end(): void {
     if (this.#ended === undefined || this.#ended.signal.aborted) return;
-    const why = this.#released === undefined ? "could not be renewed in time" : "was released";
+    const why = this.#call.machine.isLeft ? "was released" : "could not be renewed in time";
     this.#ended.abort(new CacheError("ERR_LOCKED", `The lock ${this.name} ${why}`));
   }
 }

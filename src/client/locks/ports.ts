@@ -4,6 +4,7 @@
 import { assertNever } from "../../base/assert.ts";
 import { CacheError } from "../../base/errors.ts";
 import type { Hashes } from "../../base/hash.ts";
+import type { GetReply } from "../../core/messages/replies.ts";
 import { type Change, VALUE_FORMAT } from "../../core/messages/values.ts";
 import { withTerms } from "../../core/terms.ts";
 import type { CallReply, CallRequest } from "../client-machine.ts";
@@ -11,7 +12,7 @@ import { deleteOf } from "../read-then-write.ts";
 import { decodeValue, encodeValue } from "../values.ts";
 import type { AskOfLock } from "./lock.ts";
 import type { LockAnswer, LockRequest } from "./lock-machine.ts";
-import type { LockState } from "./lock-state.ts";
+import { FOREIGN, isLockState, type LockState } from "./lock-state.ts";
 
 /**
  * So long after its lease the entry expires of a holder that died, if nobody asks for the lock again. That is
@@ -31,8 +32,8 @@ export function askOfLock(
     try {
       return answerIn(await call(lockRequest(key, request, hashes)));
     } catch (error) {
-      // Then it looks.
-      if (request.kind === "await") return NOTHING_TOLD;
+      // Then it polls.
+      if (request.kind === "queue") return NO_QUEUE;
       if (request.kind !== "write" || !isOfEarlierBuild(error)) return failure(error);
     }
     try {
@@ -50,8 +51,10 @@ export function lockRequest(key: string, request: LockRequest, hashes: Hashes | 
       const read = request.from === "first" ? "one" : "quorum";
       return { kind: "get", key, want: "entry", read, readFrom: "first" };
     }
-    case "await":
-      return { kind: "await", key, tag: hashes?.hash32(request.id) ?? 0, waitMs: request.waitMs };
+    case "queue": {
+      const { id, arrivedAt, waitMs } = request;
+      return { kind: "queue", key, tag: hashes?.hash32(id) ?? 0, arrivedAt, waitMs };
+    }
     case "write": {
       const { state, version } = request;
       const change = state === undefined ? deleteOf(version) : changeTo(state, version, hashes);
@@ -68,13 +71,22 @@ export function answerIn(reply: CallReply): LockAnswer {
     const { outcome } = reply;
     return { kind: "written", isStored: outcome !== false, version: Number(outcome === true ? 0 : outcome) };
   }
-  const isThere = reply.kind === "got" ? reply.found : reply.kind === "awaited" && reply.isTurn;
-  if (!isThere || !("value" in reply)) return NOTHING_TOLD;
-  const state = decodeValue(reply.format, reply.value) as LockState;
-  return { kind: "read", held: { state, version: reply.version } };
+  if (reply.kind === "queued") return { kind: "queued", status: reply.status };
+  if (reply.kind !== "got" || !reply.found) return { kind: "read", held: undefined };
+  return { kind: "read", held: { state: stateIn(reply), version: reply.version } };
 }
 
-const NOTHING_TOLD: LockAnswer = Object.freeze({ kind: "read", held: undefined });
+function stateIn({ format, value }: GetReply): LockState {
+  try {
+    const state = decodeValue(format, value);
+    return isLockState(state) ? state : FOREIGN;
+  } catch {
+    // Bytes that are no value are no lock either.
+    return FOREIGN;
+  }
+}
+
+const NO_QUEUE: LockAnswer = Object.freeze({ kind: "queued", status: "none" });
 
 function failure(error: unknown): LockAnswer {
   return { kind: "failed", error, isPassing: isPassing(error) };
@@ -94,7 +106,7 @@ function changeTo(state: LockState, ifVersion: number, hashes: Hashes | undefine
   const condition = ifVersion === 0 ? ("absent" as const) : ("version" as const);
   const ttlMs = Math.ceil(state.leaseMs + KEPT_MS);
   if (hashes === undefined) return { type: "set", value: bytes, format, ttlMs, condition, ifVersion };
-  // Whose turn it is waits for this tag.
+  // A released client whose turn it is waits for this tag.
   const tags = state.beat === 0 ? [tagOf(state.holder, hashes)] : [];
   const value = withTerms(bytes, format, { staleMs: 0, loadMs: 0, tags, isBound: true });
   const { msgpack } = VALUE_FORMAT;

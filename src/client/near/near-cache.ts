@@ -22,7 +22,7 @@ import { PackedKeys } from "../../core/purge/packed-keys.ts";
 import { freshUntil } from "../../core/terms.ts";
 import type { CallRequest } from "../client-machine.ts";
 import type { NearStats } from "../load/load-stats.ts";
-import { decodeValue } from "../values.ts";
+import { type Decode, decodeValue } from "../values.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
 import type { Changes, Source } from "./changes.ts";
 import { copyOf, isPlainTree } from "./copies.ts";
@@ -174,11 +174,11 @@ export class NearCache {
    *
    * @throws {CacheError} ERR_PROTOCOL when the bytes are no value
    */
-  value(key: string): unknown {
+  value(key: string, decode: Decode = decodeValue): unknown {
     const entry = this.#find(key);
     if (entry === undefined) return undefined;
     if (entry.value !== undefined) return copyOf(entry.value);
-    const value = decodeValue(entry.format, bytesOf(entry));
+    const value = decode(entry.format, bytesOf(entry));
     // The same text is not kept twice.
     if (isPlainTree(value)) entry.value = value === entry.content ? entry.content : copyOf(value);
     return value;
@@ -232,6 +232,7 @@ export class NearCache {
         return this.#writing(request.key, waiter);
       case "clear":
       case "invalidateAll":
+      case "invalidateUpTo":
         return this.#clearing(waiter);
       default:
         return waiter;

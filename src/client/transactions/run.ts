@@ -1,10 +1,17 @@
 // Runs a transaction until nothing that it has read was changed by others before it was done.
+//
+// Transactions of one client that conflict on a key take turns. Were they all run again at once, one would
+// win each round, and the work would grow with the square of their number.
 
 import { randomUUID } from "node:crypto";
 import { CacheError } from "../../base/errors.ts";
+import { formatBytes } from "../../base/units.ts";
 import { recordKeyOf } from "../../core/consensus/prepared.ts";
 import type { TransactionItem } from "../../core/messages/values.ts";
-import { sleep } from "../../io/timers.ts";
+import { changeBytes } from "../../core/replication/decide.ts";
+import { unlessAborted } from "../../io/shared-signal.ts";
+import { clearTimeout, setTimeout, sleep } from "../../io/timers.ts";
+import type { KeyQueues, Ticket } from "../key-queues.ts";
 import { Transaction, type TransactionPorts } from "./transaction.ts";
 
 /** How often it is run. With the pauses that is some three seconds. */
@@ -12,10 +19,16 @@ const RUNS_MAX = 40;
 /** The longest pause before the next run: it doubles each time. */
 const PAUSE_MS = 2;
 const PAUSE_MS_MAX = 200;
+/** A transaction keeps the others waiting for so long at most: its function may hang. */
+const TURN_MS_MAX = 1_000;
 
 export interface RunPorts extends TransactionPorts {
   /** Makes all changes, or none of them. Returns whether they were made. */
   commit(record: string, items: readonly TransactionItem[]): Promise<boolean>;
+  /** Of all values of a transaction together. */
+  bytesMax(): number;
+  /** The client's transactions that wait for each other, by key. */
+  readonly queues: KeyQueues;
 }
 
 /**
@@ -27,27 +40,66 @@ export async function runTransaction<T>(
   run: (transaction: Transaction) => T | Promise<T>,
   signal: AbortSignal | undefined,
 ): Promise<T> {
-  for (let runs = 1; ; runs++) {
-    signal?.throwIfAborted();
-    const ran = await runOnce(ports, run);
-    if (ran !== undefined && (await finish(ports, ran.items))) return ran.result;
-    if (runs === RUNS_MAX) {
-      const message = `Others have changed what the transaction reads, each of the ${runs} times that it was run`;
-      throw new CacheError("ERR_CONFLICT", message, { details: { runs }, applied: "no" });
+  let turn: Ticket | undefined;
+  try {
+    for (let runs = 1; ; runs++) {
+      signal?.throwIfAborted();
+      const { items, outcome } = await runOnce(ports, run);
+      const keys = items.map(({ key }) => key);
+      // A newcomer that committed would make the one whose turn it is run again.
+      const mustQueue =
+        turn === undefined && items.some(({ key, isRead }) => !isRead && ports.queues.has(key));
+      if (outcome !== undefined && !mustQueue && (await finish(ports, items))) return outcome.result;
+      if (runs === RUNS_MAX) throw conflictError(runs);
+      if (turn === undefined) turn = await takeTurn(ports.queues, keys, signal);
+      else await sleep(Math.random() * Math.min(PAUSE_MS_MAX, PAUSE_MS * 2 ** (runs - 1)), signal);
     }
-    await sleep(Math.random() * Math.min(PAUSE_MS_MAX, PAUSE_MS * 2 ** runs), signal);
+  } finally {
+    turn?.leave();
   }
 }
 
-/** `undefined` when it has failed on what was never there at one moment: one half of another transaction. */
-async function runOnce<T>(ports: RunPorts, run: (transaction: Transaction) => T | Promise<T>) {
+function conflictError(runs: number): CacheError {
+  const message = `Others have changed what the transaction reads, each of the ${runs} times that it was run`;
+  return new CacheError("ERR_CONFLICT", message, { details: { runs }, applied: "no" });
+}
+
+async function takeTurn(queues: KeyQueues, keys: readonly string[], signal?: AbortSignal): Promise<Ticket> {
+  const ticket = queues.join(keys);
+  try {
+    await unlessAborted(ticket.turn, signal);
+  } catch (reason) {
+    ticket.leave();
+    throw reason;
+  }
+  const timer = setTimeout(ticket.leave, TURN_MS_MAX);
+  const leave = (): void => {
+    clearTimeout(timer);
+    ticket.leave();
+  };
+  return { ...ticket, leave };
+}
+
+interface Run<T> {
+  readonly items: readonly TransactionItem[];
+  /**
+   * `undefined` when it has failed on what was never there at one moment: one half of another transaction.
+   */
+  readonly outcome: { readonly result: T } | undefined;
+}
+
+async function runOnce<T>(
+  ports: RunPorts,
+  run: (transaction: Transaction) => T | Promise<T>,
+): Promise<Run<T>> {
   const transaction = new Transaction(ports);
   try {
     const result = await run(transaction);
-    return { result, items: await transaction.end() };
+    return { outcome: { result }, items: await transaction.end() };
   } catch (error) {
-    if (await isOneState(ports, transaction.abandon())) throw error;
-    return undefined;
+    const items = transaction.abandon();
+    if (await isOneState(ports, items)) throw error;
+    return { outcome: undefined, items };
   }
 }
 
@@ -55,7 +107,15 @@ async function finish(ports: RunPorts, items: readonly TransactionItem[]): Promi
   // What is absent has no version that could tell whether it was there meanwhile.
   const isChecked = items.every(({ isRead, condition }) => isRead && condition === "version");
   if (items.length === 0 || isChecked) return isOneState(ports, items);
+  checkSize(changeBytes({ type: "commit", items }), ports.bytesMax());
   return ports.commit(recordKeyOf(randomUUID()), items);
+}
+
+function checkSize(bytes: number, bytesMax: number): void {
+  if (bytes <= bytesMax) return;
+  const limit = `${bytesMax} bytes (${formatBytes(bytesMax)})`;
+  const message = `The values of a transaction must be at most ${limit} together, received ${bytes}`;
+  throw new CacheError("ERR_TOO_LARGE", message, { details: { bytes, bytesMax }, applied: "no" });
 }
 
 /** Whether everything that was read was there at one moment: it still is. */

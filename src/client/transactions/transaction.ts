@@ -18,7 +18,7 @@ import {
   OPTION_NAMES,
   type Ttl,
 } from "../arguments.ts";
-import { decodeValue } from "../values.ts";
+import type { Decode } from "../values.ts";
 
 /** The cache as a transaction sees it. */
 export interface TransactionPorts {
@@ -26,6 +26,7 @@ export interface TransactionPorts {
   nameOf(key: string): string;
   /** What a majority holds under the key, with its version. */
   read(name: string): Promise<GetReply>;
+  readonly decode: Decode;
   /** The change that stores a value. */
   setChange(value: unknown, options: KeepOptions): Change;
   incrementChange(by: number, options: IncrementOptions): Change;
@@ -60,7 +61,7 @@ export class Transaction {
   get<T = unknown>(key: string): Promise<T | undefined> {
     return this.#call(async () => {
       const { current } = await this.#read(key);
-      return current && (decodeValue(current.format, current.value!) as T);
+      return current && (this.#ports.decode(current.format, current.value!) as T);
     });
   }
 

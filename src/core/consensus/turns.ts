@@ -1,5 +1,5 @@
-// Clients that wait for their turn, such as for a lock: each is told as soon as the entry under a key has a
-// certain tag, and nobody else is disturbed. Whoever writes the entry names the next one with that tag.
+// Lock waiters of released clients, which keep their queue in the lock's entry: each is told as soon as the
+// entry has its tag. Today's clients use `lock-queues.ts`.
 //
 // It only saves them from asking all the time. What a client is told is what this node holds, so it decides
 // nothing by that alone; and it looks by itself every so often, for the node may fail, or hear of it late.
@@ -79,7 +79,7 @@ export class Turns {
     else
       this.#waits.set(
         key,
-        waits.filter((wait) => !over.includes(wait)),
+        waits.filter((wait) => !isOver(wait)),
       );
     return over;
   }

@@ -88,6 +88,16 @@ export interface AwaitReply {
   readonly version: number;
 }
 
+/**
+ * Answer to `QueueRequest`. `free`: the waiter is first and the lock is free, as far as this node knows.
+ * Otherwise the wait is over, and the waiter is `first` or `behind` others.
+ */
+export interface QueueReply {
+  readonly kind: "queued";
+  readonly id: number;
+  readonly status: "free" | "first" | "behind";
+}
+
 export interface CountReply {
   readonly kind: "counted";
   readonly id: number;
@@ -181,6 +191,7 @@ export type ClientReply =
   | ClaimReply
   | FollowReply
   | AwaitReply
+  | QueueReply
   | ReplicateReply
   | Failure
   | Overloaded

@@ -123,7 +123,10 @@ export interface ClaimRequest {
   readonly kind: "claim";
   readonly id: number;
   readonly key: string;
-  /** The value is fresh, and about to end: asks for the right to load it anew. */
+  /**
+   * With a `waitMs` of 0: the value is fresh and about to end, and the client asks to load it anew. With
+   * more: the client has waited long enough for another one's load, and asks to load it as well.
+   */
   readonly isEarly: boolean;
   /** For how long the client waits for the value where another one loads it and nothing stale is there. */
   readonly waitMs: number;
@@ -136,9 +139,16 @@ export interface ReleaseRequest {
   readonly id: number;
   readonly key: string;
   readonly version: number;
-  /** For so long nobody else is to load it, as long as something stale can be served. */
+  /**
+   * For so long nobody else is to load it, as long as something stale can be served. It also tells how the
+   * load ended. 0: it tried to store. {@link ABANDONED_REST_MS}: its callers left, and it may still store.
+   * More: it failed or had nothing to store.
+   */
   readonly restMs: number;
 }
+
+/** See {@link ReleaseRequest.restMs}. */
+export const ABANDONED_REST_MS = 1;
 
 /**
  * Ends every entry that was written before the request came and has one of the tags, or a key that begins
@@ -151,6 +161,16 @@ export interface InvalidateRequest {
   readonly tags: readonly number[];
   readonly prefixes: readonly string[];
   readonly notAfter: number;
+}
+
+/**
+ * An invalidation in two steps, each of which may be repeated or arrive late without harm. With `version` 0
+ * it changes nothing, and is answered with a version above every acknowledged write. With that version it
+ * ends the entries up to it. The answer is `written`. Only to nodes that know `invalidate-up-to`.
+ */
+export interface InvalidateUpToRequest extends Omit<InvalidateRequest, "kind"> {
+  readonly kind: "invalidateUpTo";
+  readonly version: number;
 }
 
 /**
@@ -177,6 +197,20 @@ export interface AwaitRequest {
   /** The hash of the tag, as in the terms of values. */
   readonly tag: number;
   /** It is answered after so long in any case. */
+  readonly waitMs: number;
+  readonly notAfter: number;
+}
+
+/** Waits in the queue for the lock under a key. Only to nodes that know `lock-queues`. */
+export interface QueueRequest {
+  readonly kind: "queue";
+  readonly id: number;
+  readonly key: string;
+  /** Names the waiter among those of its client. */
+  readonly tag: number;
+  /** When the caller asked for the lock, in the cluster's wall time: its place in the queue. */
+  readonly arrivedAt: number;
+  /** It is answered after so long in any case. 0 leaves the queue. */
   readonly waitMs: number;
   readonly notAfter: number;
 }
@@ -217,6 +251,8 @@ export type ClientRequest =
   | InvalidateRequest
   | FollowRequest
   | AwaitRequest
+  | QueueRequest
+  | InvalidateUpToRequest
   | Replicate
   | ConfirmRequest
   | UseRequest

@@ -74,6 +74,8 @@ export type Change =
       readonly integersOnly?: true;
       /** Pins the counter. Not together with `integersOnly`. */
       readonly isPinned?: true;
+      /** The tags of a counter that this change creates, as the terms of an empty value (`terms.ts`). */
+      readonly terms?: Uint8Array;
     }
   | {
       readonly type: "put";
@@ -103,3 +105,8 @@ export type Condition = "none" | "absent" | "present" | "version";
 
 /** `true`/`false` for set, put, delete and touch; the new number for increment. */
 export type Outcome = boolean | number;
+
+/** Whether the change creates a counter with tags, if it creates one. */
+export function isTaggedIncrement(change: Change): boolean {
+  return change.type === "increment" && change.terms !== undefined;
+}

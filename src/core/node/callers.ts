@@ -5,6 +5,7 @@
 // sent the topology at once, and what changes in it afterwards.
 
 import type { MemberId } from "../../base/ids.ts";
+import type { LockQueues } from "../consensus/lock-queues.ts";
 import type { Turns } from "../consensus/turns.ts";
 import type { UseReports } from "../eviction/use-reports.ts";
 import type { ClientHandle, Input, Now } from "../machine.ts";
@@ -36,6 +37,7 @@ export interface CallersParts {
   readonly outbox: Outbox;
   readonly loads: Loads;
   readonly turns: Turns;
+  readonly lockQueues: LockQueues;
   readonly uses: UseReports;
   readonly changes: ChangeLog | undefined;
 }
@@ -99,6 +101,7 @@ export class Callers {
   closed(client: ClientHandle, now: Now): void {
     this.#parts.loads.closed(client, now);
     this.#parts.turns.closed(client);
+    this.#parts.lockQueues.closed(client);
     this.#parts.coordinator.direct.closed(client, now);
   }
 
@@ -140,6 +143,7 @@ export class Callers {
         coordinator.removals.clear(request, replyTo, now);
         return;
       case "invalidateAll":
+      case "invalidateUpTo":
         coordinator.removals.invalidate(request, replyTo, now);
         return;
       case "claim":
@@ -151,6 +155,9 @@ export class Callers {
         return;
       case "await":
         this.#parts.turns.wait(client, request, now);
+        return;
+      case "queue":
+        this.#parts.lockQueues.request(client, request, now);
         return;
       case "follow":
         outbox.reply(client, this.#followed(request, now));

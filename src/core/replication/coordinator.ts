@@ -30,7 +30,7 @@ import type {
   ReplicateReply,
 } from "../messages/replicas.ts";
 import type { WriteRequest } from "../messages/requests.ts";
-import type { TransactionItem } from "../messages/values.ts";
+import { isTaggedIncrement, type TransactionItem } from "../messages/values.ts";
 import { isPrepared, isRecordKey, SEVERAL_FROM } from "../store/entry.ts";
 import { hasTerms, loadingMark } from "../terms.ts";
 import { majorityOf } from "./cluster-view.ts";
@@ -164,6 +164,7 @@ export class Coordinator {
     }
     const unpinnable = isPinning(change) ? this.#desk.olderMembers("pin entries", PURGES) : undefined;
     if (unpinnable !== undefined) return unpinnable;
+    if (isTaggedIncrement(change)) return this.#desk.olderMembers("tag counters", PURGES);
     const isValue = change.type === "set" || change.type === "put";
     const hasOwnTerms = isValue && hasTerms(change.format, change.value);
     return hasOwnTerms ? this.#desk.olderMembers("keep tags and stale values") : undefined;

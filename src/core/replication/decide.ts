@@ -127,7 +127,7 @@ function conditionHolds(
 }
 
 function increment(
-  { by, ttlMs, integersOnly, isPinned }: Extract<Change, { type: "increment" }>,
+  { by, ttlMs, integersOnly, isPinned, terms }: Extract<Change, { type: "increment" }>,
   current: Current | undefined,
   wallMs: number,
 ): Decision {
@@ -148,7 +148,7 @@ function increment(
   const expiresAt = current?.expiresAt ?? instantAfter(ttlMs, wallMs);
   // Adding zero turns a negative zero into the zero that decimal text can carry.
   const number = { value: asciiBytes(String(sum + 0)), format: VALUE_FORMAT.number };
-  const counter = current === undefined ? number : underTermsOf(current, number);
+  const counter = underTermsOf(current ?? { format: VALUE_FORMAT.msgpack, value: terms }, number);
   const { value, format } = isPinned ? asPinned(counter) : counter;
   return { type: "write", outcome: sum + 0, value, format, expiresAt };
 }

@@ -7,12 +7,16 @@
 // slot's replicas as well, so that any of their quorums includes one that knows. Beyond that everybody who
 // can be reached is waited for, since the first replica of a slot answers alone. Whoever cannot be reached
 // hears of it before it answers alone again (invalidation-news.ts).
+//
+// Clients ask for the two steps one at a time (`invalidateUpTo`). Otherwise an attempt at a slow node could
+// choose its version after the call has returned through another node, and end newer values.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
 import type { Now } from "../machine.ts";
 import type { Invalidated } from "../messages/replicas.ts";
-import type { InvalidateRequest } from "../messages/requests.ts";
+import type { ClearReply, WriteReply } from "../messages/replies.ts";
+import type { InvalidateRequest, InvalidateUpToRequest } from "../messages/requests.ts";
 import type { Ring } from "../ring/ring.ts";
 import type { InvalidationRules } from "../store/invalidations.ts";
 import { majorityOf } from "./cluster-view.ts";
@@ -21,15 +25,18 @@ import type { Registration, Task, TaskContext } from "./tasks.ts";
 
 const NO_RULES: InvalidationRules = Object.freeze({ tags: [], prefixes: [], taggedVersion: 0 });
 
-/** Calls `done` exactly once: true when no later read returns what was invalidated. */
+/** Calls `done` exactly once: true when the steps that were asked for are done. */
 export class InvalidateTask implements Task {
   registration: Registration | undefined;
+
   readonly #context: TaskContext;
-  readonly #request: InvalidateRequest;
+  readonly #request: InvalidateRequest | InvalidateUpToRequest;
   readonly #deadlineMs: number;
   readonly #done: (isKnown: boolean, now: Now) => void;
   #rules: InvalidationRules = NO_RULES;
   #newest = 0;
+  /** Up to which entries are invalidated; 0 until it is chosen. */
+  #version = 0;
   /** Who has answered the question under way, and who is still to answer it. */
   readonly #answered = new Set<MemberId>();
   readonly #waiting = new Set<MemberId>();
@@ -37,7 +44,7 @@ export class InvalidateTask implements Task {
 
   constructor(
     context: TaskContext,
-    request: InvalidateRequest,
+    request: InvalidateRequest | InvalidateUpToRequest,
     deadlineMs: number,
     done: (isKnown: boolean, now: Now) => void,
   ) {
@@ -48,7 +55,17 @@ export class InvalidateTask implements Task {
   }
 
   start(now: Now): void {
-    this.#ask(now);
+    if (this.#request.kind === "invalidateUpTo" && this.#request.version > 0)
+      this.#tell(this.#request.version, now);
+    else this.#ask(now);
+  }
+
+  /** The answer to the request, once the task has succeeded. */
+  reply(): ClearReply | WriteReply {
+    const { kind, id } = this.#request;
+    return kind === "invalidateAll"
+      ? { kind: "cleared", id }
+      : { kind: "written", id, outcome: this.#version };
   }
 
   /** Puts the question, or tells the rules, to every member of the ring that has not answered yet. */
@@ -89,7 +106,13 @@ export class InvalidateTask implements Task {
       return;
     }
     clock.observe(this.#newest, now.wallMs);
-    const version = clock.next(now.wallMs, this.#newest);
+    this.#version = clock.next(now.wallMs, this.#newest);
+    if (this.#request.kind === "invalidateUpTo") this.#end(true, now);
+    else this.#tell(this.#version, now);
+  }
+
+  #tell(version: number, now: Now): void {
+    this.#version = version;
     const { tags, prefixes } = this.#request;
     this.#rules = {
       tags: tags.map((hash) => [hash, version]),

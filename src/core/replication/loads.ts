@@ -10,12 +10,16 @@
 // deleted or invalidated the key since, whichever nodes they asked.
 //
 // The right ends when anything newer is stored, when it is given back, or when the client's connection ends
-// or is silent for a second. Then the next one that waits has it. Only this node knows: should it fail,
-// another one gives the right anew, which costs a load more and never a wrong value.
+// or is silent for a second. Then the next one that waits has it. After a load that failed or found nothing,
+// all that wait have it: one after the other, the last would wait for all their loads. Only this node knows
+// who has the right: should it fail, another one gives it anew, which costs a load more and never a wrong
+// value.
+//
+// Several clients may load for one placeholder. The first to store wins.
 
 import type { ClientHandle, Now } from "../machine.ts";
 import type { ClaimReply } from "../messages/replies.ts";
-import type { ClaimRequest, ReleaseRequest } from "../messages/requests.ts";
+import { ABANDONED_REST_MS, type ClaimRequest, type ReleaseRequest } from "../messages/requests.ts";
 import type { Entry } from "../messages/values.ts";
 import { isFresh as isFreshAt } from "../store/entry.ts";
 import type { Outbox } from "./outbox.ts";
@@ -33,6 +37,9 @@ const LOADS_MAX = 100_000;
 const WAITERS_MAX = 50_000;
 /** The longest that a claim may wait, and that a failed load may hold others up. */
 const WAIT_MS_MAX = 10_000;
+
+/** The placeholder of an abandoned load is used again for so long: a new one would keep it from storing. */
+const ABANDONED_MS = 10_000;
 
 /** What a claim is decided on. */
 export interface LoadsParts {
@@ -59,12 +66,13 @@ interface Waiter {
 }
 
 interface Load {
-  /**
-   * Who has the right, to replace which version; `undefined` while nobody does. 0 while the key is being
-   * marked.
-   */
-  holder: { readonly client: ClientHandle; readonly version: number } | undefined;
-  /** Nobody is given the right before this, where something stale can be served. */
+  /** Who has the right; `undefined` while nobody does. */
+  holder: { readonly client: ClientHandle } | undefined;
+  /** The version to replace; 0 while the key is being marked. Without a holder: that of an abandoned load. */
+  version: number;
+  /** Whether that is a value's version, and not a placeholder's. */
+  isRenewal: boolean;
+  /** Without a holder the load is forgotten then. Until then a stale value is served, and not renewed. */
   restUntilMs: number;
   readonly waiters: Waiter[];
 }
@@ -99,14 +107,16 @@ export class Loads {
     const entry = found?.entry;
     const load = this.#loads.get(request.key);
     const isFresh = entry !== undefined && isFreshAt(entry, now.wallMs);
-    const isFree = load?.holder === undefined;
+    // The renewal of a value that has gone since cannot be stored.
+    const isFree = load === undefined || !this.#isHeld(load, now) || (load.isRenewal && entry === undefined);
+    const isTakeover = request.isEarly && request.waitMs > 0 && entry === undefined && load?.version !== 0;
     const isResting = entry !== undefined && load !== undefined && now.monoMs < load.restUntilMs;
     if (isFresh && !(request.isEarly && isFree && !isResting)) {
       this.#answer(client, request, "fresh", entry);
     } else if (found === undefined) {
       // Whoever loads without the right keeps nothing.
       this.#answer(client, request, "taken", undefined);
-    } else if (isFree && !isResting) {
+    } else if ((isFree && !isResting) || isTakeover) {
       this.#grant(client, request, entry, now);
     } else if (entry !== undefined || request.waitMs === 0 || this.#waiterCount >= WAITERS_MAX) {
       this.#answer(client, request, "taken", entry);
@@ -117,20 +127,32 @@ export class Loads {
     }
   }
 
+  #isHeld({ holder }: Load, now: Now): boolean {
+    return holder !== undefined && now.monoMs - (this.#heardMs.get(holder.client) ?? 0) <= SILENCE_MS_MAX;
+  }
+
   #grant(client: ClientHandle, request: ClaimRequest, entry: Entry | undefined, now: Now): void {
     const { key } = request;
-    const load = this.#loads.get(key) ?? { holder: undefined, restUntilMs: 0, waiters: [] };
-    const holder = { client, version: entry?.version ?? 0 };
+    const holder = { client };
+    const load = this.#loads.get(key) ?? {
+      holder,
+      version: 0,
+      isRenewal: false,
+      restUntilMs: 0,
+      waiters: [],
+    };
     load.holder = holder;
+    load.version = entry?.version ?? (load.isRenewal ? 0 : load.version);
+    load.isRenewal = entry !== undefined;
     this.#loads.set(key, load);
     if (this.#loads.size > LOADS_MAX) this.#forgetOldest(now);
-    if (entry !== undefined) {
-      this.#answer(client, request, "yours", entry, entry.version);
+    if (load.version > 0) {
+      this.#answer(client, request, "yours", entry, load.version);
       return;
     }
     this.#parts.mark(key, now, (version, at) => {
       const isHeld = load.holder === holder;
-      if (isHeld && version !== undefined) load.holder = { client, version };
+      if (isHeld && version !== undefined) load.version = version;
       // The client asks again.
       this.#answer(client, request, version === undefined ? "taken" : "yours", undefined, version);
       if (isHeld && version === undefined) this.#end(key, load, at);
@@ -170,20 +192,39 @@ export class Loads {
   stored(key: string, version: number, now: Now): void {
     const load = this.#loads.size === 0 ? undefined : this.#loads.get(key);
     // While the key is being marked that is what was stored, or the mark fails.
-    if (load?.holder === undefined || load.holder.version === 0) return;
-    if (version > load.holder.version) this.#end(key, load, now);
+    if (load === undefined || load.version === 0 || version <= load.version) return;
+    load.restUntilMs = 0;
+    this.#end(key, load, now);
   }
 
   release(client: ClientHandle, { key, version, restMs }: ReleaseRequest, now: Now): void {
     const load = this.#loads.get(key);
-    if (load?.holder?.client !== client || load.holder.version !== version) return;
-    load.restUntilMs = now.monoMs + Math.min(restMs, WAIT_MS_MAX);
-    this.#end(key, load, now);
+    if (load?.holder?.client !== client || load.version !== version) return;
+    const isPlaceholderUnused = !load.isRenewal && restMs > 0;
+    if (isPlaceholderUnused && restMs === ABANDONED_REST_MS) {
+      load.holder = undefined;
+      load.restUntilMs = now.monoMs + ABANDONED_MS;
+      this.#retry(load, now);
+    } else if (isPlaceholderUnused && load.waiters.length > 0) {
+      this.#grantToAll(load);
+    } else {
+      load.restUntilMs = load.isRenewal ? now.monoMs + Math.min(restMs, WAIT_MS_MAX) : 0;
+      this.#end(key, load, now);
+    }
+  }
+
+  #grantToAll(load: Load): void {
+    const waiters = load.waiters.splice(0);
+    this.#waiterCount -= waiters.length;
+    load.holder = { client: waiters[0]!.client }; // there is one
+    for (const { client, request } of waiters)
+      this.#answer(client, request, "yours", undefined, load.version);
   }
 
   /** The holder has no right any more: those who wait are decided on anew, the first of them first. */
   #end(key: string, load: Load, now: Now): void {
     load.holder = undefined;
+    load.version = 0;
     if (load.waiters.length > 0) this.#retry(load, now);
     if (load.holder === undefined && load.waiters.length === 0 && load.restUntilMs <= now.monoMs)
       this.#loads.delete(key);
@@ -219,8 +260,9 @@ export class Loads {
   tick(now: Now): void {
     if (this.#loads.size === 0) return;
     for (const [key, load] of this.#loads) {
-      const heardMs = load.holder === undefined ? 0 : (this.#heardMs.get(load.holder.client) ?? 0);
-      if (load.holder === undefined || now.monoMs - heardMs > SILENCE_MS_MAX) this.#end(key, load, now);
+      // A silent holder keeps its right while no other client wants it.
+      const isDue = load.waiters.length > 0 || (load.holder === undefined && load.restUntilMs <= now.monoMs);
+      if (isDue && !this.#isHeld(load, now)) this.#end(key, load, now);
       while (load.waiters[0] !== undefined && load.waiters[0].untilMs <= now.monoMs) {
         const { client, request } = load.waiters.shift()!;
         this.#waiterCount--;

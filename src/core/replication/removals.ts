@@ -1,10 +1,11 @@
 // Removes many entries at once: what whole slots hold, or what has a tag or a prefix.
 
 import type { Now } from "../machine.ts";
-import type { ClearRequest, InvalidateRequest } from "../messages/requests.ts";
+import type { ClearRequest, InvalidateRequest, InvalidateUpToRequest } from "../messages/requests.ts";
 import { ClearTask } from "./clear-task.ts";
+import { isTooFarAhead } from "./clock.ts";
 import { type Desk, NOT_IN_RING, OUT_OF_TOUCH } from "./desk.ts";
-import { InvalidateTask } from "./invalidate-task.ts";
+import { InvalidateTask, newestOf } from "./invalidate-task.ts";
 import type { ReplyTo } from "./replies.ts";
 import type { TaskContext } from "./tasks.ts";
 import { isFromAhead } from "./write-task.ts";
@@ -29,14 +30,28 @@ export class Removals {
     this.#run(replyTo, now, tooFew, (...plan) => new ClearTask(this.#context, request, ...plan));
   }
 
-  invalidate(request: InvalidateRequest, replyTo: ReplyTo, now: Now): void {
+  invalidate(request: InvalidateRequest | InvalidateUpToRequest, replyTo: ReplyTo, now: Now): void {
     const older = this.#desk.olderMembers("invalidate");
     if (older !== undefined) {
       this.#desk.replies.fail(replyTo, older.code, older.message, older);
       return;
     }
+    if (request.kind === "invalidateUpTo" && !this.#isCredible(request.version, now)) {
+      // The client falls back to an invalidation in one step.
+      const message = "The version of the invalidation is ahead of this node's clock";
+      this.#desk.replies.fail(replyTo, "ERR_UNSUPPORTED", message, { elsewhere: false });
+      return;
+    }
     const tooFew = "Not enough nodes heard in time what is invalidated";
     this.#run(replyTo, now, tooFew, (...plan) => new InvalidateTask(this.#context, request, ...plan));
+  }
+
+  /** A version from the future would end values that are not written yet. */
+  #isCredible(version: number, { wallMs }: Now): boolean {
+    const { options, store } = this.#context;
+    const limits = { wallMs, skewMsMax: options.clockSkewMsMax };
+    if (!isTooFarAhead(version, { ...limits, held: 0 })) return true;
+    return !isTooFarAhead(version, { ...limits, held: newestOf(store) });
   }
 
   /** `tooFew`: what the caller hears when the task ends without a majority. */
@@ -58,10 +73,15 @@ export class Removals {
     }
     if (this.#desk.isOverloaded(replyTo)) return;
     this.#desk.pending++;
-    taskFor(now.monoMs + options.requestMsMax, (isDone, at) => {
+    const task = taskFor(now.monoMs + options.requestMsMax, (isDone, at) => {
       this.#desk.pending--;
-      if (isDone && state.hasLease(at)) replies.send(replyTo, { kind: "cleared", id: replyTo.id });
+      if (isDone && state.hasLease(at))
+        replies.send(
+          replyTo,
+          task instanceof InvalidateTask ? task.reply() : { kind: "cleared", id: replyTo.id },
+        );
       else replies.fail(replyTo, "ERR_TIMEOUT", tooFew, { elsewhere: true, applied: "maybe" });
-    }).start(now);
+    });
+    task.start(now);
   }
 }

@@ -49,6 +49,37 @@ describe("Loads", () => {
     });
   });
 
+  test.each([
+    ["all waiters after a load that failed", 500, [2, 3], 101],
+    ["the next waiter after a load that was abandoned", 1, [2], 101],
+    ["the next waiter, with a new placeholder, after a store that failed", 0, [2], 102],
+  ])("gives the right to %s", (_, restMs, clients, placeholder) => {
+    for (const client of [1, 2, 3]) claim(client, 0);
+    replies();
+
+    loads.release(1, { kind: "release", id: 0, key: "k", version: 101, restMs }, at(10));
+
+    expect(replies()).toEqual(clients.map((client) => [client, "yours", false]));
+    expect(version).toBe(placeholder);
+  });
+
+  test("lets a client take over a load without a new placeholder", () => {
+    claim(1, 0);
+
+    claim(2, 10, { isEarly: true, waitMs: 1 });
+
+    expect([replies()[1], version]).toEqual([[2, "yours", false], 101]);
+  });
+
+  test("leaves the right to a silent client while no other wants it", () => {
+    claim(1, 0);
+    loads.tick(at(5_000));
+
+    claim(1, 5_000, { waitMs: 0 });
+
+    expect(replies()[1]).toEqual([1, "taken", false]);
+  });
+
   test("gives the right to one client, and the value to the others as soon as it is stored", () => {
     for (const client of [1, 2, 3]) claim(client, 0);
     const before = replies();

@@ -1,0 +1,65 @@
+// First-in, first-out queues by key, for callers of one process that would otherwise compete in the cluster.
+// A caller joins the queues of all its keys at once, so no two callers ever wait for each other.
+
+/** A caller's place in the queues of its keys. */
+export interface Ticket {
+  /** Resolves when it is first in all of them. */
+  readonly turn: Promise<void>;
+  /** Gives up the place, or ends the turn. Idempotent. */
+  leave(): void;
+}
+
+/** A link of one key's doubly linked list. */
+interface Place {
+  readonly key: string;
+  readonly onFirst: () => void;
+  before: Place | undefined;
+  after: Place | undefined;
+}
+
+export class KeyQueues {
+  readonly #last = new Map<string, Place>();
+
+  /** Whether a caller has its turn on the key, or waits for it. */
+  has(key: string): boolean {
+    return this.#last.has(key);
+  }
+
+  /** @param keys Without repeats. */
+  join(keys: readonly string[]): Ticket {
+    const places: Place[] = [];
+    const turn = new Promise<void>((resolve) => {
+      let waits = keys.length + 1;
+      const onFirst = (): void => {
+        if (--waits === 0) resolve();
+      };
+      for (const key of keys) places.push(this.#append(key, onFirst));
+      onFirst();
+    });
+    const leave = (): void => {
+      for (const place of places.splice(0)) this.#remove(place);
+    };
+    return { turn, leave };
+  }
+
+  #append(key: string, onFirst: () => void): Place {
+    const before = this.#last.get(key);
+    const place = { key, onFirst, before, after: undefined };
+    this.#last.set(key, place);
+    if (before === undefined) onFirst();
+    else before.after = place;
+    return place;
+  }
+
+  #remove({ key, before, after }: Place): void {
+    if (before !== undefined) before.after = after;
+    if (after !== undefined) {
+      after.before = before;
+      if (before === undefined) after.onFirst();
+    } else if (before !== undefined) {
+      this.#last.set(key, before);
+    } else {
+      this.#last.delete(key);
+    }
+  }
+}

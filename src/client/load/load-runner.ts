@@ -1,0 +1,145 @@
+// Runs one load: calls the application's function, stores what it returns in place of the version that the
+// claim named, and gives the right to load back however the load ends.
+
+import { CacheError } from "../../base/errors.ts";
+import { ABANDONED_REST_MS } from "../../core/messages/requests.ts";
+import type { Change } from "../../core/messages/values.ts";
+import { withoutTerms } from "../../core/terms.ts";
+import type { Claimed } from "../client-machine.ts";
+import { deleteOf } from "../read-then-write.ts";
+import { LoadStack } from "./load-stack.ts";
+import type { Copy, Encoded, LoadedValue, LoaderPorts, LoadPlan, Storable } from "./ports.ts";
+
+/** After a load that failed nobody tries again for so long, as long as there is something stale to serve. */
+const REST_MS = 500;
+
+/** One load with the right to it. */
+export interface ClaimedLoad {
+  /** Resolves when the function has returned. Callers need not wait until the value is stored. */
+  readonly result: Promise<{ readonly copy: Copy; readonly isStored: Promise<boolean> }>;
+  /** Lets others load the key. This load goes on, and is stored unless another one is faster. */
+  abandon(): void;
+}
+
+export class LoadRunner {
+  readonly #ports: LoaderPorts;
+  readonly stack = new LoadStack();
+
+  constructor(ports: LoaderPorts) {
+    this.#ports = ports;
+  }
+
+  /** Loads without the cache, and stores nothing. */
+  async alone(plan: LoadPlan, abort: AbortController): Promise<Copy> {
+    const loaded = await this.#load(plan, abort, undefined);
+    return this.#ports.encode({ ...loaded, isStorable: false }, { loadMs: 0, since: 0 }).copy;
+  }
+
+  /** Loads and stores without a claim, for nodes that know none. */
+  async unclaimed(plan: LoadPlan, abort: AbortController): Promise<Copy> {
+    const loaded = await this.#load(plan, abort, undefined);
+    const { copy, storable } = this.#ports.encode(loaded, { loadMs: 0, since: 0 });
+    const change = (form: Storable) => ({ type: "set", ...form, condition: "none", ifVersion: 0 }) as const;
+    if (storable !== undefined) void this.#ports.inFlight.track(this.#store(plan.key, storable, change));
+    return copy;
+  }
+
+  claimed(plan: LoadPlan, abort: AbortController, claimed: Claimed): ClaimedLoad {
+    let isReleased = false;
+    // A second release might end the right of a later load of this client.
+    const release = (restMs: number): void => {
+      if (!isReleased) this.release(claimed, restMs);
+      isReleased = true;
+    };
+    const result = this.#loadAndEncode(plan, abort, claimed).then(
+      ({ copy, storable }) => ({
+        copy,
+        isStored: this.#ports.inFlight.track(this.#replace(claimed, storable, release)),
+      }),
+      (error: unknown) => {
+        release(REST_MS);
+        throw error;
+      },
+    );
+    return { result, abandon: () => release(ABANDONED_REST_MS) };
+  }
+
+  /** See `ReleaseRequest`. */
+  release({ key, version, address }: Claimed, restMs: number): void {
+    this.#ports.release({ kind: "release", target: address, key, version, restMs });
+  }
+
+  async #loadAndEncode(plan: LoadPlan, abort: AbortController, claimed: Claimed): Promise<Encoded> {
+    const { nowMs, copyOf, encode } = this.#ports;
+    const startMs = nowMs();
+    const loaded = await this.#load(plan, abort, copyOf(claimed)?.());
+    return encode(loaded, { loadMs: nowMs() - startMs, since: claimed.version });
+  }
+
+  /** Never rejects. */
+  async #replace(
+    claimed: Claimed,
+    storable: Storable | undefined,
+    release: (restMs: number) => void,
+  ): Promise<boolean> {
+    const { key, version: ifVersion, address, found } = claimed;
+    const change = ({ value, format, ttlMs }: Storable) => {
+      const expiresAt = ttlMs === 0 ? 0 : Math.ceil(this.#ports.wallMs() + ttlMs);
+      return { type: "put", value, format, expiresAt, condition: "version", ifVersion } as const;
+    };
+    const isStored = storable !== undefined && (await this.#store(key, storable, change));
+    // The source has said that the old value is out of date.
+    if (!isStored && found) await this.#write(key, deleteOf(ifVersion));
+    if (!isStored || !this.#ports.isReplica(address, key))
+      release(storable === undefined && !found ? REST_MS : 0);
+    return isStored;
+  }
+
+  /** Never rejects. While a cluster is upgraded it takes plain values only. */
+  async #store(key: string, storable: Storable, changeOf: (form: Storable) => Change): Promise<boolean> {
+    let outcome = await this.#write(key, changeOf(storable));
+    const plain = outcome === "unsupported" ? withoutTerms(storable) : undefined;
+    if (plain !== undefined) outcome = await this.#write(key, changeOf(plain));
+    if (outcome !== "done") this.#ports.stats.lostTotal++;
+    return outcome === "done";
+  }
+
+  async #write(key: string, change: Change): Promise<"done" | "unsupported" | "failed"> {
+    try {
+      const reply = await this.#ports.call({ kind: "write", key, change });
+      return reply.kind === "written" && reply.outcome === true ? "done" : "failed";
+    } catch (error) {
+      return error instanceof CacheError && error.code === "ERR_UNSUPPORTED" ? "unsupported" : "failed";
+    }
+  }
+
+  async #load(plan: LoadPlan, abort: AbortController, stale: unknown): Promise<LoadedValue> {
+    const { stats, nowMs } = this.#ports;
+    const { key } = plan;
+    const startMs = nowMs();
+    stats.loadsTotal++;
+    try {
+      return await this.stack.run(key, () => {
+        const loading = plan.load({ key, signal: abort.signal, stale });
+        return plan.loadTimeoutMs === 0 ? loading : this.#inTime(loading, plan, abort);
+      });
+    } catch (error) {
+      stats.loadErrorsTotal++;
+      throw error;
+    } finally {
+      stats.loadMsTotal += nowMs() - startMs;
+    }
+  }
+
+  #inTime<T>(loading: Promise<T>, { key, loadTimeoutMs }: LoadPlan, abort: AbortController): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const cancel = this.#ports.after(loadTimeoutMs, () => {
+        const message = `Loading ${JSON.stringify(key.slice(0, 100))} took longer than ${loadTimeoutMs} ms`;
+        const error = new CacheError("ERR_TIMEOUT", message);
+        reject(error);
+        abort.abort(error);
+      });
+      loading.then(resolve, reject).finally(cancel);
+    });
+  }
+}

@@ -1,0 +1,93 @@
+// Stale-while-revalidate: loads that replace a value in the background, while callers are served the old one.
+
+import { CacheError } from "../../base/errors.ts";
+import type { Claimed } from "../client-machine.ts";
+import { claimOnce, patienceOf } from "./claim.ts";
+import type { LoadRunner } from "./load-runner.ts";
+import type { LoaderPorts, LoadPlan } from "./ports.ts";
+
+/** A client that served a stale value checks it once more after so long: the next caller may come late. */
+const RECHECK_MS = 600;
+
+export class Renewals {
+  readonly #ports: LoaderPorts;
+  readonly #runner: LoadRunner;
+  /** Keys that are being claimed or renewed by {@link Renewals.start}, and keys that will be checked. */
+  readonly #started = new Set<string>();
+  readonly #rechecked = new Set<string>();
+  readonly #running = new Set<AbortController>();
+
+  constructor(ports: LoaderPorts, runner: LoadRunner) {
+    this.#ports = ports;
+    this.#runner = runner;
+  }
+
+  /** Renews a value that is still fresh. Does nothing while that is in flight. */
+  start(plan: LoadPlan): void {
+    this.#claimAndRenew(plan, { isEarly: true });
+  }
+
+  /** A claim was answered with a stale value. */
+  served(plan: LoadPlan, claimed: Claimed): void {
+    if (claimed.status !== "yours") this.#recheck(plan);
+    else
+      this.#inBackground(plan, async () => {
+        if (!(await this.#renew(plan, claimed))) this.#recheck(plan);
+      });
+  }
+
+  /** Aborts the signals of the renewals that still run. */
+  abort(reason: unknown): void {
+    for (const abort of this.#running) abort.abort(reason);
+  }
+
+  #recheck(plan: LoadPlan): void {
+    const { key } = plan;
+    if (this.#rechecked.has(key)) return;
+    this.#rechecked.add(key);
+    this.#ports.later(RECHECK_MS, () => {
+      this.#rechecked.delete(key);
+      this.#claimAndRenew(plan, { isEarly: false });
+    });
+  }
+
+  #claimAndRenew(plan: LoadPlan, { isEarly }: { readonly isEarly: boolean }): void {
+    const { key } = plan;
+    if (this.#started.has(key)) return;
+    this.#started.add(key);
+    this.#inBackground(plan, async () => {
+      try {
+        const claimed = await claimOnce(this.#ports, plan, { isEarly, waitMs: 0 });
+        if (claimed instanceof CacheError || claimed.status !== "yours") return;
+        // A value that has gone meanwhile is loaded when a caller wants it.
+        if (claimed.found) await this.#renew(plan, claimed);
+        else this.#runner.release(claimed, 0);
+      } finally {
+        this.#started.delete(key);
+      }
+    });
+  }
+
+  #inBackground(plan: LoadPlan, work: () => Promise<void>): void {
+    this.#ports.inFlight.track(this.#runner.stack.detached(work)).catch(plan.onError);
+  }
+
+  /** Resolves to whether the load succeeded. One that takes too long goes on, and lets others renew. */
+  #renew(plan: LoadPlan, claimed: Claimed): Promise<boolean> {
+    const abort = new AbortController();
+    this.#running.add(abort);
+    const renewal = new Promise<boolean>((resolve) => {
+      const load = this.#runner.claimed(plan, abort, claimed);
+      const cancel = this.#ports.later(patienceOf(plan), () => {
+        load.abandon();
+        resolve(false);
+      });
+      const failed = (error: unknown): void => {
+        plan.onError(error);
+        resolve(false);
+      };
+      load.result.then(() => resolve(true), failed).finally(cancel);
+    });
+    return renewal.finally(() => this.#running.delete(abort));
+  }
+}

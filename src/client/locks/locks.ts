@@ -1,0 +1,95 @@
+// The locks of one client. Of its callers that wait for a lock only the first talks to the cluster, so the
+// requests grow with the number of handovers, and not with the waiters. Closing the client releases all.
+
+import { randomUUID } from "node:crypto";
+import { CacheError } from "../../base/errors.ts";
+import { preciseWallMs } from "../../io/clock.ts";
+import { shareSignal } from "../../io/shared-signal.ts";
+import { clearTimeout, setTimeout } from "../../io/timers.ts";
+import { type ClientDriver, closedError } from "../driver.ts";
+import { KeyQueues } from "../key-queues.ts";
+import { type AskOfLock, Lock, LockCall } from "./lock.ts";
+import type { LockMachine, LockTerms } from "./lock-machine.ts";
+import { askOfLock } from "./ports.ts";
+
+/** The longest delay of a timer. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+/** This machine's clock orders waiters while it is so near the cluster's, whose estimate is coarser. */
+const CLOCK_ERROR_MS_MAX = 50;
+
+/** What a lock is asked for with. */
+export interface LockPlan extends Pick<LockTerms, "leaseMs" | "waitMs" | "as"> {
+  readonly name: string;
+  readonly key: string;
+  /** For each request. */
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+export class Locks {
+  readonly #driver: ClientDriver;
+  readonly #queues = new KeyQueues();
+  /** Those that wait for a lock, hold one, or are releasing it. */
+  readonly #calls = new Set<LockCall>();
+
+  constructor(driver: ClientDriver) {
+    this.#driver = driver;
+    driver.beforeClose(() => Promise.all([...this.#calls].map((call) => call.leave())));
+  }
+
+  /** What reads and changes the state of the lock under a key. */
+  askOf({ key, timeoutMs }: Pick<LockPlan, "key" | "timeoutMs">): AskOfLock {
+    const driver = this.#driver;
+    return askOfLock(key, driver.hashes, (request) => {
+      const waitMs = request.kind === "queue" ? request.waitMs : 0;
+      return driver.call(request, { deadlineMs: driver.nowMs() + timeoutMs + waitMs, isPart: true });
+    });
+  }
+
+  /** @throws {CacheError} ERR_LOCKED when another caller keeps it for longer than the plan waits */
+  take(plan: LockPlan): Promise<Lock> {
+    return new Promise((resolve, reject) => {
+      const { name, signal, leaseMs, waitMs, as } = plan;
+      signal?.throwIfAborted();
+      if (this.#driver.isClosed) throw closedError("no");
+      const { wallMs } = this.#driver;
+      const terms = { id: randomUUID(), leaseMs, waitMs, as, wallMs, arrivedAt: arrivalTime(wallMs()) };
+      const call = new LockCall(this.askOf(plan), terms);
+      const leave = (): void => void call.leave();
+      this.#calls.add(call);
+      call.onPhase((phase) => {
+        signal?.removeEventListener("abort", leave);
+        if (phase === "lost" || phase === "over") this.#calls.delete(call);
+        if (phase === "held") resolve(new Lock(name, call));
+        else if (phase === "over" && call.machine.token === 0) reject(this.#refusal(plan, call.machine));
+      });
+      if (signal !== undefined) shareSignal(signal).addEventListener("abort", leave);
+      if (waitMs === 0) call.start();
+      else this.#startInTurn(call, plan);
+    });
+  }
+
+  /** A caller whose wait ends before its turn reads the lock once, to learn why it does not get it. */
+  #startInTurn(call: LockCall, { key, waitMs }: LockPlan): void {
+    const ticket = this.#queues.join([key]);
+    const timer = waitMs < TIMER_MS_MAX ? setTimeout(() => call.start(), waitMs) : undefined;
+    call.onPhase(() => {
+      clearTimeout(timer);
+      ticket.leave();
+    });
+    void ticket.turn.then(() => call.start());
+  }
+
+  #refusal({ name, key, signal }: LockPlan, machine: LockMachine): unknown {
+    if (signal?.aborted === true) return signal.reason;
+    if (machine.isLeft) return closedError("no");
+    const why = machine.isForeign ? `: the key ${key} holds a value that is no lock of this client` : "";
+    const options = { details: { name }, applied: "no" } as const;
+    return machine.error ?? new CacheError("ERR_LOCKED", `The lock ${name} is taken${why}`, options);
+  }
+}
+
+function arrivalTime(clusterMs: number): number {
+  const localMs = preciseWallMs();
+  return Math.abs(localMs - clusterMs) <= CLOCK_ERROR_MS_MAX ? localMs : clusterMs;
+}
