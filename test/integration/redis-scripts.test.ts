@@ -1,11 +1,18 @@
 // Scripts of Redis clients: what bounds them, what is written of them, and that they cost nothing before the
-// first one. What they answer otherwise is in `golden/redis-scripts.json`.
+// first one. What they answer otherwise is in `golden/redis-scripts.json` and
+// `golden/redis-script-probes.json`, both recorded from Redis 7.0.15 (`test/redis-suite/record-replies.ts`).
 
+import { readFileSync } from "node:fs";
 import type { Worker } from "node:worker_threads";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { connect, type EmbeddedNode } from "../../src/index.ts";
+import { type ProbeResult, runProbes } from "../redis-suite/run-probes.ts";
 import type { RawRedis } from "../support/raw-redis.ts";
 import { closeDialled, dial, start, stopNodes } from "../support/redis-nodes.ts";
+
+const PROBES = JSON.parse(
+  readFileSync(new URL("golden/redis-script-probes.json", import.meta.url), "utf8"),
+) as Record<string, ProbeResult[]>;
 
 afterEach(closeDialled);
 afterAll(stopNodes);
@@ -53,6 +60,22 @@ describe("Scripts", () => {
     ["fills its memory", "local s = 'x' while true do s = s .. s end", "-OOM"],
     ["returns more than fits", "local t = {} for i = 1, 2e6 do t[i] = i end return t", "-OOM"],
     [
+      "packs more than fits",
+      "local s = string.rep('x', 2^20) local t = {} for i = 1, 100 do t[i] = s end return cmsgpack.pack(t)",
+      "-OOM not enough memory",
+    ],
+    [
+      "unpacks tables nested without end",
+      "return cmsgpack.unpack(string.rep(string.char(145), 100000))",
+      "-ERR user_script:1: stack overflow",
+    ],
+    [
+      "unpacks more fields than a call can return",
+      "return struct.unpack(string.rep('b', 10000), string.rep('x', 10000))",
+      "-ERR user_script:1: stack overflow",
+    ],
+    ["raises a table without a message", "error({})", "-ERR unknown error script:"],
+    [
       "calls itself without end",
       "local function f() return 1 + f() end return f()",
       "-ERR user_script:1: stack overflow",
@@ -67,6 +90,49 @@ describe("Scripts", () => {
     expect(await evaluate(other, "return 1")).toBe(":1\r\n");
   });
 
+  test.each(Object.entries(PROBES))("answer as Redis does: %s", async (_group, expected) => {
+    const scripts = expected.map(([script]) => script);
+
+    expect(scripts.length).toBeGreaterThan(20);
+    expect(await runProbes(node.redisAddress!, scripts)).toEqual(expected);
+  });
+
+  test("limit a rate by a time in milliseconds that they store with %d", async () => {
+    const redis = await dial(node);
+    // GCRA: five calls at once, then one an hour.
+    const limiter = `local now, interval = 1798289206000, 3600000
+      local due = math.max(now, tonumber(redis.call('get', KEYS[1])) or 0) + interval
+      if due - now > 5 * interval then return 0 end
+      redis.call('set', KEYS[1], string.format('%d', due)) return 1`;
+
+    const replies = [];
+    for (let call = 0; call < 50; call++) replies.push(await evaluate(redis, limiter, "limiter"));
+
+    expect(replies.filter((reply) => reply === ":1\r\n")).toHaveLength(5);
+  });
+
+  test("keep a key whose ttl of 30 days they print with %d", async () => {
+    const redis = await dial(node);
+    await redis.ask("set month 1");
+
+    await evaluate(redis, "redis.call('pexpire', KEYS[1], string.format('%d', 30 * 86400000))", "month");
+
+    expect(Number((await redis.ask("pttl month")).slice(1))).toBeGreaterThan(29 * 86_400_000);
+  });
+
+  test.each([
+    ["'HSET', 'k', 'f', 1", "Unknown Redis command called from script: 'HSET'"],
+    ["'object', 'nothing', 'k'", "Unknown Redis command called from script: 'object nothing'"],
+    ["'a' .. string.char(13, 10) .. '+b'", "Unknown Redis command called from script: 'a  +b'"],
+    ["string.rep('x', 1000)", `Unknown Redis command called from script: '${"x".repeat(128)}'`],
+    ["'keys', '*'", "This Redis command is not allowed from script: 'keys'"],
+  ])("name the command that they cannot call: %s", async (args, error) => {
+    const redis = await dial(node);
+
+    expect(await evaluate(redis, `return redis.pcall(${args})`)).toBe(`-ERR ${error}\r\n`);
+    expect(await evaluate(redis, `return redis.call(${args})`)).toContain(`-ERR ${error} script: `);
+  });
+
   test("end at SCRIPT KILL", async () => {
     const [redis, other] = [await dial(node), await dial(node)];
     expect(await other.ask("script kill")).toMatch(/^-NOTBUSY/);
@@ -75,6 +141,14 @@ describe("Scripts", () => {
     while ((await other.ask("script kill")) !== "+OK\r\n");
 
     expect(await reply).toBe("-ERR Script killed by user with SCRIPT KILL.\r\n");
+  });
+
+  test("return a map that contains itself down to a bound", async () => {
+    const redis = await dial(node);
+
+    const reply = await evaluate(redis, "local t = {} t.map = {self = t} return t");
+
+    expect(reply).toMatch(/^(\*2\r\n\$4\r\nself\r\n)+-ERR reached lua stack limit\r\n$/);
   });
 
   test("write nothing when they fail half-way", async () => {

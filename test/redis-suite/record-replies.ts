@@ -1,24 +1,24 @@
 // Records what a real Redis answers to the requests of `test/integration/golden`, in both protocols: run it
-// after adding a request.
+// after adding a request, or a script to `script-probes.ts`.
 //
 // usage: npx tsx test/redis-suite/record-replies.ts      (needs redis-server 7.0 on the path)
 //
 // A reply that is `null` stays so: there the door differs on purpose, and `redis-door.test.ts` says why.
 
-import { spawn } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
-import { findFreePorts, isPortFree } from "../../src/local/free-port.ts";
-import { waitFor } from "../../src/local/wait.ts";
 import { RawRedis } from "../support/raw-redis.ts";
+import { withRealRedis } from "./real-redis.ts";
+import { type ProbeResult, runProbes } from "./run-probes.ts";
+import { scriptProbes } from "./script-probes.ts";
 
 type Reply = readonly [request: string, reply: string | null];
 
 const GOLDEN = new URL("../integration/golden/", import.meta.url);
 
 /** @param name Of the file with the requests, and their replies in RESP2; those in RESP3 go beside it. */
-async function record(name: string, port: number, protocol: 2 | 3): Promise<void> {
+async function record(name: string, address: string, protocol: 2 | 3): Promise<void> {
   const requests = JSON.parse(readFileSync(new URL(`${name}.json`, GOLDEN), "utf8")) as readonly Reply[];
-  const redis = await RawRedis.open(`127.0.0.1:${port}`);
+  const redis = await RawRedis.open(address);
   await redis.ask("flushall");
   await redis.ask(`hello ${protocol}`);
   const replies: Reply[] = [];
@@ -32,14 +32,18 @@ async function record(name: string, port: number, protocol: 2 | 3): Promise<void
   writeFileSync(new URL(file, GOLDEN), `[\n${lines.join(",\n")}\n]\n`);
 }
 
-const [port = 0] = await findFreePorts(1);
-const server = spawn("redis-server", ["--port", String(port), "--bind", "127.0.0.1", "--save", ""]);
-try {
-  await waitFor(async () => !(await isPortFree(port)), { what: "redis-server to listen" });
-  for (const name of ["redis-replies", "redis-scripts"]) {
-    await record(name, port, 2);
-    await record(name, port, 3);
-  }
-} finally {
-  server.kill();
+/** The chosen scripts and a few generated ones of each group; `compare-scripts.ts` runs thousands. */
+async function recordProbes(address: string): Promise<void> {
+  const groups: Record<string, ProbeResult[]> = {};
+  for (const [group, scripts] of Object.entries(scriptProbes({ count: 15, seed: 1 })))
+    groups[group] = await runProbes(address, scripts);
+  writeFileSync(new URL("redis-script-probes.json", GOLDEN), `${JSON.stringify(groups, undefined, 2)}\n`);
 }
+
+await withRealRedis(async (address) => {
+  for (const name of ["redis-replies", "redis-scripts"]) {
+    await record(name, address, 2);
+    await record(name, address, 3);
+  }
+  await recordProbes(address);
+});

@@ -15,6 +15,7 @@ import { parseInt64 } from "../protocol/numbers.ts";
 import { ErrorReply, OK, RawReply, type Reply } from "../protocol/reply.ts";
 import { keyOf } from "../protocol/values.ts";
 import type { Published, ScriptRun } from "../scripts/job.ts";
+import { errorLine } from "../scripts/lines.ts";
 import type { Script } from "../scripts/script-cache.ts";
 
 /** How often a script is run again because it reads a key that it did not name. */
@@ -107,7 +108,7 @@ async function runOn(view: KeyView, context: Context, evaluation: Evaluation): P
   };
   for (let round = 0; round < DISCOVERIES_MAX; round++) {
     const result = await services.scripts.run({ ...script, run });
-    if (result.kind === "failed") return new ErrorReply(result.text);
+    if (result.kind === "failed") return errorLine(result.text);
     if (result.kind === "done") {
       for (const [key, left] of result.left) await write(view, key, left);
       if (result.published.length > 0) view.whenDone(() => publish(context, result.published));
@@ -164,7 +165,7 @@ const bySha = (call: Call, { services }: Context): Script => {
 const load: Handler = async (call, { services }) => {
   const script = services.scriptCache.add(call.args[2]!);
   const result = await services.scripts.run({ ...script, run: undefined });
-  return result.kind === "failed" ? new ErrorReply(result.text) : script.sha;
+  return result.kind === "failed" ? errorLine(result.text) : script.sha;
 };
 
 const flush: Handler = (call, { services }) => {

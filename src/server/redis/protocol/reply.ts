@@ -2,7 +2,7 @@
 // no protocol; the writer is told it with each one, because a connection may change it (HELLO) between two
 // replies that wait for each other.
 
-/** A line of status, such as OK. */
+/** A line of status, such as OK. It must hold no line end: a script's status goes through `statusLine`. */
 export class Simple {
   readonly text: string;
   constructor(text: string) {

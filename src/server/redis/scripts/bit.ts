@@ -1,39 +1,63 @@
 // `bit`: the library of operations on 32 bits, as Redis has it. Results are signed.
 
-import type { LuaValue } from "./lua.ts";
+import type { LuaStack, Native } from "./lua-stack.ts";
 
-type Operation = (first: number, ...others: readonly number[]) => number | string;
+/** Adding it leaves a number's rounded low 32 bits in the low word of the sum. */
+const ROUNDING_BIAS = 2 ** 52 + 2 ** 51;
+const SCRATCH = new DataView(new ArrayBuffer(8));
 
-const rotate = (bits: number, by: number): number => (bits << (by & 31)) | (bits >>> (-by & 31));
+const rotate = (bits: number, by: number): number => (bits << by) | (bits >>> -by);
 
-const OPERATIONS: Readonly<Record<string, Operation>> = {
-  tobit: (bits) => bits | 0,
-  bnot: (bits) => ~bits,
-  band: (first, ...others) => others.reduce((result, bits) => result & bits, first | 0),
-  bor: (first, ...others) => others.reduce((result, bits) => result | bits, first | 0),
-  bxor: (first, ...others) => others.reduce((result, bits) => result ^ bits, first | 0),
-  lshift: (bits, by = 0) => bits << (by & 31),
-  rshift: (bits, by = 0) => (bits >>> (by & 31)) | 0,
-  arshift: (bits, by = 0) => bits >> (by & 31),
-  rol: (bits, by = 0) => rotate(bits, by),
-  ror: (bits, by = 0) => rotate(bits, -by),
-  bswap: (bits) => Buffer.from(Uint32Array.of(bits).buffer).readInt32BE(),
-  tohex: (bits, digits = 8) => {
-    const text = (bits >>> 0)
-      .toString(16)
-      .padStart(8, "0")
-      .slice(-Math.min(8, Math.abs(digits)));
-    return digits < 0 ? text.toUpperCase() : text;
-  },
+/** The functions of `bit`. JavaScript's shifts, like the library's, use the low five bits of the count. */
+export const BIT: Readonly<Record<string, Native>> = {
+  tobit: unary((bits) => bits),
+  bnot: unary((bits) => ~bits),
+  bswap: unary((bits) => (rotate(bits, 8) & 0x00ff00ff) | (rotate(bits, 24) & 0xff00ff00)),
+  band: folding((left, right) => left & right),
+  bor: folding((left, right) => left | right),
+  bxor: folding((left, right) => left ^ right),
+  lshift: binary((bits, by) => bits << by),
+  rshift: binary((bits, by) => (bits >>> by) | 0),
+  arshift: binary((bits, by) => bits >> by),
+  rol: binary(rotate),
+  ror: binary((bits, by) => rotate(bits, -by)),
+  tohex: toHex,
 };
 
-/** The result of an operation, by its name; `undefined` when there is none of this name. */
-export function bitOperation(name: string, args: readonly LuaValue[]): LuaValue {
-  const numbers = args.map((arg) => toBits(Number(arg)));
-  return OPERATIONS[name]?.(numbers[0] ?? 0, ...numbers.slice(1));
+function unary(operation: (bits: number) => number): Native {
+  return (stack) => {
+    stack.pushNumber(operation(bitsAt(stack, 1)));
+    return 1;
+  };
 }
 
-/** As the library takes numbers: rounded, and modulo 2^32. */
-function toBits(value: number): number {
-  return Number(BigInt.asIntN(32, BigInt(Number.isFinite(value) ? Math.round(value) : 0)));
+function binary(operation: (bits: number, by: number) => number): Native {
+  return (stack) => {
+    stack.pushNumber(operation(bitsAt(stack, 1), bitsAt(stack, 2)));
+    return 1;
+  };
+}
+
+function folding(operation: (left: number, right: number) => number): Native {
+  return (stack) => {
+    let result = bitsAt(stack, 1);
+    for (let index = stack.count; index > 1; index--) result = operation(result, bitsAt(stack, index));
+    stack.pushNumber(result);
+    return 1;
+  };
+}
+
+/** A negative count of digits asks for capitals. */
+function toHex(stack: LuaStack): number {
+  const digits = (bitsAt(stack, 1) >>> 0).toString(16).padStart(8, "0");
+  const count = stack.count < 2 ? 8 : bitsAt(stack, 2);
+  const text = digits.slice(Math.max(0, 8 - Math.abs(count)));
+  stack.pushText(count < 0 ? text.toUpperCase() : text);
+  return 1;
+}
+
+/** An argument modulo 2^32, a half rounded to even. Beyond 2^51 the result is Redis', and meaningless. */
+function bitsAt(stack: LuaStack, index: number): number {
+  SCRATCH.setFloat64(0, stack.checkNumber(index) + ROUNDING_BIAS);
+  return SCRATCH.getInt32(4);
 }

@@ -102,7 +102,9 @@ function base.collectgarbage(what)
   return 0
 end
 
-for _, name in next, { "coroutine", "math", "string", "table" } do base[name] = front(copy(_G[name])) end
+for _, name in next, { "bit", "cmsgpack", "coroutine", "math", "string", "struct", "table" } do
+  base[name] = front(copy(_G[name]))
+end
 getmetatable("").__index = base.string
 getmetatable("").__metatable = front({ __index = base.string })
 
@@ -113,8 +115,6 @@ local function library(names)
   for name in names:gmatch("%S+") do functions[name] = bind(name) end
   return functions
 end
-
-base.bit = front(library("arshift band bnot bor bswap bxor lshift rol ror rshift tobit tohex"))
 
 local cjson = library("encode decode")
 cjson.null = bind("null")()
@@ -136,8 +136,12 @@ local redis = {
 
 function redis.error_reply(text)
   if type(text) ~= "string" then return { err = "ERR wrong number or type of arguments" } end
-  if text:sub(1, 1) == "-" then text = text:sub(2) end
-  return { err = text:find(" ", 1, true) and text or "ERR " .. text }
+  text = text:match("^%-?(%Z*)")
+  local code, message = text:match("^([^ ]*) (.*)")
+  if not code then code, message = "ERR", text end
+  -- Line ends around the message are dropped.
+  message = message:match("^[\\r\\n]*(.*)"):match("^.*[^\\r\\n]") or ""
+  return { err = code .. " " .. message }
 end
 
 function redis.status_reply(text)
@@ -168,6 +172,7 @@ setfenv(0, shown)
 local function explain(problem)
   local text = problem
   if type(problem) == "table" then text = problem.err else text = "ERR " .. tostring(problem) end
+  if type(text) ~= "string" then text = "ERR unknown error" end
   for level = 2, 50 do
     local place = getinfo(level, "Sl")
     if not place then break end

@@ -1,6 +1,17 @@
 // What a script sees of replies, and what a client gets of what a script returns, in either protocol.
 
-import { DoubleReply, ErrorReply, RawReply, type Reply, Simple } from "../protocol/reply.ts";
+import {
+  DoubleReply,
+  ErrorReply,
+  MapReply,
+  type Protocol,
+  RawReply,
+  type Reply,
+  SetReply,
+  Simple,
+} from "../protocol/reply.ts";
+import { toInt64 } from "./c-integers.ts";
+import { bigNumberLine, errorLine, statusLine, untilZero } from "./lines.ts";
 import { LUA_NULL, type LuaTable, type LuaValue, TOO_DEEP } from "./lua.ts";
 import { formatNumber } from "./numbers.ts";
 
@@ -9,49 +20,79 @@ export function errorTable(text: string): LuaValue {
   return new Map([["err", text]]);
 }
 
+/** A text as the bytes that a client would get, one character each. */
+export function utf8Bytes(text: string): string {
+  return Buffer.from(text).toString("latin1");
+}
+
 /** A reply as a script sees it. */
 export function valueOfReply(reply: Reply, protocol: 2 | 3): LuaValue {
   if (reply === null) return protocol === 3 ? undefined : false;
   if (reply instanceof Uint8Array) return Buffer.from(reply).toString("latin1");
-  if (typeof reply === "string") return Buffer.from(reply).toString("latin1");
+  if (typeof reply === "string") return utf8Bytes(reply);
   if (typeof reply === "number" || typeof reply === "bigint") return Number(reply);
   if (reply instanceof Simple) return new Map([["ok", reply.text]]);
-  if (reply instanceof ErrorReply) return errorTable(reply.text);
+  if (reply instanceof ErrorReply) return errorTable(utf8Bytes(reply.text));
   if (Array.isArray(reply)) return reply.map((item: Reply) => valueOfReply(item, protocol));
   // Maps, of LCS alone, are arrays in RESP2.
-  return (reply as { readonly items: readonly Reply[] }).items.map((item) => valueOfReply(item, protocol));
+  const items = (reply as MapReply).items.map((item) => valueOfReply(item, protocol));
+  if (protocol === 2) return items;
+  const pairs = items.flatMap((key, at) => (at % 2 === 0 ? [[key, items[at + 1]] as const] : []));
+  return new Map([["map", new Map(pairs)]]);
 }
 
-/** What true and false are to a client of either protocol, when the script has asked for RESP3. */
-export const BOOLEANS = {
-  2: [new RawReply(Buffer.from(":1\r\n")), new RawReply(Buffer.from(":0\r\n"))],
-  3: [new RawReply(Buffer.from("#t\r\n")), new RawReply(Buffer.from("#f\r\n"))],
-} as const;
+/** The protocol of the client, and the one that the script chose with `redis.setresp`. */
+export interface Protocols {
+  readonly client: Protocol;
+  readonly script: Protocol;
+}
 
-/** What a script returned as a reply. True is 1 and false is nil, unless it is told otherwise. */
-export function replyOf(value: LuaValue, booleans: readonly [Reply, Reply] = [1, null]): Reply {
+/** What a script returned as a reply. */
+export function replyOf(value: LuaValue, protocols: Protocols): Reply {
   if (typeof value === "string") return Buffer.from(value, "latin1");
-  if (typeof value === "number") return integerOf(value);
-  if (typeof value === "boolean") return booleans[value ? 0 : 1];
+  if (typeof value === "number") return toInt64(value);
+  if (typeof value === "boolean") return booleanReply(value, protocols);
   if (value === undefined || value === LUA_NULL) return null;
   if (value === TOO_DEEP) return new ErrorReply("ERR reached lua stack limit");
   const table = value as LuaTable;
-  const [problem, status, double] = [table.get("err"), table.get("ok"), table.get("double")];
-  if (typeof problem === "string") return new ErrorReply(latin1(problem));
-  if (typeof status === "string") return new Simple(latin1(status));
-  if (typeof double === "number") return new DoubleReply(formatNumber(double, 17));
+  const typed = scalarReply(table, protocols.client) ?? collectionReply(table, protocols);
+  if (typed !== undefined) return typed;
   const items: Reply[] = [];
   for (let index = 1; table.get(index) !== undefined; index++)
-    items.push(replyOf(table.get(index), booleans));
+    items.push(replyOf(table.get(index), protocols));
   return items;
 }
 
-/** Its bytes were text once. */
-function latin1(bytes: string): string {
-  return Buffer.from(bytes, "latin1").toString("utf8");
+function booleanReply(value: boolean, { client, script }: Protocols): Reply {
+  if (script === 2) return value ? 1 : null;
+  return client === 2 ? Number(value) : new RawReply(Buffer.from(value ? "#t\r\n" : "#f\r\n"));
 }
 
-/** Cut off, as a conversion in C does. */
-function integerOf(value: number): bigint {
-  return Number.isFinite(value) ? BigInt.asIntN(64, BigInt(Math.trunc(value))) : -(2n ** 63n);
+/** The reply of a table such as `{ok = "DONE"}`. Of several such fields the first one here counts. */
+function scalarReply(table: LuaTable, protocol: Protocol): Reply | undefined {
+  const [problem, status, double] = [table.get("err"), table.get("ok"), table.get("double")];
+  if (typeof problem === "string") return errorLine(problem);
+  if (typeof status === "string") return statusLine(status);
+  if (typeof double === "number") return new DoubleReply(formatNumber(double, 17));
+  const [digits, verbatim] = [table.get("big_number"), table.get("verbatim_string")];
+  if (typeof digits === "string") return bigNumberLine(digits, protocol);
+  return verbatim instanceof Map ? verbatimReply(verbatim, protocol) : undefined;
+}
+
+/** Its format has three characters: a shorter one is filled with spaces. */
+function verbatimReply(fields: LuaTable, protocol: Protocol): Reply | undefined {
+  const [format, text] = [fields.get("format"), fields.get("string")];
+  if (typeof format !== "string" || typeof text !== "string") return undefined;
+  if (protocol === 2) return Buffer.from(text, "latin1");
+  const body = `${untilZero(format).slice(0, 3).padEnd(3)}:${text}`;
+  return new RawReply(Buffer.from(`=${body.length}\r\n${body}\r\n`, "latin1"));
+}
+
+/** The reply of `{map = …}`, or of `{set = …}`, whose members are that table's keys. */
+function collectionReply(table: LuaTable, protocols: Protocols): Reply | undefined {
+  const [map, set] = [table.get("map"), table.get("set")];
+  const convert = (item: LuaValue): Reply => replyOf(item, protocols);
+  if (map === TOO_DEEP || set === TOO_DEEP) return convert(TOO_DEEP);
+  if (map instanceof Map) return new MapReply([...map].flat().map(convert));
+  return set instanceof Map ? new SetReply([...set.keys()].map(convert)) : undefined;
 }

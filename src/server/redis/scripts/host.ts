@@ -2,17 +2,31 @@
 
 import { createHash } from "node:crypto";
 import { REDIS_VERSION } from "../protocol/version.ts";
-import { bitOperation } from "./bit.ts";
+import { BIT } from "./bit.ts";
 import { BOOT } from "./boot.ts";
 import { KILLED, SCRIPT_BYTES_MAX, SCRIPT_STEPS_MAX } from "./bounds.ts";
 import { errorTable } from "./conversions.ts";
 import type { ScriptJob, ScriptResult } from "./job.ts";
 import { fromJson, JsonError, toJson } from "./json.ts";
-import { LUA_NULL, Lua, LuaBroken, LuaError, LuaStopped, type LuaValue } from "./lua.ts";
+import { untilZero } from "./lines.ts";
+import { LUA_NULL, Lua, LuaError, LuaStopped, type LuaValue } from "./lua.ts";
+import { type Libraries, LuaBroken } from "./lua-stack.ts";
+import { unpackAll, unpackLimit, unpackOne } from "./msgpack-decoder.ts";
+import { packMessages } from "./msgpack-encoder.ts";
+import { formatNumber } from "./numbers.ts";
 import { Run } from "./run.ts";
+import { STRUCT } from "./struct.ts";
+import { WIDE_INTEGERS } from "./wide-integers.ts";
 
 /** Lua never gives memory back: a machine that has grown so far is replaced. */
 const MACHINE_BYTES_MAX = 32 * 1024 * 1024;
+
+const LIBRARIES: Libraries = {
+  ...WIDE_INTEGERS,
+  bit: BIT,
+  cmsgpack: { pack: packMessages, unpack: unpackAll, unpack_one: unpackOne, unpack_limit: unpackLimit },
+  struct: STRUCT,
+};
 
 /** See the top of the file. */
 export class ScriptHost {
@@ -49,7 +63,11 @@ export class ScriptHost {
   #machine(): Lua {
     if (this.#lua === undefined || this.#lua.memoryBytes > MACHINE_BYTES_MAX) {
       const limits = { memoryBytesMax: SCRIPT_BYTES_MAX, stepsMax: SCRIPT_STEPS_MAX, stepsMessage: KILLED };
-      this.#lua = new Lua(BOOT, (name, args) => this.#answer(name, args), limits);
+      this.#lua = new Lua(
+        { boot: BOOT, libraries: LIBRARIES },
+        (name, args) => this.#answer(name, args),
+        limits,
+      );
     }
     return this.#lua;
   }
@@ -68,7 +86,7 @@ export class ScriptHost {
         return REDIS_VERSION;
       case "sha1hex":
         if (args.length !== 1) throw new LuaError(errorTable("ERR wrong number of arguments"));
-        return createHash("sha1").update(String(args[0]), "latin1").digest("hex");
+        return createHash("sha1").update(textOf(args[0]), "latin1").digest("hex");
       case "log":
         this.#run?.log(args.slice(1).map(String).join(" "));
         return undefined;
@@ -78,7 +96,7 @@ export class ScriptHost {
         this.#run!.protocol = args[0];
         return undefined;
       default:
-        return bitOperation(name, args);
+        throw new Error(`No host function is named ${name}`);
     }
   }
 
@@ -102,12 +120,18 @@ function failed(id: number, text: string): ScriptResult {
 
 /** An error with its place, as Redis tells it. */
 function placed(text: string, sha: string, line: number): string {
-  return `${text} script: ${sha}, on @user_script:${line}.`;
+  return `${untilZero(text)} script: ${sha}, on @user_script:${line}.`;
+}
+
+/** A string or number as Lua's `tostring` gives it; empty for other values. */
+function textOf(value: LuaValue): string {
+  if (typeof value === "number") return formatNumber(value, 14);
+  return typeof value === "string" ? value : "";
 }
 
 function json(name: "encode" | "decode", value: LuaValue): LuaValue {
   try {
-    return name === "encode" ? toJson(value) : fromJson(String(value));
+    return name === "encode" ? toJson(value) : fromJson(textOf(value));
   } catch (error) {
     if (error instanceof JsonError) throw new LuaError(error.message);
     throw error;

@@ -50,6 +50,6 @@ export type ScriptResult = { readonly id: number } & (
     }
   /** It read a key, or published on a channel, that the job says nothing of. */
   | { readonly kind: "missing"; readonly keys: readonly string[]; readonly channels: readonly string[] }
-  /** An error reply. */
+  /** An error reply, one character a byte. */
   | { readonly kind: "failed"; readonly text: string }
 );

@@ -22,7 +22,14 @@ export function toJson(value: LuaValue): string {
   const table = value as LuaTable;
   const length = lengthOf(table);
   if (length > 0) return `[${Array.from({ length }, (_, index) => toJson(table.get(index + 1))).join(",")}]`;
-  return `{${[...table].map(([key, item]) => `${toJson(String(key))}:${toJson(item)}`).join(",")}}`;
+  return `{${[...table].map(([key, item]) => `${toJson(keyOf(key))}:${toJson(item)}`).join(",")}}`;
+}
+
+function keyOf(key: LuaValue): string {
+  if (typeof key === "string") return key;
+  if (typeof key === "number") return toJson(key);
+  const type = typeof key === "boolean" ? "boolean" : key instanceof Map ? "table" : "function";
+  throw new JsonError(`Cannot serialise ${type}: table key must be a number or string`);
 }
 
 /**

@@ -15,6 +15,9 @@ export const { Module, Instance } = (globalThis as unknown as { readonly WebAsse
 /** Into its memory. */
 export type Pointer = number;
 
+/** What `lua_type` returns. */
+export const TYPE = { nil: 0, boolean: 1, lightUserData: 2, number: 3, string: 4, table: 5 } as const;
+
 export interface LuaExports {
   readonly memory: { readonly buffer: ArrayBuffer; grow(pages: number): number };
   readonly __indirect_function_table: {
@@ -32,14 +35,18 @@ export interface LuaExports {
   luaL_newstate(): Pointer;
   luaL_openlibs(state: Pointer): void;
   luaL_loadbuffer(state: Pointer, text: Pointer, bytes: number, name: Pointer): number;
+  luaL_argerror(state: Pointer, index: number, text: Pointer): never;
+  luaL_checklstring(state: Pointer, index: number, bytes: Pointer): Pointer;
+  luaL_checknumber(state: Pointer, index: number): number;
   luaL_error(state: Pointer, text: Pointer): number;
   luaL_where(state: Pointer, level: number): void;
   lua_checkstack(state: Pointer, count: number): number;
   lua_concat(state: Pointer, count: number): void;
   lua_createtable(state: Pointer, items: number, fields: number): void;
-  lua_error(state: Pointer): number;
+  lua_error(state: Pointer): never;
   lua_gettop(state: Pointer): number;
   lua_insert(state: Pointer, index: number): void;
+  lua_isnumber(state: Pointer, index: number): number;
   lua_next(state: Pointer, index: number): number;
   lua_pcall(state: Pointer, args: number, results: number, handler: number): number;
   lua_pushboolean(state: Pointer, value: number): void;
@@ -49,10 +56,15 @@ export interface LuaExports {
   lua_pushnil(state: Pointer): void;
   lua_pushnumber(state: Pointer, value: number): void;
   lua_pushvalue(state: Pointer, index: number): void;
+  lua_rawget(state: Pointer, index: number): void;
+  lua_rawgeti(state: Pointer, index: number, key: number): void;
   lua_rawset(state: Pointer, index: number): void;
+  lua_rawseti(state: Pointer, index: number, key: number): void;
+  lua_replace(state: Pointer, index: number): void;
   lua_sethook(state: Pointer, hook: number, mask: number, count: number): void;
   lua_settop(state: Pointer, index: number): void;
   lua_toboolean(state: Pointer, index: number): number;
+  lua_tocfunction(state: Pointer, index: number): number;
   lua_tolstring(state: Pointer, index: number, bytes: Pointer): Pointer;
   lua_tonumber(state: Pointer, index: number): number;
   lua_type(state: Pointer, index: number): number;

@@ -14,8 +14,10 @@ import {
   type LuaExports,
   Module,
   type Pointer,
+  TYPE,
 } from "./lua-exports.ts";
 import { luaProgram } from "./lua-program.ts";
+import { type Libraries, LuaBroken, LuaStack, type Native } from "./lua-stack.ts";
 
 /** What `cjson.null` is. */
 export const LUA_NULL = Symbol("null");
@@ -29,11 +31,8 @@ export type LuaValue =
   | typeof LUA_NULL
   | LuaTable
   | readonly LuaValue[];
-/**
- * A table on its way out; on its way in an array will do. Keys that are neither numbers nor texts are left
- * out.
- */
-export type LuaTable = ReadonlyMap<number | string, LuaValue>;
+/** A table on its way out; on its way in an array will do. */
+export type LuaTable = ReadonlyMap<LuaValue, LuaValue>;
 
 /** How much a run may take. */
 export interface LuaLimits {
@@ -51,6 +50,14 @@ export interface LuaLimits {
  */
 export type Host = (name: string, args: readonly LuaValue[]) => LuaValue;
 
+/** What a VM starts with. */
+export interface LuaSetup {
+  /** A chunk that is given `bind` and returns the function that {@link Lua.call} calls. */
+  readonly boot: string;
+  /** Added to Lua's own libraries before the boot chunk runs. */
+  readonly libraries: Libraries;
+}
+
 /** An error for the program. A text gets the place before it, as errors of Lua's own functions do. */
 export class LuaError extends Error {
   readonly value: LuaValue;
@@ -60,9 +67,6 @@ export class LuaError extends Error {
     this.value = value;
   }
 }
-
-/** The machine is broken, out of memory as a rule: it must not be used any more. */
-export class LuaBroken extends Error {}
 
 /** The steps of a call were over. The machine is as good as before. */
 export class LuaStopped extends Error {}
@@ -77,10 +81,11 @@ const MASK_COUNT = 8;
 const MULTRET = -1;
 /** Where a function of ours finds its name. */
 const FIRST_UPVALUE = -10_003;
+const GLOBALS = -10_002;
 /** An error that the program raised itself; all others are of its memory. */
 const ERROR_RUN = 2;
 
-const TYPE = { nil: 0, boolean: 1, lightUserData: 2, number: 3, string: 4, table: 5 } as const;
+type CFunction = (state: Pointer) => number;
 
 /** For all machines of this thread. */
 let compiled: object | undefined;
@@ -100,10 +105,7 @@ export class Lua {
   #steps = 0;
   #values = 0;
 
-  /**
-   * @param boot A chunk that is given `bind` and returns the function that {@link Lua.call} calls.
-   */
-  constructor(boot: string, host: Host, limits: LuaLimits) {
+  constructor({ boot, libraries }: LuaSetup, host: Host, limits: LuaLimits) {
     this.#limits = limits;
     this.#host = host;
     this.#lua = this.#start();
@@ -111,6 +113,7 @@ export class Lua {
     this.#state = lua.luaL_newstate();
     lua.luaL_openlibs(this.#state);
     this.#length = lua.malloc(4);
+    for (const [name, natives] of Object.entries(libraries)) this.#install(name, natives);
     this.#stepsMessage = this.#copy(`${limits.stepsMessage}\0`);
     this.#hook = this.#addFunction(HOOK_ADAPTER, (state: Pointer) => this.#look(state));
     const name = this.#copy("=boot\0");
@@ -245,6 +248,33 @@ export class Lua {
     lua.lua_error(state);
   }
 
+  /** Puts functions into a global table, which is created if Lua has none of this name. */
+  #install(library: string, natives: Readonly<Record<string, Native>>): void {
+    const [lua, state] = [this.#lua, this.#state];
+    this.#push(library, state);
+    this.#push(library, state);
+    lua.lua_rawget(state, GLOBALS);
+    if (lua.lua_type(state, -1) === TYPE.nil) {
+      lua.lua_settop(state, -2);
+      lua.lua_createtable(state, 0, 0);
+    }
+    for (const [name, native] of Object.entries(natives)) {
+      this.#push(name, state);
+      this.#push(name, state);
+      lua.lua_rawget(state, -3);
+      const original = lua.__indirect_function_table.get(lua.lua_tocfunction(state, -1)) as CFunction;
+      lua.lua_settop(state, -2);
+      const run: CFunction = (caller) => native(this.#stack(caller), () => original(caller));
+      lua.lua_pushcclosure(state, this.#addFunction(CALL_ADAPTER, run), 0);
+      lua.lua_rawset(state, -3);
+    }
+    lua.lua_rawset(state, GLOBALS);
+  }
+
+  #stack(state: Pointer): LuaStack {
+    return new LuaStack(this.#lua, state, this.#length);
+  }
+
   /** Pushes a function that calls the host by this name. */
   #bind(name: string, state: Pointer): void {
     this.#push(name, state);
@@ -275,12 +305,8 @@ export class Lua {
         return lua.lua_toboolean(state, index) !== 0;
       case TYPE.number:
         return lua.lua_tonumber(state, index);
-      case TYPE.string: {
-        const text = lua.lua_tolstring(state, index, this.#length);
-        const { buffer } = lua.memory;
-        const bytes = new DataView(buffer).getUint32(this.#length, true);
-        return Buffer.from(buffer, text, bytes).toString("latin1");
-      }
+      case TYPE.string:
+        return this.#stack(state).checkText(index);
       case TYPE.lightUserData:
         return LUA_NULL;
       case TYPE.table:
@@ -294,18 +320,15 @@ export class Lua {
   #readTable(index: number, depth: number, state: Pointer): LuaTable {
     const lua = this.#lua;
     if (depth >= DEPTH_MAX || lua.lua_checkstack(state, 4) === 0) return TOO_DEEP;
-    const table = new Map<number | string, LuaValue>();
+    const table = new Map<LuaValue, LuaValue>();
     const at = index < 0 ? lua.lua_gettop(state) + index + 1 : index;
     lua.lua_pushnil(state);
     while (lua.lua_next(state, at) !== 0) {
-      // A look at a number as text would change it under `lua_next`.
-      const type = lua.lua_type(state, -2);
-      const isKey = type === TYPE.number || type === TYPE.string;
       if (++this.#values > VALUES_MAX) {
         lua.lua_settop(state, -3);
         return TOO_DEEP;
       }
-      if (isKey) table.set(this.#read(-2, depth, state) as number | string, this.#read(-1, depth + 1, state));
+      table.set(this.#read(-2, depth + 1, state), this.#read(-1, depth + 1, state));
       lua.lua_settop(state, -2);
     }
     return table;
@@ -316,10 +339,10 @@ export class Lua {
     if (value === undefined) lua.lua_pushnil(state);
     else if (typeof value === "boolean") lua.lua_pushboolean(state, value ? 1 : 0);
     else if (typeof value === "number") lua.lua_pushnumber(state, value);
-    else if (typeof value === "string") this.#pushText(value, state);
+    else if (typeof value === "string") this.#stack(state).pushText(value);
     else if (value === LUA_NULL) lua.lua_pushlightuserdata(state, 0);
     else {
-      const entries: Iterable<readonly [number | string, LuaValue]> =
+      const entries: Iterable<readonly [LuaValue, LuaValue]> =
         value instanceof Map
           ? value
           : (value as readonly LuaValue[]).map((item, at) => [at + 1, item] as const);
@@ -331,12 +354,6 @@ export class Lua {
         lua.lua_rawset(state, -3);
       }
     }
-  }
-
-  #pushText(text: string, state: Pointer): void {
-    const bytes = this.#copy(text);
-    this.#lua.lua_pushlstring(state, bytes, text.length);
-    this.#lua.free(bytes);
   }
 
   #copy(text: string): Pointer {

@@ -4,16 +4,27 @@
 export function formatNumber(value: number, digits: number): string {
   if (Number.isNaN(value)) return "nan";
   if (!Number.isFinite(value)) return value > 0 ? "inf" : "-inf";
-  const [mantissa = "", exponentText = "0"] = value.toExponential(digits - 1).split("e");
+  if (value < 0 || Object.is(value, -0)) return `-${formatNumber(-value, digits)}`;
+  if (Number.isSafeInteger(value) && value < 10 ** digits) return String(value);
+  const [mantissa = "", exponentText = "0"] = toExponential(value, digits).split("e");
   const exponent = Number(exponentText);
   if (exponent < -4 || exponent >= digits) {
     const sign = exponent < 0 ? "-" : "+";
     return `${withoutZeros(mantissa)}e${sign}${String(Math.abs(exponent)).padStart(2, "0")}`;
   }
-  return withoutZeros(value.toFixed(Math.max(0, digits - 1 - exponent)));
+  const figures = mantissa.replace(".", "");
+  if (exponent < 0) return withoutZeros(`0.${"0".repeat(-exponent - 1)}${figures}`);
+  return withoutZeros(`${figures.slice(0, exponent + 1)}.${figures.slice(exponent + 1)}`);
+}
+
+/** Rounds to significant digits as C does, an exact half to even. JavaScript rounds it up. */
+function toExponential(value: number, digits: number): string {
+  const longer = value.toExponential(digits);
+  const isHalfAfterEven = /[02468]5e/.test(longer) && value.toExponential(100).replace(/0+e/, "e") === longer;
+  return isHalfAfterEven ? longer.replace("5e", "e") : value.toExponential(digits - 1);
 }
 
 /** Without zeros at the end of a fraction. */
 function withoutZeros(text: string): string {
-  return text.includes(".") ? text.replace(/\.?0+$/, "") : text;
+  return text.includes(".") ? text.replace(/\.?0*$/, "") : text;
 }

@@ -10,11 +10,11 @@ import { EditQueue } from "../commands/edit.ts";
 import { KEY_COMMANDS } from "../commands/keys.ts";
 import { STRING_COMMANDS } from "../commands/strings.ts";
 import type { KeyHandler } from "../context.ts";
-import { type CommandSpec, fitsArity, isWrite, specOf } from "../protocol/command-table.ts";
+import { COMMANDS, type CommandSpec, fitsArity, isWrite, specOf } from "../protocol/command-table.ts";
 import { CommandError } from "../protocol/errors.ts";
 import { ErrorReply, type Reply, ReplyWriter, Simple } from "../protocol/reply.ts";
 import { Request } from "../protocol/request.ts";
-import { BOOLEANS, errorTable, replyOf, valueOfReply } from "./conversions.ts";
+import { errorTable, replyOf, utf8Bytes, valueOfReply } from "./conversions.ts";
 import type { Published, ScriptRun } from "./job.ts";
 import type { LuaValue } from "./lua.ts";
 import { formatNumber } from "./numbers.ts";
@@ -28,6 +28,11 @@ const HANDLERS: Readonly<Record<string, KeyHandler>> = {
   ...KEY_COMMANDS,
 };
 const WRONG_ARGUMENT = "ERR Lua redis lib command arguments must be strings or integers";
+/** Where Redis would allow the command, its name follows: the script's author does not expect the error. */
+const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
+/** An error quotes no more of a command's name. */
+const QUOTED_BYTES_MAX = 128;
+
 /** One run of a script. */
 export class Run {
   /** What nil and the like are for the script: see `redis.setresp`. */
@@ -60,8 +65,8 @@ export class Run {
 
   result(value: LuaValue) {
     const writer = new ReplyWriter();
-    const booleans = this.protocol === 3 ? BOOLEANS[this.#run.protocol] : undefined;
-    writer.write(replyOf(value, booleans), this.#run.protocol);
+    const client = this.#run.protocol;
+    writer.write(replyOf(value, { client, script: this.protocol }), client);
     const left = [...this.#view.left].map(
       ([key, one]) => [key, { ...one, value: one.value && tight(one.value) }] as const,
     );
@@ -90,13 +95,14 @@ export class Run {
 
   #objectionTo(spec: CommandSpec | undefined, request: Request): string | undefined {
     const { access, isReadOnly } = this.#run;
-    if (spec === undefined) return "ERR Unknown Redis command called from script";
+    if (spec === undefined) return `ERR Unknown Redis command called from script: '${nameOf(request)}'`;
     if (!fitsArity(spec, request.length)) return "ERR Wrong number of args calling Redis command from script";
     if (HANDLERS[spec.name] === undefined && !BESIDE_KEYS.has(spec.name))
-      return "ERR This Redis command is not allowed from script";
+      return spec.flags.includes("noscript") ? NOT_ALLOWED : `${NOT_ALLOWED}: '${nameOf(request)}'`;
     if (isReadOnly && (isWrite(spec) || spec.name === "publish"))
       return "ERR Write commands are not allowed from read-only scripts.";
-    return access === undefined ? undefined : objectionTo(spec, request, access)?.text;
+    const refusal = access === undefined ? undefined : objectionTo(spec, request, access);
+    return refusal === undefined ? undefined : utf8Bytes(refusal.text);
   }
 
   #reply(spec: CommandSpec, request: Request): Reply {
@@ -151,6 +157,13 @@ const BESIDE_KEYS: ReadonlySet<string> = new Set(["echo", "ping", "time", "selec
 const ABSENT: GetReply = {
   ...{ kind: "got", id: 0, found: false, format: 0, value: new Uint8Array(0), version: 0, expiresAt: 0 },
 };
+
+/** The command as the script spelled it, with its subcommand if it has such. */
+function nameOf(request: Request): string {
+  const name = request.text(0);
+  const hasSubcommand = request.length > 1 && (COMMANDS.get(name.toLowerCase())?.subcommands.size ?? 0) > 0;
+  return (hasSubcommand ? `${name} ${request.text(1)}` : name).slice(0, QUOTED_BYTES_MAX);
+}
 
 /** A copy without the rest of the memory that it lies in: a message would take all of it along. */
 function tight(bytes: Uint8Array): Uint8Array {

@@ -1,0 +1,64 @@
+// The output of `cmsgpack.pack` and `struct.pack`. It lies outside Lua's memory, so it has its own bound.
+
+import { SCRIPT_BYTES_MAX } from "./bounds.ts";
+import { LuaBroken } from "./lua-stack.ts";
+
+/** Small enough to come from Node's buffer pool. */
+const FIRST_BYTES = 256;
+
+/** A growing buffer. Every method throws {@link LuaBroken} beyond the memory of a script. */
+export class ByteWriter {
+  /** Of numbers written from here on. */
+  isLittleEndian = false;
+  #buffer = Buffer.allocUnsafe(FIRST_BYTES);
+  #length = 0;
+
+  get length(): number {
+    return this.#length;
+  }
+
+  /** All that was written, one character a byte. */
+  text(): string {
+    return this.#buffer.toString("latin1", 0, this.#length);
+  }
+
+  byte(value: number): void {
+    const at = this.#extend(1);
+    this.#buffer[at] = value;
+  }
+
+  bytes(bytes: Uint8Array): void {
+    const at = this.#extend(bytes.length);
+    this.#buffer.set(bytes, at);
+  }
+
+  /** The low `size` bytes of an integer in two's complement. */
+  integer(value: bigint, size: number): void {
+    const at = this.#extend(size);
+    for (let index = 0; index < size; index++) {
+      const place = this.isLittleEndian ? index : size - 1 - index;
+      this.#buffer[at + place] = Number((value >> BigInt(8 * index)) & 0xffn);
+    }
+  }
+
+  /** An IEEE 754 number of 4 or 8 bytes. */
+  float(value: number, size: number): void {
+    const at = this.#extend(size);
+    if (size === 4) this.#buffer.writeFloatBE(value, at);
+    else this.#buffer.writeDoubleBE(value, at);
+    if (this.isLittleEndian) this.#buffer.subarray(at, at + size).reverse();
+  }
+
+  /** Returns where the added bytes begin. May replace the buffer. */
+  #extend(size: number): number {
+    const at = this.#length;
+    if (at + size > SCRIPT_BYTES_MAX) throw new LuaBroken("not enough memory");
+    if (at + size > this.#buffer.length) {
+      const grown = Buffer.allocUnsafe(Math.min(SCRIPT_BYTES_MAX, 2 * (at + size)));
+      this.#buffer.copy(grown, 0, 0, at);
+      this.#buffer = grown;
+    }
+    this.#length += size;
+    return at;
+  }
+}

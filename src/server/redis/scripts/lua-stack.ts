@@ -1,0 +1,125 @@
+// The stack of a Lua call, for library functions written in TypeScript. Such a function works on Lua's own
+// values in place, so it sees keys of every type, and its errors name the function and the script's line as
+// those of a C function do.
+//
+// Methods that raise a Lua error leave by an exception that must not be caught.
+
+import { type LuaExports, type Pointer, TYPE } from "./lua-exports.ts";
+
+/**
+ * A library function. Its arguments are on the stack from index 1; it returns how many results it has pushed.
+ * `original` runs the C function that it replaces, if there is one, on the stack as it is then.
+ */
+export type Native = (stack: LuaStack, original: () => number) => number;
+
+/** Functions by library and name; `_G` is the library of the global functions. */
+export type Libraries = Readonly<Record<string, Readonly<Record<string, Native>>>>;
+
+/** The Lua VM is damaged, usually out of memory: it must not be used any more. */
+export class LuaBroken extends Error {}
+
+/** One coroutine's stack. Strings are bytes, one character each. */
+export class LuaStack {
+  readonly lua: LuaExports;
+  readonly state: Pointer;
+  readonly #length: Pointer;
+
+  /** @param length Four bytes of the VM's memory, where Lua reports the length of a string. */
+  constructor(lua: LuaExports, state: Pointer, length: Pointer) {
+    this.lua = lua;
+    this.state = state;
+    this.#length = length;
+  }
+
+  /** Number of values on the stack. */
+  get count(): number {
+    return this.lua.lua_gettop(this.state);
+  }
+
+  /** One of {@link TYPE}; -1 above the top. */
+  type(index: number): number {
+    return this.lua.lua_type(this.state, index);
+  }
+
+  /** A number or numeric string as a number; 0 for other values. */
+  number(index: number): number {
+    return this.lua.lua_tonumber(this.state, index);
+  }
+
+  /** A number argument. Raises for other values. */
+  checkNumber(index: number): number {
+    return this.lua.luaL_checknumber(this.state, index);
+  }
+
+  /** A number argument, or `undefined` if it is nil or absent. Raises for other values. */
+  optionalNumber(index: number): number | undefined {
+    return this.type(index) <= TYPE.nil ? undefined : this.checkNumber(index);
+  }
+
+  /** A string argument, into which a number is converted in place. Raises for other values. */
+  checkText(index: number): string {
+    return this.#view(index).toString("latin1");
+  }
+
+  /** A copy of the bytes of {@link LuaStack.checkText}. */
+  checkBytes(index: number): Buffer {
+    return Buffer.from(this.#view(index));
+  }
+
+  pushNumber(value: number): void {
+    this.lua.lua_pushnumber(this.state, value);
+  }
+
+  /** @throws {LuaBroken} when there is no memory for it */
+  pushText(text: string): void {
+    const pointer = this.lua.malloc(Math.max(1, text.length));
+    if (pointer === 0) throw new LuaBroken("not enough memory");
+    Buffer.from(this.lua.memory.buffer, pointer, text.length).write(text, "latin1");
+    try {
+      this.lua.lua_pushlstring(this.state, pointer, text.length);
+    } finally {
+      this.lua.free(pointer);
+    }
+  }
+
+  /** Puts a value in the place of another. */
+  replace(index: number, value: number | string): void {
+    if (typeof value === "number") this.pushNumber(value);
+    else this.pushText(value);
+    this.lua.lua_replace(this.state, index);
+  }
+
+  pop(count: number): void {
+    this.lua.lua_settop(this.state, -count - 1);
+  }
+
+  /** Makes room for more values. Raises at Lua's limit of 8,000 for a call. */
+  reserve(count: number): void {
+    if (this.lua.lua_checkstack(this.state, count + ERROR_SLOTS) === 0)
+      this.fail("stack overflow (too many values)");
+  }
+
+  /** Raises an error, with the script's line before it. */
+  fail(message: string): never {
+    this.lua.luaL_where(this.state, 1);
+    this.pushText(message);
+    this.lua.lua_concat(this.state, 2);
+    return this.lua.lua_error(this.state);
+  }
+
+  /** Raises "bad argument #index to 'function' (message)". */
+  failArgument(index: number, message: string): never {
+    this.pushText(message);
+    return this.lua.luaL_argerror(this.state, index, this.lua.lua_tolstring(this.state, -1, 0));
+  }
+
+  /** Valid until Lua next allocates. */
+  #view(index: number): Buffer {
+    const pointer = this.lua.luaL_checklstring(this.state, index, this.#length);
+    const { buffer } = this.lua.memory;
+    return Buffer.from(buffer, pointer, new DataView(buffer).getUint32(this.#length, true));
+  }
+}
+
+/** Stack slots that stay free, for building an error message. */
+const ERROR_SLOTS = 4;

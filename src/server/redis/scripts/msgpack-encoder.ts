@@ -1,0 +1,128 @@
+// `cmsgpack.pack`: Lua values as MessagePack, in the encodings that Redis chooses, so that stored values are
+// the same bytes.
+//
+// `msgpackr` does not fit: a Lua string is any bytes and must still have the type `str`, which that library
+// reads and writes as UTF-8 only.
+
+import { ByteWriter } from "./byte-writer.ts";
+import { TYPE } from "./lua-exports.ts";
+import type { LuaStack } from "./lua-stack.ts";
+
+/** Tables nested deeper are written as nil, as in Redis. That also ends cycles. */
+const NESTING_MAX = 16;
+
+const [NIL, FALSE, TRUE, FLOAT32, FLOAT64, UINT8, INT8] = [0xc0, 0xc2, 0xc3, 0xca, 0xcb, 0xcc, 0xd0];
+/** Sizes of the integer types, whose tags follow each other. */
+const INTEGER_SIZES = [1, 2, 4, 8] as const;
+
+/** A type with a length: the tag that holds short lengths itself, and the tags of 8, 16 and 32 bits. */
+interface Family {
+  readonly short: number;
+  readonly shortMax: number;
+  readonly tag8?: number;
+  readonly tag16: number;
+  readonly tag32: number;
+}
+const STRING: Family = { short: 0xa0, shortMax: 31, tag8: 0xd9, tag16: 0xda, tag32: 0xdb };
+const ARRAY: Family = { short: 0x90, shortMax: 15, tag16: 0xdc, tag32: 0xdd };
+const MAP: Family = { short: 0x80, shortMax: 15, tag16: 0xde, tag32: 0xdf };
+
+/** Returns one string with all arguments in turn. */
+export function packMessages(stack: LuaStack): number {
+  const { count } = stack;
+  if (count === 0) stack.failArgument(0, "MessagePack pack needs input.");
+  const encoder = new Encoder(stack);
+  for (let index = 1; index <= count; index++) encoder.value(index, 0);
+  stack.pushText(encoder.output.text());
+  return 1;
+}
+
+class Encoder {
+  readonly output = new ByteWriter();
+  readonly #stack: LuaStack;
+
+  constructor(stack: LuaStack) {
+    this.#stack = stack;
+  }
+
+  /** Writes the value at a positive index. Functions, coroutines and `cjson.null` are nil. */
+  value(index: number, depth: number): void {
+    const stack = this.#stack;
+    const type = stack.type(index);
+    if (type === TYPE.number) this.#number(stack.number(index));
+    else if (type === TYPE.string) this.#string(stack.checkBytes(index));
+    else if (type === TYPE.boolean)
+      this.output.byte(stack.lua.lua_toboolean(stack.state, index) ? TRUE : FALSE);
+    else if (type === TYPE.table && depth < NESTING_MAX) this.#table(index, depth + 1);
+    else this.output.byte(NIL);
+  }
+
+  #number(value: number): void {
+    if (Number.isInteger(value) && value >= -(2 ** 63) && value < 2 ** 63) {
+      this.#integer(value);
+      return;
+    }
+    const isSingle = Math.fround(value) === value;
+    this.output.byte(isSingle ? FLOAT32 : FLOAT64);
+    this.output.float(value, isSingle ? 4 : 8);
+  }
+
+  #integer(value: number): void {
+    if (value >= -32 && value < 128) {
+      this.output.byte(value & 0xff);
+      return;
+    }
+    const rank = INTEGER_SIZES.findIndex((size) => value < 256 ** size && value >= -(256 ** size) / 2);
+    this.output.byte((value < 0 ? INT8 : UINT8) + rank);
+    // Eight bytes hold every integer that gets here.
+    this.output.integer(BigInt(value), INTEGER_SIZES[rank]!);
+  }
+
+  #string(bytes: Uint8Array): void {
+    this.#header(STRING, bytes.length);
+    this.output.bytes(bytes);
+  }
+
+  #table(index: number, depth: number): void {
+    const stack = this.#stack;
+    const { lua, state } = stack;
+    stack.reserve(2);
+    const top = stack.count;
+    const { count, isArray } = shapeOf(stack, index);
+    this.#header(isArray ? ARRAY : MAP, count);
+    if (isArray) {
+      for (let key = 1; key <= count; key++) {
+        lua.lua_rawgeti(state, index, key);
+        this.value(top + 1, depth);
+        stack.pop(1);
+      }
+      return;
+    }
+    for (lua.lua_pushnil(state); lua.lua_next(state, index) !== 0; stack.pop(1)) {
+      this.value(top + 1, depth);
+      this.value(top + 2, depth);
+    }
+  }
+
+  #header({ short, shortMax, tag8, tag16, tag32 }: Family, length: number): void {
+    if (length <= shortMax) {
+      this.output.byte(short + length);
+      return;
+    }
+    const [tag, size] = length > 0xffff ? [tag32, 4] : length > 0xff || !tag8 ? [tag16, 2] : [tag8, 1];
+    this.output.byte(tag);
+    this.output.integer(BigInt(length), size);
+  }
+}
+
+/** A table is an array if its keys are 1 to `count`; so is the empty table. */
+function shapeOf(stack: LuaStack, index: number): { readonly count: number; readonly isArray: boolean } {
+  const { lua, state } = stack;
+  let [count, largest] = [0, 0];
+  for (lua.lua_pushnil(state); lua.lua_next(state, index) !== 0; stack.pop(1)) {
+    const key = stack.type(-2) === TYPE.number ? stack.number(-2) : 0;
+    largest = Number.isInteger(key) && key > 0 ? Math.max(largest, key) : Number.POSITIVE_INFINITY;
+    count++;
+  }
+  return { count, isArray: largest === count };
+}
