@@ -27,9 +27,10 @@ export class ByteWriter {
     this.#buffer[at] = value;
   }
 
-  bytes(bytes: Uint8Array): void {
-    const at = this.#extend(bytes.length);
-    this.#buffer.set(bytes, at);
+  /** Bytes given as one character each. */
+  chars(text: string): void {
+    const at = this.#extend(text.length);
+    this.#buffer.write(text, at, "latin1");
   }
 
   /** The low `size` bytes of an integer in two's complement. */
@@ -39,6 +40,11 @@ export class ByteWriter {
       const place = this.isLittleEndian ? index : size - 1 - index;
       this.#buffer[at + place] = Number((value >> BigInt(8 * index)) & 0xffn);
     }
+  }
+
+  /** A big-endian integer of up to four bytes, without the cost of a `bigint`. */
+  smallInteger(value: number, size: number): void {
+    for (let shift = 8 * (size - 1); shift >= 0; shift -= 8) this.byte((value >> shift) & 0xff);
   }
 
   /** An IEEE 754 number of 4 or 8 bytes. */

@@ -18,17 +18,35 @@ export type Libraries = Readonly<Record<string, Readonly<Record<string, Native>>
 /** The Lua VM is damaged, usually out of memory: it must not be used any more. */
 export class LuaBroken extends Error {}
 
+/** The memory of a VM, which all its stacks share. */
+export class LuaHeap {
+  readonly lua: LuaExports;
+  /** Four bytes where Lua reports the length of a string. */
+  readonly lengthPointer: Pointer;
+  #bytes = Buffer.alloc(0);
+
+  constructor(lua: LuaExports) {
+    this.lua = lua;
+    this.lengthPointer = lua.malloc(4);
+  }
+
+  /** A view that is valid until Lua next allocates: growing the memory empties it. */
+  get bytes(): Buffer {
+    if (this.#bytes.length === 0) this.#bytes = Buffer.from(this.lua.memory.buffer);
+    return this.#bytes;
+  }
+}
+
 /** One coroutine's stack. Strings are bytes, one character each. */
 export class LuaStack {
   readonly lua: LuaExports;
   readonly state: Pointer;
-  readonly #length: Pointer;
+  readonly #heap: LuaHeap;
 
-  /** @param length Four bytes of the VM's memory, where Lua reports the length of a string. */
-  constructor(lua: LuaExports, state: Pointer, length: Pointer) {
-    this.lua = lua;
+  constructor(heap: LuaHeap, state: Pointer) {
+    this.lua = heap.lua;
     this.state = state;
-    this.#length = length;
+    this.#heap = heap;
   }
 
   /** Number of values on the stack. */
@@ -58,12 +76,15 @@ export class LuaStack {
 
   /** A string argument, into which a number is converted in place. Raises for other values. */
   checkText(index: number): string {
-    return this.#view(index).toString("latin1");
+    const { lengthPointer } = this.#heap;
+    const start = this.lua.luaL_checklstring(this.state, index, lengthPointer);
+    const { bytes } = this.#heap;
+    return bytes.toString("latin1", start, start + bytes.readUInt32LE(lengthPointer));
   }
 
-  /** A copy of the bytes of {@link LuaStack.checkText}. */
+  /** {@link LuaStack.checkText} as a buffer of the caller. */
   checkBytes(index: number): Buffer {
-    return Buffer.from(this.#view(index));
+    return Buffer.from(this.checkText(index), "latin1");
   }
 
   pushNumber(value: number): void {
@@ -74,7 +95,7 @@ export class LuaStack {
   pushText(text: string): void {
     const pointer = this.lua.malloc(Math.max(1, text.length));
     if (pointer === 0) throw new LuaBroken("not enough memory");
-    Buffer.from(this.lua.memory.buffer, pointer, text.length).write(text, "latin1");
+    this.#heap.bytes.write(text, pointer, "latin1");
     try {
       this.lua.lua_pushlstring(this.state, pointer, text.length);
     } finally {
@@ -111,13 +132,6 @@ export class LuaStack {
   failArgument(index: number, message: string): never {
     this.pushText(message);
     return this.lua.luaL_argerror(this.state, index, this.lua.lua_tolstring(this.state, -1, 0));
-  }
-
-  /** Valid until Lua next allocates. */
-  #view(index: number): Buffer {
-    const pointer = this.lua.luaL_checklstring(this.state, index, this.#length);
-    const { buffer } = this.lua.memory;
-    return Buffer.from(buffer, pointer, new DataView(buffer).getUint32(this.#length, true));
   }
 }
 

@@ -17,7 +17,7 @@ import {
   TYPE,
 } from "./lua-exports.ts";
 import { luaProgram } from "./lua-program.ts";
-import { type Libraries, LuaBroken, LuaStack, type Native } from "./lua-stack.ts";
+import { type Libraries, LuaBroken, LuaHeap, LuaStack, type Native } from "./lua-stack.ts";
 
 /** What `cjson.null` is. */
 export const LUA_NULL = Symbol("null");
@@ -96,8 +96,7 @@ export class Lua {
   readonly #host: Host;
   readonly #lua: LuaExports;
   readonly #state: Pointer;
-  /** Room for the length of a text. */
-  readonly #length: Pointer;
+  readonly #heap: LuaHeap;
   readonly #stepsMessage: Pointer;
   readonly #hook: number;
   /** Of every function that the program has of this side; they differ in their names. */
@@ -112,7 +111,7 @@ export class Lua {
     const lua = this.#lua;
     this.#state = lua.luaL_newstate();
     lua.luaL_openlibs(this.#state);
-    this.#length = lua.malloc(4);
+    this.#heap = new LuaHeap(lua);
     for (const [name, natives] of Object.entries(libraries)) this.#install(name, natives);
     this.#stepsMessage = this.#copy(`${limits.stepsMessage}\0`);
     this.#hook = this.#addFunction(HOOK_ADAPTER, (state: Pointer) => this.#look(state));
@@ -272,7 +271,7 @@ export class Lua {
   }
 
   #stack(state: Pointer): LuaStack {
-    return new LuaStack(this.#lua, state, this.#length);
+    return new LuaStack(this.#heap, state);
   }
 
   /** Pushes a function that calls the host by this name. */

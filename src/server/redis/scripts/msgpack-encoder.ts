@@ -12,8 +12,6 @@ import type { LuaStack } from "./lua-stack.ts";
 const NESTING_MAX = 16;
 
 const [NIL, FALSE, TRUE, FLOAT32, FLOAT64, UINT8, INT8] = [0xc0, 0xc2, 0xc3, 0xca, 0xcb, 0xcc, 0xd0];
-/** Sizes of the integer types, whose tags follow each other. */
-const INTEGER_SIZES = [1, 2, 4, 8] as const;
 
 /** A type with a length: the tag that holds short lengths itself, and the tags of 8, 16 and 32 bits. */
 interface Family {
@@ -50,7 +48,7 @@ class Encoder {
     const stack = this.#stack;
     const type = stack.type(index);
     if (type === TYPE.number) this.#number(stack.number(index));
-    else if (type === TYPE.string) this.#string(stack.checkBytes(index));
+    else if (type === TYPE.string) this.#string(stack.checkText(index));
     else if (type === TYPE.boolean)
       this.output.byte(stack.lua.lua_toboolean(stack.state, index) ? TRUE : FALSE);
     else if (type === TYPE.table && depth < NESTING_MAX) this.#table(index, depth + 1);
@@ -72,15 +70,18 @@ class Encoder {
       this.output.byte(value & 0xff);
       return;
     }
-    const rank = INTEGER_SIZES.findIndex((size) => value < 256 ** size && value >= -(256 ** size) / 2);
+    // A negative number needs its sign bit too.
+    const span = value < 0 ? -2 * value - 1 : value;
+    // The tags of 1, 2, 4 and 8 bytes follow each other.
+    const rank = span > 0xffff_ffff ? 3 : span > 0xffff ? 2 : span > 0xff ? 1 : 0;
     this.output.byte((value < 0 ? INT8 : UINT8) + rank);
-    // Eight bytes hold every integer that gets here.
-    this.output.integer(BigInt(value), INTEGER_SIZES[rank]!);
+    if (rank === 3) this.output.integer(BigInt(value), 8);
+    else this.output.smallInteger(value, 1 << rank);
   }
 
-  #string(bytes: Uint8Array): void {
+  #string(bytes: string): void {
     this.#header(STRING, bytes.length);
-    this.output.bytes(bytes);
+    this.output.chars(bytes);
   }
 
   #table(index: number, depth: number): void {
@@ -111,7 +112,7 @@ class Encoder {
     }
     const [tag, size] = length > 0xffff ? [tag32, 4] : length > 0xff || !tag8 ? [tag16, 2] : [tag8, 1];
     this.output.byte(tag);
-    this.output.integer(BigInt(length), size);
+    this.output.smallInteger(length, size);
   }
 }
 

@@ -24,10 +24,10 @@ function pack(stack: LuaStack): number {
     else if (field.kind === "float") output.float(stack.checkNumber(index++), field.size);
     else if (isInteger(field)) output.integer(toUint64(stack.checkNumber(index++)), field.size);
     else {
-      const bytes = stack.checkBytes(index++);
+      const bytes = stack.checkText(index++);
       // The number in the message is Redis': that of the next argument.
       if (bytes.length < field.size) stack.failArgument(index, "string too short");
-      output.bytes(bytes.subarray(0, field.size || bytes.length));
+      output.chars(bytes.slice(0, field.size || bytes.length));
       if (field.kind === "zero-terminated") output.byte(0);
     }
   }
