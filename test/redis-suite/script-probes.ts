@@ -209,11 +209,11 @@ const MSGPACK: Group = {
   chosen: [
     `return cmsgpack.pack(${EDGES})`,
     `${SHOW}return s(cmsgpack.unpack(cmsgpack.pack(${EDGES})))`,
-    ...words("15 16 31 32 255 256 65535 65536").map(
-      (length) =>
-        `local a,m={},{} for i=1,${length} do a[i]=i m[-i]=i end local r={} ` +
-        `for i,v in ipairs({('x'):rep(${length}),a,m}) do local p=cmsgpack.pack(v) ` +
-        "r[i]={p:sub(1,5),#p,#cmsgpack.pack((cmsgpack.unpack(p)))} end return r",
+    // A string, an array and a map at the lengths where their headers change; each alone, to stay quick.
+    ...words("15 16 31 32 255 256 65535 65536").flatMap((length) =>
+      [`('x'):rep(${length})`, ...["i", "-i"].map((key) => `{} for i=1,${length} do v[${key}]=1 end`)].map(
+        (fill) => `local v=${fill} local p=cmsgpack.pack(v) return {p:sub(1,5),#p,(cmsgpack.unpack_one(p))}`,
+      ),
     ),
     "local t={} t[1]=t return cmsgpack.pack(t)",
     "cmsgpack.pack=nil",
