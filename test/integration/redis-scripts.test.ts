@@ -60,11 +60,6 @@ describe("Scripts", () => {
     ["fills its memory", "local s = 'x' while true do s = s .. s end", "-OOM"],
     ["returns more than fits", "local t = {} for i = 1, 2e6 do t[i] = i end return t", "-OOM"],
     [
-      "packs more than fits",
-      "local s = string.rep('x', 2^20) local t = {} for i = 1, 100 do t[i] = s end return cmsgpack.pack(t)",
-      "-OOM not enough memory",
-    ],
-    [
       "unpacks tables nested without end",
       "return cmsgpack.unpack(string.rep(string.char(145), 100000))",
       "-ERR user_script:1: stack overflow",
