@@ -43,6 +43,8 @@ export class Log {
   readonly #older: Int32Array;
   readonly #newer: Int32Array;
   readonly #births: Uint32Array;
+  /** Rises from the old end of a queue to the young one. */
+  readonly #ranks: Float64Array;
   readonly dueMs: Float64Array;
 
   /** By queue. */
@@ -53,6 +55,7 @@ export class Log {
   readonly #liveBytes = new Float64Array(QUEUE_COUNT);
   readonly #segments = new Int32Array(QUEUE_COUNT);
   #killed = 0;
+  #lastRank = 0;
 
   constructor(pool: SegmentPool) {
     this.pool = pool;
@@ -63,6 +66,7 @@ export class Log {
     this.#older = new Int32Array(pool.numberMax).fill(NONE);
     this.#newer = new Int32Array(pool.numberMax).fill(NONE);
     this.#births = new Uint32Array(pool.numberMax);
+    this.#ranks = new Float64Array(pool.numberMax);
     this.dueMs = new Float64Array(pool.numberMax).fill(Number.POSITIVE_INFINITY);
   }
 
@@ -176,7 +180,10 @@ export class Log {
     return this.#advance(segment, size);
   }
 
-  /** Makes room for a record of the same queue and about the same age as the closed segment `beside`. */
+  /**
+   * Makes room for a record from the closed segment `beside`, in the same queue and no nearer to eviction:
+   * the receiving segment moves back to the youngest segment that it has received from.
+   */
   appendBeside(beside: number, size: number): number {
     const queue = this.#queue[beside]!;
     let segment = this.#receiving[queue]!;
@@ -184,6 +191,9 @@ export class Log {
       segment = this.#begin(queue as Queue); // `beside` is in use
       this.#linkBefore(segment, beside);
       this.#receiving[queue] = segment;
+    } else if (this.#ranks[segment]! < this.#ranks[beside]!) {
+      this.#unlink(segment);
+      this.#linkBefore(segment, beside);
     }
     return this.#advance(segment, size);
   }
@@ -257,6 +267,7 @@ export class Log {
 
   #linkNewest(segment: number, queue: Queue): void {
     const before = this.#newest[queue]!;
+    this.#ranks[segment] = ++this.#lastRank;
     this.#older[segment] = before;
     this.#newer[segment] = NONE;
     if (before === NONE) this.#oldest[queue] = segment;
@@ -267,6 +278,7 @@ export class Log {
   #linkBefore(segment: number, next: number): void {
     const queue = this.#queue[next]!;
     const before = this.#older[next]!;
+    this.#ranks[segment] = this.#ranks[next]!;
     this.#older[segment] = before;
     this.#newer[segment] = next;
     this.#older[next] = segment;
@@ -274,7 +286,7 @@ export class Log {
     else this.#newer[before] = segment;
   }
 
-  #give(segment: number): void {
+  #unlink(segment: number): void {
     const queue = this.#queue[segment]!;
     const older = this.#older[segment]!;
     const newer = this.#newer[segment]!;
@@ -282,6 +294,11 @@ export class Log {
     else this.#newer[older] = newer;
     if (newer === NONE) this.#newest[queue] = older;
     else this.#older[newer] = older;
+  }
+
+  #give(segment: number): void {
+    const queue = this.#queue[segment]!;
+    this.#unlink(segment);
     this.close(segment);
     this.#queue[segment] = 0;
     this.#segments[queue]!--;
