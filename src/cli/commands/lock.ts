@@ -1,25 +1,26 @@
-// `ringhold lock NAME -- COMMAND`: runs a command while nobody else in the cluster has the lock. For the job
-// that every machine starts and one is to do.
+// `ringhold lock NAME -- COMMAND`: runs a command while holding a lock of the cluster, for a job that every
+// machine starts and only one should run. The lock is held until the command's whole process group has ended.
 
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import type { Command } from "commander";
 import type { Lock } from "../../index.ts";
+import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
 import { QuietExit } from "../failure.ts";
-import { lifetime, option } from "../options.ts";
+import { lifetime, option, timeout } from "../options.ts";
 import { tell } from "../output.ts";
-import { untilInterrupted } from "../signals.ts";
+import { ProcessGroup } from "../process-group.ts";
+import { exitCodeOfSignal, onSignals, untilInterrupted } from "../signals.ts";
 import { dataCommand, given } from "./data.ts";
 
 interface LockCommandOptions extends ConnectionOptions {
   readonly wait?: number;
   readonly lease?: number;
+  readonly killAfter?: number;
 }
 
-/** As shells say it of a command that a signal has ended. */
-const SIGNAL_EXIT = 128;
-const SIGTERM = 15;
+const LEASE_MS_DEFAULT = 10_000;
+/** A holder gives up after 0.9 leases, and a waiter takes over after 1.1: the command has the difference. */
+const KILL_AFTER_SHARE = 0.2;
 
 /** See the top of the file. */
 export function lockCommand(): Command {
@@ -35,41 +36,78 @@ export function lockCommand(): Command {
         parse: lifetime,
       }),
     )
+    .addOption(
+      option("--kill-after <duration>", "time to stop when the lock is lost (default a fifth of the lease)", {
+        parse: timeout,
+      }),
+    )
     .addHelpText("after", HELP_END)
-    .action((name: string, command: readonly string[], options: LockCommandOptions) =>
-      untilInterrupted((signal) =>
-        withCache(options, async (cache) => {
-          const { wait, lease } = options;
-          await using lock = await cache.lock(name, { ...given({ wait, lease }), signal });
-          const code = await runUnder(lock, command, signal);
-          if (code !== 0) throw new QuietExit(code);
-        }),
-      ),
-    );
+    .action(runLocked);
 }
 
 const HELP_END = `
-The command finds the lock's token in RINGHOLD_LOCK_TOKEN. Its exit code is handed on. When the lock cannot be kept, the command gets a SIGTERM.
+The command finds the lock's token in RINGHOLD_LOCK_TOKEN. The lock is held until the command and the processes that it started have
+ended, and the exit code is the command's. When the lock is lost or ringhold is signalled, they all get SIGTERM, and the exit code is
+128 + the signal.
 
 Example:  ringhold lock nightly-report -- node report.js`;
 
-/** Resolves to the command's exit code. */
-async function runUnder(lock: Lock, [file, ...args]: readonly string[], stop: AbortSignal): Promise<number> {
-  const env = { ...process.env, RINGHOLD_LOCK_TOKEN: String(lock.token) };
-  // Commander asks for one at least.
-  const child: ChildProcess = spawn(file!, args, { stdio: "inherit", env });
-  const end = () => void child.kill("SIGTERM");
-  const lose = () => {
+function runLocked(name: string, command: readonly string[], options: LockCommandOptions): Promise<void> {
+  const { wait, lease, killAfter = (lease ?? LEASE_MS_DEFAULT) * KILL_AFTER_SHARE } = options;
+  let group: ProcessGroup | undefined;
+  const run = (stop: AbortSignal): Promise<void> =>
+    withCache(options, async (cache) => {
+      await using lock = await cache.lock(name, { ...given({ wait, lease }), signal: stop });
+      stop.throwIfAborted();
+      const env = { ...process.env, RINGHOLD_LOCK_TOKEN: String(lock.token) };
+      // Commander asks for one word at least.
+      group = new ProcessGroup(command[0]!, command.slice(1), { env, killAfterMs: killAfter });
+      const code = await supervise(group, lock, { stop, killAfterMs: killAfter }).finally(() => {
+        group = undefined;
+      });
+      stop.throwIfAborted();
+      if (code !== 0) throw new QuietExit(code);
+    });
+  return untilInterrupted(run, () => (group === undefined ? process.exit(1) : group.signal("SIGKILL")));
+}
+
+/** Stops the group when asked to or when the lock is lost. Resolves to the exit code once it has ended. */
+async function supervise(
+  group: ProcessGroup,
+  lock: Lock,
+  { stop, killAfterMs }: { readonly stop: AbortSignal; readonly killAfterMs: number },
+): Promise<number> {
+  let killTimer: NodeJS.Timeout | undefined;
+  const onStop = (): void => group.terminate();
+  const onLost = (): void => {
     tell(`error: ${(lock.signal.reason as Error).message}: stopping the command`);
-    end();
+    group.terminate();
+    killTimer = setTimeout(() => group.signal("SIGKILL"), killAfterMs);
   };
-  stop.addEventListener("abort", end);
-  lock.signal.addEventListener("abort", lose);
+  stop.addEventListener("abort", onStop);
+  if (lock.signal.aborted) onLost();
+  lock.signal.addEventListener("abort", onLost);
+  const stopRelaying = relayTerminalSignals(group, lock);
   try {
-    const [code] = (await once(child, "exit")) as [number | null];
-    return code ?? SIGNAL_EXIT + SIGTERM;
+    const code = await group.ended;
+    // A command that was cut short has not succeeded, whatever its own handler of SIGTERM returns.
+    return killTimer === undefined ? code : exitCodeOfSignal("SIGTERM");
   } finally {
-    stop.removeEventListener("abort", end);
-    lock.signal.removeEventListener("abort", lose);
+    clearTimeout(killTimer);
+    stopRelaying();
+    stop.removeEventListener("abort", onStop);
+    lock.signal.removeEventListener("abort", onLost);
   }
+}
+
+/** The terminal signals this process only. Ctrl-Z must pause the command too: the lock is not renewed then. */
+function relayTerminalSignals(group: ProcessGroup, lock: Lock): () => void {
+  if (process.platform === "win32") return () => {};
+  return onSignals(["SIGTSTP", "SIGWINCH"], (name) => {
+    if (name === "SIGWINCH") return group.signal(name);
+    group.signal("SIGSTOP");
+    // Returns when this process is resumed. Reading `lock.signal` then ends a lock that has run out.
+    process.kill(process.pid, "SIGSTOP");
+    if (!lock.signal.aborted) group.signal("SIGCONT");
+  });
 }
