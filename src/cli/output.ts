@@ -4,6 +4,7 @@
 import { styleText } from "node:util";
 import { type Paint, plainPaint } from "../base/text-table.ts";
 import { isFlagSet } from "./flags.ts";
+import { escapeControls, escapeWithinLines } from "./terminal-text.ts";
 
 /** Writes one line of data. */
 export function printLine(text: string): void {
@@ -12,12 +13,17 @@ export function printLine(text: string): void {
 
 /** Writes data as one line of JSON. */
 export function printJson(data: unknown): void {
-  printLine(JSON.stringify(data, jsonValue));
+  printLine(escapeControls(JSON.stringify(data, jsonValue)));
 }
 
-/** Writes one line for people. */
+/** Writes a key as a line: unchanged for a program, with its control characters escaped for a terminal. */
+export function printKey(key: string): void {
+  printLine(process.stdout.isTTY ? escapeControls(key) : key);
+}
+
+/** Writes one line for people. Messages quote keys and input, so control characters are escaped. */
 export function tell(text: string): void {
-  process.stderr.write(`${text}\n`);
+  process.stderr.write(`${escapeWithinLines(text)}\n`);
 }
 
 /** Whether a program asked, and wants JSON on stderr as well. */
@@ -47,10 +53,13 @@ export function valueText(value: unknown): string {
   return JSON.stringify(value, jsonValue) ?? String(value);
 }
 
-/** Writes a value to stdout: bytes as they are, anything else as a line of text. */
+/**
+ * Writes a value to stdout: bytes as they are, anything else as a line of text. A terminal gets control
+ * characters escaped.
+ */
 export function writeValue(value: unknown): void {
-  if (value instanceof Uint8Array) process.stdout.write(value);
-  else printLine(valueText(value));
+  const data = value instanceof Uint8Array ? value : `${valueText(value)}\n`;
+  process.stdout.write(process.stdout.isTTY ? escapeWithinLines(Buffer.from(data).toString()) : data);
 }
 
 /**

@@ -40,10 +40,13 @@ export class ProcessGroup {
    */
   readonly ended: Promise<number>;
   readonly #child: ChildProcess;
+  /** The group's id; `undefined` on Windows, and when the command could not be started. */
+  readonly #group: number | undefined;
 
   constructor(file: string, args: readonly string[], { env, killAfterMs }: ProcessGroupOptions) {
     this.#child = spawn(file, args, { stdio: "inherit", env, detached: HAS_GROUPS });
-    const group = this.#group;
+    const group = HAS_GROUPS ? this.#child.pid : undefined;
+    this.#group = group;
     const watchdog = group === undefined ? undefined : startWatchdog(group, killAfterMs);
     this.ended = this.#wait().finally(() => watchdog?.kill("SIGKILL"));
   }
@@ -59,10 +62,6 @@ export class ProcessGroup {
   terminate(): void {
     this.signal("SIGTERM");
     if (HAS_GROUPS) this.signal("SIGCONT");
-  }
-
-  get #group(): number | undefined {
-    return HAS_GROUPS ? this.#child.pid : undefined;
   }
 
   async #wait(): Promise<number> {

@@ -16,28 +16,58 @@ export function parseNumber(text: string): number | bigint {
   return value;
 }
 
-/** The value that the JSON text describes. @throws {UsageError} where it is none */
-export function parseJson(text: string): unknown {
-  const rounded = parsedJson(text);
+/**
+ * The value that the JSON text describes.
+ *
+ * @param subject What an error calls the text.
+ * @throws {UsageError} where it is none
+ */
+export function parseJson(text: string, subject = "VALUE"): unknown {
+  const rounded = parsedJson(text, subject);
   // Stands before the large integers while they are texts. No text of the user's can begin so.
   const mark = randomUUID();
-  const marked = text.replaceAll(JSON_TOKEN, (token) => (isLarge(token) ? `"${mark}${token}"` : token));
-  if (marked === text) return rounded;
-  return JSON.parse(marked, (_key, value: unknown) =>
+  let marked = "";
+  let copied = 0;
+  for (const { 0: token, index } of numbersIn(text)) {
+    if (isLarge(token)) {
+      marked += `${text.slice(copied, index)}"${mark}${token}"`;
+      copied = index + token.length;
+    } else if (!Number.isFinite(Number(token))) {
+      throw new UsageError(
+        `${subject} holds a number that is too large: write ${token.slice(0, 40)} as text`,
+      );
+    }
+  }
+  if (copied === 0) return rounded;
+  return JSON.parse(marked + text.slice(copied), (_key, value: unknown) =>
     typeof value === "string" && value.startsWith(mark) ? BigInt(value.slice(mark.length)) : value,
   );
 }
 
-function parsedJson(text: string): unknown {
+function parsedJson(text: string, subject: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw new UsageError(`VALUE is no JSON: ${error instanceof Error ? error.message : String(error)}`);
+    throw new UsageError(`${subject} is no JSON: ${error instanceof Error ? error.message : String(error)}`);
   }
 }
 
-/** Texts, which may hold digits as well, and numbers. */
-const JSON_TOKEN = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
+/** The numbers of valid JSON. Strings are stepped over: a pattern for long ones overflows the stack. */
+function* numbersIn(json: string): Generator<RegExpExecArray> {
+  const token = /"|-?\d[\d.eE+-]*/g;
+  for (let found = token.exec(json); found !== null; found = token.exec(json)) {
+    if (found[0] === '"') token.lastIndex = closingQuote(json, found.index) + 1;
+    else yield found;
+  }
+}
+
+function closingQuote(json: string, opening: number): number {
+  for (let quote = json.indexOf('"', opening + 1); ; quote = json.indexOf('"', quote + 1)) {
+    let backslashes = 0;
+    while (json[quote - backslashes - 1] === "\\") backslashes++;
+    if (backslashes % 2 === 0) return quote;
+  }
+}
 
 function isLarge(token: string): boolean {
   return isInteger(token) && !Number.isSafeInteger(Number(token));

@@ -1,13 +1,13 @@
 // Text as files of people hold it: in UTF-8 or UTF-16, with a byte order mark or without, with the line ends
 // of Windows, Unix or an old Mac. Editors and shells of Windows write all of these, and none of them says so.
-// Everything that the product reads as text comes through here.
+// Whole files are read here; cli/text-lines.ts reads streams by the same rules.
 
 import { readFileSync } from "node:fs";
 
 /** What stands where bytes are no text in the encoding of the rest. */
 export const UNREADABLE = "\u{fffd}";
 /** What `copy one+two three` in a Windows shell ends the new file with. */
-const CTRL_Z = "\u{1a}";
+export const CTRL_Z = "\u{1a}";
 
 /**
  * The text of a file, decoded, with "\n" between its lines.

@@ -51,7 +51,47 @@ test.each([
   ['{"key":"a","bytes":"?"}', '"bytes" is no base64'],
   ['{"key":"a","packed":"AAAA"}', '"packed" is damaged'],
   ['{"key":"a","value":1,"expiresAt":"soon"}', '"expiresAt" is neither'],
+  ['{"key":"a","bytes":"AAAAA"}', '"bytes" is no base64'],
+  ['{"key":"a","packed":"CQ==","packedFormat":2}', '"packed" is damaged'],
+  ['{"key":"a","packed":"AAAA","packedFormat":3}', '"packedFormat" 3 is unknown'],
+  ['{"key":"a","value":1e400}', "a number that is too large"],
   ['{"key":"a","value":1,"tags":"b"}', '"tags" is no list of texts'],
 ])("%s is refused with the reason", (line, reason) => {
   expect(() => parseLine(line)).toThrow(reason);
+});
+
+test("errors keep their properties, wherever they stand", () => {
+  const error = Object.assign(new TypeError("gone"), { code: "E_GONE", status: 410 });
+
+  const { value } = parseLine(lineOf({ key: "a", value: new Map([["failure", error]]) }));
+
+  const copy = (value as Map<string, unknown>).get("failure");
+  expect(copy).toBeInstanceOf(TypeError);
+  expect(copy).toMatchObject({ message: "gone", code: "E_GONE", status: 410 });
+});
+
+test("a line of packedFormat 2 stays readable", () => {
+  expect(
+    parseLine(
+      '{"key":"a","packed":"ANRlAJalRXJyb3KkZ29uZdQAAKVFcnJvcoGkY29kZaZFX0dPTkXUAAA=","packedFormat":2}',
+    ).value,
+  ).toMatchObject({ message: "gone", code: "E_GONE" });
+});
+
+test("other values are packed as earlier releases read them", () => {
+  expect(Object.keys(JSON.parse(lineOf({ key: "a", value: new Set([1n]) })))).toEqual(["key", "packed"]);
+});
+
+test("bytes and text of 8 MiB come back", () => {
+  const bytes = Buffer.alloc(8 * 1024 * 1024, "any");
+  const text = '"\\'.repeat(4 * 1024 * 1024);
+
+  const [sameBytes, sameText] = [bytes, text].map((value) => parseLine(lineOf({ key: "a", value })).value);
+
+  expect(bytes.equals(sameBytes as Uint8Array)).toBe(true);
+  expect(sameText === text).toBe(true);
+});
+
+test("a line holds nothing that another reader takes for a line end", () => {
+  expect(lineOf({ key: "\u2028", value: "\u2029\u0085" })).toBe('{"key":"\\u2028","value":"\\u2029\\u0085"}');
 });

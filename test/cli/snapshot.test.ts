@@ -1,10 +1,14 @@
 // `ringhold snapshot`: written on demand, and entries carried from one cluster to another.
 
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { fileURLToPath } from "node:url";
+import { gzipSync } from "node:zlib";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type EmbeddedNode, startNode } from "../../src/index.ts";
+import { run } from "../support/programs.ts";
 import { ringhold } from "../support/run-command.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "ringhold-snapshot-"));
@@ -80,5 +84,148 @@ describe("ringhold snapshot", () => {
     });
     expect(stderr).toContain("line 2 is left out");
     expect(await other.cache().getMany(["one", "ü", "old"])).toEqual([1, 2, undefined]);
+  });
+});
+
+describe("ringhold snapshot export", () => {
+  test("writes many entries once each, without a listener for each", async () => {
+    const file = join(folder, "many.jsonl");
+    await node
+      .cache()
+      .setMany(Array.from({ length: 2_000 }, (_, id) => [`many:${id}`, "x".repeat(100)] as const));
+    const warn = vi.spyOn(process, "emitWarning");
+    onTestFinished(() => warn.mockRestore());
+
+    const { stderr } = await snapshot(node, "export", file, "--prefix", "many:");
+
+    expect(stderr).toBe("2000 entries written\n");
+    expect(new Set(readFileSync(file, "utf8").trimEnd().split("\n")).size).toBe(2_000);
+    expect(warn).not.toHaveBeenCalled();
+  });
+
+  test("leaves no file when it fails", async () => {
+    const empty = mkdtempSync(join(folder, "failed-"));
+    const server = ["--server", node.url, "--cluster", "another"];
+
+    const { code } = await ringhold(["snapshot", "export", join(empty, "all.jsonl"), ...server]);
+
+    expect({ code, files: readdirSync(empty) }).toEqual({ code: 1, files: [] });
+  });
+
+  test("leaves out held locks, but not other values under such keys", async () => {
+    const view = node.cache().view("held:");
+    await using _lock = await view.lock("job");
+    await view.set("lock:mine", "token");
+
+    const { stdout } = await snapshot(node, "export", "-", "--prefix", "held:");
+
+    expect(stdout).toBe('{"key":"held:lock:mine","value":"token"}\n');
+  });
+
+  test.runIf(process.platform !== "win32")("writes to a pipe, and import reads from one", async () => {
+    const pipe = join(folder, "pipe");
+    await run("mkfifo", [pipe]);
+    await node.cache().set("piped", 1);
+
+    const reading = readFile(pipe);
+    await snapshot(node, "export", pipe, "--prefix", "piped");
+    await Promise.all([writeFile(pipe, await reading), snapshot(other, "import", pipe)]);
+
+    expect(await other.cache().get("piped")).toBe(1);
+  });
+});
+
+describe("ringhold snapshot import", () => {
+  const importText = (stdin: string | Uint8Array, ...flags: string[]) =>
+    ringhold(["snapshot", "import", "-", "--server", other.url, ...flags], { stdin });
+
+  test("reads an export of the first format whole, but for its lock", async () => {
+    const file = fileURLToPath(new URL("../fixtures/export-1.jsonl", import.meta.url));
+    const cache = other.cache();
+
+    const { code, stdout, stderr } = await snapshot(other, "import", file);
+
+    expect({ code, stdout }).toEqual({
+      code: 0,
+      stdout: "5 entries stored, 0 had expired, 0 lines left out\n",
+    });
+    expect(stderr).toContain("1 locks of the exporting cluster were not stored");
+    expect(await cache.getEntry("text")).toMatchObject({
+      value: "a\u2028b\u0085ü",
+      tags: ["t"],
+    });
+    expect(await cache.getMany(["bytes", "map", "far", "lock:mine", "app:lock:job"])).toEqual([
+      ...[Uint8Array.of(0, 255), new Map([[1n, new Date(5)]]), { n: 1 }, { holder: "me" }, undefined],
+    ]);
+  });
+
+  test("refuses the lines of a Windows-1252 file that are not ASCII", async () => {
+    const lines = ["Müller", "Miller", "Möller"].map((key) => JSON.stringify({ key, value: 1 }));
+
+    const { code, stdout, stderr } = await importText(Buffer.from(lines.join("\n"), "latin1"));
+
+    expect({ code, stdout }).toEqual({
+      code: 1,
+      stdout: "1 entries stored, 0 had expired, 2 lines left out\n",
+    });
+    expect(stderr).toMatch(/^line 1 is left out: it is not UTF-8.*\nline 3 is left out: it is not UTF-8/);
+  });
+
+  test.each(["utf8", "utf16le"] as const)("reads %s with a byte order mark from stdin", async (encoding) => {
+    await importText(Buffer.from(`\ufeff{"key":"${encoding}","value":1}\n`, encoding));
+
+    expect(await other.cache().get(encoding)).toBe(1);
+  });
+
+  test("applies a ttl in the unit given, and notes an unknown field once", async () => {
+    const line = '{"key":"brief","value":1,"ttl":3600,"owner":"ada"}\n';
+
+    const refused = await importText(line);
+    const taken = await importText(line.repeat(2), "--ttl-unit", "s");
+
+    expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining("--ttl-unit") as string });
+    expect(taken).toMatchObject({ code: 0, stderr: 'note: "owner" is ignored (first on line 1)\n' });
+    expect((await other.cache().getEntry("brief"))?.expiresAt).toBeGreaterThan(Date.now() + 3_000_000);
+  });
+
+  test("keeps the last of several lines with one key", async () => {
+    const lines = Array.from({ length: 50 }, (_, value) => ({ key: "same", value, pinned: value < 49 }));
+
+    await importText(lines.map((line) => JSON.stringify(line)).join("\n"));
+
+    expect(await other.cache().get("same")).toBe(49);
+  });
+
+  test("names the exact --skip when the cluster refuses a write", async () => {
+    await using small = await startNode({ listen: "127.0.0.1:0", memory: "4mb" });
+    const entry = (id: number) => JSON.stringify({ key: `k${id}`, value: "x".repeat(50_000), pinned: true });
+    const stdin = Array.from({ length: 100 }, (_, id) => entry(id + 1)).join("\n");
+
+    const { code, stderr } = await ringhold(["snapshot", "import", "-", "--server", small.url], { stdin });
+
+    const skip = Number(/--skip (\d+)/.exec(stderr)?.[1]);
+    const keys = Array.from({ length: skip + 1 }, (_, id) => `k${id + 1}`);
+    const found = await small.cache().getMany(keys);
+    expect(code).toBe(1);
+    expect(skip).toBeGreaterThan(0);
+    expect(found.indexOf(undefined)).toBe(skip);
+  });
+
+  test("says that a compressed file is one", async () => {
+    expect(await importText(gzipSync("{}"))).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining("is compressed") as string,
+    });
+  });
+
+  test("shows its progress on a terminal, and erases it", async () => {
+    const file = join(folder, "progress.jsonl");
+    writeFileSync(file, '{"key":"a","value":1}\n');
+
+    const { stderr } = await ringhold(["snapshot", "import", file, "--server", other.url], {
+      isTerminal: true,
+    });
+
+    expect(stderr).toBe("\r\x1b[2K100 %, line 1, 1 entries stored\r\x1b[2K");
   });
 });

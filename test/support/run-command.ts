@@ -24,6 +24,8 @@ export interface Surroundings {
   readonly env?: NodeJS.ProcessEnv;
   readonly cwd?: string;
   readonly stdin?: string | Uint8Array;
+  /** Whether stdout and stderr claim to be a terminal; only in this process. */
+  readonly isTerminal?: boolean;
 }
 
 /** The last command in this process: there is one environment and one stdout, so they follow each other. */
@@ -36,10 +38,11 @@ export function ringhold(args: readonly string[], around: Surroundings = {}): Pr
   return end;
 }
 
-async function runHere(args: readonly string[], { env, cwd, stdin }: Surroundings): Promise<HereEnd> {
+async function runHere(args: readonly string[], around: Surroundings): Promise<HereEnd> {
+  const { env, cwd, stdin, isTerminal = false } = around;
   const before = { env: process.env, argv: process.argv, cwd: process.cwd(), exitCode: process.exitCode };
-  const stdout = collect(process.stdout);
-  const stderr = collect(process.stderr);
+  const stdout = collect(process.stdout, isTerminal);
+  const stderr = collect(process.stderr, isTerminal);
   const input = Object.getOwnPropertyDescriptor(process, "stdin")!;
   process.env = { ...ownEnvironment(), ...env };
   process.argv = [process.execPath, COMMAND, ...args];
@@ -65,9 +68,10 @@ async function runHere(args: readonly string[], { env, cwd, stdin }: Surrounding
 }
 
 /** Takes what is written to a stream, until it is told to stop. */
-function collect(stream: NodeJS.WriteStream): { bytes(): Buffer; stop(): void } {
+function collect(stream: NodeJS.WriteStream, isTerminal: boolean): { bytes(): Buffer; stop(): void } {
   const parts: Buffer[] = [];
-  const { write } = stream;
+  const { write, isTTY } = stream;
+  stream.isTTY = isTerminal;
   stream.write = (part: string | Uint8Array) => {
     parts.push(Buffer.from(part as string));
     return true;
@@ -76,6 +80,7 @@ function collect(stream: NodeJS.WriteStream): { bytes(): Buffer; stop(): void } 
     bytes: () => Buffer.concat(parts),
     stop: () => {
       stream.write = write;
+      stream.isTTY = isTTY;
     },
   };
 }

@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import type { ConnectionOptions } from "../connection.ts";
 import { withCache } from "../connection.ts";
 import { integer, option } from "../options.ts";
-import { printJson, printLine } from "../output.ts";
+import { printJson, printKey } from "../output.ts";
 import { dataCommand, given } from "./data.ts";
 
 interface KeysOptions extends ConnectionOptions {
@@ -23,7 +23,7 @@ export function keysCommand(): Command {
         let left = options.limit ?? Number.POSITIVE_INFINITY;
         for await (const key of cache.keys(given({ prefix: options.prefix }))) {
           if (options.json) printJson(key);
-          else printLine(key);
+          else printKey(key);
           if (--left <= 0) break;
         }
       }),

@@ -100,7 +100,7 @@ async function supervise(
   }
 }
 
-/** The terminal signals this process only. Ctrl-Z must pause the command too: the lock is not renewed then. */
+/** The terminal signals this process only. Ctrl-Z stops the renewals, so it must pause the command. */
 function relayTerminalSignals(group: ProcessGroup, lock: Lock): () => void {
   if (process.platform === "win32") return () => {};
   return onSignals(["SIGTSTP", "SIGWINCH"], (name) => {

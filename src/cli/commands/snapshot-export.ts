@@ -1,0 +1,87 @@
+// `ringhold snapshot export FILE`: writes a cluster's entries as lines of JSON, to look at them, to edit
+// them, or to move them to another cluster.
+
+import type { Command } from "commander";
+import type { Cache } from "../../index.ts";
+import { type ConnectionOptions, withCache } from "../connection.ts";
+import { writeExport } from "../export-target.ts";
+import { isLockEntry } from "../lock-entry.ts";
+import { option } from "../options.ts";
+import { inOrder } from "../ordered-calls.ts";
+import { tell } from "../output.ts";
+import { Progress } from "../progress.ts";
+import { dataCommand, given } from "./data.ts";
+
+/** A read may wait behind those of large values. */
+const READ_MS_MAX = 30_000;
+/** Lines are written once they have so many characters together. */
+const BATCH_LENGTH = 64 * 1024;
+/**
+ * Keys remembered to leave out those that a listing repeats. At the bound they are forgotten, and a key may
+ * be written twice, which an import takes.
+ */
+const SEEN_KEYS_MAX = 1_000_000;
+/** The size assumed of an entry before any was read, and how fast a large one is forgotten. */
+const FIRST_ENTRY_BYTES = 4 * 1024 * 1024;
+const SIZE_DECAY = 0.95;
+
+interface ExportOptions extends ConnectionOptions {
+  readonly prefix?: string;
+}
+
+/** See the top of the file. */
+export function exportCommand(): Command {
+  return dataCommand("export <file>", "write all entries as lines of JSON; - is stdout")
+    .addOption(option("--prefix <text>", "only those whose keys begin so"))
+    .action(exportTo);
+}
+
+async function exportTo(file: string, options: ExportOptions): Promise<void> {
+  const progress = new Progress();
+  // Entries on the terminal would run into the line of progress.
+  const isShown = !(file === "-" && process.stdout.isTTY);
+  let count = 0;
+  await writeExport(file, (write) =>
+    withCache(options, async (cache) => {
+      let batch = "";
+      for await (const line of exportedLines(cache, options)) {
+        if (line === undefined) continue;
+        count++;
+        if (isShown) progress.show(() => `${count} entries`);
+        batch += `${line}\n`;
+        if (batch.length < BATCH_LENGTH) continue;
+        await write(batch);
+        batch = "";
+      }
+      await write(batch);
+    }),
+  ).finally(() => progress.clear());
+  tell(`${count} entries written`);
+}
+
+/** `undefined` stands for a lock, or a key that has gone since it was listed. */
+async function* exportedLines(cache: Cache, { prefix }: ExportOptions): AsyncGenerator<string | undefined> {
+  const { lineOf } = await import("../entry-lines.ts");
+  let recentBytes = FIRST_ENTRY_BYTES;
+  yield* inOrder(withoutRepeats(cache.keys(given({ prefix }))), {
+    bytesOf: () => Math.ceil(recentBytes),
+    call: async (key) => {
+      const found = await cache.getEntry(key, { timeout: READ_MS_MAX });
+      const entry = found === undefined ? undefined : { key, ...found };
+      if (entry === undefined || isLockEntry(entry)) return undefined;
+      const line = lineOf(entry);
+      recentBytes = Math.max(line.length, recentBytes * SIZE_DECAY);
+      return line;
+    },
+  });
+}
+
+async function* withoutRepeats(keys: AsyncIterable<string>): AsyncGenerator<string> {
+  const seen = new Set<string>();
+  for await (const key of keys) {
+    if (seen.has(key)) continue;
+    if (seen.size === SEEN_KEYS_MAX) seen.clear();
+    seen.add(key);
+    yield key;
+  }
+}

@@ -1,0 +1,106 @@
+// `ringhold snapshot import FILE`: stores the entries of an export, or of lines that another program wrote,
+// and says what became of them. Exit code 1 when a line was left out.
+
+import type { Command } from "commander";
+import { type ConnectionOptions, withCache } from "../connection.ts";
+import type { ImportPlan, LineOutcome } from "../entry-import.ts";
+import { EXIT } from "../failure.ts";
+import { ImportSource } from "../import-source.ts";
+import { integer, option } from "../options.ts";
+import { note, printJson, printLine, tell } from "../output.ts";
+import { Progress } from "../progress.ts";
+import { withCleanUp } from "../signals.ts";
+import { dataCommand } from "./data.ts";
+
+/** Bad lines that are named, and different notes that are given; further bad lines are only counted. */
+const REMARKS_MAX = 20;
+
+type ImportOptions = ConnectionOptions & ImportPlan;
+
+/** See the top of the file. */
+export function importCommand(): Command {
+  return dataCommand("import <file>", "store the entries of such lines; - is stdin")
+    .addOption(
+      option("--skip <count>", "leave out so many lines, to go on where it was interrupted", {
+        parse: integer(0, Number.MAX_SAFE_INTEGER),
+        fallback: 0,
+      }),
+    )
+    .addOption(option("--ttl-unit <unit>", 'the unit of a "ttl" that is a number', { choices: ["s", "ms"] }))
+    .addOption(option("--time-zone <zone>", "the zone of times without one", { choices: ["utc", "local"] }))
+    .action(importFrom);
+}
+
+async function importFrom(file: string, options: ImportOptions): Promise<void> {
+  const { importEntries } = await import("../entry-import.ts");
+  const report = new ImportReport(options.skip);
+  await ImportSource.read(file, (source) =>
+    withCache(options, (cache) =>
+      withCleanUp(
+        async () => {
+          for await (const outcome of importEntries(cache, source.chunks(), options))
+            report.add(outcome, source.share);
+        },
+        () => report.stopped(),
+      ),
+    ),
+  );
+  report.finish(options.json === true);
+}
+
+/** Counts outcomes, and tells the user of them. */
+class ImportReport {
+  readonly #counts = { stored: 0, expired: 0, bad: 0, lock: 0, skipped: 0 };
+  readonly #notes = new Set<string>();
+  readonly #progress = new Progress();
+  readonly #skip: number;
+  /** Every line up to this one is done. */
+  #done = 0;
+
+  constructor(skip: number) {
+    this.#skip = skip;
+  }
+
+  add({ number, kind, remarks }: LineOutcome, share: number | undefined): void {
+    this.#done = number;
+    this.#counts[kind]++;
+    for (const remark of remarks) {
+      if (kind === "bad") this.#nameBadLine(number, remark);
+      else this.#noteOnce(number, remark);
+    }
+    this.#progress.show(() => {
+      const percent = share === undefined ? "" : `${Math.floor(100 * share)} %, `;
+      return `${percent}line ${number}, ${this.#counts.stored} entries stored`;
+    });
+  }
+
+  stopped(): void {
+    this.#progress.clear();
+    const done = Math.max(this.#done, this.#skip);
+    if (done > 0) tell(`stopped near line ${done + 1}: go on with --skip ${done}`);
+  }
+
+  finish(isJson: boolean): void {
+    this.#progress.clear();
+    const { stored, expired, bad, lock } = this.#counts;
+    if (this.#skip > this.#done) note(`--skip ${this.#skip} is beyond the last line, ${this.#done}`);
+    if (lock > 0) note(`${lock} locks of the exporting cluster were not stored`);
+    if (bad > REMARKS_MAX) tell(`${bad - REMARKS_MAX} more lines are left out`);
+    if (bad > 0) process.exitCode = EXIT.failed;
+    if (isJson) printJson({ stored, expired, bad });
+    else printLine(`${stored} entries stored, ${expired} had expired, ${bad} lines left out`);
+  }
+
+  #nameBadLine(number: number, reason: string): void {
+    if (this.#counts.bad > REMARKS_MAX) return;
+    this.#progress.clear();
+    tell(`line ${number} is left out: ${reason}`);
+  }
+
+  #noteOnce(number: number, text: string): void {
+    if (this.#notes.has(text) || this.#notes.size === REMARKS_MAX) return;
+    this.#notes.add(text);
+    this.#progress.clear();
+    note(`${text} (first on line ${number})`);
+  }
+}

@@ -1,0 +1,22 @@
+// Makes stored text safe to show. Keys and values come from an application's users, and a terminal executes
+// the control characters in them: they can erase lines, set its title or write to the clipboard.
+
+/** Control characters, Unicode's line separators, and the overrides of the text's direction. */
+const CONTROLS = /[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu;
+const LAYOUT = /^(?:\t|\n|\r\n)/;
+
+/** The text with control characters as `\u001b`. Applied to one line of JSON, it keeps the meaning. */
+export function escapeControls(text: string): string {
+  return text.replaceAll(CONTROLS, escapeOf);
+}
+
+/** As {@link escapeControls}, but tabs and line ends stay. */
+export function escapeWithinLines(text: string): string {
+  return text.replaceAll(CONTROLS, (control: string, at: number) =>
+    LAYOUT.test(text.slice(at, at + 2)) ? control : escapeOf(control),
+  );
+}
+
+function escapeOf(control: string): string {
+  return `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`;
+}
