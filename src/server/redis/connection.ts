@@ -32,7 +32,7 @@ import { type CommandSpec, fitsArity, isOnData } from "./protocol/command-table.
 import { inNoDatabase, NO_SUCH_DATABASE, unknownCommand, wrongArity } from "./protocol/errors.ts";
 import { ErrorReply, type Protocol, QUEUED, type Reply, ReplyWriter } from "./protocol/reply.ts";
 import { Request } from "./protocol/request.ts";
-import { RequestError, type RequestLimits, RequestParser } from "./protocol/request-parser.ts";
+import { OVERSIZED, RequestError, type RequestLimits, RequestParser } from "./protocol/request-parser.ts";
 import { ReadWindow } from "./read-window.ts";
 
 /** Requests of one connection that run at a time, if their replies are small; further ones wait. */
@@ -252,8 +252,19 @@ export class Connection implements Session, CallListener {
       this.#isEnding = true;
       return false;
     }
-    this.#take(request);
+    if (request === OVERSIZED) this.#refuseOversized();
+    else this.#take(request);
     return true;
+  }
+
+  #refuseOversized(): void {
+    const { services, limits } = this.#ports;
+    services.counters.commandsTotal++;
+    if (this.queue !== undefined) this.isQueueBroken = true;
+    const call = new Call(NO_SPEC, Request.of([]), services.keyspace, this);
+    this.#next = { command: BARRIER, call };
+    const bounds = `a value may have ${limits.argumentBytesMax} bytes, a request ${limits.requestBytesMax}`;
+    call.done(new ErrorReply(`ERR request too large: ${bounds} (--value-bytes-max raises both)`));
   }
 
   #take(request: Request): void {

@@ -193,6 +193,8 @@ export class RedisDoor {
         argumentsMax: ARGUMENTS_MAX,
         argumentBytesMax: valueBytesMax,
         requestBytesMax: 2 * valueBytesMax + 1024 * 1024,
+        // The largest string that Redis holds: one value of a migration must not end the connection.
+        skippedBytesMax: 512 * 1024 * 1024,
       },
       commandOf: commandOf(commandTable()),
       wake: (connection) => this.#wake(connection),

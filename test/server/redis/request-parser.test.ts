@@ -5,7 +5,9 @@ import { describe, expect, test } from "vitest";
 import { Request } from "../../../src/server/redis/protocol/request.ts";
 import {
   INLINE_BYTES_MAX,
+  OVERSIZED,
   RequestError,
+  type RequestLimits,
   RequestParser,
   splitArguments,
 } from "../../../src/server/redis/protocol/request-parser.ts";
@@ -13,14 +15,14 @@ import {
 const LIMITS = { argumentsMax: 1_000, argumentBytesMax: 100_000, requestBytesMax: 200_000 };
 
 /** Everything in the bytes: requests as arrays of latin1 texts, then the error's message if there is one. */
-function parseAll(chunks: readonly Uint8Array[], limits = LIMITS): unknown[] {
+function parseAll(chunks: readonly Uint8Array[], limits: RequestLimits = LIMITS): unknown[] {
   const parser = new RequestParser(limits);
   const found: unknown[] = [];
   for (const chunk of chunks) {
     parser.push(Buffer.from(chunk));
     for (let next = parser.next(); next !== undefined; next = parser.next()) {
       if (next instanceof RequestError) return [...found, next.message];
-      found.push(next.all.map((arg) => arg.toString("latin1")));
+      found.push(next === OVERSIZED ? next : next.all.map((arg) => arg.toString("latin1")));
     }
   }
   return found;
@@ -97,6 +99,29 @@ describe("RequestParser", () => {
         },
       ),
       { numRuns: 500 },
+    );
+  });
+
+  test("skips requests that are too large and reads the others, however the bytes are cut", () => {
+    const limits = { argumentsMax: 20, argumentBytesMax: 8, requestBytesMax: 50, skippedBytesMax: 40 };
+    const isTooLarge = (one: readonly Uint8Array[]) =>
+      one.some((arg) => arg.length > 8) || encode(one).length - 2 > 50;
+    const cuts = fc.array(fc.nat({ max: 1_000 }), { maxLength: 30 });
+    fc.assert(
+      fc.property(fc.array(request, { maxLength: 8 }), cuts, (requests, at) => {
+        const bytes = Buffer.concat(requests.map(encode));
+        const expected = requests.map((one) =>
+          isTooLarge(one) ? OVERSIZED : one.map((arg) => Buffer.from(arg).toString("latin1")),
+        );
+
+        expect(parseAll(cut(bytes, at), limits)).toEqual(expected);
+        expect(
+          parseAll(
+            [...bytes].map((byte) => Uint8Array.of(byte)),
+            limits,
+          ),
+        ).toEqual(expected);
+      }),
     );
   });
 

@@ -10,6 +10,8 @@
 // 3. A byte is copied at most twice (requests that arrive in many pieces gather in a buffer that doubles),
 //    and looked at once: what was understood of half a request is not parsed again.
 // 4. After an error the stream has no meaning any more: every further call returns that error.
+// 5. A request that is well formed but too large is no such error where the limits allow skipping it: its
+//    bytes are dropped as they arrive, and the requests after it are read.
 
 import { Request } from "./request.ts";
 
@@ -21,6 +23,11 @@ export interface RequestLimits {
   readonly argumentBytesMax: number;
   /** Bytes of one request, all of it. */
   readonly requestBytesMax: number;
+  /**
+   * A request beyond the two limits above is skipped while its arguments have at most so many bytes each.
+   * @default 0: it is an error
+   */
+  readonly skippedBytesMax?: number;
 }
 
 /**
@@ -40,6 +47,9 @@ export class RequestError {
     this.message = message;
   }
 }
+
+/** Stands for a request that was skipped for its size. */
+export const OVERSIZED = Symbol("oversized");
 
 const LF = 10;
 const CR = 13;
@@ -71,6 +81,8 @@ export class RequestParser {
   #length = -1;
   /** Starts and ends of the arguments found, relative to `#start`. */
   #bounds: number[] = [];
+  /** Whether the request is too large; `#length` then counts down as its bytes are dropped. */
+  #isSkipping = false;
   #error: RequestError | undefined;
 
   constructor(limits: RequestLimits) {
@@ -101,8 +113,8 @@ export class RequestParser {
     this.#append(chunk);
   }
 
-  /** The next request (it stays valid), an error, or `undefined` when more bytes are needed. */
-  next(): Request | RequestError | undefined {
+  /** The next request (it stays valid), {@link OVERSIZED}, an error, or `undefined` until more bytes come. */
+  next(): Request | typeof OVERSIZED | RequestError | undefined {
     if (this.#error !== undefined) return this.#error;
     for (;;) {
       if (this.#missing === 0) {
@@ -139,13 +151,17 @@ export class RequestParser {
     return CONTINUE;
   }
 
-  #arguments(): Request | RequestError | undefined {
+  #arguments(): Request | typeof OVERSIZED | RequestError | undefined {
     const buffer = this.#buffer;
     while (this.#missing > 0) {
       if (this.#length < 0) {
         if (this.#position === this.#end) return undefined;
         const problem = this.#bulkHeader();
         if (problem !== CONTINUE) return problem;
+      }
+      if (this.#isSkipping) {
+        if (!this.#skipArgument()) return undefined;
+        continue;
       }
       // Redis, too, takes whatever stands where the line should end.
       const argumentEnd = this.#position + this.#length;
@@ -155,9 +171,25 @@ export class RequestParser {
       this.#length = -1;
       this.#missing--;
     }
-    const request = new Request(buffer, this.#start, this.#bounds);
+    const request = this.#isSkipping ? OVERSIZED : new Request(buffer, this.#start, this.#bounds);
+    this.#isSkipping = false;
     this.#start = this.#position;
     return request;
+  }
+
+  /** Drops what has arrived of the argument. Returns whether that was all of it, with its line end. */
+  #skipArgument(): boolean {
+    const dropped = Math.min(this.#length, this.#end - this.#position);
+    this.#length -= dropped;
+    this.#position += dropped;
+    const isWhole = this.#length === 0 && this.#position + 2 <= this.#end;
+    if (isWhole) {
+      this.#position += 2;
+      this.#length = -1;
+      this.#missing--;
+    }
+    this.#start = this.#position;
+    return isWhole;
   }
 
   /** The `$<length>` line. */
@@ -167,12 +199,15 @@ export class RequestParser {
     const lineEnd = this.#lineEnd("too big bulk count string");
     if (typeof lineEnd !== "number") return lineEnd;
     const length = this.#integer(this.#position + 1, lineEnd);
-    const { argumentBytesMax, requestBytesMax, argumentsMax } = this.#limits;
-    if (length === undefined || length < 0 || length > argumentBytesMax) {
+    const { argumentBytesMax, requestBytesMax, argumentsMax, skippedBytesMax = 0 } = this.#limits;
+    if (length === undefined || length < 0 || length > Math.max(argumentBytesMax, skippedBytesMax)) {
       return this.#fail(argumentsMax <= 10 ? "unauthenticated bulk length" : "invalid bulk length");
     }
     this.#position = lineEnd + 2;
-    if (this.#position - this.#start + length > requestBytesMax) return this.#fail("request too large");
+    if (length > argumentBytesMax || this.#position - this.#start + length > requestBytesMax) {
+      if (skippedBytesMax === 0) return this.#fail("request too large");
+      this.#isSkipping = true;
+    }
     this.#length = length;
     return CONTINUE;
   }
