@@ -1,7 +1,13 @@
-# For Prometheus: rule_files. Three reasons to wake somebody.
+# For Prometheus: rule_files. Reasons to wake an operator.
 groups:
   - name: ringhold
     rules:
+      # The other rules need a node that answers. With several clusters, repeat this one for each job label.
+      - alert: RingholdIsDown
+        expr: absent(ringhold_ready == 1)
+        for: 2m
+        annotations:
+          summary: No node is ready, or none can be scraped.
       - alert: RingholdLacksCopies
         expr: min(ringhold_safe) == 0
         for: 10m
@@ -17,3 +23,8 @@ groups:
         for: 1m
         annotations:
           summary: The clock of {{ $labels.instance }} is off; the node coordinates no writes until it is set right.
+      - alert: RingholdSnapshotsFail
+        expr: ringhold_snapshot_failing == 1
+        for: 15m
+        annotations:
+          summary: The node {{ $labels.instance }} cannot write snapshots; `ringhold doctor` says why.

@@ -39,6 +39,7 @@ export function diagnose(before: Look, now: Look): readonly Finding[] {
     ...copies(statuses),
     ...zones(statuses, [...members.values()]),
     ...settings(statuses),
+    ...statuses.flatMap(snapshots),
     ...statuses.flatMap((status) => condition(status, now.lateMs.get(status.id) ?? 0)),
     ...statuses.flatMap((status) => memory(before.answers.get(status.id), status, now.atMs - before.atMs)),
   ];
@@ -141,6 +142,13 @@ function condition({ id, clockSkewMs }: NodeStatus, lateMs: number): readonly Fi
     findings.push({ degree: "risk", what, cure: "give it a core of its own, and memory that does not swap" });
   }
   return findings;
+}
+
+function snapshots({ id, snapshots: status }: NodeStatus): readonly Finding[] {
+  if (status?.problem === undefined) return [];
+  const cure =
+    "put its data folder right, then try with `ringhold snapshot`: until then a restart loads old data";
+  return [{ degree: "wrong", what: `${id} cannot write snapshots: ${status.problem}`, cure }];
 }
 
 function memory(before: NodeStatus | undefined, { id, store }: NodeStatus, ms: number): readonly Finding[] {

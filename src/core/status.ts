@@ -74,6 +74,16 @@ export interface NodeStatus {
   readonly traffic?: TrafficStatus;
   /** Of a node that asks for a secret. The core knows nothing of it. */
   readonly secrets?: SecretsStatus;
+  /** Of a node with a data folder. The core knows nothing of it, and earlier builds do not say. */
+  readonly snapshots?: SnapshotsStatus;
+}
+
+/** How writing snapshots has gone since the node started. */
+export interface SnapshotsStatus {
+  readonly writtenTotal: number;
+  readonly failuresTotal: number;
+  /** Why the last attempt failed, or that the folder was lost; missing while all is well. */
+  readonly problem?: string;
 }
 
 /** What was not there to be told from is missing. */

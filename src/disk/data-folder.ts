@@ -25,6 +25,8 @@ export interface FolderOwner {
 export class DataFolder {
   readonly path: string;
   readonly #lock: FolderLock;
+  /** The newest snapshot that this process found or wrote. A newer one is another node's. */
+  #latest: string | undefined;
 
   private constructor(path: string, lock: FolderLock) {
     this.path = path;
@@ -44,6 +46,7 @@ export class DataFolder {
       await access(path, constants.R_OK | constants.W_OK | constants.X_OK);
       const own = new DataFolder(path, await FolderLock.take(path, node));
       for (const name of await readdir(path)) if (UNFINISHED.test(name)) await rm(join(path, name));
+      own.#latest = (await own.#files()).at(-1);
       return own;
     } catch (error) {
       throw folderError(path, error);
@@ -75,9 +78,12 @@ export class DataFolder {
    * Adds a snapshot and removes the oldest ones. When `write` or the disk fails, nothing has changed.
    *
    * @param wallMs The moment that it is of: two snapshots of one millisecond are one
+   * @throws {CacheError} ERR_INVALID_OPTION when another node has taken the folder
    */
   async add(wallMs: number, write: (handle: FileHandle) => Promise<void>): Promise<string> {
-    const latest = (await this.#files()).at(-1);
+    await this.#confirmOwnership();
+    const earlier = await this.#files();
+    const latest = earlier.at(-1);
     const stamp = Math.max(Math.floor(wallMs), latest === undefined ? 0 : stampOf(latest) + 1);
     const file = join(this.path, `snapshot-${String(stamp).padStart(16, "0")}.ringhold`);
     const part = `${file}.part`;
@@ -89,14 +95,23 @@ export class DataFolder {
       } finally {
         await handle.close();
       }
+      // A pause after this check does no harm: a node that takes the folder deletes unfinished files.
+      await this.#confirmOwnership();
       await rename(part, file);
+      this.#latest = file;
     } catch (error) {
       await rm(part, { force: true }).catch(() => {});
       throw error;
     }
     await syncFolder(this.path);
-    for (const old of (await this.#files()).slice(0, -KEPT)) await rm(old, { force: true });
+    for (const old of [...earlier, file].slice(0, -KEPT)) await rm(old, { force: true });
     return file;
+  }
+
+  /** What to tell the operator while another node has the folder; else `undefined`. */
+  get loss(): CacheError | undefined {
+    const { rival } = this.#lock;
+    return rival === undefined ? undefined : lostTo(this.path, rival);
   }
 
   /** Gives the folder free for others. */
@@ -104,11 +119,24 @@ export class DataFolder {
     return this.#lock.release();
   }
 
+  /** A missing lock is taken again, unless another node has left snapshots here for its next start. */
+  async #confirmOwnership(): Promise<void> {
+    const state = await this.#lock.check();
+    if (state === "own") return;
+    const isUnused = state === "missing" && ((await this.#files()).at(-1) ?? "") <= (this.#latest ?? "");
+    if (!isUnused || !(await this.#lock.restore())) throw this.loss ?? lostTo(this.path, "another node");
+  }
+
   /** The oldest first. */
   async #files(): Promise<string[]> {
     const names = (await readdir(this.path)).filter((name) => NAME.test(name)).sort();
     return names.map((name) => join(this.path, name));
   }
+}
+
+function lostTo(path: string, rival: string): CacheError {
+  const cure = "restart this node with a folder of its own";
+  return unfit(path, `was taken over by ${rival}, so this node writes no snapshots: ${cure}`, "lost");
 }
 
 function stampOf(file: string): number {

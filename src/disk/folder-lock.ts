@@ -1,6 +1,9 @@
 // Keeps two processes from writing to one folder. The lock is a file that names its owner. Whoever finds one
 // of the same machine sees at once whether its process lives. Of another machine, or another container, only
 // the file can tell: its owner touches it twice a second, and one that nobody touches is left over.
+//
+// A process that is paused does not touch its file either, and can lose the lock while it lives. So an owner
+// reads the file before it touches it, and before it changes anything in the folder.
 
 import { randomBytes } from "node:crypto";
 import { readlinkSync } from "node:fs";
@@ -34,11 +37,13 @@ export class FolderLock {
   readonly #file: string;
   readonly #text: string;
   readonly #timer: NodeJS.Timeout;
+  #rival: string | undefined;
 
   private constructor(file: string, text: string) {
     this.#file = file;
     this.#text = text;
-    this.#timer = setInterval(() => void this.#touch(), TOUCH_MS).unref();
+    // A folder that has gone is noticed with the next snapshot.
+    this.#timer = setInterval(() => void this.#touch().catch(() => {}), TOUCH_MS).unref();
   }
 
   /**
@@ -55,16 +60,35 @@ export class FolderLock {
     return new FolderLock(file, text);
   }
 
+  /** The process that has taken the lock from this one, in words, as last seen; else `undefined`. */
+  get rival(): string | undefined {
+    return this.#rival;
+  }
+
+  /** Reads the lock file, and says whose it is. */
+  async check(): Promise<"own" | "missing" | "taken"> {
+    const text = await readText(this.#file);
+    if (text === undefined) return "missing";
+    const isOwn = text === this.#text;
+    this.#rival = isOwn ? undefined : describe(parseOwner(text));
+    return isOwn ? "own" : "taken";
+  }
+
+  /** Writes a lock file that is missing again. Returns false when another process was faster. */
+  async restore(): Promise<boolean> {
+    await isCreated(this.#file, this.#text);
+    return (await this.check()) === "own";
+  }
+
   async release(): Promise<void> {
     clearInterval(this.#timer);
-    const isOwn = (await readText(this.#file)) === this.#text;
-    if (isOwn) await rm(this.#file, { force: true });
+    if ((await this.check()) === "own") await rm(this.#file, { force: true });
   }
 
   async #touch(): Promise<void> {
+    if ((await this.check()) !== "own") return;
     const now = wallMs() / 1_000;
-    // A folder that has gone is noticed with the next snapshot.
-    await utimes(this.#file, now, now).catch(() => {});
+    await utimes(this.#file, now, now);
   }
 }
 

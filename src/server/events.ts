@@ -8,7 +8,9 @@
 import { assertNever } from "../base/assert.ts";
 import type { NodeEvent } from "../core/events.ts";
 import type { NodeLogger } from "./logger.ts";
-import type { MetricWriter } from "./prometheus.ts";
+import type { MetricsOptions, MetricWriter } from "./prometheus.ts";
+
+const STALLED_MS = "stalled_milliseconds_total";
 
 /** How an event is logged and counted. */
 export interface EventDescription {
@@ -99,7 +101,7 @@ export function describe(event: NodeEvent): EventDescription {
       return {
         level: "warn",
         text: "event loop stalled",
-        counter: "stalled_milliseconds_total",
+        counter: STALLED_MS,
         help: "Milliseconds for which the event loop stood still",
         by: event.ms,
       };
@@ -309,8 +311,19 @@ export class EventFold {
   }
 
   /** Writes a counter for each kind of event that has happened. */
-  write(writer: MetricWriter): void {
+  write(writer: MetricWriter, { hasDeprecated = true }: MetricsOptions = {}): void {
     for (const [counter, { help, samples }] of this.#counters) {
+      // Prometheus wants base units. The released name stays for the dashboards that use it.
+      if (counter === STALLED_MS) {
+        const seconds = (samples.get("")?.value ?? 0) / 1_000;
+        writer.single(
+          "ringhold_stalled_seconds_total",
+          "counter",
+          "Time the event loop was stalled",
+          seconds,
+        );
+        if (!hasDeprecated) continue;
+      }
       const name = `ringhold_${counter}`;
       writer.metric(name, "counter", help);
       for (const { labels, value } of samples.values()) writer.sample(name, labels, value);

@@ -10,7 +10,7 @@ import { mayUse } from "../base/grants.ts";
 import { hasTooManyHeaders, targetOf } from "../io/http-request.ts";
 import { type Access, OPEN_ACCESS } from "../io/link.ts";
 import type { PageRequest } from "./page/routes.ts";
-import { METRICS_CONTENT_TYPE } from "./prometheus.ts";
+import { METRICS_CONTENT_TYPE, type MetricsOptions } from "./prometheus.ts";
 import { type NodeTls, tlsServerOptions } from "./tls.ts";
 import { DEFAULT_USER } from "./users.ts";
 
@@ -42,7 +42,7 @@ export interface HttpPages {
   /** Anything that JSON can say. */
   status(): unknown;
   /** In the Prometheus text format. */
-  metrics(): string;
+  metrics(options: MetricsOptions): string;
   /** What a browser asks for; resolves to `undefined` for what is nothing of the kind. */
   browser?(request: PageRequest): Promise<Answer | undefined>;
 }
@@ -177,11 +177,14 @@ function answerTo(
   }
   if (!mayUse(access.grants, "admin"))
     return { status: 403, type: TEXT, body: "This user may not read that\n" };
-  if (path === "/metrics") return { status: 200, type: METRICS_CONTENT_TYPE, body: pages.metrics() };
   if (path === "/status")
     return { status: 200, type: "application/json", body: `${JSON.stringify(pages.status())}\n` };
   const { headers, url = "" } = request;
   const query = url.includes("?") ? url.slice(url.indexOf("?") + 1) : "";
+  if (path === "/metrics") {
+    const hasDeprecated = new URLSearchParams(query).get("deprecated") !== "false";
+    return { status: 200, type: METRICS_CONTENT_TYPE, body: pages.metrics({ hasDeprecated }) };
+  }
   return pages.browser?.({ path, query, headers, access }).then((answer) => answer ?? NOT_FOUND) ?? NOT_FOUND;
 }
 

@@ -2,9 +2,9 @@
 // is doing.
 
 import type { Liveness } from "../core/messages/members.ts";
-import type { NodeStatus } from "../core/status.ts";
+import type { NodeStatus, SnapshotsStatus } from "../core/status.ts";
 import type { EventFold } from "./events.ts";
-import { MetricWriter } from "./prometheus.ts";
+import { type MetricsOptions, MetricWriter } from "./prometheus.ts";
 import type { RequestMetrics } from "./request-metrics.ts";
 
 /** What the shell itself counts. Totals only grow. */
@@ -27,16 +27,17 @@ const LIVENESS: readonly Liveness[] = ["alive", "suspect", "dead"];
 
 /** Writes the whole page. */
 export function metricsPage(
-  parts: { readonly events: EventFold; readonly requests: RequestMetrics },
+  parts: { readonly events: EventFold; readonly requests: RequestMetrics } & MetricsOptions,
   status: NodeStatus,
   shell: ShellCounts,
 ): string {
   const writer = new MetricWriter();
   writeStatus(writer, status);
+  if (status.snapshots !== undefined) writeSnapshots(writer, status.snapshots);
   writeShell(writer, shell);
   writeProcess(writer);
   parts.requests.write(writer);
-  parts.events.write(writer);
+  parts.events.write(writer, parts);
   return writer.toString();
 }
 
@@ -97,6 +98,16 @@ function writeStatus(writer: MetricWriter, status: NodeStatus): void {
   const { entriesTotal, bytesTotal } = status.copied;
   writer.single("ringhold_copied_entries_total", "counter", "Entries copied from other nodes", entriesTotal);
   writer.single("ringhold_copied_bytes_total", "counter", "Bytes of these entries", bytesTotal);
+}
+
+function writeSnapshots(
+  writer: MetricWriter,
+  { writtenTotal, failuresTotal, problem }: SnapshotsStatus,
+): void {
+  writer.single("ringhold_snapshots_written_total", "counter", "Snapshots written", writtenTotal);
+  writer.single("ringhold_snapshot_failures_total", "counter", "Snapshots that failed", failuresTotal);
+  const help = "1 when the last snapshot failed, or another node has taken the data folder";
+  writer.single("ringhold_snapshot_failing", "gauge", help, Number(problem !== undefined));
 }
 
 function writeShell(writer: MetricWriter, shell: ShellCounts): void {

@@ -54,6 +54,7 @@ import { PageDesk } from "./page/desk.ts";
 import { PAGE_HANDLE } from "./page/key-lookup.ts";
 import type { PageSources } from "./page/routes.ts";
 import { isForDoor, isReport, PeerLinks } from "./peer-links.ts";
+import type { MetricsOptions } from "./prometheus.ts";
 import type { RedisDoor } from "./redis/door.ts";
 import { DOOR_HANDLE } from "./redis/door-handle.ts";
 import { RequestMetrics } from "./request-metrics.ts";
@@ -334,7 +335,8 @@ export class NodeShell {
       const build = this.#builds.get(member.id);
       return build === undefined ? member : { ...member, build };
     });
-    const status = { ...core, members, traffic: this.#page.own.traffic };
+    const disk = this.#snapshots === undefined ? {} : { snapshots: this.#snapshots.status };
+    const status = { ...core, members, traffic: this.#page.own.traffic, ...disk };
     if (!this.#credentials.isSecured) return status;
     const secrets = this.#sharing.status(this.#credentials.fingerprints, status.members);
     return { ...status, secrets };
@@ -421,10 +423,10 @@ export class NodeShell {
   }
 
   /** In the Prometheus text format. Reading resets the event loop's worst lateness. */
-  metrics(): string {
+  metrics(options?: MetricsOptions): string {
     const loopLateMsMax = this.#loopLateMsMax;
     this.#loopLateMsMax = 0;
-    return metricsPage({ events: this.#events, requests: this.#requests }, this.status(), {
+    return metricsPage({ events: this.#events, requests: this.#requests, ...options }, this.status(), {
       clients: this.#clients.count,
       peerLinks: this.#peers.openCount,
       messagesDroppedTotal: this.#messagesDropped,

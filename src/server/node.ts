@@ -53,7 +53,8 @@ export interface RunningServer {
    */
   readonly ready: Promise<void>;
   /**
-   * Resolves when the node has ended: to `undefined` after a stop, to the error after a bug. Never rejects.
+   * Resolves when the node has ended: to `undefined` after a stop, to the error after a bug or when its last
+   * snapshot could not be written. Never rejects.
    */
   readonly ended: Promise<Error | undefined>;
   /** The node, and the cluster as it sees it, now. */
@@ -327,12 +328,12 @@ class NodeServer implements RunningServer {
     await until(() => this.#shell.peerLinkCount === 0, CLOSE_MS_MAX);
     this.#shell.stop();
     this.#http.closeAllConnections();
-    await this.#snapshots?.finish(lineage);
+    const snapshotFailure = await this.#snapshots?.finish(lineage);
     this.#logger.info({}, "stopped");
     const error = this.#bug ?? this.#closedError();
     this.#ready.reject(error);
     this.#released.reject(error);
-    this.#ended.resolve(this.#bug);
+    this.#ended.resolve(this.#bug ?? snapshotFailure);
   }
 
   #onChange(): void {
@@ -368,7 +369,7 @@ class NodeServer implements RunningServer {
         return { isGood: isSafe, line: verdict };
       },
       status: () => this.status(),
-      metrics: () => this.#shell.metrics(),
+      metrics: (options) => this.#shell.metrics(options),
       browser: (request) => pageAnswer(request, this.#shell.page),
     };
   }

@@ -5,6 +5,12 @@
 /** Sent as the content type of such a text. */
 export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
+/** What a scraper may ask for. */
+export interface MetricsOptions {
+  /** Whether to include the earlier names of metrics that were renamed. @default true */
+  readonly hasDeprecated?: boolean;
+}
+
 /** Collects one exposition: each metric's head, followed by its samples. */
 export class MetricWriter {
   readonly #lines: string[] = [];

@@ -1,10 +1,12 @@
 // A node's snapshots: the last one is loaded before the node listens, others are written now and then, when
 // an operator asks, and when the node stops. Nothing that goes wrong with one keeps a running node from
-// serving: the log says so, and the next one is tried in its time.
+// serving: the log, the status and the metrics say so, and the next one is tried in its time.
 
+import { CacheError } from "../base/errors.ts";
 import type { Hashes } from "../base/hash.ts";
 import type { MemberId } from "../base/ids.ts";
 import type { NodeCore } from "../core/node-core.ts";
+import type { SnapshotsStatus } from "../core/status.ts";
 import { SegmentStore } from "../core/store/segment-store.ts";
 import { NO_WATCH, type Store, type StoreWatch } from "../core/store/store.ts";
 import type { WarmStart } from "../core/warm-start.ts";
@@ -42,6 +44,10 @@ export class Snapshots {
   #source: SnapshotSource | undefined;
   #timer: NodeJS.Timeout | undefined;
   #writing: Promise<Written> | undefined;
+  #writtenTotal = 0;
+  #failuresTotal = 0;
+  /** Of the last attempt. */
+  #problem: string | undefined;
   /** Aborted when the node stops. */
   readonly #abort = new AbortController();
 
@@ -87,6 +93,13 @@ export class Snapshots {
     }
   }
 
+  /** For /status and the metrics. */
+  get status(): SnapshotsStatus {
+    const problem = this.#folder.loss?.message ?? this.#problem;
+    const totals = { writtenTotal: this.#writtenTotal, failuresTotal: this.#failuresTotal };
+    return problem === undefined ? totals : { ...totals, problem };
+  }
+
   /** From now on the watch is told what changes in the store. */
   watchWith(watch: StoreWatch): void {
     this.#watch.target = watch;
@@ -113,19 +126,32 @@ export class Snapshots {
     return this.#writing;
   }
 
-  /** Ends what is being written, and writes the last one: nothing changes any more. */
-  async finish(lineage: NodeCore["lineage"]): Promise<void> {
+  /**
+   * Ends what is being written, and writes the last one: nothing changes any more. Resolves to the error if
+   * that one could not be written.
+   */
+  async finish(lineage: NodeCore["lineage"]): Promise<CacheError | undefined> {
     this.#abort.abort();
     clearTimeout(this.#timer);
     await this.#writing?.catch(() => {});
-    if (lineage !== undefined)
-      await this.#write(lineage, { givesWay: () => false }).catch((error) => this.#failed(error));
-    await this.#folder.close().catch((error) => this.#failed(error));
+    const failure = lineage === undefined ? undefined : await this.#writeLast(lineage);
+    await this.#folder.close().catch((err) => this.#logger.error({ err }, "the data folder stays locked"));
+    return failure;
   }
 
   /** Gives the folder free, with what it has. */
   async abandon(): Promise<void> {
     await this.finish(undefined);
+  }
+
+  async #writeLast(lineage: NodeCore["lineage"]): Promise<CacheError | undefined> {
+    try {
+      await this.#write(lineage, { givesWay: () => false });
+      return undefined;
+    } catch (cause) {
+      const message = `Node ${this.#options.name} stopped without its last snapshot: ${this.#problem}`;
+      return new CacheError("ERR_INVALID_OPTION", message, { details: { option: "data" }, cause });
+    }
   }
 
   #schedule(): void {
@@ -135,10 +161,8 @@ export class Snapshots {
     this.#timer = setTimeout(() => {
       const isDue = this.#source?.lineage !== undefined;
       const written = isDue ? this.write() : Promise.resolve();
-      const onError = (error: unknown) => {
-        if (!this.#abort.signal.aborted) this.#failed(error);
-      };
-      void written.catch(onError).finally(() => this.#schedule());
+      // A failure was logged and counted where it happened.
+      void written.catch(() => {}).finally(() => this.#schedule());
     }, snapshotEveryMs);
     this.#timer.unref();
   }
@@ -158,14 +182,21 @@ export class Snapshots {
         written = await writeSnapshot(handle, { store: this.store, head }, options);
       });
     } catch (error) {
-      throw isStopping() ? new Error(STOPPING) : folderError(this.#folder.path, error);
+      if (isStopping()) throw new Error(STOPPING);
+      const failure = folderError(this.#folder.path, error);
+      this.#failed(failure);
+      throw failure;
     }
+    this.#writtenTotal++;
+    this.#problem = undefined;
     const ms = Math.round(monotonicMs() - beganMs);
     this.#logger.info({ ...written, ms }, "snapshot written");
     return written!; // `add` has called what sets it
   }
 
   #failed(error: unknown): void {
+    this.#failuresTotal++;
+    this.#problem = error instanceof Error ? error.message : String(error);
     this.#logger.error({ err: error }, "no snapshot could be written");
   }
 }

@@ -36,6 +36,11 @@ describe("diagnose", () => {
   test.each<[string, Look, RegExp]>([
     ["a clock that is off", look(5_000, { n2: { clockSkewMs: -2_000 } }), /clock of n2 is 2.0 s behind/],
     [
+      "snapshots that fail",
+      look(5_000, { n2: { snapshots: { writtenTotal: 3, failuresTotal: 1, problem: "a full disk" } } }),
+      /n2 cannot write snapshots: a full disk/,
+    ],
+    [
       "a link that works one way",
       look(5_000, { n1: { members: seen(({ id }) => ({ isReachable: id !== "n3" })) } }),
       /n1 cannot reach n3, although n3 reaches it/,

@@ -1,8 +1,8 @@
 // The folder of snapshots: what is kept, what is refused, and that nothing is overwritten.
 
-import { chmod, readdir, readFile, writeFile } from "node:fs/promises";
+import { chmod, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { DataFolder, folderError } from "../../src/disk/data-folder.ts";
 import { writeSnapshot } from "../../src/disk/snapshot-writer.ts";
 import { entry, fill, HEAD, newFolder, newStore, WALL_MS } from "./fixture.ts";
@@ -84,6 +84,55 @@ test("a folder has one owner at a time", async () => {
 
   await folder.close();
   await (await DataFolder.open(path, OWNER)).close();
+});
+
+/** What a node of another container does when the owner has been paused for some seconds. */
+async function takeOver(path: string): Promise<void> {
+  const owner = { node: "node-2", machine: "other pid:[1]", pid: 1, startTime: "1" };
+  await writeFile(join(path, "ringhold.lock"), JSON.stringify(owner));
+}
+
+const LOST = { code: "ERR_INVALID_OPTION", details: { option: "data", reason: "lost" } };
+
+test("an owner that has lost the folder notices, and changes nothing in it", async () => {
+  const path = await newFolder();
+  const folder = await DataFolder.open(path, OWNER);
+  await add(folder, 1);
+  await takeOver(path);
+  const state = async () => [await readdir(path), (await stat(join(path, "ringhold.lock"))).mtimeMs];
+  const before = await state();
+
+  await vi.waitFor(() => expect(folder.loss?.message).toContain("node node-2 (process 1 on other)"));
+  await expect(add(folder, 2)).rejects.toMatchObject(LOST);
+  await folder.close();
+
+  expect(await state()).toEqual(before);
+});
+
+test("a snapshot is dropped when the folder is lost while it is written", async () => {
+  const path = await newFolder();
+  const folder = await DataFolder.open(path, OWNER);
+
+  await expect(folder.add(WALL_MS, () => takeOver(path))).rejects.toMatchObject(LOST);
+
+  expect(await readdir(path)).toEqual(["ringhold.lock"]);
+  await folder.close();
+});
+
+test("a missing lock is taken again, unless another node has used the folder meanwhile", async () => {
+  const path = await newFolder();
+  const folder = await DataFolder.open(path, OWNER);
+  await rm(join(path, "ringhold.lock"));
+  await add(folder, 1);
+  await expect(DataFolder.open(path, OWNER)).rejects.toThrow("is in use");
+
+  await rm(join(path, "ringhold.lock"));
+  const other = await DataFolder.open(path, { ...OWNER, node: "node-2" });
+  await add(other, 2);
+  await other.close();
+
+  await expect(add(folder, 3)).rejects.toMatchObject(LOST);
+  await folder.close();
 });
 
 test("a lock that was left over is taken", async () => {

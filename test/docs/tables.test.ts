@@ -6,12 +6,9 @@ import { describe, expect, test } from "vitest";
 import { type CacheError, ERROR_CODES } from "../../src/base/errors.ts";
 import { buildProgram } from "../../src/cli/program.ts";
 import { resolveClientOptions } from "../../src/client/options.ts";
-import { EventFold } from "../../src/server/events.ts";
-import { metricsPage } from "../../src/server/metrics.ts";
 import { type NodeOptions, resolveNodeOptions } from "../../src/server/options.ts";
 import { COMMANDS } from "../../src/server/redis/protocol/command-table.ts";
-import { RequestMetrics } from "../../src/server/request-metrics.ts";
-import { aStatus, ONE_EVENT_OF_EACH_TYPE } from "../server/fakes.ts";
+import { fullMetricsPage } from "../support/metrics-page.ts";
 import { allPages, allRows, codesIn, type Row, readPage, tableBelow } from "../support/pages.ts";
 
 const sdk = readPage("docs/sdk.md");
@@ -166,28 +163,10 @@ describe("The table of Redis commands", () => {
 });
 
 describe("The tables of metrics", () => {
-  const recordNothing = { error() {}, warn() {}, info() {}, debug() {} };
-
-  /** The page with everything on it: each event has happened, and the parts that can be missing are there. */
-  function fullPage(): string {
-    const events = new EventFold(recordNothing);
-    for (const event of Object.values(ONE_EVENT_OF_EACH_TYPE)) events.fold(event);
-    events.fold({ type: "clockOff", skewMs: 1, isOff: false });
-    const shell = {
-      ...{ clients: 1, peerLinks: 2, messagesDroppedTotal: 0, deniedTotal: 0, loopLateMsMax: 0 },
-      refusalsTotal: new Map([["ERR_UNAUTHORIZED", 1]]),
-      redis: { connections: 1, commandsTotal: 1 },
-    };
-    const status = { ...aStatus(), secrets: { behind: [] } as never };
-    const requests = new RequestMetrics();
-    for (let read = 0; read < 100; read++) requests.hotKeys.read("a");
-    return metricsPage({ events, requests }, status, shell);
-  }
-
   const rows = allRows(readPage("docs/metrics.md")).filter((row) => row.metric !== undefined);
 
   test("have every metric with its type", () => {
-    const types = [...fullPage().matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(
+    const types = [...fullMetricsPage().matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(
       ([, name, type]) => `${name} ${type}`,
     );
     const told = rows.map((row) => `${codesIn(row.metric!)[0]} ${row.type ?? "counter"}`);
@@ -203,7 +182,7 @@ describe("The tables of metrics", () => {
   });
 
   test("have every label", () => {
-    const page = fullPage();
+    const page = fullMetricsPage();
     for (const row of rows) {
       const [name] = codesIn(row.metric!);
       const sample = new RegExp(`^${name}(?:_count)?(?:\\{(.*)\\})? `, "m").exec(page);

@@ -1,0 +1,26 @@
+// The page of metrics of a node that has everything, for tests of the manual and of its format.
+
+import { EventFold } from "../../src/server/events.ts";
+import { metricsPage } from "../../src/server/metrics.ts";
+import type { MetricsOptions } from "../../src/server/prometheus.ts";
+import { RequestMetrics } from "../../src/server/request-metrics.ts";
+import { aStatus, ONE_EVENT_OF_EACH_TYPE } from "../server/fakes.ts";
+
+const recordNothing = { error() {}, warn() {}, info() {}, debug() {} };
+
+/** The page with everything on it: each event has happened, and the parts that can be missing are there. */
+export function fullMetricsPage(options: MetricsOptions = {}): string {
+  const events = new EventFold(recordNothing);
+  for (const event of Object.values(ONE_EVENT_OF_EACH_TYPE)) events.fold(event);
+  events.fold({ type: "clockOff", skewMs: 1, isOff: false });
+  const shell = {
+    ...{ clients: 1, peerLinks: 2, messagesDroppedTotal: 0, deniedTotal: 0, loopLateMsMax: 0 },
+    refusalsTotal: new Map([["ERR_UNAUTHORIZED", 1]]),
+    redis: { connections: 1, commandsTotal: 1 },
+  };
+  const snapshots = { writtenTotal: 1, failuresTotal: 0 };
+  const status = { ...aStatus(), secrets: { behind: [] } as never, snapshots };
+  const requests = new RequestMetrics();
+  for (let read = 0; read < 100; read++) requests.hotKeys.read("a");
+  return metricsPage({ events, requests, ...options }, status, shell);
+}
