@@ -76,9 +76,10 @@ function base64Of({ buffer, byteOffset, length }: Uint8Array): string {
 
 /** The entry on the line. @throws {Error} saying what is wrong with it */
 export function parseLine(line: string, options: ExpiryOptions = {}): LineEntry {
+  if (line.trimStart().startsWith("["))
+    throw new Error("it is no JSON object: jq -c '.[]' turns a list into one entry on each line");
   const raw = parseJson(line, "it");
-  if (typeof raw !== "object" || raw === null || Array.isArray(raw))
-    throw new Error("it is no JSON object: write one entry on each line, with no list around them");
+  if (typeof raw !== "object" || raw === null) throw new Error("it is no JSON object");
   const fields = raw as Fields;
   const { key } = fields;
   const tags = fields.tags ?? undefined;

@@ -44,6 +44,7 @@ test("a line can be written by hand", () => {
 
 test.each([
   ["nonsense", "no JSON"],
+  ["[", "turns a list into one entry on each line"],
   ["[1]", "it is no JSON object"],
   ['{"value":1}', 'it has no "key"'],
   ['{"key":"a"}', 'it needs one of "value"'],

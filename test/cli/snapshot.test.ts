@@ -198,17 +198,25 @@ describe("ringhold snapshot import", () => {
 
   test("names the exact --skip when the cluster refuses a write", async () => {
     await using small = await startNode({ listen: "127.0.0.1:0", memory: "4mb" });
-    const entry = (id: number) => JSON.stringify({ key: `k${id}`, value: "x".repeat(50_000), pinned: true });
-    const stdin = Array.from({ length: 100 }, (_, id) => entry(id + 1)).join("\n");
+    const pinned = { value: "x".repeat(50_000), pinned: true };
+    const fill = async () => {
+      for (let id = 0; id < 100; id++) await small.cache().set(`pin${id}`, pinned.value, { pinned: true });
+    };
+    await expect(fill()).rejects.toMatchObject({ code: "ERR_FULL" });
+    const lines = Array.from({ length: 400 }, (_, id) => ({
+      key: `k${id}`,
+      ...(id === 300 ? pinned : { value: 1 }),
+    }));
+    const stdin = lines.map((line) => JSON.stringify(line)).join("\n");
 
     const { code, stderr } = await ringhold(["snapshot", "import", "-", "--server", small.url], { stdin });
 
-    const skip = Number(/--skip (\d+)/.exec(stderr)?.[1]);
-    const keys = Array.from({ length: skip + 1 }, (_, id) => `k${id + 1}`);
-    const found = await small.cache().getMany(keys);
     expect(code).toBe(1);
-    expect(skip).toBeGreaterThan(0);
-    expect(found.indexOf(undefined)).toBe(skip);
+    expect(stderr).toContain("go on with --skip 300\n");
+  });
+
+  test("says that an empty file is empty", async () => {
+    expect(await importText("")).toMatchObject({ code: 0, stderr: "note: the input is empty\n" });
   });
 
   test("says that a compressed file is one", async () => {

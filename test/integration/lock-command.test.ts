@@ -15,8 +15,9 @@ import {
 } from "../../src/io/os-process.ts";
 import { COMMAND } from "../support/ensure-built.ts";
 
-/** Notes a SIGTERM in `signalled`, and works until there is a file `finish`. */
-const WORKER = `trap 'touch signalled' TERM; echo $$ > pid.part; mv pid.part pid
+/** Notes SIGTERM and SIGWINCH in files, and works until there is a file `finish`. */
+const WORKER = `trap 'touch signalled' TERM; trap 'touch resized' WINCH
+echo $$ > pid.part; mv pid.part pid
 until [ -e finish ]; do sleep 0.02; done`;
 
 let node: EmbeddedNode;
@@ -110,6 +111,10 @@ test("a lost lock ends the children, also those that ignore SIGTERM", async () =
 test("the children end when ringhold itself is killed", async () => {
   const { child } = lock("sh worker.sh & wait", "--kill-after", "1ms");
   const worker = await runningWorker();
+
+  // A relayed signal shows that ringhold has finished starting the command.
+  child.kill("SIGWINCH");
+  await fileAppears("resized");
 
   child.kill("SIGKILL");
 

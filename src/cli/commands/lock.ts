@@ -60,10 +60,13 @@ function runLocked(name: string, command: readonly string[], options: LockComman
       await using lock = await cache.lock(name, { ...given({ wait, lease }), signal: stop });
       stop.throwIfAborted();
       const env = { ...process.env, RINGHOLD_LOCK_TOKEN: String(lock.token) };
+      // Before the command starts, so that no Ctrl-Z can pause this process alone.
+      const stopRelaying = relayTerminalSignals(lock, (signal) => group?.signal(signal));
       // Commander asks for one word at least.
       group = new ProcessGroup(command[0]!, command.slice(1), { env, killAfterMs: killAfter });
       const code = await supervise(group, lock, { stop, killAfterMs: killAfter }).finally(() => {
         group = undefined;
+        stopRelaying();
       });
       stop.throwIfAborted();
       if (code !== 0) throw new QuietExit(code);
@@ -87,27 +90,25 @@ async function supervise(
   stop.addEventListener("abort", onStop);
   if (lock.signal.aborted) onLost();
   lock.signal.addEventListener("abort", onLost);
-  const stopRelaying = relayTerminalSignals(group, lock);
   try {
     const code = await group.ended;
     // A command that was cut short has not succeeded, whatever its own handler of SIGTERM returns.
     return killTimer === undefined ? code : exitCodeOfSignal("SIGTERM");
   } finally {
     clearTimeout(killTimer);
-    stopRelaying();
     stop.removeEventListener("abort", onStop);
     lock.signal.removeEventListener("abort", onLost);
   }
 }
 
 /** The terminal signals this process only. Ctrl-Z stops the renewals, so it must pause the command. */
-function relayTerminalSignals(group: ProcessGroup, lock: Lock): () => void {
+function relayTerminalSignals(lock: Lock, relay: (name: NodeJS.Signals) => void): () => void {
   if (process.platform === "win32") return () => {};
   return onSignals(["SIGTSTP", "SIGWINCH"], (name) => {
-    if (name === "SIGWINCH") return group.signal(name);
-    group.signal("SIGSTOP");
+    if (name === "SIGWINCH") return relay(name);
+    relay("SIGSTOP");
     // Returns when this process is resumed. Reading `lock.signal` then ends a lock that has run out.
     process.kill(process.pid, "SIGSTOP");
-    if (!lock.signal.aborted) group.signal("SIGCONT");
+    if (!lock.signal.aborted) relay("SIGCONT");
   });
 }

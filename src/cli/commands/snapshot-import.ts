@@ -83,7 +83,8 @@ class ImportReport {
   finish(isJson: boolean): void {
     this.#progress.clear();
     const { stored, expired, bad, lock } = this.#counts;
-    if (this.#skip > this.#done) note(`--skip ${this.#skip} is beyond the last line, ${this.#done}`);
+    if (this.#done === 0) note("the input is empty");
+    else if (this.#skip > this.#done) note(`--skip ${this.#skip} is beyond the last line, ${this.#done}`);
     if (lock > 0) note(`${lock} locks of the exporting cluster were not stored`);
     if (bad > REMARKS_MAX) tell(`${bad - REMARKS_MAX} more lines are left out`);
     if (bad > 0) process.exitCode = EXIT.failed;
