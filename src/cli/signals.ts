@@ -24,7 +24,7 @@ export function exitCodeOfSignal(name: NodeJS.Signals): number {
  */
 export async function untilInterrupted(
   work: (signal: AbortSignal) => Promise<void>,
-  onSecond: () => void = () => process.exit(1),
+  onSecond: (first: QuietExit) => void = () => process.exit(1),
 ): Promise<void> {
   const controller = new AbortController();
   let firstMs = 0;
@@ -33,7 +33,7 @@ export async function untilInterrupted(
       firstMs = monotonicMs();
       controller.abort(new QuietExit(exitCodeOfSignal(name)));
     } else if (monotonicMs() - firstMs > ECHO_MS_MAX) {
-      onSecond();
+      onSecond(controller.signal.reason as QuietExit);
     }
   });
   try {

@@ -91,7 +91,7 @@ test("a second signal kills what ignores the first", async () => {
   const worker = await runningWorker();
 
   await vi.waitFor(() => {
-    child.kill("SIGTERM");
+    if (processState(worker) !== "gone") child.kill("SIGTERM");
     expect(processState(worker)).toBe("gone");
   });
 

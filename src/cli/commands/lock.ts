@@ -71,7 +71,9 @@ function runLocked(name: string, command: readonly string[], options: LockComman
       stop.throwIfAborted();
       if (code !== 0) throw new QuietExit(code);
     });
-  return untilInterrupted(run, () => (group === undefined ? process.exit(1) : group.signal("SIGKILL")));
+  return untilInterrupted(run, ({ exitCode }) =>
+    group === undefined ? process.exit(exitCode) : group.signal("SIGKILL"),
+  );
 }
 
 /** Stops the group when asked to or when the lock is lost. Resolves to the exit code once it has ended. */
