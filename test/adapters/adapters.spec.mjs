@@ -1,30 +1,19 @@
 // Adapters written for Redis, unmodified, against the Redis door of a running cluster (run.sh).
 
-import KeyvRedis from "@keyv/redis";
-import keyvTestSuite, { keyvIteratorTests } from "@keyv/test-suite";
 import { RedisStore } from "connect-redis";
 import session from "express-session";
 import { Redis } from "ioredis";
-import Keyv from "keyv";
 import { RateLimiterRedisNonAtomic } from "rate-limiter-flexible";
 import { createClient } from "redis";
 import { createStorage } from "unstorage";
 import redisDriver from "unstorage/drivers/redis";
-import * as vitest from "vitest";
-
-const { afterAll, describe, expect, test } = vitest;
+import { afterAll, describe, expect, test } from "vitest";
 
 /** Of all nodes: each looks like one Redis server that holds everything. */
 const addresses = process.env.REDIS_ADDRESSES.split(",");
 const address = addresses.at(-1);
 const url = `redis://${address}`;
 const [host, port] = address.split(":");
-
-describe("@keyv/redis", () => {
-  const store = () => new KeyvRedis(url);
-  keyvTestSuite(vitest, Keyv, store);
-  keyvIteratorTests(vitest, Keyv, store);
-});
 
 describe("connect-redis", async () => {
   const client = createClient({ url });

@@ -2,20 +2,19 @@
 // libraries and run against this cluster.
 
 import { execFile } from "node:child_process";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { libraries, manual } from "./support.mjs";
 
 const run = promisify(execFile);
-const here = import.meta.dirname;
-const root = join(here, "../..");
-const folder = join(here, ".manual");
+const root = join(import.meta.dirname, "../..");
+const folder = join(libraries, ".manual");
 
-const page = readFileSync(join(root, "docs/adapters.md"), "utf8");
-const [setup, ...examples] = [...page.matchAll(/^```ts\n(.*?)^```$/gms)].map(([, text]) => text);
+const [setup, ...examples] = [...manual.matchAll(/^```ts\n(.*?)^```$/gms)].map(([, text]) => text);
 const programs = examples.map((text, index) => {
-  const line = page.slice(0, page.indexOf(text)).split("\n").length;
+  const line = manual.slice(0, manual.indexOf(text)).split("\n").length;
   const program = `${setup}${text}\nsetImmediate(() => process.exit(0));\n`;
   return {
     name: `${index + 1}.ts`,

@@ -1,16 +1,22 @@
 #!/usr/bin/env bash
 # Adapters of the package, and programs written for Redis at the nodes' Redis doors, against a cluster of three nodes.
-# Installs the libraries beside this file first: they are no dependencies of the project. Arguments go to vitest.
+# Installs the libraries first, the current major versions beside this file and the preceding ones in previous/: they
+# are no dependencies of the project. Arguments go to vitest: `keyv` for those files, `--project current` for one version.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
-[ -d "$here/node_modules" ] || (cd "$here" && npm install --ignore-scripts --no-audit --no-fund)
 [ -f "$root/dist/src/adapters/express-session.js" ] || (cd "$root" && npm run build)
-# A copy, because a link would look for these libraries where it leads.
-installed="$here/node_modules/ringhold"
-rm -rf "$installed" && mkdir "$installed"
-cp -r "$root/package.json" "$root/dist" "$installed"
-ln -s "$root/node_modules" "$installed/node_modules"
+for folder in "$here" "$here/previous"; do
+  installed="$folder/node_modules/ringhold"
+  rm -rf "$installed"
+  if [ ! "$folder/node_modules/.package-lock.json" -nt "$folder/package.json" ]; then
+    (cd "$folder" && npm install --ignore-scripts --no-audit --no-fund && touch node_modules/.package-lock.json)
+  fi
+  # A copy, because a link would look for these libraries where it leads.
+  mkdir "$installed"
+  cp -r "$root/package.json" "$root/dist" "$installed"
+  ln -s "$root/node_modules" "$installed/node_modules"
+done
 state=$(mktemp -d)
 main="$root/dist/src/cli/main.js"
 trap 'node "$main" cluster stop --state "$state" >/dev/null' EXIT

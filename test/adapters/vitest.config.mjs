@@ -1,1 +1,39 @@
-export default { test: { include: ["*.spec.mjs"], fileParallelism: false, testTimeout: 20_000 } };
+// Two projects over the same files: "current" has the libraries of ./package.json, and "previous" those of
+// previous/package.json, their preceding major versions.
+
+import { join } from "node:path";
+
+const PREVIOUS = join(import.meta.dirname, "previous");
+
+/** The specs of libraries that have a previous major version. */
+const WITH_PREVIOUS = [
+  ...["apollo", "express-session", "keyv", "keyv-suite"],
+  ...["manual", "next", "opentelemetry", "rate-limit"],
+].map((name) => `${name}.spec.mjs`);
+
+/** Resolves packages as a file in previous/ would: there first, and then in this folder. */
+const previousFirst = {
+  name: "previous-first",
+  enforce: "pre",
+  resolveId(source, importer, options) {
+    const isPackage = /^[@a-z]/.test(source) && !/^(node:|vitest)/.test(source);
+    if (!isPackage || !importer?.endsWith(".spec.mjs")) return undefined;
+    return this.resolve(source, join(PREVIOUS, "package.json"), options);
+  },
+};
+
+const common = { fileParallelism: false, testTimeout: 20_000, setupFiles: ["empty-cluster.mjs"] };
+
+export default {
+  test: {
+    fileParallelism: false,
+    projects: [
+      // Keyv's own suite is published for Keyv 5 only.
+      { test: { ...common, name: "current", include: ["*.spec.mjs"], exclude: ["keyv-suite.spec.mjs"] } },
+      {
+        plugins: [previousFirst],
+        test: { ...common, name: "previous", include: WITH_PREVIOUS, env: { LIBRARIES: PREVIOUS } },
+      },
+    ],
+  },
+};

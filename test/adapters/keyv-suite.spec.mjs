@@ -1,0 +1,19 @@
+// Keyv's own suite, for KeyvRinghold and for @keyv/redis at a node's Redis port.
+
+import KeyvRedis from "@keyv/redis";
+import keyvTestSuite, { keyvIteratorTests } from "@keyv/test-suite";
+import Keyv from "keyv";
+import { connect } from "ringhold";
+import { KeyvRinghold } from "ringhold/keyv";
+import * as vitest from "vitest";
+
+const cache = await connect(process.env.RINGHOLD_URL);
+vitest.afterAll(() => cache.close());
+
+vitest.describe.each([
+  ["KeyvRinghold", () => new KeyvRinghold(cache)],
+  ["@keyv/redis", () => new KeyvRedis(`redis://${process.env.REDIS_ADDRESSES.split(",").at(-1)}`)],
+])("%s", (_name, store) => {
+  keyvTestSuite(vitest, Keyv, store);
+  keyvIteratorTests(vitest, Keyv, store);
+});
