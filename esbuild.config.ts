@@ -49,7 +49,9 @@ const libraryBeside: Plugin = {
     onResolve({ filter: /^\.\.\/index\.ts$/ }, () => ({ path: "../index.cjs", external: true })),
 };
 
-const ADAPTERS = readdirSync(join(ROOT, "src", "adapters")).map((file) => `src/adapters/${file}`);
+const ADAPTERS = readdirSync(join(ROOT, "src", "adapters"))
+  .filter((file) => file.endsWith(".ts"))
+  .map((file) => `src/adapters/${file}`);
 
 /** The release, and the commit where the sources are a clone: nodes tell each other. */
 function buildName(): string {

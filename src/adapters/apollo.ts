@@ -1,6 +1,7 @@
 // The cache of Apollo Server: whole answers, persisted queries, and what data sources fetch.
 
 import type { Cache } from "../index.ts";
+import { LibraryStore } from "./internal/library-store.ts";
 
 export interface ApolloCacheOptions {
   /** What the keys begin with. @default "apollo:" */
@@ -16,10 +17,10 @@ export interface ApolloCacheOptions {
  * ```
  */
 export class ApolloCache {
-  readonly #values: Cache;
+  readonly #values: LibraryStore;
 
   constructor(cache: Cache, { prefix = "apollo:" }: ApolloCacheOptions = {}) {
-    this.#values = cache.view(prefix);
+    this.#values = new LibraryStore(cache.view(prefix));
   }
 
   get(key: string): Promise<string | undefined> {
@@ -27,10 +28,8 @@ export class ApolloCache {
   }
 
   /** @param options `ttl` in seconds; without it the value stays for as long as there is room. */
-  async set(key: string, value: string, { ttl }: { ttl?: number | null } = {}): Promise<void> {
-    // No time at all is no time to keep it.
-    if (typeof ttl === "number" && ttl <= 0) await this.#values.delete(key);
-    else await this.#values.set(key, value, { ttl: ttl ? ttl * 1000 : undefined });
+  set(key: string, value: string, { ttl }: { ttl?: number | null } = {}): Promise<void> {
+    return this.#values.set({ key, value, ttl: typeof ttl === "number" ? ttl * 1000 : undefined });
   }
 
   delete(key: string): Promise<boolean> {

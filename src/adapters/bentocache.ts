@@ -1,6 +1,7 @@
 // The second layer of bentocache: what its instances share.
 
 import type { Cache } from "../index.ts";
+import { LibraryStore } from "./internal/library-store.ts";
 
 export interface RingholdDriverOptions {
   readonly cache: Cache;
@@ -31,43 +32,44 @@ export function ringholdDriver(options: RingholdDriverOptions) {
 class RingholdDriver {
   readonly type = "l2";
   readonly #cache: Cache;
+  readonly #store: LibraryStore;
+  /** With its colon; "" for none. */
   readonly #prefix: string;
-  /** What is below the prefix. */
-  readonly #values: Cache;
 
   constructor(cache: Cache, prefix: string) {
     this.#cache = cache;
-    this.#prefix = prefix;
-    this.#values = prefix === "" ? cache : cache.view(`${prefix}:`);
+    this.#store = new LibraryStore(cache);
+    this.#prefix = prefix === "" ? "" : `${prefix}:`;
   }
 
   namespace(name: string): RingholdDriver {
-    return new RingholdDriver(this.#cache, this.#prefix === "" ? name : `${this.#prefix}:${name}`);
+    return new RingholdDriver(this.#cache, this.#prefix + name);
   }
 
   get(key: string): Promise<string | undefined> {
-    return this.#values.get<string>(key);
+    return this.#store.get<string>(this.#prefix + key);
   }
 
   pull(key: string): Promise<string | undefined> {
-    return this.#values.take<string>(key);
+    return this.#store.take<string>(this.#prefix + key);
   }
 
-  /** @param ttl Milliseconds. */
-  set(key: string, value: string, ttl?: number): Promise<boolean> {
-    return this.#values.set(key, value, { ttl });
+  /** @param ttl Milliseconds. To bentocache, 0 means the same as none. */
+  async set(key: string, value: string, ttl?: number): Promise<boolean> {
+    await this.#store.set({ key: this.#prefix + key, value, ttl: ttl || undefined });
+    return true;
   }
 
   clear(): Promise<void> {
-    return this.#values.clear();
+    return this.#store.clear(this.#prefix);
   }
 
   delete(key: string): Promise<boolean> {
-    return this.#values.delete(key);
+    return this.#store.delete(this.#prefix + key);
   }
 
   async deleteMany(keys: string[]): Promise<boolean> {
-    await this.#values.deleteMany(keys);
+    await this.#store.deleteMany(keys.map((key) => this.#prefix + key));
     return true;
   }
 

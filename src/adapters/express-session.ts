@@ -3,6 +3,7 @@
 
 import { type SessionData, Store } from "express-session";
 import type { Cache, Ttl } from "../index.ts";
+import { LibraryStore } from "./internal/library-store.ts";
 
 export interface RingholdStoreOptions {
   readonly cache: Cache;
@@ -29,12 +30,14 @@ type Done<T = unknown> = (error?: unknown, result?: T) => void;
  * ```
  */
 export class RingholdStore extends Store {
-  readonly #sessions: Cache;
+  readonly #view: Cache;
+  readonly #sessions: LibraryStore;
   readonly #ttl: Ttl;
 
   constructor({ cache, prefix = "sess:", ttl = "1d", pinned }: RingholdStoreOptions) {
     super();
-    this.#sessions = cache.view(prefix, { pinned });
+    this.#view = cache.view(prefix, { pinned });
+    this.#sessions = new LibraryStore(this.#view);
     this.#ttl = ttl;
   }
 
@@ -43,15 +46,12 @@ export class RingholdStore extends Store {
   }
 
   set(id: string, session: SessionData, done?: Done): void {
-    const ttl = this.#ttlOf(session);
-    const text = JSON.stringify(session);
-    answer(ttl === 0 ? this.#sessions.delete(id) : this.#sessions.set(id, text, { ttl }), done);
+    answer(this.#sessions.set({ key: id, value: JSON.stringify(session), ttl: this.#ttlOf(session) }), done);
   }
 
   /** Lets an unchanged session live on. One that was destroyed elsewhere stays so. */
   touch(id: string, session: SessionData, done?: Done): void {
-    const ttl = this.#ttlOf(session);
-    answer(ttl === 0 ? this.#sessions.delete(id) : this.#sessions.touch(id, ttl), done);
+    answer(this.#sessions.touch(id, this.#ttlOf(session)), done);
   }
 
   destroy(id: string, done?: Done): void {
@@ -64,11 +64,11 @@ export class RingholdStore extends Store {
   }
 
   length(done: Done<number>): void {
-    answer(this.#sessions.size(), done);
+    answer(this.#view.size(), done);
   }
 
   ids(done: Done<string[]>): void {
-    answer(this.#ids(), done);
+    answer(this.#sessions.keys(), done);
   }
 
   /** All sessions, each with its id: they have to fit into memory. */
@@ -76,14 +76,8 @@ export class RingholdStore extends Store {
     answer(this.#all(), done);
   }
 
-  async #ids(): Promise<string[]> {
-    const ids: string[] = [];
-    for await (const id of this.#sessions.keys()) ids.push(id);
-    return ids;
-  }
-
   async #all(): Promise<(SessionData & { id: string })[]> {
-    const ids = await this.#ids();
+    const ids = await this.#sessions.keys();
     const texts = await this.#sessions.getMany<string>(ids);
     return texts.flatMap((text, index) => {
       const session = sessionOf(text);

@@ -2,6 +2,8 @@
 // what the configuration says: hence the default export, and `url` in place of a cache.
 
 import { type Cache, type CacheOptions, connect } from "../index.ts";
+import { asBuffer } from "./internal/buffers.ts";
+import { LibraryStore } from "./internal/library-store.ts";
 
 export interface RingholdDriverOptions {
   /** A connected cache; or else: */
@@ -42,24 +44,27 @@ export default function ringholdDriver(options: RingholdDriverOptions) {
     throw new TypeError("The driver ringhold needs a cache, or the url of one");
   let opened: Promise<Cache> | undefined;
   const open = (): Promise<Cache> => {
-    opened ??=
-      options.cache === undefined
-        ? connect(url!, { lazy: true, ...options.connect })
-        : Promise.resolve(options.cache);
+    if (options.cache !== undefined) return Promise.resolve(options.cache);
+    opened ??= connect(url!, { lazy: true, ...options.connect }).catch((error: unknown) => {
+      // The next call connects again.
+      opened = undefined;
+      throw error;
+    });
     return opened;
   };
-  const items = async (below = ""): Promise<Cache> => {
+  const items = async (): Promise<LibraryStore> => {
     const cache = await open();
-    const prefix = asPrefix(base) + asPrefix(below);
-    return prefix === "" ? cache : cache.view(prefix);
+    return new LibraryStore(base === "" ? cache : cache.view(asPrefix(base)));
   };
   const ttlOf = (...given: readonly (ItemOptions | undefined)[]): number | undefined => {
     const seconds = given.find((one) => one?.ttl !== undefined)?.ttl ?? options.ttl;
     return seconds ? seconds * 1000 : undefined;
   };
   const getItem = async (key: string) => (await (await items()).get<string>(key)) ?? null;
+  const getItemRaw = async (key: string): Promise<unknown> =>
+    asBuffer(await (await items()).get(key)) ?? null;
   const setItem = async (key: string, value: unknown, given?: ItemOptions): Promise<void> => {
-    await (await items()).set(key, value, { ttl: ttlOf(given) });
+    await (await items()).set({ key, value, ttl: ttlOf(given) });
   };
 
   return {
@@ -68,7 +73,7 @@ export default function ringholdDriver(options: RingholdDriverOptions) {
     getInstance: open,
     hasItem: async (key: string) => (await items()).has(key),
     getItem,
-    getItemRaw: getItem as (key: string) => Promise<unknown>,
+    getItemRaw,
     getItems: async (wanted: readonly { readonly key: string }[]) => {
       const values = await (await items()).getMany<string>(wanted.map(({ key }) => key));
       return wanted.map(({ key }, index) => ({ key, value: values[index] ?? null }));
@@ -86,15 +91,11 @@ export default function ringholdDriver(options: RingholdDriverOptions) {
     removeItem: async (key: string): Promise<void> => {
       await (await items()).delete(key);
     },
-    getKeys: async (below: string) => {
-      const keys: string[] = [];
-      for await (const key of (await items()).keys({ prefix: asPrefix(below) })) keys.push(key);
-      return keys;
-    },
-    clear: async (below: string) => (await items(below)).clear(),
+    getKeys: async (below: string) => (await items()).keys(asPrefix(below)),
+    clear: async (below: string) => (await items()).clear(asPrefix(below)),
     /** Closes what it has opened itself. */
     dispose: async (): Promise<void> => {
-      if (options.cache === undefined) await (await opened)?.close();
+      await (await opened)?.close();
     },
   };
 }

@@ -7,6 +7,7 @@ import { registerCacheDriverTestSuite } from "bentocache/test_suite";
 import { connect } from "ringhold";
 import { ringholdDriver } from "ringhold/bentocache";
 import { afterAll, afterEach, assert, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { AWKWARD_KEYS } from "./support.mjs";
 
 const cache = await connect(process.env.RINGHOLD_URL);
 afterAll(() => cache.close());
@@ -42,6 +43,40 @@ describe("bentocache", () => {
     expect(Math.round((expiresAt - Date.now()) / 1000)).toBe(60);
     await one.deleteByTag({ tags: ["numbers"] });
     expect(await read(two)).toEqual({ n: 2 });
+  });
+
+  test("keeps a value with a ttl of 0, and drops one whose ttl has passed", async () => {
+    const bento = newBento();
+    await bento.set({ key: "passed", value: "old" });
+
+    await bento.set({ key: "zero", value: "kept", ttl: 0 });
+    await bento.set({ key: "passed", value: "new", ttl: -1 });
+
+    expect(await bento.get({ key: "zero" })).toBe("kept");
+    expect(await cache.getEntry("bentocache:zero")).not.toHaveProperty("expiresAt");
+    expect(await cache.has("bentocache:passed")).toBe(false);
+  });
+
+  test("takes keys that the cluster would refuse", async () => {
+    const bento = newBento();
+
+    for (const [value, key] of AWKWARD_KEYS.entries()) await bento.set({ key, value });
+
+    for (const [value, key] of AWKWARD_KEYS.entries()) expect(await bento.get({ key })).toBe(value);
+    const driver = ringholdDriver({}).factory({ cache, prefix: "bentocache" });
+    expect(JSON.parse(await driver.pull(AWKWARD_KEYS[1])).value).toBe(1);
+    await bento.deleteMany({ keys: AWKWARD_KEYS });
+    for (const key of AWKWARD_KEYS) expect(await bento.has({ key })).toBe(false);
+  });
+
+  test.each([5, 200, 2000])("clears a namespace of %i characters, and no other", async (length) => {
+    const [one, two] = ["1", "2"].map((end) => newBento().namespace("n".repeat(length) + end));
+    const keys = ["short", "k".repeat(2000)];
+    for (const key of keys) for (const namespace of [one, two]) await namespace.set({ key, value: 1 });
+
+    await one.clear();
+
+    for (const key of keys) expect([await one.get({ key }), await two.get({ key })]).toEqual([undefined, 1]);
   });
 
   test("tells its instances of changes through a node's Redis port", async () => {

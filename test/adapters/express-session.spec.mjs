@@ -6,10 +6,15 @@ import fastifyCookie from "@fastify/cookie";
 import fastifySession from "@fastify/session";
 import express from "express";
 import session from "express-session";
-import Fastify from "fastify";
 import { connect } from "ringhold";
 import { RingholdStore } from "ringhold/express-session";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { AWKWARD_KEYS, isPrevious } from "./support.mjs";
+
+// @fastify/session 10 is for Fastify 4, while @fastify/rate-limit 10 beside it needs Fastify 5.
+const { default: Fastify } = await import(
+  isPrevious ? "./previous/node_modules/fastify4/fastify.js" : "fastify"
+);
 
 const secret = "a secret of at least thirty-two characters";
 const undo = [];
@@ -23,9 +28,9 @@ async function newStore(options) {
   return new RingholdStore({ cache, ...options });
 }
 
-async function startExpress() {
+async function startExpress(options) {
   const app = express();
-  const store = await newStore();
+  const store = await newStore(options);
   app.use(session({ store, secret, resave: false, saveUninitialized: false, cookie: { maxAge: 60_000 } }));
   app.get("/visit", (request, response) => {
     request.session.visits = (request.session.visits ?? 0) + 1;
@@ -42,11 +47,11 @@ async function startExpress() {
   return `http://127.0.0.1:${server.address().port}`;
 }
 
-async function startFastify() {
+async function startFastify(options) {
   const app = Fastify();
   await app.register(fastifyCookie);
   await app.register(fastifySession, {
-    store: await newStore({ prefix: "fastify:" }),
+    store: await newStore({ prefix: "fastify:", ...options }),
     ...{ secret, saveUninitialized: false, cookie: { secure: false, maxAge: 60_000 } },
   });
   app.get("/visit", (request) => {
@@ -91,6 +96,20 @@ describe.each([
     expect(await bob(`${one}/look`)).toBe(0);
     await ada(`${two}/leave`);
     expect(await ada(`${one}/look`)).toBe(0);
+  });
+
+  test.each([true, undefined])("are pinned as the option %s says, also after a touch", async (pinned) => {
+    const prefix = `${kind}-${pinned}:`;
+    const server = await start({ prefix, pinned });
+    const cache = await connect(process.env.RINGHOLD_URL);
+    undo.push(() => cache.close());
+    const ada = newBrowser();
+
+    await ada(`${server}/visit`);
+    await ada(`${server}/look`);
+
+    const { value: key } = await cache.keys({ prefix }).next();
+    expect((await cache.getEntry(key, { read: "quorum" })).pinned).toBe(pinned);
   });
 
   test.runIf(kind === "Express")("begin anew", async () => {
@@ -149,6 +168,21 @@ describe("RingholdStore", () => {
     await call("clear");
     expect(await call("all")).toEqual([]);
     expect(await cache.get("other")).toBe(1);
+  });
+
+  test("takes ids that the cluster would refuse as keys", async () => {
+    await call("clear");
+
+    for (const [user, id] of AWKWARD_KEYS.entries()) await call("set", id, { cookie: later(60_000), user });
+
+    expect((await call("ids")).sort()).toEqual(AWKWARD_KEYS.toSorted());
+    for (const { id, user } of await call("all")) expect(id).toBe(AWKWARD_KEYS[user]);
+    for (const [user, id] of AWKWARD_KEYS.entries()) {
+      expect(await call("touch", id, { cookie: later(120_000) })).toBe(true);
+      expect(await call("get", id)).toMatchObject({ user });
+      await call("destroy", id);
+    }
+    expect(await call("length")).toBe(0);
   });
 
   test("reports what goes wrong", async () => {

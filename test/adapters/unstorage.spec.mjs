@@ -1,9 +1,10 @@
 // What unstorage asks of its own drivers (their suite is not published), and what is ours: times, parts, URLs.
 
-import { connect } from "ringhold";
+import { connect, startNode } from "ringhold";
 import ringholdDriver from "ringhold/unstorage";
 import { createStorage, restoreSnapshot, snapshot } from "unstorage";
-import { afterAll, beforeEach, describe, expect, test } from "vitest";
+import { afterAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { AWKWARD_KEYS } from "./support.mjs";
 
 const url = process.env.RINGHOLD_URL;
 const cache = await connect(url);
@@ -60,6 +61,35 @@ describe.each([
     expect([...(await storage.getItemRaw("raw"))]).toEqual([1, 2, 255]);
   });
 
+  test("returns raw bytes as a Buffer", async () => {
+    await storage.setItemRaw("raw", Buffer.from("hi"));
+
+    expect(await storage.getItemRaw("raw")).toStrictEqual(Buffer.from("hi"));
+    expect(await storage.getItemRaw("none")).toBeNull();
+  });
+
+  test("takes keys that the cluster would refuse, and lists them as they were written", async () => {
+    const deep = "d".repeat(200);
+    const keys = AWKWARD_KEYS.map((key) => `${deep}:${key}`);
+    await storage.setItems(keys.map((key, value) => ({ key, value })));
+    await storage.setItemRaw(`${deep}s:${AWKWARD_KEYS[1]}`, Buffer.from("hi"));
+
+    expect(await storage.getItems(keys)).toEqual(keys.map((key, value) => ({ key, value })));
+    expect((await driver.getKeys(deep)).sort()).toEqual(keys.toSorted());
+    await driver.clear(deep);
+    expect(await storage.getKeys()).toEqual([`${deep}s:${AWKWARD_KEYS[1]}`]);
+    expect(await storage.getItemRaw(`${deep}s:${AWKWARD_KEYS[1]}`)).toStrictEqual(Buffer.from("hi"));
+  });
+
+  test("keeps an item with a ttl of 0, and drops one whose ttl has passed", async () => {
+    await storage.setItem("passed", "old");
+
+    await storage.setItem("zero", "kept", { ttl: 0 });
+    await storage.setItem("passed", "new", { ttl: -1 });
+
+    expect(await storage.getKeys()).toEqual(["zero"]);
+  });
+
   test("takes many at once", async () => {
     await storage.setItems([
       { key: "t:1", value: "one" },
@@ -83,4 +113,18 @@ describe.each([
 
 test("The driver says what it needs", () => {
   expect(() => ringholdDriver({})).toThrow("needs a cache, or the url of one");
+});
+
+test("The driver connects again after its first attempt has failed", async () => {
+  const secret = "the secret of this one node";
+  const node = await startNode({ listen: "127.0.0.1:0", secret });
+  onTestFinished(() => node.stop());
+  let known = "not the secret of this node";
+  const driver = ringholdDriver({ url: node.url, connect: { lazy: false, secret: () => known } });
+  onTestFinished(() => driver.dispose());
+  await expect(driver.getItem("a")).rejects.toMatchObject({ code: "ERR_UNAUTHORIZED" });
+
+  known = secret;
+
+  expect(await driver.getItem("a")).toBeNull();
 });
