@@ -1,10 +1,21 @@
-// A store for Keyv, and so for cache-manager, NestJS, cacheable, got and whatever else takes one.
+// A store for Keyv 5 and 6, and so for cache-manager, NestJS, cacheable, got and whatever else takes one.
+//
+// The two versions call the same methods with different meanings:
+//
+//                        Keyv 5                    Keyv 6
+//   keys, both ways      begin with the namespace  come without it
+//   default namespace    "keyv"                    none
+//   deleteMany returns   one boolean               a boolean for each key
+//
+// An entry has the same name in the cluster with both, so an application keeps its entries when it upgrades.
 
 import { EventEmitter } from "node:events";
 import type { Cache } from "../index.ts";
+import { isView } from "./internal/key-names.ts";
+import { LibraryStore } from "./internal/library-store.ts";
 
-/** Values that the iterator reads at a time. */
-const PAGE = 100;
+/** Single-key calls that one bulk call has in flight. The others wait, and so get a timeout of their own. */
+const CALLS_MAX = 100;
 
 /** What Keyv stores in one step. */
 export interface KeyvRingholdEntry {
@@ -15,7 +26,8 @@ export interface KeyvRingholdEntry {
 }
 
 /**
- * A store for `new Keyv({ store })`. Takes the cache, or a view of it for a part of the keys.
+ * A store for `new Keyv({ store })`. Takes the cache, or a view of it for a part of the keys. Each Keyv needs
+ * a store of its own.
  *
  * @example
  * ```ts
@@ -24,79 +36,104 @@ export interface KeyvRingholdEntry {
  * ```
  */
 export class KeyvRinghold extends EventEmitter {
-  /** Keyv looks here whether it may use `iterator`, and knows stores by these names only. */
+  /** Keyv 5 looks here whether it may use `iterator`, and knows stores by these names only. */
   readonly opts = { dialect: "redis", url: "" };
-  /** Keyv's own; it sets it. */
+  /** Set by Keyv. */
   namespace: string | undefined;
-  readonly #cache: Cache;
+  readonly #store: LibraryStore;
+  readonly #isView: boolean;
+  #isKeyv6 = false;
 
   constructor(cache: Cache) {
     super();
-    this.#cache = cache;
+    this.#store = new LibraryStore(cache);
+    this.#isView = isView(cache);
   }
 
-  get<Value>(key: string): Promise<Value | undefined> {
-    return this.#cache.get<Value>(this.#nameOf(key));
+  /**
+   * Keyv does not pass its version, but only Keyv 6 reads this property when it is given a store. Declaring
+   * no capabilities makes it pass a relative ttl, as Keyv 5 does.
+   */
+  get capabilities(): undefined {
+    this.#isKeyv6 = true;
+    return undefined;
   }
 
-  getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {
-    return this.#cache.getMany<Value>(keys.map((key) => this.#nameOf(key)));
+  // Keyv 6 recognises a store by its `async` methods, and probes any other kind with a call.
+
+  async get<Value>(key: string): Promise<Value | undefined> {
+    return this.#store.get<Value>(this.#fullKey(key));
   }
 
-  set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    return this.#cache.set(this.#nameOf(key), value, { ttl });
+  async getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {
+    return this.#store.getMany<Value>(keys.map((key) => this.#fullKey(key)));
   }
 
-  setMany(entries: KeyvRingholdEntry[]): Promise<void> {
-    return this.#cache.setMany(
-      entries.map(({ key, value, ttl }) => ({ key: this.#nameOf(key), value, ttl })),
-    );
+  async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
+    await this.#store.set({ key: this.#fullKey(key), value, ttl });
+    return true;
   }
 
-  delete(key: string): Promise<boolean> {
-    return this.#cache.delete(this.#nameOf(key));
+  /** Returns `true` for each entry. Keyv 5 declares no result, but hands it to its caller as this list. */
+  setMany(entries: KeyvRingholdEntry[]): Promise<void>;
+  setMany(entries: KeyvRingholdEntry[]): Promise<boolean[]>;
+  async setMany(entries: KeyvRingholdEntry[]): Promise<unknown> {
+    await this.#store.setMany(entries.map((entry) => ({ ...entry, key: this.#fullKey(entry.key) })));
+    return entries.map(() => true);
   }
 
-  /** Returns whether any of them existed. */
-  async deleteMany(keys: string[]): Promise<boolean> {
-    return (await this.#cache.deleteMany(keys.map((key) => this.#nameOf(key)))) > 0;
+  async delete(key: string): Promise<boolean> {
+    return this.#store.delete(this.#fullKey(key));
   }
 
-  has(key: string): Promise<boolean> {
-    return this.#cache.has(this.#nameOf(key));
+  /** Returns to Keyv 5 whether any key existed, and to Keyv 6 whether each did. */
+  deleteMany(keys: string[]): Promise<boolean>;
+  deleteMany(keys: string[]): Promise<boolean[]>;
+  async deleteMany(keys: string[]): Promise<boolean | boolean[]> {
+    if (this.#isKeyv6) return forEachKey(keys, (key) => this.delete(key));
+    return (await this.#store.deleteMany(keys.map((key) => this.#fullKey(key)))) > 0;
   }
 
-  hasMany(keys: string[]): Promise<boolean[]> {
-    return Promise.all(keys.map((key) => this.has(key)));
+  async has(key: string): Promise<boolean> {
+    return this.#store.has(this.#fullKey(key));
   }
 
-  /** Clears the namespace; without one, all that it was given. */
-  clear(): Promise<void> {
-    return (this.#prefix() === "" ? this.#cache : this.#cache.view(this.#prefix())).clear();
+  async hasMany(keys: string[]): Promise<boolean[]> {
+    return forEachKey(keys, (key) => this.has(key));
+  }
+
+  /** Clears the namespace. */
+  async clear(): Promise<void> {
+    await this.#store.clear(this.#prefix());
   }
 
   async *iterator<Value>(): AsyncGenerator<[key: string, value: Value], void> {
-    let names: string[] = [];
-    for await (const name of this.#cache.keys({ prefix: this.#prefix() })) {
-      if (names.push(name) < PAGE) continue;
-      yield* await this.#entriesOf<Value>(names);
-      names = [];
+    const prefix = this.#prefix();
+    for await (const [key, value] of this.#store.entries<Value>(prefix)) {
+      yield [this.#isKeyv6 ? key.slice(prefix.length) : key, value];
     }
-    yield* await this.#entriesOf<Value>(names);
-  }
-
-  /** Without those that have gone meanwhile. */
-  async #entriesOf<Value>(names: readonly string[]): Promise<[key: string, value: Value][]> {
-    const values = await this.#cache.getMany<Value>(names);
-    return values.flatMap((value, index) => (value === undefined ? [] : [[names[index]!, value]]));
   }
 
   #prefix(): string {
-    return this.namespace ? `${this.namespace}:` : "";
+    if (this.namespace) return `${this.namespace}:`;
+    // Without a prefix of some kind, a plain `new Keyv({ store }).clear()` would empty the cluster.
+    return this.#isKeyv6 && !this.#isView ? "keyv:" : "";
   }
 
-  /** Keyv has put the namespace before a key already, unless it was told not to. */
-  #nameOf(key: string): string {
-    return key.startsWith(this.#prefix()) ? key : this.#prefix() + key;
+  #fullKey(key: string): string {
+    const prefix = this.#prefix();
+    // Keyv 5 has added the namespace, unless `useKeyPrefix` is off.
+    return !this.#isKeyv6 && key.startsWith(prefix) ? key : prefix + key;
   }
+}
+
+async function forEachKey(
+  keys: readonly string[],
+  call: (key: string) => Promise<boolean>,
+): Promise<boolean[]> {
+  const results: boolean[] = [];
+  for (let start = 0; start < keys.length; start += CALLS_MAX) {
+    results.push(...(await Promise.all(keys.slice(start, start + CALLS_MAX).map(call))));
+  }
+  return results;
 }
