@@ -5,36 +5,10 @@
 // through.
 
 import type { Cache } from "../index.ts";
+import { Counters, msLeft, type Window } from "./internal/counters.ts";
 
-interface Window {
-  readonly count: number;
-  /** 0 when it never ends. */
-  readonly endsAt: number;
-}
-
-/** Counts a call, and starts a window with it where there is none. @param windowMs 0 for one without end */
-async function countIn(cache: Cache, key: string, by: number, windowMs: number): Promise<Window> {
-  const ttl = windowMs > 0 ? windowMs : Number.POSITIVE_INFINITY;
-  // Both travel together. The entry may be read before the call is counted, and then be that of no window
-  // yet.
-  const [count, entry] = await Promise.all([cache.increment(key, by, { ttl }), cache.getEntry<number>(key)]);
-  const isNew = entry === undefined || (entry.expiresAt ?? Number.POSITIVE_INFINITY) <= Date.now();
-  const endsAt = isNew ? newEnd(windowMs) : (entry.expiresAt ?? 0);
-  return { count, endsAt };
-}
-
-async function windowAt(cache: Cache, key: string): Promise<Window | undefined> {
-  const entry = await cache.getEntry<number>(key);
-  return entry === undefined ? undefined : { count: entry.value, endsAt: entry.expiresAt ?? 0 };
-}
-
-function newEnd(windowMs: number): number {
-  return windowMs > 0 ? Date.now() + windowMs : 0;
-}
-
-function msLeft({ endsAt }: Window): number {
-  return Math.max(0, endsAt - Date.now());
-}
+/** To the libraries for Express and Fastify, a window of 0 ms ends at once; to `Counters` it never does. */
+const WINDOW_MS_MIN = 1;
 
 // ---- express-rate-limit
 
@@ -62,40 +36,40 @@ export class RateLimitStore {
   /** Says to express-rate-limit that other processes count too. */
   readonly localKeys = false;
   readonly prefix: string;
-  readonly #windows: Cache;
+  readonly #view: Cache;
+  readonly #counters: Counters;
   #windowMs = 60_000;
 
   constructor({ cache, prefix = "rl:" }: RateLimitStoreOptions) {
     this.prefix = prefix;
-    this.#windows = cache.view(prefix);
+    this.#view = cache.view(prefix);
+    this.#counters = new Counters(this.#view);
   }
 
   init({ windowMs }: { readonly windowMs: number }): void {
-    this.#windowMs = windowMs;
+    this.#windowMs = Math.max(WINDOW_MS_MIN, windowMs);
   }
 
   async get(key: string): Promise<RateLimitInfo | undefined> {
-    const window = await windowAt(this.#windows, key);
+    const window = await this.#counters.read(key);
     return window && infoOf(window);
   }
 
   async increment(key: string): Promise<RateLimitInfo> {
-    return infoOf(await countIn(this.#windows, key, 1, this.#windowMs));
+    return infoOf(await this.#counters.add(key, { by: 1, windowMs: this.#windowMs }));
   }
 
   /** Takes a call back that shall not count. */
   async decrement(key: string): Promise<void> {
-    const count = await this.#windows.increment(key, -1, { ttl: this.#windowMs });
-    // Its window has ended meanwhile: the next one owes it nothing.
-    if (count < 0) await this.#windows.increment(key, 1, { ttl: this.#windowMs });
+    await this.#counters.refund(key, this.#windowMs);
   }
 
   async resetKey(key: string): Promise<void> {
-    await this.#windows.delete(key);
+    await this.#counters.delete(key);
   }
 
   resetAll(): Promise<void> {
-    return this.#windows.clear();
+    return this.#view.clear();
   }
 }
 
@@ -104,6 +78,15 @@ function infoOf({ count, endsAt }: Window): RateLimitInfo {
 }
 
 // ---- @fastify/rate-limit
+
+export interface FastifyStoreOptions {
+  /**
+   * What the keys begin with. Applications that share a cluster need one each. The library does not pass its
+   * `nameSpace` option to a custom store.
+   * @default "fastify-rate-limit-"
+   */
+  readonly prefix?: string | undefined;
+}
 
 /** What @fastify/rate-limit gives a store: the options of all routes, or of one. */
 export interface FastifyLimitOptions {
@@ -123,36 +106,46 @@ type Counted = (error: Error | null, result?: { current: number; ttl: number }) 
  * await app.register(rateLimit, { max: 100, timeWindow: "1 minute", store: fastifyStore(cache) });
  * ```
  */
-export function fastifyStore(cache: Cache): new (options: FastifyLimitOptions) => FastifyStore {
+export function fastifyStore(
+  cache: Cache,
+  { prefix }: FastifyStoreOptions = {},
+): new (
+  options: FastifyLimitOptions,
+) => FastifyStore {
   return class extends FastifyStore {
     constructor(options: FastifyLimitOptions) {
-      super(cache, options, options.nameSpace ?? "fastify-rate-limit-");
+      super(cache, options, prefix ?? options.nameSpace ?? "fastify-rate-limit-");
     }
   };
 }
 
 class FastifyStore {
   readonly #cache: Cache;
+  readonly #counters: Counters;
   readonly #options: FastifyLimitOptions;
   readonly #prefix: string;
 
   constructor(cache: Cache, options: FastifyLimitOptions, prefix: string) {
     this.#cache = cache;
+    this.#counters = new Counters(cache);
     this.#options = options;
     this.#prefix = prefix;
   }
 
-  incr(key: string, done: Counted, timeWindow: number, max: number): void {
-    this.#count(this.#prefix + key, timeWindow, max).then((result) => done(null, result), done);
+  /** Version 10 passes the last two arguments, but its types leave them out: hence the library's defaults. */
+  incr(key: string, done: Counted, timeWindow = 60_000, max = 1000): void {
+    const windowMs = Math.max(WINDOW_MS_MIN, timeWindow);
+    this.#count(this.#prefix + key, windowMs, max).then((result) => done(null, result), done);
   }
 
   /** As `incr`, and counts nothing. */
   read(key: string, done: Counted): void {
-    const result = windowAt(this.#cache, this.#prefix + key);
-    result.then(
-      (window) => done(null, { current: window?.count ?? 0, ttl: window ? msLeft(window) : 0 }),
-      done,
-    );
+    report(this.#counters.read(this.#prefix + key), done);
+  }
+
+  /** Takes one call back, for `refund: true`. */
+  decr(key: string, done: Counted, timeWindow: number): void {
+    report(this.#counters.refund(this.#prefix + key, Math.max(WINDOW_MS_MIN, timeWindow)), done);
   }
 
   /** The store of one route. The library's types tell of other options than it gives. */
@@ -163,9 +156,9 @@ class FastifyStore {
   }
 
   async #count(key: string, timeWindow: number, max: number): Promise<{ current: number; ttl: number }> {
-    const window = await countIn(this.#cache, key, 1, timeWindow);
+    const window = await this.#counters.add(key, { by: 1, windowMs: timeWindow });
     const ttl = this.#penaltyMs(window.count - max, timeWindow);
-    if (ttl > 0) await this.#cache.touch(key, ttl);
+    if (ttl > 0) await this.#counters.extend(key, ttl);
     return { current: window.count, ttl: ttl || msLeft(window) };
   }
 
@@ -175,6 +168,13 @@ class FastifyStore {
     if (this.#options.continueExceeding) return timeWindow;
     return this.#options.exponentialBackoff ? Math.min(timeWindow * 2 ** (beyond - 1), PENALTY_MS_MAX) : 0;
   }
+}
+
+function report(result: Promise<Window | undefined>, done: Counted): void {
+  result.then(
+    (window) => done(null, { current: window?.count ?? 0, ttl: window ? msLeft(window) : 0 }),
+    done,
+  );
 }
 
 /** A year: it doubles with each call. */
@@ -215,11 +215,11 @@ export function flexibleLimiter<Options extends { readonly storeClient: unknown 
   // What all of its stores extend is not exported.
   const Store = Object.getPrototypeOf(library.RateLimiterRedis) as StoreBase;
   class RateLimiterRinghold extends Store {
-    readonly #cache: Cache;
+    readonly #counters: Counters;
 
     constructor(options: Options) {
       super(options);
-      this.#cache = options.storeClient as Cache;
+      this.#counters = new Counters(options.storeClient as Cache);
     }
 
     _getRateLimiterRes(_key: string, changed: number, window: Window): object {
@@ -228,18 +228,17 @@ export function flexibleLimiter<Options extends { readonly storeClient: unknown 
       return new library.RateLimiterRes(remaining, ms, window.count, window.count === changed);
     }
 
-    async _upsert(key: string, points: number, windowMs: number, isForced: boolean): Promise<Window> {
-      if (!isForced) return countIn(this.#cache, key, points, windowMs);
-      await this.#cache.set(key, points, { ttl: windowMs > 0 ? windowMs : Number.POSITIVE_INFINITY });
-      return { count: points, endsAt: newEnd(windowMs) };
+    _upsert(key: string, points: number, windowMs: number, isForced: boolean): Promise<Window> {
+      if (isForced) return this.#counters.set(key, { count: points, windowMs });
+      return this.#counters.add(key, { by: points, windowMs });
     }
 
     async _get(key: string): Promise<Window | null> {
-      return (await windowAt(this.#cache, key)) ?? null;
+      return (await this.#counters.read(key)) ?? null;
     }
 
     _delete(key: string): Promise<boolean> {
-      return this.#cache.delete(key);
+      return this.#counters.delete(key);
     }
   }
   return RateLimiterRinghold as unknown as new (

@@ -9,6 +9,7 @@ import * as flexible from "rate-limiter-flexible";
 import { connect } from "ringhold";
 import { fastifyStore, flexibleLimiter, RateLimitStore } from "ringhold/rate-limit";
 import { afterAll, describe, expect, test, vi } from "vitest";
+import { AWKWARD_KEYS, isPrevious } from "./support.mjs";
 
 const caches = await Promise.all([1, 2].map(() => connect(process.env.RINGHOLD_URL)));
 const undo = [];
@@ -66,23 +67,140 @@ test("Fastify's routes have limits of their own", async () => {
   expect(statuses).toEqual([200, 200, 429]);
 });
 
+/** An application with a limit of one call, and a function that makes a call. */
+async function newFastify(prefix, options) {
+  const app = Fastify();
+  undo.push(() => app.close());
+  const store = fastifyStore(caches[0], { prefix });
+  await app.register(fastifyRateLimit, { max: 1, timeWindow: 100_000, store, ...options });
+  app.get("/", () => "hello");
+  app.get("/own", { config: { rateLimit: { max: 1 } } }, () => "hello");
+  const limit = app.createRateLimit();
+  for (const [path, call] of [
+    ["/refund", { refund: true }],
+    ["/peek", { increment: false }],
+  ]) {
+    app.get(path, { config: { rateLimit: false } }, (request) => limit(request, call));
+  }
+  return (path = "/") => app.inject(path);
+}
+
+test.each(["/", "/own"])("Fastify applications count %s apart when their prefixes differ", async (path) => {
+  const [shop, blog] = [await newFastify("shop:"), await newFastify("blog:")];
+
+  const responses = [await shop(path), await blog(path), await shop(path), await blog(path)];
+
+  expect(responses.map(({ statusCode }) => statusCode)).toEqual([200, 200, 429, 429]);
+});
+
+test("Fastify's counters have the names of its Redis store when no prefix is given", async () => {
+  await (await newFastify(undefined))();
+
+  expect(await caches[0].get("fastify-rate-limit-127.0.0.1")).toBe(1);
+});
+
+test("A Fastify store that the application constructs itself takes a nameSpace", async () => {
+  const store = new (fastifyStore(caches[0]))({ nameSpace: "direct:" });
+
+  await new Promise((done) => store.incr("one", done, 60_000, 1));
+
+  expect(await caches[0].get("direct:one")).toBe(1);
+});
+
 test.each([
-  [{ continueExceeding: true }, [1000, 1000, 1000, 1000]],
-  [{ exponentialBackoff: true }, [1000, 1000, 2000, 4000]],
+  [{ continueExceeding: true }, [10, 10, 10, 10]],
+  [{ exponentialBackoff: true }, [10, 10, 20, 40]],
 ])("Fastify's %o locks out for longer", async (options, expected) => {
-  const store = new (fastifyStore(caches[0]))({ nameSpace: `${Object.keys(options)}:`, ...options });
-  const call = (name) =>
-    new Promise((resolve, reject) => {
-      store[name]("one", (error, result) => (error ? reject(error) : resolve(result)), 100_000, 1);
-    });
-  expect(await call("read")).toEqual({ current: 0, ttl: 0 });
+  const prefix = `${Object.keys(options)}:`;
+  const call = await newFastify(prefix, options);
 
   const seen = [];
-  for (const _ of expected) seen.push(Math.round((await call("incr")).ttl / 100));
+  for (const _ of expected) seen.push(Math.round((await call()).headers["x-ratelimit-reset"] / 10));
 
   expect(seen).toEqual(expected);
-  const { current, ttl } = await call("read");
-  expect([current, Math.round(ttl / 1000)]).toEqual([4, expected.at(-1) / 10]);
+  const { value, expiresAt } = await caches[0].getEntry(`${prefix}127.0.0.1`);
+  expect([value, Math.round((expiresAt - Date.now()) / 10_000)]).toEqual([4, expected.at(-1)]);
+});
+
+describe.skipIf(isPrevious)("@fastify/rate-limit 11", () => {
+  test("reads a window without counting", async () => {
+    const call = await newFastify("peek:");
+    expect((await call("/peek")).json()).toMatchObject({ remaining: 1, ttl: 0 });
+
+    expect((await call()).statusCode).toBe(200);
+
+    const { remaining, ttl } = (await call("/peek")).json();
+    expect([remaining, Math.round(ttl / 10_000)]).toEqual([0, 10]);
+  });
+
+  test("refunds a call, and leaves the end of its window", async () => {
+    const call = await newFastify("refund:");
+    await call();
+    const { expiresAt } = await caches[0].getEntry("refund:127.0.0.1");
+
+    expect((await call("/refund")).json()).toMatchObject({ remaining: 1, isExceeded: false });
+
+    expect(await caches[0].getEntry("refund:127.0.0.1")).toMatchObject({ value: 0, expiresAt });
+    expect([(await call()).statusCode, (await call()).statusCode]).toEqual([200, 429]);
+  });
+
+  test("refunds no more than was counted, and starts no window", async () => {
+    const call = await newFastify("surplus:");
+    expect((await call("/refund")).json()).toMatchObject({ remaining: 1, ttl: 0 });
+    expect(await caches[0].has("surplus:127.0.0.1")).toBe(false);
+    await call();
+
+    const refunds = await Promise.all(Array.from({ length: 10 }, () => call("/refund")));
+
+    expect(refunds.map((response) => response.json().remaining)).toEqual(Array(10).fill(1));
+    expect(await caches[0].get("surplus:127.0.0.1")).toBe(0);
+  });
+});
+
+describe.each([
+  [
+    "express-rate-limit",
+    async (key, windowMs) => {
+      const store = new RateLimitStore({ cache: caches[0], prefix: `any-express-${windowMs}:` });
+      store.init({ windowMs });
+      return (await store.increment(key)).totalHits;
+    },
+  ],
+  [
+    "@fastify/rate-limit",
+    async (key, timeWindow) => {
+      const call = await newFastify(`any-fastify-${timeWindow}:`, {
+        max: 1000,
+        timeWindow,
+        keyGenerator: () => key,
+      });
+      return 1000 - (await call()).headers["x-ratelimit-remaining"];
+    },
+  ],
+  [
+    "rate-limiter-flexible",
+    async (key, windowMs) => {
+      const options = { storeClient: caches[0], points: 1000, duration: windowMs / 1000, keyPrefix: "" };
+      return (await new (flexibleLimiter(flexible))(options).consume(key)).consumedPoints;
+    },
+  ],
+])("The counters of %s", (library, count) => {
+  test("take keys that the cluster would refuse, and numbers", async () => {
+    for (const key of [...AWKWARD_KEYS, "", 42]) {
+      expect([await count(key, 60_000), await count(key, 60_000)]).toEqual([1, 2]);
+    }
+  });
+
+  test("take a window beyond the cluster's longest ttl", async () => {
+    expect([await count("ever", 2 ** 50), await count("ever", 2 ** 50)]).toEqual([1, 2]);
+  });
+
+  // To rate-limiter-flexible, a duration of 0 is a window without end.
+  test.skipIf(library === "rate-limiter-flexible")("do not add up in a window of 0 ms", async () => {
+    await count("none", 0);
+
+    await vi.waitFor(async () => expect(await count("none", 0)).toBe(1));
+  });
 });
 
 describe("RateLimitStore", () => {
@@ -106,6 +224,7 @@ describe("RateLimitStore", () => {
 
   test("owes nothing to a window for what was taken back after the last one", async () => {
     await store.decrement("late");
+    expect(await store.get("late")).toBeUndefined();
     expect((await store.increment("late")).totalHits).toBe(1);
   });
 

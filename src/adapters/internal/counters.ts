@@ -1,0 +1,89 @@
+// Fixed-window counters for the rate limiters: a window begins with its first call, and ends with its entry.
+
+import type { Cache } from "../../index.ts";
+import { nameOf } from "./key-names.ts";
+import { boundedTtl } from "./ttl.ts";
+
+export interface Window {
+  readonly count: number;
+  /** Milliseconds since 1970; 0 when it never ends. */
+  readonly endsAt: number;
+}
+
+/** The key generator of an application may return a user's number. */
+type Key = string | number;
+
+/** Counters by keys of any length. A `windowMs` of 0 is a window without end. */
+export class Counters {
+  readonly #cache: Cache;
+
+  constructor(cache: Cache) {
+    this.#cache = cache;
+  }
+
+  /** Adds to the count, and starts a window where there is none. */
+  async add(key: Key, { by, windowMs }: { readonly by: number; readonly windowMs: number }): Promise<Window> {
+    const name = this.#nameOf(key);
+    // Both travel together. The entry may be read before the call is counted, and then be that of no window
+    // yet.
+    const [count, entry] = await Promise.all([
+      this.#cache.increment(name, by, { ttl: ttlOf(windowMs) }),
+      this.#cache.getEntry<number>(name),
+    ]);
+    const isNew = entry === undefined || (entry.expiresAt ?? Number.POSITIVE_INFINITY) <= Date.now();
+    return { count, endsAt: isNew ? newEnd(windowMs) : (entry.expiresAt ?? 0) };
+  }
+
+  /** Starts a new window with this count. */
+  async set(
+    key: Key,
+    { count, windowMs }: { readonly count: number; readonly windowMs: number },
+  ): Promise<Window> {
+    await this.#cache.set(this.#nameOf(key), count, { ttl: ttlOf(windowMs) });
+    return { count, endsAt: newEnd(windowMs) };
+  }
+
+  /** Returns the current window, `undefined` for none. Bypasses the near cache: other processes count too. */
+  async read(key: Key): Promise<Window | undefined> {
+    const entry = await this.#cache.getEntry<number>(this.#nameOf(key), { near: false });
+    return entry === undefined ? undefined : { count: entry.value, endsAt: entry.expiresAt ?? 0 };
+  }
+
+  /** Takes one call back. Does nothing without a window, or at a count of 0. */
+  async refund(key: Key, windowMs: number): Promise<Window | undefined> {
+    const window = await this.read(key);
+    if (window === undefined || window.count <= 0) return window;
+    const name = this.#nameOf(key);
+    const options = { ttl: ttlOf(windowMs) };
+    const count = await this.#cache.increment(name, -1, options);
+    // Since the read, the window has ended or another refund has taken the last call.
+    if (count < 0) await this.#cache.increment(name, 1, options);
+    return { ...window, count: Math.max(0, count) };
+  }
+
+  /** Makes the current window end `windowMs` from now. */
+  async extend(key: Key, windowMs: number): Promise<void> {
+    await this.#cache.touch(this.#nameOf(key), ttlOf(windowMs));
+  }
+
+  delete(key: Key): Promise<boolean> {
+    return this.#cache.delete(this.#nameOf(key));
+  }
+
+  #nameOf(key: Key): string {
+    return nameOf(this.#cache, String(key));
+  }
+}
+
+/** Returns how long a window still lasts. */
+export function msLeft({ endsAt }: Window): number {
+  return Math.max(0, endsAt - Date.now());
+}
+
+function ttlOf(windowMs: number): number {
+  return windowMs > 0 ? boundedTtl(windowMs) : Number.POSITIVE_INFINITY;
+}
+
+function newEnd(windowMs: number): number {
+  return windowMs > 0 ? Date.now() + ttlOf(windowMs) : 0;
+}
