@@ -48,8 +48,10 @@ export function instrument(cache: Cache): Cache {
         if (LOOKUPS.has(name)) attributes["ringhold.hit"] = result !== undefined;
         return result;
       } catch (error) {
-        attributes["error.type"] = typeOf(error);
-        span.setStatus({ code: SpanStatusCode.ERROR, message: String(error) });
+        const type = typeOf(error);
+        attributes["error.type"] = type;
+        // Not the error's message: those of the cache name keys, and those of a load can contain anything.
+        span.setStatus({ code: SpanStatusCode.ERROR, message: type });
         throw error;
       } finally {
         durations.record((performance.now() - startedMs) / 1000, attributes);

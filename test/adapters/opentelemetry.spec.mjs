@@ -8,11 +8,7 @@ import {
   MeterProvider,
   PeriodicExportingMetricReader,
 } from "@opentelemetry/sdk-metrics";
-import {
-  BasicTracerProvider,
-  InMemorySpanExporter,
-  SimpleSpanProcessor,
-} from "@opentelemetry/sdk-trace-base";
+import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from "@opentelemetry/sdk-trace";
 import { connect } from "ringhold";
 import { instrument } from "ringhold/opentelemetry";
 import { afterAll, beforeEach, expect, test } from "vitest";
@@ -31,7 +27,9 @@ const manager = {
 };
 context.setGlobalContextManager(manager);
 const spans = new InMemorySpanExporter();
-trace.setGlobalTracerProvider(new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(spans)] }));
+trace.setGlobalTracerProvider(
+  new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter: spans })] }),
+);
 const exporter = new InMemoryMetricExporter(AggregationTemporality.CUMULATIVE);
 const reader = new PeriodicExportingMetricReader({ exporter, exportIntervalMillis: 3_600_000 });
 metrics.setGlobalMeterProvider(new MeterProvider({ readers: [reader] }));
@@ -88,6 +86,22 @@ test("Errors have their code, and stay what they are", async () => {
 
   expect(told()[1]).toMatchObject({ name: "increment", "error.type": "ERR_NOT_A_NUMBER" });
   expect(spans.getFinishedSpans()[1].status.code).toBe(2);
+});
+
+test.each([
+  ["the cache", () => cache.get("ada@example.com\ud800"), "ERR_INVALID_ARGUMENT"],
+  [
+    "a load",
+    () => cache.getOrSet("a", () => Promise.reject(new RangeError("No ada@example.com"))),
+    "RangeError",
+  ],
+  ["a transaction", () => cache.transaction(() => Promise.reject("ada@example.com")), "_OTHER"],
+])("The message of an error of %s is not exported", async (_source, call, type) => {
+  expect(String(await call().catch((error) => error))).toContain("ada@example.com");
+
+  const [{ status, attributes, events }] = spans.getFinishedSpans();
+  expect(status).toEqual({ code: 2, message: type });
+  expect(JSON.stringify([attributes, events])).not.toContain("ada");
 });
 
 test("The durations are counted by call", async () => {
