@@ -8,10 +8,12 @@
 //
 // While the cluster is away, reads find nothing and pages are built anew.
 
-import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Cache } from "../index.ts";
+import { asBuffer } from "./internal/buffers.ts";
+import { nowMs, ownTags, shortened, TagRecords } from "./internal/next-tags.ts";
+import { boundedTtl } from "./internal/ttl.ts";
 
 export interface NextCacheOptions {
   /** What the keys begin with. @default "next:" */
@@ -35,11 +37,8 @@ export interface ComponentCacheHandler {
   refreshTags(): Promise<void>;
   getExpiration(tags: string[]): Promise<number>;
   updateTags(tags: string[], durations?: { expire?: number }): Promise<void>;
-}
-
-/** By the clock that Next.js uses. */
-function nowMs(): number {
-  return Math.round(performance.timeOrigin + performance.now());
+  /** What Next.js 15 calls in place of `updateTags`. */
+  expireTags(...tags: string[]): Promise<void>;
 }
 
 /** A connection that fails is an error of the calls that need it, and not one that ends the server. */
@@ -47,66 +46,6 @@ function opening(cache: Cache | Promise<Cache>): Promise<Cache> {
   const opened = Promise.resolve(cache);
   opened.catch(() => undefined);
   return opened;
-}
-
-/** Keys of Next.js contain the arguments of the function that is cached. */
-const KEY_CHARACTERS_MAX = 200;
-
-function shortened(key: string): string {
-  return key.length <= KEY_CHARACTERS_MAX ? key : createHash("sha256").update(key).digest("hex");
-}
-
-// ---- tags
-
-/** When a tag was revalidated. */
-interface TagRecord {
-  /** Older entries are served once more, and renewed. */
-  readonly stale: number;
-  /** From then on older entries are not served any more. */
-  readonly expired: number;
-}
-
-/** As many, and as long ones, as the cluster keeps with an entry. For others there are the records. */
-const TAGS_MAX = 64;
-const TAG_BYTES_MAX = 255;
-
-function ownTags(tags: readonly string[]): readonly string[] {
-  return tags.filter((tag) => tag !== "" && Buffer.byteLength(tag) <= TAG_BYTES_MAX).slice(0, TAGS_MAX);
-}
-
-class TagRecords {
-  readonly #cache: Promise<Cache>;
-  readonly #prefix: string;
-
-  constructor(cache: Promise<Cache>, prefix: string) {
-    this.#cache = cache;
-    this.#prefix = prefix;
-  }
-
-  /** What an entry of that time is worth. */
-  async stateOf(tags: readonly string[], timestamp: number): Promise<"fresh" | "stale" | "expired"> {
-    if (tags.length === 0) return "fresh";
-    const names = [...new Set(tags)].map((tag) => this.#nameOf(tag));
-    const found = await (await this.#cache).getMany<TagRecord>(names);
-    const records = found.filter((record) => record !== undefined);
-    const now = nowMs();
-    if (records.some(({ expired }) => expired > timestamp && expired <= now)) return "expired";
-    return records.some(({ stale }) => stale > timestamp) ? "stale" : "fresh";
-  }
-
-  /** @param expire Seconds for which older entries may still be served. */
-  async revalidate(tags: readonly string[], expire = 0): Promise<void> {
-    const cache = await this.#cache;
-    const now = nowMs();
-    const record: TagRecord = { stale: now, expired: now + expire * 1000 };
-    await cache.setMany(tags.map((tag) => ({ key: this.#nameOf(tag), value: record })));
-    const own = ownTags(tags);
-    if (expire === 0 && own.length > 0) await cache.invalidateTags(own);
-  }
-
-  #nameOf(tag: string): string {
-    return `${this.#prefix}tag:${shortened(tag)}`;
-  }
 }
 
 // ---- "use cache"
@@ -135,7 +74,8 @@ export function componentCacheHandler(
     const { value, ...rest } = await pendingEntry;
     const kept: KeptEntry = { ...rest, value: new Uint8Array(await new Response(value).arrayBuffer()) };
     if (rest.expire <= 0) return;
-    await (await opened).set(nameOf(key), kept, { ttl: rest.expire * 1000, tags: ownTags(rest.tags) });
+    const ttl = boundedTtl(rest.expire * 1000);
+    await (await opened).set(nameOf(key), kept, { ttl, tags: ownTags(rest.tags) });
   };
 
   return {
@@ -163,6 +103,7 @@ export function componentCacheHandler(
     getExpiration: async () => Number.POSITIVE_INFINITY,
     updateTags: (tags, durations) =>
       records.revalidate(tags, durations && (durations.expire ?? Number.POSITIVE_INFINITY)),
+    expireTags: (...tags) => records.revalidate(tags),
   };
 }
 
@@ -274,7 +215,7 @@ class PageCacheHandler {
     const header = page?.headers?.["x-next-cache-tags"];
     const tags = rest.tags ?? (typeof header === "string" ? header.split(",") : []);
     const kept: KeptPage = { lastModified: nowMs(), value: page, cacheControl, tags };
-    const ttl = cacheControl?.expire ? cacheControl.expire * 1000 : undefined;
+    const ttl = cacheControl?.expire ? boundedTtl(cacheControl.expire * 1000) : undefined;
     await (await this.#cache).set(this.#nameOf(key, fetchCache), kept, { ttl, tags: ownTags(tags) });
   }
 
@@ -308,8 +249,4 @@ function withBuffers(value: PageValue | null): PageValue | null {
     part instanceof Map ? new Map([...part].map(([key, item]) => [key, asBuffer(item)])) : asBuffer(part),
   ]);
   return Object.fromEntries(entries) as PageValue;
-}
-
-function asBuffer(part: unknown): unknown {
-  return part instanceof Uint8Array ? Buffer.from(part.buffer, part.byteOffset, part.length) : part;
 }

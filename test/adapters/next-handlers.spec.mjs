@@ -2,7 +2,7 @@
 
 import { connect } from "ringhold";
 import { componentCacheHandler, pageCacheHandler } from "ringhold/next";
-import { afterAll, describe, expect, test } from "vitest";
+import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 
 const cache = await connect(process.env.RINGHOLD_URL);
 afterAll(() => cache.close());
@@ -53,6 +53,63 @@ describe("componentCacheHandler", () => {
     expect(await handler.get("late", ["_N_T_/shop"])).toBeUndefined();
     await handler.updateTags(["a".repeat(256)]);
     expect(await handler.get("late", [])).toBeUndefined();
+  });
+
+  test("keeps a revalidation for longer than the client's default ttl", async () => {
+    const brief = await connect(process.env.RINGHOLD_URL, { ttl: 50 });
+    onTestFinished(() => brief.close());
+    const handler = componentCacheHandler(brief, { prefix: "brief-next:" });
+    await handler.set("a", Promise.resolve({ ...entryOf("old"), timestamp: Date.now() - 1000 }));
+
+    await handler.updateTags(["_N_T_/brief"]);
+    await brief.set("written-later", 1);
+    await vi.waitFor(async () => expect(await brief.has("written-later")).toBe(false), 10_000);
+
+    expect(await handler.get("a", ["_N_T_/brief"])).toBeUndefined();
+  });
+
+  test("does not revive an expired entry when its tag is then revalidated as stale", async () => {
+    await handler.set("twice", Promise.resolve({ ...entryOf("old"), timestamp: Date.now() - 1000 }));
+
+    await handler.updateTags(["_N_T_/twice"]);
+    await handler.updateTags(["_N_T_/twice"], { expire: 3600 });
+
+    expect(await handler.get("twice", ["_N_T_/twice"])).toBeUndefined();
+  });
+
+  test("ends an entry at once when the clock of the server that revalidates is ahead", async () => {
+    await handler.set("skew", Promise.resolve(entryOf("old")));
+    const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now() + 60_000);
+
+    await handler.updateTags(["_N_T_/skew"]).finally(() => clock.mockRestore());
+
+    expect(await handler.get("skew", ["_N_T_/skew"])).toBeUndefined();
+  });
+
+  test("obeys a record without a floor, as release 0.2.0 writes it", async () => {
+    await handler.set("released", Promise.resolve({ ...entryOf("old"), timestamp: Date.now() - 2000 }));
+
+    await cache.set("own-next:tag:released", { stale: Date.now() - 1000, expired: Date.now() - 1000 });
+
+    expect(await handler.get("released", ["released"])).toBeUndefined();
+  });
+
+  test("takes a tag that is no valid Unicode, and an entry that never expires", async () => {
+    const entry = { ...entryOf("text"), timestamp: Date.now() - 1000, expire: 2 ** 50 };
+    await handler.set("odd", Promise.resolve(entry));
+    expect(await textOf(await handler.get("odd", ["half\ud800"]))).toBe("text");
+
+    await handler.updateTags(["half\ud800"]);
+
+    expect(await handler.get("odd", ["half\ud800"])).toBeUndefined();
+  });
+
+  test("expires the tags that Next.js 15 passes as separate arguments", async () => {
+    await handler.set("fifteen", Promise.resolve({ ...entryOf("old"), timestamp: Date.now() - 1000 }));
+
+    await handler.expireTags("first", "second");
+
+    expect(await handler.get("fifteen", ["second"])).toBeUndefined();
   });
 
   test("keeps nothing of a stream that broke", async () => {

@@ -1,21 +1,26 @@
 // An application of Next.js, built once and served twice: what one server keeps the other finds, and a tag that is
-// revalidated at one is so at both.
+// revalidated at one is so at both. Its configuration is that of the manual, and its cluster has a secret.
 
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { rmSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { connect } from "ringhold";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { isPrevious, libraries, manual } from "./support.mjs";
 
-const app = join(import.meta.dirname, "next-app");
-const next = join(import.meta.dirname, "node_modules/next/dist/bin/next");
+const run = promisify(execFile);
+const app = join(libraries, ".next-app");
+const next = join(libraries, "node_modules/next/dist/bin/next");
+const secret = "the secret of the cluster for Next.js";
+const PATHS = ["/", "/live", "/remote", "/fetched"];
 const undo = [];
 afterAll(async () => {
   for (const step of undo.reverse()) await step();
-});
+}, 60_000);
 
 async function listen(server) {
   server.listen(0, "127.0.0.1");
@@ -29,6 +34,31 @@ async function freePort() {
   server.close();
   await once(server, "close");
   return port;
+}
+
+/** Returns the URL of three nodes that ask for the secret. */
+async function startCluster() {
+  const state = mkdtempSync(join(tmpdir(), "ringhold-next-"));
+  const main = join(import.meta.dirname, "../../dist/src/cli/main.js");
+  const env = { PATH: process.env.PATH, RINGHOLD_SECRET: secret, RINGHOLD_STATE: state };
+  const cluster = (...args) => run(process.execPath, [main, "cluster", ...args], { env });
+  undo.push(() => rmSync(state, { recursive: true }));
+  const { stdout } = await cluster("start", "--nodes", "3", "--port", "0", "--detach", "--json");
+  undo.push(() => cluster("stop"));
+  return /ringhold:\/\/[\d.:,]+/.exec(stdout)[0];
+}
+
+/** Puts the application beside this run's libraries, with the files that the manual shows. */
+function writeApp() {
+  rmSync(app, { recursive: true, force: true });
+  cpSync(join(import.meta.dirname, "next-app"), app, { recursive: true });
+  for (const [, text, name] of manual.matchAll(/^```js\n(\/\/ ([\w.-]+\.mjs).*?)^```$/gms)) {
+    writeFileSync(join(app, name === "next.config.mjs" ? "manual.config.mjs" : name), text);
+  }
+  if (!isPrevious) return;
+  // Next.js 15 has the same functions under other names.
+  const stamps = join(app, "app/stamp.js");
+  writeFileSync(stamps, readFileSync(stamps, "utf8").replaceAll(/cache(Life|Tag)/g, "unstable_$&"));
 }
 
 /** Serves the built application. */
@@ -53,17 +83,18 @@ describe("Next.js", () => {
   let fetched = 0;
 
   beforeAll(async () => {
-    cache = await connect(process.env.RINGHOLD_URL);
+    const url = await startCluster();
+    cache = await connect(url, { secret });
     undo.push(() => cache.close());
     const source = createServer((_request, response) => response.end(`fetched-${++fetched}`));
     const env = {
       ...process.env,
-      ...{ NODE_ENV: "production", NEXT_TELEMETRY_DISABLED: "1" },
+      ...{ NODE_ENV: "production", NEXT_TELEMETRY_DISABLED: "1", RINGHOLD_URL: url, RINGHOLD_SECRET: secret },
       SOURCE_URL: `http://127.0.0.1:${await listen(source)}/`,
     };
     undo.push(() => source.close());
-    rmSync(join(app, ".next"), { recursive: true, force: true });
-    await promisify(execFile)(process.execPath, [next, "build"], { cwd: app, env });
+    writeApp();
+    await run(process.execPath, [next, "build"], { cwd: app, env });
     [one, two] = [await serve(env), await serve(env)];
     // A server that has not found the cluster yet builds by itself.
     await vi.waitFor(async () => {
@@ -78,23 +109,21 @@ describe("Next.js", () => {
     expect(response.status).toBe(200);
   };
 
-  test.each(["/", "/live", "/fetched"])(
-    "%s is the same at all servers, until its tag is revalidated",
-    async (path) => {
-      const before = await stampAt(one + path);
-      expect(before).toBeDefined();
-      expect(await stampAt(two + path)).toBe(before);
+  test.each(PATHS)("%s is the same at all servers, until its tag is revalidated", async (path) => {
+    const before = await stampAt(one + path);
+    expect(before).toBeDefined();
+    expect(await stampAt(two + path)).toBe(before);
 
-      await revalidate(one, { expire: 0 });
+    await revalidate(one, { expire: 0 });
 
-      const after = await stampAt(two + path);
-      expect(after).toBeDefined();
-      expect(after).not.toBe(before);
-      expect(await stampAt(one + path)).toBe(after);
-    },
-  );
+    const after = await stampAt(two + path);
+    expect(after).toBeDefined();
+    expect(after).not.toBe(before);
+    expect(await stampAt(one + path)).toBe(after);
+  });
 
-  test.each(["/", "/live", "/fetched"])("%s is served once more while it is renewed", async (path) => {
+  // Next.js 15 has no profiles for revalidateTag.
+  test.skipIf(isPrevious).each(PATHS)("%s is served once more while it is renewed", async (path) => {
     await revalidate(one, { expire: 0 });
     const before = await stampAt(one + path);
 
@@ -104,7 +133,7 @@ describe("Next.js", () => {
     await vi.waitFor(async () => expect(await stampAt(two + path)).not.toBe(before), 10_000);
   });
 
-  test.each(["/", "/live", "/fetched"])("%s is revalidated by its path", async (path) => {
+  test.each(PATHS)("%s is revalidated by its path", async (path) => {
     const before = await stampAt(one + path);
 
     await revalidate(one, undefined, path);

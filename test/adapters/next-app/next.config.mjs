@@ -1,12 +1,12 @@
+// The manual's configuration, which next.spec.mjs puts beside this file with its two handlers.
+import { createRequire } from "node:module";
 import { fileURLToPath } from "node:url";
+import manual from "./manual.config.mjs";
 
-const fileOf = (name) => fileURLToPath(new URL(name, import.meta.url));
+const { version } = createRequire(import.meta.url)("next/package.json");
+const root = fileURLToPath(new URL("..", import.meta.url));
+const { cacheComponents: _, cacheHandlers, ...rest } = manual;
 
-export default {
-  cacheComponents: true,
-  partialPrefetching: true,
-  cacheHandlers: { default: fileOf("component-handler.mjs") },
-  cacheHandler: fileOf("page-handler.mjs"),
-  cacheMaxMemorySize: 0,
-  turbopack: { root: fileOf("..") },
-};
+export default version.startsWith("15.")
+  ? { ...rest, experimental: { useCache: true, cacheHandlers }, outputFileTracingRoot: root }
+  : { ...manual, partialPrefetching: true, turbopack: { root } };

@@ -7,3 +7,10 @@ export async function stamp() {
   cacheLife("hours");
   return crypto.randomUUID();
 }
+
+export async function remoteStamp() {
+  "use cache: remote";
+  cacheTag("stamp");
+  cacheLife("hours");
+  return crypto.randomUUID();
+}

@@ -1,0 +1,91 @@
+// When the tags of Next.js were revalidated: one record for each tag, which every read of an entry consults.
+// A record has to outlive the entries that it ends, so it never expires, whatever the client's default ttl.
+
+import { createHash } from "node:crypto";
+import type { Cache } from "../../index.ts";
+
+/** Keys of Next.js contain the arguments of the function that is cached. */
+const KEY_CHARACTERS_MAX = 200;
+
+/** As many, and as long ones, as the cluster keeps with an entry. For others there are the records. */
+const TAGS_MAX = 64;
+const TAG_BYTES_MAX = 255;
+
+const UNPAIRED_SURROGATE = /\p{Surrogate}/u;
+
+/** Instants in milliseconds since 1970. */
+interface TagRecord {
+  /** The last revalidation. Older entries are served once more, and renewed. */
+  readonly stale: number;
+  /** From then on older entries are not served any more. */
+  readonly expired: number;
+  /** Entries older than this have expired, by this revalidation or an earlier one. */
+  readonly floor?: number;
+}
+
+/** The revalidations of one application. */
+export class TagRecords {
+  readonly #cache: Promise<Cache>;
+  readonly #prefix: string;
+
+  constructor(cache: Promise<Cache>, prefix: string) {
+    this.#cache = cache;
+    this.#prefix = prefix;
+  }
+
+  /** Returns the state of an entry that has these tags and was made at `timestamp`. */
+  async stateOf(tags: readonly string[], timestamp: number): Promise<"fresh" | "stale" | "expired"> {
+    if (tags.length === 0) return "fresh";
+    const names = [...new Set(tags)].map((tag) => this.#nameOf(tag));
+    const found = await (await this.#cache).getMany<TagRecord>(names);
+    const records = found.filter((record) => record !== undefined);
+    const now = nowMs();
+    if (records.some((record) => floorOf(record, now) > timestamp)) return "expired";
+    return records.some(({ stale }) => stale > timestamp) ? "stale" : "fresh";
+  }
+
+  /** @param expire Seconds for which older entries may still be served. */
+  async revalidate(tags: readonly string[], expire = 0): Promise<void> {
+    const cache = await this.#cache;
+    const now = nowMs();
+    const names = tags.map((tag) => this.#nameOf(tag));
+    // A revalidation that allows stale entries must not revive those that an earlier one has expired.
+    const earlier = expire === 0 ? [] : await cache.getMany<TagRecord>(names, { near: false });
+    const entries = names.map((key, index) => {
+      const floor = expire === 0 ? now : floorOf(earlier[index], now);
+      return { key, value: { stale: now, expired: now + expire * 1000, floor } satisfies TagRecord };
+    });
+    await cache.setMany(entries, { ttl: Number.POSITIVE_INFINITY });
+    if (expire === 0) await cache.invalidateTags(tags.filter(isClusterTag));
+  }
+
+  #nameOf(tag: string): string {
+    return `${this.#prefix}tag:${shortened(tag)}`;
+  }
+}
+
+/** Returns the time by the clock that Next.js uses. */
+export function nowMs(): number {
+  return Math.round(performance.timeOrigin + performance.now());
+}
+
+/** Returns a key or tag of Next.js as a part of a name in the cluster. */
+export function shortened(key: string): string {
+  const isUsable = key.length <= KEY_CHARACTERS_MAX && !UNPAIRED_SURROGATE.test(key);
+  return isUsable ? key : createHash("sha256").update(key).digest("hex");
+}
+
+/** Returns those tags of an entry that the cluster can keep with it. */
+export function ownTags(tags: readonly string[]): readonly string[] {
+  return tags.filter(isClusterTag).slice(0, TAGS_MAX);
+}
+
+function isClusterTag(tag: string): boolean {
+  return tag !== "" && Buffer.byteLength(tag) <= TAG_BYTES_MAX && !UNPAIRED_SURROGATE.test(tag);
+}
+
+/** The instant before which entries have expired. A stored floor holds even if this clock is behind. */
+function floorOf(record: TagRecord | undefined, now: number): number {
+  if (record === undefined) return 0;
+  return Math.max(record.floor ?? 0, record.expired <= now ? record.expired : 0);
+}

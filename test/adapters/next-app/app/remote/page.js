@@ -1,0 +1,17 @@
+// Built for each request, of what the handler `remote` keeps.
+import { connection } from "next/server";
+import { Suspense } from "react";
+import { remoteStamp } from "../stamp.js";
+
+async function Remote() {
+  await connection();
+  return <p>stamp {await remoteStamp()}</p>;
+}
+
+export default function Page() {
+  return (
+    <Suspense>
+      <Remote />
+    </Suspense>
+  );
+}

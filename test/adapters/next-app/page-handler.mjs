@@ -1,4 +1,0 @@
-import { connect } from "ringhold";
-import { pageCacheHandler } from "ringhold/next";
-
-export default pageCacheHandler(connect(process.env.RINGHOLD_URL, { lazy: true }));
