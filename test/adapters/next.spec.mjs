@@ -103,10 +103,16 @@ describe("Next.js", () => {
     }, 30_000);
   }, 300_000);
 
+  const settled = (server) =>
+    vi.waitFor(async () => expect(await (await fetch(`${server}/revalidate`)).json()).toBe(0), 10_000);
+
+  /** Resolves once the cluster has the revalidation, and no earlier write is in flight at either server. */
   const revalidate = async (server, profile, path) => {
+    await Promise.all([one, two].map(settled));
     const body = JSON.stringify({ profile, path });
     const response = await fetch(`${server}/revalidate`, { method: "POST", body });
     expect(response.status).toBe(200);
+    await settled(server);
   };
 
   test.each(PATHS)("%s is the same at all servers, until its tag is revalidated", async (path) => {
