@@ -1,7 +1,7 @@
 // Recognises the state of a lock among entries. Exports and imports leave it out: its holder renews it in the
 // old cluster only, so a copy would block the lock in the new one.
 
-import type { LockState } from "../client/locks/lock-state.ts";
+import { isLockState } from "../client/locks/lock-state.ts";
 import type { LineEntry } from "./entry-lines.ts";
 
 /**
@@ -9,7 +9,5 @@ import type { LineEntry } from "./entry-lines.ts";
  * applications keep values of their own under such keys, so the value decides.
  */
 export function isLockEntry({ key, value }: LineEntry): boolean {
-  if (!key.includes("lock:") || typeof value !== "object" || value === null) return false;
-  const { holder, leaseMs, beat, beatAt, token } = value as Partial<Record<keyof LockState, unknown>>;
-  return typeof holder === "string" && [leaseMs, beat, beatAt, token].every((one) => typeof one === "number");
+  return key.includes("lock:") && isLockState(value);
 }
