@@ -1,4 +1,5 @@
-# An image of one node. In a clone of the repository: docker build -t ringhold -f docs/deploy/Dockerfile .
+# Image for one node. Build it from the repository root:
+#   docker build -t ringhold -f docs/deploy/Dockerfile .
 FROM node:22-bookworm-slim AS build
 WORKDIR /build
 COPY . .
@@ -7,7 +8,7 @@ RUN npm ci && npm pack --ignore-scripts && npm install --global --omit=dev ./rin
 FROM node:22-bookworm-slim
 COPY --from=build /usr/local/lib/node_modules/ringhold /usr/local/lib/node_modules/ringhold
 RUN ln -s ../lib/node_modules/ringhold/dist/src/cli/main.js /usr/local/bin/ringhold
-# Where a volume for --data goes: it takes over whose the folder is.
+# Mount point for --data. A new volume inherits this folder's owner, so the node can write to it.
 RUN install -d -o node -g node /data
 ENV RINGHOLD_LISTEN=0.0.0.0:7400
 EXPOSE 7400 6379

@@ -1,8 +1,8 @@
-# For Prometheus: rule_files. Reasons to wake an operator.
+# Prometheus alerting rules for problems that need an operator. Add this file to rule_files.
 groups:
   - name: ringhold
     rules:
-      # The other rules need a node that answers. With several clusters, repeat this one for each job label.
+      # The other rules fire only if a node can be scraped. With several clusters, repeat this rule per job label.
       - alert: RingholdIsDown
         expr: absent(ringhold_ready == 1)
         for: 2m
@@ -17,12 +17,12 @@ groups:
         expr: sum(rate(ringhold_requests_total{outcome=~"ERR_(NO_QUORUM|OVERLOADED|TIMEOUT)"}[5m])) / sum(rate(ringhold_requests_total[5m])) > 0.01
         for: 5m
         annotations:
-          summary: More than one call in a hundred fails, for overload or for want of nodes.
+          summary: More than 1% of requests fail because of overload, timeouts or a missing quorum.
       - alert: RingholdClockIsOff
         expr: abs(ringhold_clock_skew_seconds) > 0.5
         for: 1m
         annotations:
-          summary: The clock of {{ $labels.instance }} is off; the node coordinates no writes until it is set right.
+          summary: The clock of {{ $labels.instance }} is off; the node coordinates no writes until it is corrected.
       - alert: RingholdSnapshotsFail
         expr: ringhold_snapshot_failing == 1
         for: 15m

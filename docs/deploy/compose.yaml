@@ -1,21 +1,21 @@
-# Three nodes on one machine:
+# Runs three nodes on one machine:
 #   export RINGHOLD_SECRET=$(openssl rand -hex 32)
 #   docker compose -f docs/deploy/compose.yaml up
-# Clients in the same network name them as ringhold://cache1:7400,cache2:7400,cache3:7400.
+# Clients on the same Docker network connect to ringhold://cache1:7400,cache2:7400,cache3:7400.
 x-node: &node
   image: ringhold
   build:
     context: ../..
     dockerfile: docs/deploy/Dockerfile
   restart: unless-stopped
-  # A node writes its last snapshot when it is stopped.
+  # Allow time for the final snapshot at shutdown.
   stop_grace_period: 1m
-  # What --memory asks for, and 192 MiB for the process around it.
+  # RINGHOLD_MEMORY plus 192 MiB of process overhead.
   mem_limit: 448m
 
 x-environment: &environment
   RINGHOLD_JOIN: cache1:7400,cache2:7400,cache3:7400
-  RINGHOLD_SECRET: ${RINGHOLD_SECRET:?is to be a secret of your own}
+  RINGHOLD_SECRET: ${RINGHOLD_SECRET:?must be set to your own secret}
   RINGHOLD_MEMORY: 256mb
   RINGHOLD_DATA: /data
 

@@ -1,4 +1,4 @@
-# Five nodes:
+# Runs five nodes:
 #   ringhold secret new ringhold.secret
 #   kubectl create secret generic ringhold --from-file=ringhold.secret
 #   kubectl apply -f docs/deploy/kubernetes.yaml
@@ -9,7 +9,7 @@ metadata:
   name: ringhold
 spec:
   clusterIP: None
-  # Pods are ready only once they have found each other.
+  # Pods become ready only after they have found each other, so DNS must list them before that.
   publishNotReadyAddresses: true
   selector: { app: ringhold }
   ports:
@@ -31,7 +31,7 @@ metadata:
 spec:
   serviceName: ringhold
   replicas: 5
-  # All at once: they found the cluster together.
+  # Start all pods at once, because they bootstrap the cluster together.
   podManagementPolicy: Parallel
   selector:
     matchLabels: { app: ringhold }
@@ -52,12 +52,12 @@ spec:
           ports:
             - { name: ringhold, containerPort: 7400 }
           env:
-            # A pod that comes back under its name is in its place at once, whatever its address is.
+            # A pod that restarts under the same name keeps its place in the ring, even with a new IP address.
             - name: RINGHOLD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: POD_IP
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
-            # The machine: copies of a key go to different ones.
+            # Use the machine as the zone, so that the replicas of a key are on different machines.
             - name: RINGHOLD_ZONE
               valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
             - { name: RINGHOLD_ADVERTISE, value: "$(POD_IP):7400" }
@@ -76,7 +76,7 @@ spec:
           lifecycle:
             preStop:
               exec:
-                # A rolling update stops a pod only when losing it loses nothing.
+                # Delay shutdown until /safez reports that stopping this pod loses no data.
                 command:
                   - node
                   - -e

@@ -15,137 +15,135 @@ import { allRows, readPage } from "../support/pages.ts";
 
 const links = resolveLinkLimits();
 
-/** By the row's first cell: its figures, or where they stand in the sources, as `folder NAME`. */
+/**
+ * By the row's first cell: its figures, or where they stand in the sources, as `folder NAME`. A file name
+ * follows if the folder has several constants of that name.
+ */
 const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
-  "a key": ["wire KEY_BYTES_MAX"],
-  "a value": ["server VALUE_BYTES_DEFAULT", "server VALUE_BYTES_MAX"],
-  "levels within a value": ["client VALUE_DEPTH_MAX"],
-  "objects and arrays within a value": ["client VALUE_CONTAINERS_MAX"],
-  "tags of a value": ["core TAGS_MAX", "core TAG_BYTES_MAX"],
-  "a load of `getOrSet` whose value is kept": ["core/replication LOAD_MS_MAX"],
-  "keys of a transaction": ["wire TRANSACTION_KEYS_MAX"],
+  "key size": ["wire KEY_BYTES_MAX"],
+  "value size": ["server VALUE_BYTES_DEFAULT", "server VALUE_BYTES_MAX"],
+  "nesting depth of a value": ["client VALUE_DEPTH_MAX"],
+  "objects and arrays in a value": ["client VALUE_CONTAINERS_MAX"],
+  "tags per value": ["core TAGS_MAX", "core TAG_BYTES_MAX"],
+  "duration of a `getOrSet` load": ["core/replication LOAD_MS_MAX"],
+  "keys per transaction": ["wire TRANSACTION_KEYS_MAX"],
   // What a slot's index can address; no constant says it.
-  "keys with the same `{tag}`": [],
-  "entries and all that is kept about them": ["server MEMORY_BYTES_DEFAULT", "server MEMORY_BYTES_MAX"],
+  "keys with the same hash tag (`{tag}`)": [],
+  "entries and their metadata": ["server MEMORY_BYTES_DEFAULT", "server MEMORY_BYTES_MAX"],
   "pinned entries and locks": [],
-  "evictions and dropped deletes that other replicas are told of": ["core/purge PURGES_MAX"],
-  "keys that wait for a repair because their value may be stale": ["core/purge SUSPECTS_MAX"],
-  "remembered deletes": ["core/store tombstoneTtlMs"],
-  "what the [page](operations.md#the-page) shows of a node": [
-    "dashboard SAMPLES_MAX",
-    "dashboard SAMPLE_MS",
-    "dashboard JOURNAL_MAX",
-  ],
-  "writes kept for one node that is away": [
+  "log of evictions and dropped tombstones to report to other replicas": ["core/purge PURGES_MAX"],
+  "possibly stale keys queued for repair": ["core/purge SUSPECTS_MAX"],
+  tombstones: ["core/store tombstoneTtlMs"],
+  "dashboard history per node": ["dashboard SAMPLES_MAX", "dashboard SAMPLE_MS", "dashboard JOURNAL_MAX"],
+  "hints for one unreachable node (hinted handoff)": [
     REPLICATION_DEFAULTS.hintsPerTargetMax,
     REPLICATION_DEFAULTS.hintBytesPerTargetMax,
     REPLICATION_DEFAULTS.hintWindowMs,
   ],
-  "tags that were invalidated, and prefixes of views that were cleared": ["core/store RULES_MAX"],
-  "keys that are being [loaded](loading.md)": ["core/replication LOADS_MAX"],
-  "operations remembered, to recognise a repeated write": [REPLICATION_DEFAULTS.operationsMax],
-  "snapshots in a folder": ["disk KEPT"],
+  "invalidated tags, and prefixes of cleared views": ["core/store RULES_MAX"],
+  "clients queued for [locks](locks.md)": ["core WAITERS_MAX lock-queues.ts"],
+  "keys being [loaded](loading.md) (stampede protection)": ["core/replication LOADS_MAX"],
+  "operations remembered to deduplicate retries": [REPLICATION_DEFAULTS.operationsMax],
+  "snapshots per data folder": ["disk KEPT"],
   "memory for writing a snapshot": ["disk BUFFER_BYTES"],
-  "time for which writing one keeps callers waiting": [SLICE_MS, "disk REST_MS"],
-  "former members that a cluster waits for when all its nodes were away": ["core FORMER_MS_MAX"],
-  "calls under way": [CLIENT_TIMING.pendingMax],
-  "nodes that it is always connected to": [CLIENT_TIMING.standingLinksMax],
-  "calls under way on one link": ["client SIZE_MIN", "client WINDOW_MAX"],
-  "calls that wait for room on one link": ["client QUEUED_MAX", "client QUEUE_MS_MAX"],
-  "unanswered bytes on one link": [CLIENT_TIMING.linkBytesMax],
-  "repeated attempts": [RETRIES.perSecond],
-  "an attempt to connect, of a client or a node": [
+  "time for which writing a snapshot blocks requests": [SLICE_MS, "disk REST_MS"],
+  "wait for former members after a full cluster restart": ["core FORMER_MS_MAX"],
+  "calls in flight": [CLIENT_TIMING.pendingMax],
+  "persistent connections to nodes": [CLIENT_TIMING.standingLinksMax],
+  "calls in flight per connection (adaptive window)": ["client SIZE_MIN", "client WINDOW_MAX"],
+  "calls queued per connection (load shedding)": ["client QUEUED_MAX", "client QUEUE_MS_MAX"],
+  "keys that `keys()` remembers to deduplicate results from several replicas": [
+    "client SEEN_MAX slot-walk.ts",
+  ],
+  "unanswered bytes per connection": [CLIENT_TIMING.linkBytesMax],
+  "retry budget": [RETRIES.perSecond],
+  "connection attempt by a client or node": [
     "io CONNECT_MS_MAX",
     CLIENT_TIMING.dialMsMax,
     CLIENT_TIMING.redialMsMin,
     CLIENT_TIMING.redialMsMax,
   ],
-  "requests under way": [REPLICATION_DEFAULTS.pendingMax, "server CONNECTION_PENDING_MAX"],
-  "time that a request waits before it is begun": [
+  "requests in flight": [REPLICATION_DEFAULTS.pendingMax, "server CONNECTION_PENDING_MAX"],
+  "queueing delay of a request": [
     "core TARGET_MS",
     "core STANDING_MS",
     "core COLD_STANDING_MS",
     "core COLD_CALLS",
   ],
-  "a message on the wire": [links.frameBytesMax.client, "wire FRAME_ITEMS_MAX", "wire FRAME_DEPTH_MAX"],
-  "fragments of a message": ["io maxFragments"],
-  "messages that clients have begun and not finished, of all connections together": [
-    links.unfinishedBytesMax,
-  ],
-  "answers above 64 KiB": ["io TURN_BYTES"],
-  "answers that a client has not taken": [links.outputBytesMax.client - VALUE_BYTES_MAX_DEFAULT],
-  "answers that all clients together have not taken": [links.unreadBytesMax],
-  "time for which a client may take nothing while its requests wait": [links.readerStallMs],
+  "message size": [links.frameBytesMax.client, "wire FRAME_ITEMS_MAX", "wire FRAME_DEPTH_MAX"],
+  "WebSocket fragments per message": ["io maxFragments"],
+  "partially received client messages, across all connections": [links.unfinishedBytesMax],
+  "responses larger than 64 KiB": ["io TURN_BYTES"],
+  "unread responses of one client": [links.outputBytesMax.client - VALUE_BYTES_MAX_DEFAULT],
+  "unread responses of all clients": [links.unreadBytesMax],
+  "time for which a client with pending requests may read nothing": [links.readerStallMs],
   // An option: tables.test.ts compares its default.
-  "connections of a node, Redis clients included": [],
-  strangers: ["server STRANGERS_PER_ADDRESS_MAX", links.handshakesMax],
-  "time to prove oneself": ["server STRANGER_MS_MAX", links.handshakeMs],
-  "what is read of a stranger": ["wire HANDSHAKE_BYTES_MAX", "server HEADER_BYTES_MAX", "io HEADERS_MAX"],
-  "HTTP requests on one connection, without the secret where there is one": [
-    "server REQUEST_MS_MAX",
-    "server IDLE_MS_MAX",
-  ],
-  "wrong proofs from one address": ["server FAILURES_MAX", "server FAILURES_PER_SECOND"],
-  "addresses whose wrong proofs are remembered": ["server ADDRESSES_MAX"],
+  "connections per node, including Redis clients": [],
+  "unauthenticated connections": ["server STRANGERS_PER_ADDRESS_MAX", links.handshakesMax],
+  "time to authenticate": ["server STRANGER_MS_MAX", links.handshakeMs],
+  "input before authentication": ["wire HANDSHAKE_BYTES_MAX", "server HEADER_BYTES_MAX", "io HEADERS_MAX"],
+  "HTTP requests per connection": ["server REQUEST_MS_MAX", "server IDLE_MS_MAX"],
+  "failed authentication attempts per address": ["server FAILURES_MAX", "server FAILURES_PER_SECOND"],
+  "addresses tracked for failed authentication": ["server ADDRESSES_MAX"],
   "users in a users file": [
     "server USERS_MAX",
     "io USER_KEYS_MAX",
     "base PREFIXES_MAX",
     "base PREFIX_BYTES_MAX",
   ],
-  "secrets at a time": ["io SECRETS_MAX"],
-  "output that another node has not taken": [links.outputBytesMax.peer, links.outputBytesMax.gossip],
-  "messages that wait for a link to another node": [
+  "cluster secrets accepted at the same time": ["io SECRETS_MAX"],
+  "output that a peer has not read": [links.outputBytesMax.peer, links.outputBytesMax.gossip],
+  "messages queued while connecting to a peer": [
     CHANNEL_LIMITS.messagesMax,
     CHANNEL_LIMITS.bytesMax,
     CHANNEL_LIMITS.ageMsMax,
   ],
-  "addresses in `--join`, and in a client's URL": ["base SEEDS_MAX"],
+  "addresses in `--join` or in a client's URL": ["base SEEDS_MAX"],
   "members in the ring": ["core/ring RING_MEMBERS_MAX"],
-  "new members": ["core/membership STRANGERS_MAX", "core/membership STRANGERS_MS"],
+  "newly discovered members": ["core/membership STRANGERS_MAX", "core/membership STRANGERS_MS"],
   "evictions of dead nodes": ["core/membership BOUND_WINDOW_MS"],
-  "nodes that left or were evicted": ["core/membership DEPARTED_MAX"],
-  "what no member in order can say, such as a version a year ahead": ["core/node OFFENCES_MAX"],
-  "how far a node's clock may be off the cluster's": [REPLICATION_DEFAULTS.clockSkewMsMax],
-  "a request": ["server/redis ARGUMENTS_MAX"],
-  "requests under way of one connection": ["server/redis RUNNING_MAX"],
-  "keys that all clients of one node have under way": [
+  "remembered names of nodes that left or were evicted": ["core/membership DEPARTED_MAX"],
+  "forged messages from a member, such as a version a year in the future": ["core/node OFFENCES_MAX"],
+  "clock skew between a node and the cluster": [REPLICATION_DEFAULTS.clockSkewMsMax],
+  "request size": ["server/redis ARGUMENTS_MAX"],
+  "requests in flight per connection": ["server/redis RUNNING_MAX"],
+  "keys in flight across all clients of a node": [
     "server/redis UNDER_WAY_HIGH",
     "server/redis UNDER_WAY_MAX",
   ],
-  "values that a connection has asked for and not been given": [
+  "requested values not yet delivered, per connection": [
     "server/redis BYTES_MAX",
     "server/redis COUNT_FIRST",
   ],
-  "replies that a client has not taken": ["server/redis OUTPUT_BYTES_HIGH", "server/redis OUTPUT_BYTES_MAX"],
-  "one reply": ["server/redis REPLY_BYTES_MAX", "server/redis ELEMENT_BYTES", "server/redis KEYS_MAX"],
-  "a transaction": ["server/redis QUEUE_MAX", "server/redis QUEUE_BYTES_MAX", "server/redis WATCHED_MAX"],
-  "a script": [
+  "unread replies of one client": ["server/redis OUTPUT_BYTES_HIGH", "server/redis OUTPUT_BYTES_MAX"],
+  "reply size": ["server/redis REPLY_BYTES_MAX", "server/redis ELEMENT_BYTES", "server/redis KEYS_MAX"],
+  "transaction size": ["server/redis QUEUE_MAX", "server/redis QUEUE_BYTES_MAX", "server/redis WATCHED_MAX"],
+  "script execution": [
     "server/redis SCRIPT_MS_MAX",
     "server/redis WAIT_MS_MAX",
     "server/redis SCRIPT_STEPS_MAX",
     "server/redis SCRIPT_BYTES_MAX",
   ],
-  "what the keys of a script hold": ["server/redis ENTRIES_BYTES_MAX"],
-  "keys that a script does not name": ["server/redis DISCOVERIES_MAX"],
-  "texts of scripts that a node keeps": ["server/redis SOURCES_MAX", "server/redis SOURCES_BYTES_MAX"],
-  "subscriptions of a connection": ["server/redis SUBSCRIPTIONS_MAX"],
-  "prefixes of `CLIENT TRACKING` of a connection": ["server/redis PREFIXES_MAX"],
-  "a pattern, a channel's name, or a prefix of `CLIENT TRACKING`": [
+  "total size of a script's values": ["server/redis ENTRIES_BYTES_MAX"],
+  "undeclared keys in a script": ["server/redis DISCOVERIES_MAX"],
+  "cached scripts per node": ["server/redis SOURCES_MAX", "server/redis SOURCES_BYTES_MAX"],
+  "subscriptions per connection": ["server/redis SUBSCRIPTIONS_MAX"],
+  "`CLIENT TRACKING` prefixes per connection": ["server/redis PREFIXES_MAX"],
+  "size of a pattern, channel name or `CLIENT TRACKING` prefix": [
     "server/redis PATTERN_BYTES_MAX",
     "server/redis PATTERNS_BYTES_MAX",
   ],
-  "reads that clients of one node cache (`CLIENT TRACKING`)": ["server/redis READS_MAX"],
-  "`LCS`": ["server/redis CELLS_MAX"],
+  "reads tracked per node for `CLIENT TRACKING`": ["server/redis READS_MAX"],
+  "`LCS` input": ["server/redis CELLS_MAX"],
 };
 
 /** The number that a name is given in a folder's sources. @throws unless there is one, the same everywhere */
 function numberIn(source: string): number {
-  const [folder = "", name = ""] = source.split(" ");
+  const [folder = "", name = "", suffix = ".ts"] = source.split(" ");
   const files = readdirSync(join(ROOT, "src", folder), { recursive: true, encoding: "utf8" });
   const pattern = new RegExp(`\\b${name}(?:: \\w+)?\\s*[:=]\\s*([\\d_][\\d_ *]*)(?=[,;}\\n])`, "g");
   const values = files
-    .filter((file) => file.endsWith(".ts"))
+    .filter((file) => file.endsWith(suffix))
     .flatMap((file) => [...readFileSync(join(ROOT, "src", folder, file), "utf8").matchAll(pattern)])
     .map(([, expression]) => evaluate(expression!));
   const [value, ...others] = new Set(values);
@@ -199,7 +197,7 @@ describe("The tables of limits", () => {
   });
 
   test.each(rows.map((row) => [row.what!, row] as const))("say of %s what the code says", (what, row) => {
-    const text = `${row.what} ${row.bound} ${row["at the bound"]}`;
+    const text = `${row.what} ${row.limit} ${row["at the limit"]}`;
     for (const source of SOURCES[what] ?? []) {
       const value = typeof source === "number" ? source : numberIn(source);
       expect({ source, value, isSaid: isWritten(text, value) }).toEqual({ source, value, isSaid: true });

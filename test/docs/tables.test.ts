@@ -6,6 +6,7 @@ import { describe, expect, test } from "vitest";
 import { type CacheError, ERROR_CODES } from "../../src/base/errors.ts";
 import { buildProgram } from "../../src/cli/program.ts";
 import { resolveClientOptions } from "../../src/client/options.ts";
+import { MEMBERSHIP_DEFAULTS, REPLICATION_DEFAULTS } from "../../src/core/options.ts";
 import { type NodeOptions, resolveNodeOptions } from "../../src/server/options.ts";
 import { COMMANDS } from "../../src/server/redis/protocol/command-table.ts";
 import { fullMetricsPage } from "../support/metrics-page.ts";
@@ -40,6 +41,12 @@ describe("The table of errors", () => {
     const codes = tableBelow(sdk, "Errors").flatMap((row) => codesIn(row.code ?? ""));
 
     expect([...codes].sort()).toEqual([...ERROR_CODES].sort());
+  });
+
+  test("has a counterpart with every code in the troubleshooting guide", () => {
+    const rows = tableBelow(readPage("docs/troubleshooting.md"), "Calls fail");
+
+    expect(rows.flatMap((row) => codesIn(row.code!)).sort()).toEqual([...ERROR_CODES].sort());
   });
 });
 
@@ -110,6 +117,15 @@ describe("The table of a node's options", () => {
     expect(Object.keys(given).length).toBeGreaterThan(8);
     expect(resolveNodeOptions(given, () => "n")).toEqual(plain);
   });
+});
+
+test.each([
+  ["Membership options", MEMBERSHIP_DEFAULTS],
+  ["Replication options", REPLICATION_DEFAULTS],
+])("The table %s has every option with its default", (heading, defaults) => {
+  const rows = tableBelow(cli, heading).map((row) => [codesIn(row.option!)[0], literalOf(row.default!)]);
+
+  expect(Object.fromEntries(rows)).toEqual(defaults);
 });
 
 describe("The tables of commands", () => {

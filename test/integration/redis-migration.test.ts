@@ -50,7 +50,7 @@ test.runIf(HAS_REDIS).each(["no", "yes"])(
     await old.ask("rpush list a");
     for (const key of keys) await old.ask(`set ${key} ${key} ex 3600`);
     const node = await start(SMALL_VALUES);
-    const [, recipe] = /## Moving in from Redis.*?```sh\n(.*?)```/s.exec(
+    const [, recipe] = /## Migrating data from Redis.*?```sh\n(.*?)```/s.exec(
       readPage("docs/operations.md").text,
     )!;
 

@@ -1,0 +1,84 @@
+// Checks that docs/status-and-events.md lists exactly the fields of `NodeStatus` and `NodeEvent`. Types do not
+// exist at run time, so the test reads their declarations from the sources. It finds them by name, so they can
+// move between files.
+
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import type { NodeEvent } from "../../src/core/events.ts";
+import { describe as describeEvent } from "../../src/server/events.ts";
+import { ROOT } from "../support/ensure-built.ts";
+import { allRows, codesIn, readPage, tableBelow } from "../support/pages.ts";
+
+const page = readPage("docs/status-and-events.md");
+
+/** All sources of the core, without comments. */
+const core = readdirSync(join(ROOT, "src/core"), { recursive: true, encoding: "utf8" })
+  .filter((file) => file.endsWith(".ts"))
+  .map((file) => readFileSync(join(ROOT, "src/core", file), "utf8"))
+  .join("\n")
+  .replaceAll(/^\s*(?:\/\*.*?\*\/|\/\/[^\n]*)/gms, "");
+
+/** The name and type of each field in the body of an object type. Inline objects can nest one level deep. */
+function fieldsOf(body: string): readonly (readonly [name: string, type: string])[] {
+  return [...body.matchAll(/(\w+)\??: ((?:\{[^}]*\}|[^;{])+)/g)].map(([, name, type]) => [
+    name!,
+    type!.trim(),
+  ]);
+}
+
+/** The paths of all leaf fields of a type, such as `members[].id`. */
+function pathsOf(type: string, path: string): readonly string[] {
+  const name = /^(?:readonly |Readonly<)?(\w+)/.exec(type)?.[1];
+  const declared = new RegExp(`^export interface ${name} \\{(.*?)^\\}`, "ms").exec(core);
+  const body = (/\{(.*)\}/s.exec(type) ?? declared)?.[1];
+  if (body === undefined) return [path];
+  const prefix = path === "" ? "" : `${path}${type.endsWith("[]") ? "[]" : ""}.`;
+  return fieldsOf(body).flatMap(([field, fieldType]) => pathsOf(fieldType, prefix + field));
+}
+
+/** The right-hand side of a type alias. */
+function aliasOf(name: string): string {
+  return new RegExp(`^export type ${name} =(.*?);\\n(?! )`, "ms").exec(core)![1]!;
+}
+
+describe("The status tables", () => {
+  test("list every field of NodeStatus", () => {
+    const documented = allRows(page).flatMap((row) => codesIn(row.field ?? ""));
+    const declared = pathsOf("NodeStatus", "");
+
+    expect(declared).toEqual(expect.arrayContaining(["id", "copied.largest.ms", "secrets.behind[].member"]));
+    expect(documented.sort()).toEqual([...declared].sort());
+  });
+
+  test("list every ring state", () => {
+    const documented = tableBelow(page, "Ring states").flatMap((row) => codesIn(row.state!));
+
+    expect(documented).toEqual(aliasOf("RingState").match(/\w+/g));
+  });
+});
+
+describe("The event table", () => {
+  const rows = tableBelow(page, "Events");
+
+  test("lists every NodeEvent with its fields", () => {
+    const documented = rows.map((row) => [...codesIn(row.event!), ...codesIn(row.fields!)].join(" "));
+    const declared = [...aliasOf("NodeEvent").matchAll(/\{([^}]*)\}/g)].map(([, body]) =>
+      fieldsOf(body!)
+        .map(([name, type]) => (name === "type" ? type.replaceAll('"', "") : name))
+        .join(" "),
+    );
+
+    expect(documented.sort()).toEqual(declared.sort());
+  });
+
+  test("gives the log level of each event", () => {
+    for (const row of rows) {
+      const [type] = codesIn(row.event!);
+      // Only the level of `clockOff` depends on a field.
+      const levels = [true, false].map((isOff) => describeEvent({ type, isOff } as NodeEvent).level);
+
+      expect([type, row["log level"]!.match(/error|warn|info|debug/g)]).toEqual([type, [...new Set(levels)]]);
+    }
+  });
+});
