@@ -174,5 +174,5 @@ function lookOfState(state: string): Parameters<Paint>[0] | undefined {
 }
 
 function withPrefix(word: "SAFE" | "DEGRADED", verdict: string): string {
-  return /^[A-Z]+:/.test(verdict) ? verdict : `${word}: ${verdict}`;
+  return /^[A-Z]{4,}\b/.test(verdict) ? verdict : `${word}: ${verdict}`;
 }

@@ -572,6 +572,7 @@ export class NodeCore implements Machine<Input, Effect> {
 
   #keepHouse(now: Now): void {
     this.#housekeepingMs = now.monoMs + HOUSEKEEPING_MS;
+    if (this.#cluster.isSettled) this.#slots.settledMs = Math.min(this.#slots.settledMs, now.monoMs);
     this.#callers.review(now);
     this.#loads.tick(now);
     this.#turns.tick(now);
@@ -619,6 +620,7 @@ export class NodeCore implements Machine<Input, Effect> {
     const { self, isFounder } = this.#cluster;
     const isChange = previous !== undefined;
     const added = this.#slots.adopt(ring, self, isFounder && !isChange, isChange);
+    this.#slots.adoptedMs = now.monoMs;
     const isKept = (slot: Slot) => this.#loaded.isKept || this.#fill.keepsFor(ring, slot);
     for (const slot of added) if (!isKept(slot)) this.#store.drop(slot);
     this.#loaded.placed(added, this.#slots);

@@ -195,8 +195,9 @@ export class Agreement implements Task, IssueOwner {
       (answer) => answer.member === list[0] && answer.reply.counts && !holders.includes(answer),
     );
     const operations = operationsIn(newest, answers);
-    const terms = { operations, replicas, previousList };
     const { asked } = this.#plan;
+    const isOfThisRing = (asked?.begunAt ?? 0) > this.#context.slots.settledMs;
+    const terms = { operations, replicas, previousList, isOfThisRing };
     const findings = (asked?.operations ?? []).map((each, index) => findingOf(each, index, result, terms));
     const isDivided = isForgotten || findings.includes("cannotTell");
     const open = asked?.isPlain === true && findings[0] === "cannotTell" ? asked.operations[0] : undefined;

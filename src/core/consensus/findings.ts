@@ -2,7 +2,8 @@
 // the cases, with N replicas and W a majority:
 // 1. The newest version came of the operation: it is done once a majority holds it.
 // 2. W replicas know it by one version, of this ring or of the one before: it is done, and was overwritten.
-// 3. N - W + 1 replicas do not know it, and would: it was never done, and cannot be any more.
+// 3. N - W + 1 replicas do not know it, and would: it was never done, and cannot be any more. A replica that
+//    has been refilling since before the operation began is one of them, because it was in no majority.
 // 4. It depends on nothing, and so does the newest version, which took effect after its call began. Whether
 //    or not it was done, it may count as done just before that one ({@link isReplaced}).
 // 5. Anything else cannot be told. All replicas are asked; where that does not help, the caller hears
@@ -30,6 +31,8 @@ export interface FindingTerms {
   readonly replicas: number;
   /** The replicas under the ring before. */
   readonly previousList: readonly MemberId[];
+  /** The operation began after the present ring had settled. */
+  readonly isOfThisRing: boolean;
 }
 
 /** @param index Of the operation among those that were asked about */
@@ -37,7 +40,7 @@ export function findingOf(
   asked: RepeatedOperation,
   index: number,
   result: Gathered,
-  { operations, replicas, previousList }: FindingTerms,
+  { operations, replicas, previousList, isOfThisRing }: FindingTerms,
 ): Finding {
   const { answers, newest, formers } = index === 0 ? result : aboutOther(result, index - 1);
   const isAsked = (each: { readonly opClient: number; readonly opSeq: number } | undefined) =>
@@ -58,7 +61,11 @@ export function findingOf(
   if (isDoneBefore || isDoneBy(majorityOf(replicas), vouching)) return remembered;
   if (remembered.length === 0 && vouching.length >= sourcesNeeded(replicas)) return undefined;
   const unknowing = vouching.filter((answer) => !isKnowing(answer) && !answer.reply.isNewcomer).length;
-  return unknowing >= sourcesNeeded(replicas) ? undefined : "cannotTell";
+  const refilling = answers.filter(
+    ({ member, reply }) =>
+      !reply.counts && reply.isNewcomer && (isOfThisRing || previousList.includes(member)),
+  ).length;
+  return unknowing + refilling >= sourcesNeeded(replicas) ? undefined : "cannotTell";
 }
 
 /**
@@ -88,7 +95,7 @@ function aboutOther(result: Gathered, index: number): Gathered {
     const { version, number } = reply.others[index] ?? { version: 0, number: 0 };
     const counts = reply.counts && !reply.isNewcomer && reply.others.length > 0;
     const known = version > 0 ? { version, outcome: number } : undefined;
-    return { member, reply: { ...reply, counts, known } };
+    return { member, reply: { ...reply, counts, isNewcomer: reply.isNewcomer && !reply.counts, known } };
   });
   return { ...result, answers, formers: [] };
 }

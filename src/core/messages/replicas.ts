@@ -42,6 +42,9 @@ export interface ReadReplicaReply {
    * It counts, and cannot know the asked operation: a change of the ring has given it the slot since the
    * operation began. That it does not know it means something only when a majority of the replicas of the
    * ring before do not know it either.
+   *
+   * Without `counts`: it has been refilling since before the operation began, so it was in no majority for
+   * it.
    */
   readonly isNewcomer: boolean;
   /** The held entry, be it a tombstone or expired; `undefined` when nothing is held. */

@@ -199,7 +199,7 @@ export class Gather implements Task {
   #askFormers(now: Now): void {
     const { view } = this.#context;
     if (this.#request.opClient === 0 || view.previousRing === undefined) return;
-    if (![...this.#answers.values()].some(({ isNewcomer }) => isNewcomer)) return;
+    if (![...this.#answers.values()].some(({ isNewcomer, counts }) => isNewcomer && counts)) return;
     for (const member of this.#previousList) {
       const isAsked = this.#waiting.has(member) || this.#formerAnswers.has(member);
       if (isAsked || this.#list.includes(member) || !view.isUsable(member)) continue;

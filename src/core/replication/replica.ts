@@ -117,7 +117,7 @@ export class Replica {
       id,
       status: "ok",
       counts,
-      isNewcomer,
+      isNewcomer: isNewcomer || slots.isRefillingSince(slot, request.begunAt),
       entry,
       clearedVersion,
       known: knowledge,

@@ -59,6 +59,13 @@ export class SlotStates {
   #gainedCount = 0;
   #lostCount = 0;
 
+  /** When this node adopted the present ring, in monotonic time. Set by the caller of {@link adopt}. */
+  adoptedMs = Number.POSITIVE_INFINITY;
+  /**
+   * When all members were first seen settled on it: from then on no write completes under an earlier ring.
+   */
+  settledMs = Number.POSITIVE_INFINITY;
+
   get warmingCount(): number {
     return this.#warmingCount;
   }
@@ -92,6 +99,12 @@ export class SlotStates {
   /** Whether the slot counts, and came to this node with a ring change. Then this node has never lost it. */
   isNewcomer(slot: Slot): boolean {
     return this.counts(slot) && this.#gained[slot] === 1;
+  }
+
+  /** Whether this node has been refilling the slot after a restart ever since `sinceMs`, under one ring. */
+  isRefillingSince(slot: Slot, sinceMs: number): boolean {
+    // 1 stands for any instant before this process began.
+    return this.isWarming(slot) && !this.isGained(slot) && Math.max(1, this.adoptedMs) < sinceMs;
   }
 
   /** Whether the present ring took the slot from this node, where it had counted since `sinceMs`. */
@@ -158,6 +171,7 @@ export class SlotStates {
    */
   adopt(ring: Ring, self: MemberId, isFounding: boolean, isChange = false): readonly Slot[] {
     const added: Slot[] = [];
+    this.settledMs = Number.POSITIVE_INFINITY;
     this.#gainedCount = 0;
     this.#lostCount = 0;
     for (let index = 0; index < SLOT_COUNT; index++) {

@@ -89,6 +89,31 @@ describe("a plain set that another plain write has replaced", () => {
   });
 });
 
+describe("a conditional set that lost its race while the third replica was refilling", () => {
+  test.each([
+    ["is decided anew when that replica was refilling before the call began", -10, -10, { outcome: false }],
+    ["is undecided when that replica restarted after the call began", 10, -10, MAYBE],
+    ["is undecided when the ring settled after the call began", -10, 10, MAYBE],
+  ])("%s", (_, adoptedAfterMs, settledAfterMs, expected) => {
+    const trio = new Trio(hashes, ["a", "b", "c"], { isExact: true });
+    trio.run(100);
+    const begunAt = trio.now.monoMs - 20;
+    write(trio, "b", LOSER);
+    for (const member of ["a", "b"]) write(trio, member, WINNER);
+    const { slots, ring, view } = trio.node("c");
+    slots.reset();
+    slots.adopt(ring, view.self, false);
+    slots.adoptedMs = begunAt + adoptedAfterMs;
+    trio.a.slots.settledMs = begunAt + settledAfterMs;
+    trio.a.change.peersAheadMs = 0;
+
+    const id = trio.write("k", setTo("lost", { condition: "absent" }), { ...SET, attempt: 2, begunAt });
+    trio.run(2_500);
+
+    expect(trio.reply(id)).toMatchObject(expected);
+  });
+});
+
 describe("nobody can tell what became of a set that lost its race", () => {
   test("when what replaced it may have been built on an older value", () => {
     const trio = lostRace();
