@@ -90,7 +90,11 @@ export class ChangeQueues {
     new Decision(context, plan, changes, done).start(now);
   }
 
-  /** The next changes that go together: of one mode, and all or none of them repeated. */
+  /**
+   * The next changes that go together: of one mode, and all or none of them repeated. Retries and first
+   * attempts may pass each other. In strict order they would alternate, each with a prepare phase of its own,
+   * and the queue of a busy key would grow faster than it drains.
+   */
   #takeNext(queue: Queue): readonly QueuedChange[] {
     const group = queue.again.shift();
     if (group !== undefined) return group;
@@ -105,12 +109,13 @@ export class ChangeQueues {
       queue.waiting = waiting.slice(1);
       return [first];
     }
-    const isFitting = (change: QueuedChange) =>
-      !isPreparing(change) && change.request.write === write && mayBeDone(context, change) === isRepeat;
-    const countMax = Math.min(waiting.length, TOGETHER_MAX);
-    let count = 1;
-    while (count < countMax && isFitting(waiting[count]!)) count++;
-    queue.waiting = waiting.slice(count);
-    return waiting.slice(0, count);
+    const end = waiting.findIndex((change) => isPreparing(change) || change.request.write !== write);
+    const taken: QueuedChange[] = [];
+    queue.waiting = [];
+    for (const [index, change] of waiting.entries()) {
+      const isInReach = (end < 0 || index < end) && taken.length < TOGETHER_MAX;
+      (isInReach && mayBeDone(context, change) === isRepeat ? taken : queue.waiting).push(change);
+    }
+    return taken;
   }
 }
