@@ -26,13 +26,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import WebSocket from "ws";
+import { cpuMicrosOf } from "../src/benchmarks/load/cpu.ts";
 import { type Cache, connect } from "../src/index.ts";
 import { clientIdentity, dialLink } from "../src/io/link.ts";
 import { residentBytesOf } from "../src/io/os-process.ts";
 import { type NodeProcess, startNodeProcess } from "../src/local/node-process.ts";
 import { callAtRate } from "./call-at-rate.ts";
 import { keepTo } from "./cores.ts";
-import { cpuMicrosOf } from "./load/cpu.ts";
 import { median } from "./median.ts";
 
 const SECRET = "a secret of more than sixteen bytes";

@@ -5,8 +5,8 @@
 // Needs a built dist.
 // usage: npx tsx bench/bursts.ts [PART OF A NAME]
 
+import { startRingholdNodes } from "../src/benchmarks/peers/servers.ts";
 import { type Cache, connect } from "../src/index.ts";
-import { startRingholdNodes } from "./peers/servers.ts";
 
 const FACTORS = [1, 10, 100] as const;
 

@@ -1,7 +1,7 @@
 // A chart of what was measured, as SVG without script or fonts of its own: groups of bars, in each group the
 // longest as long as there is room, because only what stands in one group may be compared.
 
-import { escapeXml } from "./escape-xml.ts";
+import { escapeXml } from "../src/benchmarks/escape-xml.ts";
 
 /** One bar. */
 export interface Bar {

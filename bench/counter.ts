@@ -12,10 +12,10 @@
 import { execFileSync } from "node:child_process";
 import { createRequire } from "node:module";
 import { cpus } from "node:os";
+import { hasClient } from "../src/benchmarks/load/clients.ts";
+import { startRedisServers, startRingholdNodes, versionOf } from "../src/benchmarks/peers/servers.ts";
 import { connect } from "../src/index.ts";
-import { hasClient } from "./load/clients.ts";
 import { median, timeLone } from "./median.ts";
-import { startRedisServers, startRingholdNodes, versionOf } from "./peers/servers.ts";
 
 const rounds = Number(process.argv[2] ?? 5);
 const CLIENTS = 3;

@@ -11,10 +11,10 @@ import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { cpuMicrosOf } from "../src/benchmarks/load/cpu.ts";
 import { type Cache, connect, startNode } from "../src/index.ts";
 import { residentBytesOf } from "../src/io/os-process.ts";
 import { keepTo } from "./cores.ts";
-import { cpuMicrosOf } from "./load/cpu.ts";
 
 /** Connected at a time: a node lets so many strangers of one address in, and many more. */
 const TOGETHER = 50;

@@ -12,10 +12,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Histogram } from "../src/base/histogram.ts";
+import { startRingholdNodes } from "../src/benchmarks/peers/servers.ts";
 import { type Cache, connect } from "../src/index.ts";
 import { askNode, fetchNodeStatus } from "../src/local/node-http.ts";
 import { median } from "./median.ts";
-import { startRingholdNodes } from "./peers/servers.ts";
 
 const { values: args } = parseArgs({
   options: {

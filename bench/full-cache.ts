@@ -12,9 +12,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Prng } from "../src/base/prng.ts";
-import { above0 } from "./arguments.ts";
+import { above0 } from "../src/benchmarks/arguments.ts";
+import { versionOf } from "../src/benchmarks/peers/servers.ts";
 import { type Subject, startRedis, startRinghold } from "./full-cache/subjects.ts";
-import { versionOf } from "./peers/servers.ts";
 import { zipf } from "./zipf.ts";
 
 const MEMORY_BYTES = 96 * 2 ** 20;

@@ -10,10 +10,10 @@
 
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
+import { cpuMicrosOf, ownCpuMicros } from "../src/benchmarks/load/cpu.ts";
+import { type Servers, startRingholdNodes } from "../src/benchmarks/peers/servers.ts";
 import type { Cache, connect } from "../src/index.ts";
-import { cpuMicrosOf, ownCpuMicros } from "./load/cpu.ts";
 import { median } from "./median.ts";
-import { type Servers, startRingholdNodes } from "./peers/servers.ts";
 
 const [otherFolder, pairs = "6"] = process.argv.slice(2);
 if (otherFolder === undefined) throw new Error("Name the folder of the release to compare with");

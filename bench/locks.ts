@@ -14,11 +14,11 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { startRedisServers, startRingholdNodes, versionOf } from "../src/benchmarks/peers/servers.ts";
 import { connect } from "../src/index.ts";
 import { findFreePorts } from "../src/local/free-port.ts";
 import { waitFor } from "../src/local/wait.ts";
 import { median, timeLone } from "./median.ts";
-import { startRedisServers, startRingholdNodes, versionOf } from "./peers/servers.ts";
 
 const rounds = Number(process.argv[2] ?? 5);
 const CALLERS = 64;

@@ -11,9 +11,9 @@ import { createRequire } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LRUCache } from "lru-cache";
 import { Prng } from "../src/base/prng.ts";
+import { startRedisServers, startRingholdNodes, versionOf } from "../src/benchmarks/peers/servers.ts";
 import { type Cache, connect } from "../src/index.ts";
 import { median } from "./median.ts";
-import { startRedisServers, startRingholdNodes, versionOf } from "./peers/servers.ts";
 
 const ROUNDS = 5;
 const MS = 1_000;

@@ -12,11 +12,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis6";
 import { Histogram } from "../src/base/histogram.ts";
+import { keyOf } from "../src/benchmarks/load/work.ts";
+import {
+  type Servers,
+  startRedisServers,
+  startRingholdNodes,
+  versionOf,
+} from "../src/benchmarks/peers/servers.ts";
 import { connect } from "../src/index.ts";
 import { residentBytesOf } from "../src/io/os-process.ts";
 import { IS_WAIT_KNOWN } from "./load/core-wait.ts";
-import { keyOf } from "./load/work.ts";
-import { type Servers, startRedisServers, startRingholdNodes, versionOf } from "./peers/servers.ts";
 
 const ENTRIES = Number(process.argv[2] ?? 1_000_000);
 const VALUE = "x".repeat(100);

@@ -11,11 +11,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Histogram } from "../src/base/histogram.ts";
+import { cpuMicrosOf } from "../src/benchmarks/load/cpu.ts";
+import { startRingholdNodes } from "../src/benchmarks/peers/servers.ts";
 import { CacheError, connect } from "../src/index.ts";
 import { residentBytesOf } from "../src/io/os-process.ts";
 import { fetchNodeStatus } from "../src/local/node-http.ts";
-import { cpuMicrosOf } from "./load/cpu.ts";
-import { startRingholdNodes } from "./peers/servers.ts";
 
 const { values: args } = parseArgs({
   options: {

@@ -11,10 +11,10 @@
 // Run with `npm run bench:overload -- --seconds 60`.
 
 import { parseArgs } from "node:util";
+import { startRingholdNodes } from "../src/benchmarks/peers/servers.ts";
 import { askNode } from "../src/local/node-http.ts";
 import { keepTo } from "./cores.ts";
 import { type Callers, type Phase, type PhaseReport, startCallers } from "./overload/callers.ts";
-import { startRingholdNodes } from "./peers/servers.ts";
 
 const { values } = parseArgs({
   options: {

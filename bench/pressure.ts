@@ -17,11 +17,11 @@ import { PerformanceObserver } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { getHeapStatistics } from "node:v8";
+import { startRingholdNodes } from "../src/benchmarks/peers/servers.ts";
 import { type Cache, connect, startNode } from "../src/index.ts";
 import { residentBytesOf } from "../src/io/os-process.ts";
 import { askNode } from "../src/local/node-http.ts";
 import { callAtRate } from "./call-at-rate.ts";
-import { startRingholdNodes } from "./peers/servers.ts";
 
 const HEAP_MB = 512;
 const HEAP_SHARE = 0.9;

@@ -7,9 +7,9 @@
 
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
+import { type Servers, startRingholdNodes } from "../src/benchmarks/peers/servers.ts";
 import type { Cache, connect } from "../src/index.ts";
 import { median, timeLone } from "./median.ts";
-import { type Servers, startRingholdNodes } from "./peers/servers.ts";
 
 const releaseFolder = process.argv[2];
 if (releaseFolder === undefined) throw new Error("Name the folder of the release to compare with");

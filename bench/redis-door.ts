@@ -10,9 +10,9 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { cpus } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
+import { cpuMicrosOf } from "../src/benchmarks/load/cpu.ts";
 import { findFreePorts } from "../src/local/free-port.ts";
 import { commandFile } from "../src/local/node-process.ts";
-import { cpuMicrosOf } from "./load/cpu.ts";
 import { median } from "./median.ts";
 
 const rounds = Number(process.argv[2] ?? 3);

@@ -139,11 +139,11 @@ function benchmark(port: number, requests: number): Promise<boolean> {
 
 async function measureBenchmark({ ports, victimPid, watchMs }: Target): Promise<string> {
   const port = ports[0]!;
-  const underWay = benchmark(port, 10_000_000);
+  const inFlight = benchmark(port, 10_000_000);
   await sleep(1_000);
   process.kill(victimPid, "SIGKILL");
   const killedMs = performance.now();
-  await underWay;
+  await inFlight;
   const endedMs = performance.now() - killedMs;
   for (;;) {
     const beganMs = performance.now() - killedMs;

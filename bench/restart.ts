@@ -12,11 +12,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { cpuMicrosOf } from "../src/benchmarks/load/cpu.ts";
 import { type Cache, connect } from "../src/index.ts";
 import { LocalCluster } from "../src/local/local-cluster.ts";
 import { askNode } from "../src/local/node-http.ts";
 import { callAtRate } from "./call-at-rate.ts";
-import { cpuMicrosOf } from "./load/cpu.ts";
 
 const { values: args } = parseArgs({
   options: {

@@ -5,10 +5,10 @@
 
 import { pathToFileURL } from "node:url";
 import type { MemberId } from "../src/base/ids.ts";
+import { wholeFrom1 } from "../src/benchmarks/arguments.ts";
 import { Ring, type RingMember, ringParameters } from "../src/core/ring/ring.ts";
 import { idealMovedCopiesShare, movedCopiesShare } from "../src/core/ring/ring-diff.ts";
 import { loadHashes } from "../src/io/hashes.ts";
-import { wholeFrom1 } from "./arguments.ts";
 
 /** Sizes from one machine to the largest ring, nearly: one more joins. */
 export const RING_SIZES: readonly number[] = [5, 20, 50, 100, 300, 1_000];

@@ -11,7 +11,7 @@
 
 import { execFileSync } from "node:child_process";
 import { parseArgs } from "node:util";
-import { wholeFrom1 } from "./arguments.ts";
+import { wholeFrom1 } from "../src/benchmarks/arguments.ts";
 import { measureRest } from "./scale/rest.ts";
 
 const HELP = `npx tsx bench/scale.ts [options]

@@ -20,13 +20,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Histogram } from "../src/base/histogram.ts";
+import { versionOf } from "../src/benchmarks/peers/servers.ts";
 import { connect } from "../src/index.ts";
 import { residentBytesOf } from "../src/io/os-process.ts";
 import { findFreePorts } from "../src/local/free-port.ts";
 import { sendCommand } from "../src/local/node-command.ts";
 import { startNodeProcess } from "../src/local/node-process.ts";
 import { callAtRate } from "./call-at-rate.ts";
-import { versionOf } from "./peers/servers.ts";
 
 const ENTRIES = Number(process.argv[2] ?? 1_000_000);
 /** Redis writes what it can compress in less room. */

@@ -22,10 +22,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { startRedisServers, versionOf } from "../src/benchmarks/peers/servers.ts";
 import { type Cache, connect } from "../src/index.ts";
 import { LocalCluster } from "../src/local/local-cluster.ts";
 import { drawChart } from "./chart.ts";
-import { startRedisServers, versionOf } from "./peers/servers.ts";
 import type { CallerResult, CallerTask, Way } from "./stampede/caller.ts";
 
 const PARTS = ["crowd", "renewal", "outage", "tags", "zipf"] as const;

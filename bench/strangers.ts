@@ -23,6 +23,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import WebSocket from "ws";
+import { cpuMicrosOf } from "../src/benchmarks/load/cpu.ts";
 import type { GetRequest } from "../src/core/messages/requests.ts";
 import { type Cache, connect } from "../src/index.ts";
 import { clientIdentity } from "../src/io/link.ts";
@@ -30,7 +31,6 @@ import { DialerHandshake } from "../src/io/link-handshake.ts";
 import { residentBytesOf } from "../src/io/os-process.ts";
 import { commandFile, type NodeProcess, startNodeProcess } from "../src/local/node-process.ts";
 import { encodeFrame } from "../src/wire/codec.ts";
-import { cpuMicrosOf } from "./load/cpu.ts";
 import { median } from "./median.ts";
 import { welchT } from "./welch.ts";
 
@@ -64,7 +64,7 @@ interface Times {
 async function callFor(cache: Cache, ms: number): Promise<Times> {
   const times: number[] = [];
   let failed = 0;
-  const underWay: Promise<void>[] = [];
+  const inFlight: Promise<void>[] = [];
   const started = performance.now();
   for (let call = 0; performance.now() - started < ms; ) {
     while (call < (performance.now() - started) / 2) {
@@ -73,11 +73,11 @@ async function callFor(cache: Cache, ms: number): Promise<Times> {
         () => void times.push(performance.now() - begun),
         () => void failed++,
       );
-      underWay.push(made);
+      inFlight.push(made);
     }
     await pause(1);
   }
-  await Promise.all(underWay);
+  await Promise.all(inFlight);
   times.sort((a, b) => a - b);
   const at = (share: number) => times[Math.floor(times.length * share)] ?? 0;
   return { p50: at(0.5), p99: at(0.99), max: times.at(-1) ?? 0, failed };

@@ -14,6 +14,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { MemberId, RingId } from "../src/base/ids.ts";
 import { Prng } from "../src/base/prng.ts";
+import { cpuMicrosOf } from "../src/benchmarks/load/cpu.ts";
 import type { Effect, Input, Now } from "../src/core/machine.ts";
 import type { GossipMessage, MemberRecord } from "../src/core/messages/members.ts";
 import type { PeerMessage } from "../src/core/messages/message.ts";
@@ -25,7 +26,6 @@ import { loadHashes } from "../src/io/hashes.ts";
 import { clientIdentity, dialLink, type Link } from "../src/io/link.ts";
 import { startServer } from "../src/server/node.ts";
 import { keepTo } from "./cores.ts";
-import { cpuMicrosOf } from "./load/cpu.ts";
 
 const REPLICAS = 3;
 /** Late in the order of names: others decide on changes of the ring. */

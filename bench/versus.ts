@@ -13,19 +13,19 @@
 import { writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
-import { drawChart } from "./chart.ts";
-import { runApart } from "./load/client-process.ts";
-import { hasClient } from "./load/clients.ts";
-import type { ClientName, Operation, TargetSpec } from "./load/target.ts";
-import type { Measurement, Work } from "./load/work.ts";
-import { median } from "./median.ts";
+import { runApart } from "../src/benchmarks/load/client-process.ts";
+import { hasClient } from "../src/benchmarks/load/clients.ts";
+import type { ClientName, Operation, TargetSpec } from "../src/benchmarks/load/target.ts";
+import type { Measurement, Work } from "../src/benchmarks/load/work.ts";
 import {
   type Servers,
   startMemcached,
   startRedisCluster,
   startRingholdNodes,
   versionOf,
-} from "./peers/servers.ts";
+} from "../src/benchmarks/peers/servers.ts";
+import { drawChart } from "./chart.ts";
+import { median } from "./median.ts";
 
 type SystemName = "ringhold" | "redis" | "redisReplicated" | "memcached" | "none";
 

@@ -4,13 +4,13 @@
 
 import { styleText } from "node:util";
 import { formatCount, renderFacts } from "../src/base/text-table.ts";
+import { LoadGenerator, type LoadResult, type Verdict } from "../src/benchmarks/traffic/load.ts";
+import { type MovedKeys, movedByJoin } from "../src/benchmarks/traffic/moved-keys.ts";
+import { formatMs, loadFacts, movedFact } from "../src/benchmarks/traffic/report.ts";
 import { isPortFree } from "../src/local/free-port.ts";
 import type { LocalCluster } from "../src/local/local-cluster.ts";
 import { waitFor } from "../src/local/wait.ts";
-import { LoadGenerator, type LoadResult, type Verdict } from "./load.ts";
 import { type LocalSession, withLocalSession } from "./local-session.ts";
-import { type MovedKeys, movedByJoin } from "./moved-keys.ts";
-import { formatMs, loadFacts, movedFact } from "./report.ts";
 
 const NODES = 5;
 const KEYS = 50_000;

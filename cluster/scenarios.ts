@@ -5,8 +5,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { CacheError } from "../src/base/errors.ts";
+import { LoadGenerator, type LoadResult, type Verdict } from "../src/benchmarks/traffic/load.ts";
 import type { LocalCluster } from "../src/local/local-cluster.ts";
-import { LoadGenerator, type LoadResult, type Verdict } from "./load.ts";
 import { withLocalSession } from "./local-session.ts";
 
 /** How hard a scenario is. */

@@ -2,9 +2,9 @@
 // ordinary client that knows the node as its seed; it goes through a socket like any other, so that it
 // behaves like any other when the node is away.
 
-import { Cache } from "./client/cache.ts";
+import { Cache } from "./client/api/cache.ts";
+import { type CacheOptions, resolveClientOptions } from "./client/api/options.ts";
 import { ClientDriver } from "./client/driver.ts";
-import { type CacheOptions, resolveClientOptions } from "./client/options.ts";
 import type { NodeStatus } from "./core/status.ts";
 import { loadHashes } from "./io/hashes.ts";
 import type { RunningServer } from "./server/node.ts";

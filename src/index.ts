@@ -15,7 +15,7 @@ export type {
   SetOptions,
   Ttl,
   WriteOptions,
-} from "./client/arguments.ts";
+} from "./client/api/arguments.ts";
 export {
   type Cache,
   type CacheEntry,
@@ -24,14 +24,14 @@ export {
   connect,
   type KeyLocation,
   type ManyEntries,
-} from "./client/cache.ts";
+} from "./client/api/cache.ts";
+export type { CacheOptions, ClientSecret, ConnectTarget } from "./client/api/options.ts";
 export type { ReadFrom } from "./client/client-machine.ts";
 export type { CacheStats } from "./client/load/load-stats.ts";
 export { type LoadOptions, loaded } from "./client/load/options.ts";
 export type { LoadContext } from "./client/load/ports.ts";
 export type { Election, Leader } from "./client/locks/election.ts";
 export type { Lock } from "./client/locks/lock.ts";
-export type { CacheOptions, ClientSecret, ConnectTarget } from "./client/options.ts";
 export type { Transaction } from "./client/transactions/transaction.ts";
 export type { NodeEvent } from "./core/events.ts";
 export type { Liveness, RingState } from "./core/messages/members.ts";
@@ -40,4 +40,4 @@ export type { MemberStatus, NodeStatus } from "./core/status.ts";
 export { type EmbeddedNode, type NodeCacheOptions, startNode } from "./embedded.ts";
 export type { TlsOptions } from "./io/link.ts";
 export type { NodeOptions } from "./server/options.ts";
-export type { NodeTls, NodeTlsFiles } from "./server/tls.ts";
+export type { NodeTls, NodeTlsFiles } from "./server/security/tls.ts";

@@ -109,22 +109,23 @@ describe("The layering rule", () => {
     ["src/core/ring/a.ts", "../membership/membership.ts"],
     ["src/core/ring/a.ts", "../store/store.ts"],
     ["src/core/membership/a.ts", "../ring/ring.ts"],
-    ["src/core/store/a.ts", "../replication/clock.ts"],
-    ["src/core/replication/a.ts", "../membership/membership.ts"],
-    ["src/core/replication/a.ts", "../node-core.ts"],
-    ["src/core/ring-change/a.ts", "../membership/membership.ts"],
-    ["src/core/messages/a.ts", "../replication/clock.ts"],
+    ["src/core/store/a.ts", "../cluster/hybrid-clock.ts"],
+    ["src/core/read/a.ts", "../write/proposer.ts"],
+    ["src/core/locks/a.ts", "../loading/load-leases.ts"],
+    ["src/core/write/a.ts", "../node-core.ts"],
+    ["src/core/rebalance/a.ts", "../membership/membership.ts"],
+    ["src/core/messages/a.ts", "../cluster/hybrid-clock.ts"],
     ["src/core/messages/a.ts", "../node-core.ts"],
   ])("refuses within core that %s imports %s", (path, specifier) => {
     expect(violationsIn(path, `import type { X } from "${specifier}";`).join()).toContain("may not import");
   });
 
   test.each([
-    ["src/core/replication/a.ts", "../ring/ring.ts"],
-    ["src/core/replication/a.ts", "../store/store.ts"],
+    ["src/core/write/a.ts", "../ring/ring.ts"],
+    ["src/core/write/a.ts", "../store/store.ts"],
     ["src/core/ring/a.ts", "../messages/a.ts"],
     ["src/core/node-core.ts", "./membership/membership.ts"],
-    ["src/core/ring-change/a.ts", "../replication/cluster-view.ts"],
+    ["src/core/rebalance/a.ts", "../cluster/cluster-view.ts"],
   ])("lets within core %s import %s", (path, specifier) => {
     expect(violationsIn(path, `import type { X } from "${specifier}";`)).toEqual([]);
   });

@@ -7,10 +7,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "ioredis6";
+import { startRedisCluster } from "../../src/benchmarks/peers/servers.ts";
 import { connect } from "../../src/index.ts";
 import { LocalCluster } from "../../src/local/local-cluster.ts";
 import { waitFor } from "../../src/local/wait.ts";
-import { startRedisCluster } from "../peers/servers.ts";
 
 const LEASE_MS = 600_000;
 /** Redis Cluster's default is 15 s. */

@@ -8,7 +8,7 @@ import { isPem, pemText } from "../io/pem.ts";
 import { readText } from "../io/text-file.ts";
 import type { NodeCommandOptions } from "../local/node-command.ts";
 import type { NodeHttpOptions } from "../local/node-http.ts";
-import { secretLines } from "../server/secret.ts";
+import { secretLines } from "../server/security/secret.ts";
 import { UsageError } from "./failure.ts";
 import { option, type ServerAddress, serverAddress, timeout } from "./options.ts";
 

@@ -2,8 +2,8 @@
 // The `ringhold` command. Everything is in program.ts; this file only ends the process with the right code.
 
 import { EXIT, errorLine } from "./failure.ts";
-import { whenNpxEnds } from "./npx.ts";
-import { tell } from "./output.ts";
+import { tell } from "./output/output.ts";
+import { whenNpxEnds } from "./process/npx.ts";
 import { runProgram } from "./program.ts";
 
 process.stdout.on("error", (error: NodeJS.ErrnoException) => {

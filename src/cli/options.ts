@@ -7,7 +7,7 @@ import { formatAddress, parseAddress, parseSeeds, splitLogin } from "../base/add
 import { parseBytes, parseDurationMs } from "../base/units.ts";
 import { UsageError } from "./failure.ts";
 import { isFlagSet } from "./flags.ts";
-import { note } from "./output.ts";
+import { note } from "./output/output.ts";
 
 /** What Node's timers hold. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;

@@ -31,7 +31,7 @@ import { touchCommand } from "./commands/touch.ts";
 import { ttlCommand } from "./commands/ttl.ts";
 import { userCommand } from "./commands/user.ts";
 import { describeError, EXIT, errorLine, exitCodeOf, QuietExit } from "./failure.ts";
-import { isJsonAsked, tell } from "./output.ts";
+import { isJsonAsked, tell } from "./output/output.ts";
 
 /**
  * Runs the command that the arguments name, to its end. Returns the exit code; what went wrong has been said

@@ -4,7 +4,7 @@
 import { randomUUID } from "node:crypto";
 import { UsageError } from "./failure.ts";
 import { isInteger, numberIn } from "./options.ts";
-import { note } from "./output.ts";
+import { note } from "./output/output.ts";
 
 /** The number that the text is. @throws {UsageError} where it is none */
 export function parseNumber(text: string): number | bigint {

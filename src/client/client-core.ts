@@ -14,13 +14,13 @@ import type { Prng } from "../base/prng.ts";
 import type { Machine, Now } from "../core/machine.ts";
 import { isInRing } from "../core/messages/members.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
-import { Calls } from "./calls.ts";
 import type { CallRequest, ClientEffect, ClientInput } from "./client-machine.ts";
-import { type AwayAddress, LinkTable } from "./link-table.ts";
-import type { NodeLink } from "./node-link.ts";
-import { Router } from "./router.ts";
-import { CLIENT_TIMING, type ClientTiming } from "./timing.ts";
-import { TopologyView } from "./topology-view.ts";
+import { type AwayAddress, LinkTable } from "./connections/link-table.ts";
+import type { NodeLink } from "./connections/node-link.ts";
+import { TopologyView } from "./connections/topology-view.ts";
+import { Calls } from "./requests/call-table.ts";
+import { Router } from "./requests/router.ts";
+import { CLIENT_TIMING, type ClientTiming } from "./requests/timing.ts";
 
 /** What a client's core is told at birth. */
 export interface ClientCoreOptions {
@@ -56,8 +56,8 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     const timing = { ...CLIENT_TIMING, ...options.timing };
     const view = new TopologyView(hashes);
     const links = new LinkTable(options.seeds, timing, prng.fork("links"), {
-      linkUp: (link, at, out) => this.#calls.journey.linkUp(link, at, out),
-      linkDown: (link, at, out) => this.#calls.journey.linkDown(link, at, out),
+      linkUp: (link, at, out) => this.#calls.retryPolicy.linkUp(link, at, out),
+      linkDown: (link, at, out) => this.#calls.retryPolicy.linkDown(link, at, out),
     });
     const router = new Router(view, links, prng.fork("router"));
     this.#clientId = clientId;
@@ -148,11 +148,11 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
         this.#calls.extend(input.callIds, input.deadlineMs);
         break;
       case "message":
-        this.#calls.journey.received(input.ownMs ?? 0);
+        this.#calls.retryPolicy.received(input.ownMs ?? 0);
         this.#message(input.address, input.message, now, out);
         break;
       case "messages":
-        this.#calls.journey.received(input.ownMs ?? 0);
+        this.#calls.retryPolicy.received(input.ownMs ?? 0);
         for (const message of input.messages) this.#message(input.address, message, now, out);
         break;
       case "link":
@@ -183,11 +183,11 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
       link.puzzle = undefined;
       if (this.#view.apply(message)) this.#viewChanged(now, out);
     } else if (message.kind === "topologyNews") {
-      const outcome = this.#view.applyNews(message);
+      const outcome = this.#view.applyUpdate(message);
       link.puzzle = outcome === "puzzling" ? { ringId: message.ringId, sinceMs: now.monoMs } : undefined;
       if (outcome === "taken") this.#viewChanged(now, out);
-    } else if (message.kind === "overloaded") this.#calls.journey.overloaded(link, message, now, out);
-    else this.#calls.journey.replied(link, message, now, out);
+    } else if (message.kind === "overloaded") this.#calls.retryPolicy.overloaded(link, message, now, out);
+    else this.#calls.retryPolicy.replied(link, message, now, out);
   }
 
   /** What was missing has come from others, or the node is to tell all again. */
@@ -204,7 +204,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     else {
       const failure = { code: input.code ?? "ERR_UNREACHABLE", reason: input.reason ?? "connection lost" };
       this.#links.closed(input.address, failure, now, out);
-      this.#calls.journey.hastenWaiting();
+      this.#calls.retryPolicy.hastenWaiting();
     }
   }
 
@@ -213,7 +213,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     const lateMs = now.monoMs - this.deadline();
     if (this.#hasStarted && lateMs > STALL_MS_MIN) {
       this.#links.forgive(lateMs, now);
-      this.#calls.journey.stalled(now);
+      this.#calls.retryPolicy.stalled(now);
     }
     this.#hasStarted = true;
     this.#links.tick(now, out);

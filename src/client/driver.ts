@@ -15,21 +15,21 @@ import { Prng } from "../base/prng.ts";
 import type { Now } from "../core/machine.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
 import { monotonicMs, quickMs, readNow, wallMs } from "../io/clock.ts";
-import { Clockwork } from "../io/clockwork.ts";
 import { dialLink } from "../io/link.ts";
 import { shareSignal } from "../io/shared-signal.ts";
+import { TickScheduler } from "../io/tick-scheduler.ts";
 import { clearTimeout, queueMicrotask, setImmediate, setTimeout } from "../io/timers.ts";
+import { InFlight } from "./api/in-flight.ts";
+import { type IncrementRequest, Increments } from "./api/increments.ts";
+import type { ResolvedClientOptions } from "./api/options.ts";
 import { ClientCore } from "./client-core.ts";
 import type { CallReply, CallRequest, ClientEffect, ClientInput, GetOptions } from "./client-machine.ts";
-import { Connections, type Dial } from "./connections.ts";
-import { connectError, hasFailedOnce, isHopeless } from "./first-contact.ts";
-import { InFlight } from "./in-flight.ts";
-import { type IncrementRequest, Increments } from "./increments.ts";
+import { connectError, hasFailedOnce, isHopeless } from "./connections/connect-errors.ts";
+import { Connections, type Dial } from "./connections/connections.ts";
+import { RETRY_AFTER_MS } from "./flow-control/load-shedding.ts";
 import { Follower } from "./near/follower.ts";
 import { NearCache, type NearOptions } from "./near/near-cache.ts";
-import type { ResolvedClientOptions } from "./options.ts";
-import { GROUP_READS_MAX } from "./read-group.ts";
-import { RETRY_AFTER_MS } from "./standing-queues.ts";
+import { GROUP_READS_MAX } from "./requests/read-group.ts";
 import { type CallResult, SingleWaiter, type Waiter } from "./waiters.ts";
 
 /** How one call is to be made. */
@@ -73,7 +73,7 @@ export class ClientDriver {
   readonly #connections: Connections;
   readonly #waiters = new NumberMap<Waiter>();
   readonly #inputs: ClientInput[] = [];
-  readonly #clockwork: Clockwork;
+  readonly #scheduler: TickScheduler;
   #lastCallId = 0;
   /** The first of the calls that enter the core in this step. */
   #enteringId = Number.POSITIVE_INFINITY;
@@ -104,12 +104,12 @@ export class ClientDriver {
       { hashes, prng: new Prng(randomInt(2 ** 32)) },
       readNow(),
     );
-    this.#clockwork = new Clockwork({
+    this.#scheduler = new TickScheduler({
       nowMs: () => this.nowMs(),
       deadline: () => this.core.deadline(),
       tick: (lateMs) => this.#tick(lateMs),
     });
-    if (options.isUnref) this.#clockwork.keepAlive(false);
+    if (options.isUnref) this.#scheduler.keepAlive(false);
     if (options.near !== undefined) this.near = this.#makeNear(options.near);
   }
 
@@ -353,7 +353,7 @@ export class ClientDriver {
   #enter(waiter: Waiter): number {
     const callId = ++this.#lastCallId;
     this.#waiters.set(callId, waiter);
-    this.#clockwork.keepAlive(true);
+    this.#scheduler.keepAlive(true);
     return callId;
   }
 
@@ -429,7 +429,7 @@ export class ClientDriver {
     this.#isOver = true;
     this.#onChange?.();
     this.#follower?.stop();
-    this.#clockwork.stop();
+    this.#scheduler.stop();
     await this.#connections.gone();
   }
 
@@ -444,7 +444,7 @@ export class ClientDriver {
   }
 
   #run(first: ClientInput, firstNow: Now): void {
-    this.#clockwork.enterTurn(firstNow.monoMs);
+    this.#scheduler.enterTurn(firstNow.monoMs);
     this.#isStepping = true;
     this.#enteringId = "callId" in first ? first.callId : Number.POSITIVE_INFINITY;
     let now = firstNow;
@@ -459,7 +459,7 @@ export class ClientDriver {
       this.#isStepping = false;
     }
     this.#onChange?.();
-    this.#clockwork.arm(now.monoMs);
+    this.#scheduler.arm(now.monoMs);
   }
 
   #carryOut(effect: ClientEffect): void {
@@ -501,12 +501,12 @@ export class ClientDriver {
 
   #maybeIdle(): void {
     if (this.#waiters.size > 0) return;
-    if (this.options.isUnref) this.#clockwork.keepAlive(false);
+    if (this.options.isUnref) this.#scheduler.keepAlive(false);
     if (this.#held === 0) this.#onIdle?.();
   }
 
   #receive(address: string, replies: readonly ClientReply[]): void {
-    const ownMs = this.#clockwork.ownMs(this.nowMs());
+    const ownMs = this.#scheduler.ownMs(this.nowMs());
     if (replies.length === 1) this.feed({ kind: "message", address, message: replies[0]!, ownMs });
     else this.feed({ kind: "messages", address, messages: replies, ownMs });
   }
@@ -514,7 +514,7 @@ export class ClientDriver {
   // ---- time
 
   #tick(lateMs: number): void {
-    if (lateMs > LATE_MS_MAX) this.#clockwork.hold();
+    if (lateMs > LATE_MS_MAX) this.#scheduler.hold();
     else this.feed({ kind: "tick" });
   }
 }

@@ -10,14 +10,14 @@ export const LOADS = "loads";
 
 /**
  * Replicas promise versions, so that changes which depend on what is there are exact
- * (`consensus/decision.ts`).
+ * (`write/proposer.ts`).
  */
 export const EXACT = "exact";
 
-/** Values that are prepared for a transaction (`consensus/transactions.ts`). */
+/** Values that are prepared for a transaction (`transactions/transactions.ts`). */
 export const TRANSACTIONS = "transactions";
 
-/** Knows the questions for loaded copies (`replication/warming.ts`). */
+/** Knows the questions for loaded copies (`repair/warming.ts`). */
 export const SNAPSHOTS = "snapshots";
 
 /** A client may ask what has changed since it read (`store/change-log.ts`). */
@@ -26,16 +26,18 @@ export const FOLLOW = "follow";
 /** Nodes tell each other which build they run. */
 export const ABOUT = "about";
 
-/** A client may wait for its turn (`consensus/turns.ts`), and be told the version of what it set. */
+/**
+ * A client may wait for its turn (`locks/legacy-lock-waiters.ts`), and be told the version of what it set.
+ */
 export const TURNS = "turns";
 
-/** Clients send plain writes to all replicas of their key themselves (`replication/direct-writes.ts`). */
+/** Clients send plain writes to all replicas of their key themselves (`write/direct-writes.ts`). */
 export const DIRECT = "direct";
 
 /** Is told who left or was evicted long ago (`membership/departed.ts`). */
 export const DEPARTED = "departed";
 
-/** A client takes changes of the topology (`topology-news.ts`). */
+/** A client takes changes of the topology (`topology-updates.ts`). */
 export const TOPOLOGY_NEWS = "topology-news";
 
 /** Purge notices, use reports, pinned entries and tagged counters (`purge/`, `eviction/`). */
@@ -44,7 +46,7 @@ export const PURGES = "purges";
 /** Tells another node whether it is in sync (`node/safety-check.ts`). */
 export const SAFETY = "safety";
 
-/** Keeps wait queues for locks (`consensus/lock-queues.ts`). */
+/** Keeps wait queues for locks (`locks/lock-queues.ts`). */
 export const LOCK_QUEUES = "lock-queues";
 
 /** Invalidates up to a version that the client names, so that a repeated request ends nothing more. */

@@ -15,57 +15,57 @@ import type { Hashes } from "../base/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Prng } from "../base/prng.ts";
 import { PURGES } from "./capabilities.ts";
-import { Acceptor } from "./consensus/acceptor.ts";
-import { LockQueues } from "./consensus/lock-queues.ts";
-import { ORIGIN_MAX } from "./consensus/prepared.ts";
-import { Promises } from "./consensus/promises.ts";
-import { Transactions } from "./consensus/transactions.ts";
-import { Turns } from "./consensus/turns.ts";
+import type { ClusterView } from "./cluster/cluster-view.ts";
+import { HybridClock, stampOf } from "./cluster/hybrid-clock.ts";
+import { Outbox } from "./cluster/outbox.ts";
+import { SlotStates } from "./cluster/slot-states.ts";
+import { Coordinator } from "./coordinator/coordinator.ts";
 import { PinnedQuota } from "./eviction/pinned-quota.ts";
 import { UseReports } from "./eviction/use-reports.ts";
+import { InvalidationSync } from "./invalidation/invalidation-sync.ts";
+import { LoadLeases } from "./loading/load-leases.ts";
+import { LegacyLockWaiters } from "./locks/legacy-lock-waiters.ts";
+import { LockQueues } from "./locks/lock-queues.ts";
 import type { Effect, Input, Machine, Now } from "./machine.ts";
 import { MessageIds } from "./message-ids.ts";
 import type { PeerMessage } from "./messages/message.ts";
 import type { Entry, ReadScope } from "./messages/values.ts";
-import { Callers } from "./node/callers.ts";
+import { isPinned } from "./metadata.ts";
+import { Bootstrap } from "./node/bootstrap.ts";
+import { Clients } from "./node/clients.ts";
 import { ClockWatch } from "./node/clock-watch.ts";
 import { Cluster, type ClusterListener } from "./node/cluster.ts";
 import { ClusterTime } from "./node/cluster-time.ts";
 import { ForeignSlots } from "./node/foreign-slots.ts";
-import { Genesis } from "./node/genesis.ts";
 import { Heartbeats } from "./node/heartbeats.ts";
 import { LoadedCopies } from "./node/loaded-copies.ts";
 import { Peers } from "./node/peers.ts";
+import { RingLifecycle } from "./node/ring-lifecycle.ts";
 import { SafetyCheck, type SafetyVerdict } from "./node/safety-check.ts";
-import { Tenure } from "./node/tenure.ts";
 import { ViewLease } from "./node/view-lease.ts";
 import type { NodeCoreOptions } from "./options.ts";
 import { PurgeHistory } from "./purge/purge-history.ts";
 import { PurgeLog } from "./purge/purge-log.ts";
 import { PurgeNotices } from "./purge/purge-notices.ts";
 import { SlotPeers } from "./purge/slot-peers.ts";
-import { CatchUp } from "./replication/catch-up.ts";
-import { HybridClock, stampOf } from "./replication/clock.ts";
-import type { ClusterView } from "./replication/cluster-view.ts";
-import { Coordinator } from "./replication/coordinator.ts";
-import { type CopyCounts, noCopies } from "./replication/copy.ts";
-import { Fill } from "./replication/fill.ts";
-import { Hints } from "./replication/hints.ts";
-import { InvalidationNews } from "./replication/invalidation-news.ts";
-import { Loads } from "./replication/loads.ts";
-import { OperationTable } from "./replication/operations.ts";
-import { Outbox } from "./replication/outbox.ts";
-import { NOT_ALONE } from "./replication/reads.ts";
-import { Replica } from "./replication/replica.ts";
-import { SlotStates } from "./replication/slot-states.ts";
-import type { TaskContext } from "./replication/tasks.ts";
+import type { TaskContext } from "./quorum/tasks.ts";
+import { NOT_ALONE } from "./read/reads.ts";
+import { changeStatus } from "./rebalance/change-status.ts";
+import { CatchUp } from "./repair/catch-up.ts";
+import { type CopyCounts, noCopies } from "./repair/copy.ts";
+import { Fill } from "./repair/fill.ts";
+import { Hints } from "./repair/hints.ts";
+import { Acceptor } from "./replica/acceptor.ts";
+import { OperationTable } from "./replica/operations.ts";
+import { ORIGIN_MAX } from "./replica/prepared.ts";
+import { Promises } from "./replica/promises.ts";
+import { Replica } from "./replica/replica.ts";
 import type { Ring } from "./ring/ring.ts";
-import { changeStatus } from "./ring-change/change-status.ts";
 import { countUnderReplicated, type NodeStatus, nodeStatus } from "./status.ts";
 import type { ChangeLog } from "./store/change-log.ts";
 import { isPrepared, SEVERAL_FROM } from "./store/entry.ts";
 import type { Store } from "./store/store.ts";
-import { isPinned } from "./terms.ts";
+import { Transactions } from "./transactions/transactions.ts";
 import type { WarmStart } from "./warm-start.ts";
 
 /** Upkeep that needs no precise instant runs this often. */
@@ -118,15 +118,15 @@ export class NodeCore implements Machine<Input, Effect> {
   readonly #catchUp: CatchUp;
   readonly #lease: ViewLease;
   readonly #coordinator: Coordinator;
-  readonly #tenure: Tenure;
-  readonly #callers: Callers;
+  readonly #ringLifecycle: RingLifecycle;
+  readonly #callers: Clients;
   readonly #changes: ChangeLog | undefined;
-  readonly #loads: Loads;
-  readonly #turns: Turns;
+  readonly #loads: LoadLeases;
+  readonly #turns: LegacyLockWaiters;
   readonly #lockQueues: LockQueues;
-  readonly #news: InvalidationNews;
+  readonly #news: InvalidationSync;
   readonly #peers: Peers;
-  readonly #genesis: Genesis;
+  readonly #genesis: Bootstrap;
   readonly #loaded: LoadedCopies;
   readonly #notices: PurgeNotices;
   readonly #uses: UseReports;
@@ -197,7 +197,7 @@ export class NodeCore implements Machine<Input, Effect> {
     });
     this.#clockWatch = new ClockWatch({ time, heartbeats, clock, cluster, outbox, clockSkewMsMax });
     const operations = new OperationTable(replication.operationsMax);
-    const turns = new Turns(store, outbox);
+    const turns = new LegacyLockWaiters(store, outbox);
     this.#turns = turns;
     const lockQueues = new LockQueues(store, outbox);
     this.#lockQueues = lockQueues;
@@ -221,7 +221,7 @@ export class NodeCore implements Machine<Input, Effect> {
     const copies = { ...shared, operations, promises, transactions, clockSkewMsMax, onStored };
     const replica = new Replica(copies);
     const acceptor = new Acceptor(copies, replica);
-    this.#news = new InvalidationNews(shared);
+    this.#news = new InvalidationSync(shared);
     const hints = new Hints({
       ...shared,
       options: replication,
@@ -251,9 +251,9 @@ export class NodeCore implements Machine<Input, Effect> {
     });
     const catchUp = new CatchUp({
       ...shared,
-      doubtShared: (member) => this.#doubtShared(member),
-      doubt: (doubted) => {
-        for (const slot of doubted) slots.doubt(slot);
+      flagShared: (member) => this.#flagShared(member),
+      flagForRepair: (doubted) => {
+        for (const slot of doubted) slots.flagForRepair(slot);
       },
     });
     this.#lease = new ViewLease({
@@ -277,8 +277,8 @@ export class NodeCore implements Machine<Input, Effect> {
       },
       nextId,
     );
-    const tenure = new Tenure({ cluster, fill, hints, slots, outbox, copied: this.#copied });
-    const loads = new Loads({
+    const ringLifecycle = new RingLifecycle({ cluster, fill, hints, slots, outbox, copied: this.#copied });
+    const loads = new LoadLeases({
       outbox,
       mark: (key, at, then) => coordinator.mark(key, at, then),
       find: (key, at, then) => coordinator.reads.find(key, at, then),
@@ -286,11 +286,11 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#loads = loads;
     const { changes } = ports;
     this.#changes = changes;
-    const callers = new Callers({
+    const callers = new Clients({
       options,
       cluster,
       coordinator,
-      tenure,
+      ringLifecycle,
       outbox,
       loads,
       turns,
@@ -304,7 +304,7 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#fill = fill;
     this.#catchUp = catchUp;
     this.#coordinator = coordinator;
-    this.#tenure = tenure;
+    this.#ringLifecycle = ringLifecycle;
     this.#callers = callers;
     this.#foreignSlots = new ForeignSlots({ cluster, fill, slots, store });
     this.#safety = new SafetyCheck({ cluster, heartbeats, outbox });
@@ -330,7 +330,7 @@ export class NodeCore implements Machine<Input, Effect> {
       safety: this.#safety,
       isInSync: () => this.#isInSync(),
     });
-    this.#genesis = new Genesis({ options, cluster, outbox, hashes, prng, loaded }, now);
+    this.#genesis = new Bootstrap({ options, cluster, outbox, hashes, prng, loaded }, now);
     cluster.refresh(time.at(now));
   }
 
@@ -397,7 +397,7 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#cluster.refresh(now);
     this.#genesis.review(now);
     // What it depends on besides may wait for the next tick.
-    if (isUpkeep(input) || this.#tenure.hasProgressed) this.#tenure.advance(now);
+    if (isUpkeep(input) || this.#ringLifecycle.hasProgressed) this.#ringLifecycle.advance(now);
     return this.#outbox.take();
   }
 
@@ -428,7 +428,7 @@ export class NodeCore implements Machine<Input, Effect> {
         ringId: cluster.ringId,
         plan: cluster.plan,
         plannedRingId: cluster.plannedRingId,
-        rehearsal: this.#fill.rehearsalProgress,
+        preCopy: this.#fill.preCopyProgress,
         warming: this.#fill.warmingProgress,
         monoMs: now.monoMs,
       }),
@@ -453,7 +453,7 @@ export class NodeCore implements Machine<Input, Effect> {
 
   #isInSync(): boolean {
     const slots = this.#slots;
-    const isComplete = slots.warmingCount === 0 && slots.doubtfulCount === 0;
+    const isComplete = slots.warmingCount === 0 && slots.repairCount === 0;
     return (
       isComplete &&
       !this.#catchUp.isBehind &&
@@ -534,7 +534,7 @@ export class NodeCore implements Machine<Input, Effect> {
         this.#genesis.looked(input.sights, realNow);
         break;
       case "leave":
-        this.#tenure.leave(realNow);
+        this.#ringLifecycle.leave(realNow);
         break;
       case "checkSafety":
         this.#safety.ask(now);
@@ -590,9 +590,9 @@ export class NodeCore implements Machine<Input, Effect> {
       this.#transactions.resume(this.#loaded.preparedKeys, now);
     this.#transactions.tick(now);
     this.#foreignSlots.dropSome();
-    this.#tenure.review(now);
+    this.#ringLifecycle.review(now);
     const isFillIdle = this.#fill.deadline() === Number.POSITIVE_INFINITY;
-    if (isFillIdle && this.#slots.doubtfulCount + this.#slots.warmingCount > 0) this.#fill.wake(now);
+    if (isFillIdle && this.#slots.repairCount + this.#slots.warmingCount > 0) this.#fill.wake(now);
     this.#callers.publishIfStale();
   }
 
@@ -609,8 +609,8 @@ export class NodeCore implements Machine<Input, Effect> {
           this.#coordinator.memberRestarted(member, now);
         }
         if (ringBefore !== this.#cluster.ring && ringBefore !== undefined)
-          this.#slots.doubtShared(ringBefore, member);
-        this.#doubtShared(member);
+          this.#slots.flagShared(ringBefore, member);
+        this.#flagShared(member);
         if (isGone) this.#peers.lost(member, now);
       },
     };
@@ -632,7 +632,7 @@ export class NodeCore implements Machine<Input, Effect> {
       slotsLost: isChange ? this.#slots.lostCount : 0,
     });
     if (isChange) {
-      this.#slots.doubtInherited(previous, ring, self);
+      this.#slots.flagInherited(previous, ring, self);
       this.#doubtLeft(previous, ring);
     }
     this.#changes?.restart();
@@ -651,7 +651,7 @@ export class NodeCore implements Machine<Input, Effect> {
     const { membership } = this.#cluster;
     for (const { id } of previous.members) {
       if (ring.has(id) || membership.get(id)?.liveness === "dead") continue;
-      if (this.#catchUp.isAsking(id) || !this.#cluster.isUsable(id)) this.#slots.doubtShared(previous, id);
+      if (this.#catchUp.isAsking(id) || !this.#cluster.isUsable(id)) this.#slots.flagShared(previous, id);
     }
   }
 
@@ -662,9 +662,9 @@ export class NodeCore implements Machine<Input, Effect> {
   }
 
   /** Who is gone may have acknowledged writes with others that this node has not got. */
-  #doubtShared(member: MemberId): void {
+  #flagShared(member: MemberId): void {
     const { ring } = this.#cluster;
-    if (ring !== undefined) this.#slots.doubtShared(ring, member);
+    if (ring !== undefined) this.#slots.flagShared(ring, member);
   }
 }
 

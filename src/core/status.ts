@@ -3,12 +3,12 @@
 
 import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import { CLUSTER_CAPABILITIES } from "./capabilities.ts";
+import type { SlotStates } from "./cluster/slot-states.ts";
 import { isInRing, type Liveness, type MemberRecord, type RingState } from "./messages/members.ts";
 import type { NodeCoreOptions } from "./options.ts";
-import type { CopyCounts } from "./replication/copy.ts";
-import type { SlotStates } from "./replication/slot-states.ts";
+import type { ChangeStatus } from "./rebalance/change-status.ts";
+import type { CopyCounts } from "./repair/copy.ts";
 import type { Ring } from "./ring/ring.ts";
-import type { ChangeStatus } from "./ring-change/change-status.ts";
 import type { StoreStats } from "./store/store.ts";
 
 export interface MemberStatus {

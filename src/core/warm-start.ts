@@ -1,5 +1,5 @@
 // What a node knows beside its entries when it starts from a snapshot. The entries are in its store already.
-// They count for nothing before they were compared (replication/warming.ts).
+// They count for nothing before they were compared (repair/warming.ts).
 
 import type { MemberId } from "../base/ids.ts";
 import type { InvalidationRules } from "./store/invalidations.ts";

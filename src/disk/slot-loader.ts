@@ -1,11 +1,11 @@
 // Puts the slots of a snapshot into a store, piece by piece.
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
-import { asLoaded } from "../core/consensus/transactions.ts";
 import type { Entry } from "../core/messages/values.ts";
 import { isPrepared } from "../core/store/entry.ts";
 import type { PackedEntry } from "../core/store/packed-entry.ts";
 import type { Store } from "../core/store/store.ts";
+import { asLoaded } from "../core/transactions/transactions.ts";
 import { DamagedSnapshot, type SlotPiece } from "./snapshot-format.ts";
 
 /** A piece of that slot is damaged. */

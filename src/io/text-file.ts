@@ -1,6 +1,6 @@
 // Text as files of people hold it: in UTF-8 or UTF-16, with a byte order mark or without, with the line ends
 // of Windows, Unix or an old Mac. Editors and shells of Windows write all of these, and none of them says so.
-// Whole files are read here; cli/text-lines.ts reads streams by the same rules.
+// Whole files are read here; cli/import-export/text-lines.ts reads streams by the same rules.
 
 import { readFileSync } from "node:fs";
 

@@ -17,7 +17,7 @@ import type { NodeStatus } from "../core/status.ts";
 import { monotonicMs } from "../io/clock.ts";
 import { identifyProcess, type ProcessState, processState, signalProcess } from "../io/os-process.ts";
 import { readText } from "../io/text-file.ts";
-import { secretLines } from "../server/secret.ts";
+import { secretLines } from "../server/security/secret.ts";
 import { choosePorts, nextPort, portsFrom, portsOf } from "./cluster-ports.ts";
 import { isPortFree } from "./free-port.ts";
 import { sendCommand } from "./node-command.ts";

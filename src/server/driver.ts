@@ -6,7 +6,7 @@
 // 1. Whatever enters first after a stall, a frame or the late beat, the `stall` input goes in before it. The
 //    core then knows that it may have missed writes before it answers any request that waited in a socket: it
 //    must not answer from a state that may be old.
-// 2. Input that waits in the sockets goes in next, and only then an overdue tick (io/clockwork.ts).
+// 2. Input that waits in the sockets goes in next, and only then an overdue tick (io/tick-scheduler.ts).
 // Going first is right for both kinds of stall: for the failure detector, pushing its timers back before or
 // after the waiting answers is the same, as long as no tick comes in between.
 //
@@ -22,9 +22,9 @@ import type { MemberId } from "../base/ids.ts";
 import type { NodeEvent } from "../core/events.ts";
 import type { ClientHandle, Effect, Input, Machine, Now } from "../core/machine.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
-import { Clockwork } from "../io/clockwork.ts";
+import { TickScheduler } from "../io/tick-scheduler.ts";
 import { clearInterval, setInterval } from "../io/timers.ts";
-import { BEAT_MS, StallWatch } from "./stall-watch.ts";
+import { BEAT_MS, StallWatch } from "./resources/stall-watch.ts";
 
 /** A message to a member, or to whoever answers at an address (`to` ""). */
 export type SendEffect = Extract<Effect, { kind: "send" }>;
@@ -63,7 +63,7 @@ export class Driver {
   readonly #core: Machine<Input, Effect>;
   readonly #ports: DriverPorts;
   readonly #watch: StallWatch;
-  readonly #clockwork: Clockwork;
+  readonly #scheduler: TickScheduler;
   readonly #pending: Input[] = [];
   #isStepping = false;
   #isOver = false;
@@ -73,7 +73,7 @@ export class Driver {
     this.#core = core;
     this.#ports = ports;
     this.#watch = new StallWatch(ports.now().monoMs);
-    this.#clockwork = new Clockwork({
+    this.#scheduler = new TickScheduler({
       nowMs: () => ports.now().monoMs,
       deadline: () => core.deadline(),
       tick: () => this.feed({ kind: "tick" }),
@@ -83,7 +83,7 @@ export class Driver {
   /** Begins to keep time. */
   start(): void {
     this.#beat = setInterval(() => this.#onBeat(), BEAT_MS);
-    this.#clockwork.arm(this.#ports.now().monoMs);
+    this.#scheduler.arm(this.#ports.now().monoMs);
   }
 
   /** Ends for good: no step and no effect follows. Does nothing when it is over already. */
@@ -91,7 +91,7 @@ export class Driver {
     this.#isOver = true;
     this.#pending.length = 0;
     clearInterval(this.#beat);
-    this.#clockwork.stop();
+    this.#scheduler.stop();
   }
 
   /**
@@ -106,13 +106,13 @@ export class Driver {
       return;
     }
     const now = this.#ports.now();
-    this.#clockwork.enterTurn(now.monoMs);
+    this.#scheduler.enterTurn(now.monoMs);
     const stallMs = this.#watch.enter(now.monoMs);
     if (stallMs > 0) this.#stalled(stallMs, now);
     // Dropped, not queued: the end of the hold brings one.
-    if (input.kind === "tick" && this.#clockwork.isHolding) return;
+    if (input.kind === "tick" && this.#scheduler.isHolding) return;
     this.#run(input, now);
-    this.#clockwork.arm(now.monoMs);
+    this.#scheduler.arm(now.monoMs);
   }
 
   /**
@@ -129,7 +129,7 @@ export class Driver {
 
   /** How long an input that came in now has waited already, in milliseconds: see base/turn-watch.ts. */
   waitedMs(nowMs: number): number {
-    return this.#clockwork.waitedMs(nowMs);
+    return this.#scheduler.waitedMs(nowMs);
   }
 
   #run(first: Input, firstNow: Now): void {
@@ -174,7 +174,7 @@ export class Driver {
   }
 
   #stalled(ms: number, now: Now): void {
-    this.#clockwork.hold();
+    this.#scheduler.hold();
     this.#run({ kind: "stall", ms }, now);
   }
 }

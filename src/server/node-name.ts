@@ -5,7 +5,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { type Address, formatAddress } from "../base/address.ts";
 import { isMemberId, type MemberId } from "../base/ids.ts";
-import { advertisedAddress } from "./listen.ts";
+import { advertisedAddress } from "./links/listen.ts";
 
 /**
  * `node-HOST-PORT`, the colons of an IPv6 address as hyphens; a digest of the address where that is no name.

@@ -10,16 +10,16 @@ import type { CacheError } from "../base/errors.ts";
 import type { Hashes } from "../base/hash.ts";
 import type { MemberId } from "../base/ids.ts";
 import { Prng } from "../base/prng.ts";
+import type { ClusterView } from "../core/cluster/cluster-view.ts";
 import type { ClientHandle, Effect, Input, Introduction, Machine, Now } from "../core/machine.ts";
-import type { DoorMessage } from "../core/messages/doors.ts";
 import type { Secrets } from "../core/messages/nodes.ts";
+import type { RedisServerMessage } from "../core/messages/redis-server.ts";
 import type { CommandReply, Failure } from "../core/messages/replies.ts";
 import type { Entry, ReadMode } from "../core/messages/values.ts";
 import type { SafetyVerdict } from "../core/node/safety-check.ts";
 import { NodeCore } from "../core/node-core.ts";
 import { type NodeCoreOptions, resolveNodeCoreOptions } from "../core/options.ts";
-import type { ClusterView } from "../core/replication/cluster-view.ts";
-import { NOT_ALONE } from "../core/replication/reads.ts";
+import { NOT_ALONE } from "../core/read/reads.ts";
 import type { NodeStatus } from "../core/status.ts";
 import { ChangeLog } from "../core/store/change-log.ts";
 import { SegmentStore } from "../core/store/segment-store.ts";
@@ -38,30 +38,30 @@ import {
 import { queueMicrotask, sleep } from "../io/timers.ts";
 import { reachedItself } from "../wire/handshake.ts";
 import { resolveLinkLimits } from "../wire/limits.ts";
-import { BUILD } from "./build.ts";
-import { ClientLinks, failuresOf } from "./client-links.ts";
-import { ConnectionGate } from "./connection-gate.ts";
-import type { CredentialPart, Credentials } from "./credentials.ts";
-import { Denials } from "./denials.ts";
+import { DashboardApi } from "./dashboard/dashboard-api.ts";
+import { PAGE_HANDLE } from "./dashboard/key-lookup.ts";
+import type { PageSources } from "./dashboard/routes.ts";
 import { Driver } from "./driver.ts";
-import { entryMemory } from "./entry-memory.ts";
-import { EventFold } from "./events.ts";
-import type { NodeLogger } from "./logger.ts";
-import { Lookout } from "./lookout.ts";
-import { metricsPage } from "./metrics.ts";
+import { ClientLinks, failuresOf } from "./links/client-links.ts";
+import { ConnectionGate } from "./links/connection-gate.ts";
+import { isForRedisServer, isReport, PeerLinks } from "./links/peer-links.ts";
+import { SeedDiscovery } from "./links/seed-discovery.ts";
+import { BUILD } from "./observability/build.ts";
+import { EventFold } from "./observability/events.ts";
+import type { NodeLogger } from "./observability/logger.ts";
+import { metricsPage } from "./observability/metrics.ts";
+import type { MetricsOptions } from "./observability/prometheus.ts";
+import { RequestMetrics } from "./observability/request-metrics.ts";
 import type { ResolvedNodeOptions } from "./options.ts";
-import { PageDesk } from "./page/desk.ts";
-import { PAGE_HANDLE } from "./page/key-lookup.ts";
-import type { PageSources } from "./page/routes.ts";
-import { isForDoor, isReport, PeerLinks } from "./peer-links.ts";
-import type { MetricsOptions } from "./prometheus.ts";
-import type { RedisDoor } from "./redis/door.ts";
-import { DOOR_HANDLE } from "./redis/door-handle.ts";
-import { RequestMetrics } from "./request-metrics.ts";
-import { SecretSharing } from "./secret-sharing.ts";
+import type { RedisServerHandle } from "./redis/redis-server.ts";
+import { REDIS_HANDLE } from "./redis/server-handle.ts";
+import { entryMemory } from "./resources/entry-memory.ts";
+import type { CredentialPart, Credentials } from "./security/credentials.ts";
+import { Denials } from "./security/denials.ts";
+import { SecretSharing } from "./security/secret-sharing.ts";
+import { secureContext } from "./security/tls.ts";
 import { SlotWatchers } from "./slot-watchers.ts";
 import type { Snapshots } from "./snapshots.ts";
-import { secureContext } from "./tls.ts";
 
 /** For name lookup, connection, TLS and handshake together: six round trips of 300 ms. */
 const DIAL_TIMEOUT_MS = 2_000;
@@ -104,16 +104,16 @@ export interface ShellSetup {
   readonly logger: NodeLogger;
   readonly createCore: CreateCore | undefined;
   /** The Redis door's server, which listens already, and where others reach it; `undefined` for no door. */
-  readonly door: ListeningDoor | undefined;
+  readonly door: ListeningRedisServer | undefined;
   /** `undefined`: nothing touches a disk. */
   readonly snapshots: Snapshots | undefined;
 }
 
 /** A Redis door's server, and the class that serves it: loaded only where there is a door. */
-export interface ListeningDoor {
+export interface ListeningRedisServer {
   readonly server: NetServer;
   readonly address: Address;
-  readonly Door: typeof RedisDoor;
+  readonly RedisServer: typeof RedisServerHandle;
 }
 
 /** What the lifecycle is told. */
@@ -138,7 +138,7 @@ export class NodeShell {
   readonly #driver: Driver;
   readonly #clients: ClientLinks;
   readonly #peers: PeerLinks;
-  readonly #lookout: Lookout;
+  readonly #seedDiscovery: SeedDiscovery;
   readonly #acceptor: LinkAcceptor;
   readonly #events: EventFold;
   readonly #logger: NodeLogger;
@@ -146,10 +146,10 @@ export class NodeShell {
   readonly #requests = new RequestMetrics();
   readonly #dials = new AbortController();
   readonly #refusals = new Map<string, number>();
-  readonly #door: RedisDoor | undefined;
+  readonly #door: RedisServerHandle | undefined;
   readonly #snapshots: Snapshots | undefined;
   readonly #watchers: SlotWatchers;
-  readonly #page: PageDesk;
+  readonly #page: DashboardApi;
   /**
    * When the door looked at what the node holds, for the rest of its callback; `undefined` between callbacks.
    */
@@ -194,7 +194,7 @@ export class NodeShell {
     this.#core = createCore(coreOptions(options, setup.address, generation), now);
     this.#snapshots = setup.snapshots;
     const feed = (input: Input) => this.#driver.feed(input);
-    this.#page = new PageDesk({
+    this.#page = new DashboardApi({
       coreStatus: () => this.#core.status(readNow()),
       status: () => this.status(),
       view: this.#core.view,
@@ -238,7 +238,7 @@ export class NodeShell {
       },
       trace: (text, facts) => setup.logger.debug(facts, text),
     });
-    this.#lookout = new Lookout({
+    this.#seedDiscovery = new SeedDiscovery({
       ownAddress: setup.address,
       hasCluster: () => this.#core.genesisId !== "",
       liveMembers: () => this.#liveMembers(),
@@ -250,10 +250,10 @@ export class NodeShell {
       send: (effect) => this.#peers.send(effect),
       redial: (member, path) => this.#peers.redial(member, path),
       unlink: () => this.#peers.unlink(),
-      look: (at) => void this.#lookout.look(at),
+      look: (at) => void this.#seedDiscovery.look(at),
       reply: (client, message, atMs, isPart) => {
         if (client === PAGE_HANDLE) this.#page.reply(message);
-        else if (client !== DOOR_HANDLE) this.#clients.reply(client, message, atMs, isPart);
+        else if (client !== REDIS_HANDLE) this.#clients.reply(client, message, atMs, isPart);
         else if (message.kind === "topology") this.#door?.clusterChanged();
         else if (message.kind !== "overloaded") this.#door?.reply(message);
         else for (const failure of failuresOf(message)) this.#door?.reply(failure);
@@ -278,7 +278,7 @@ export class NodeShell {
         listener.onFatal(error);
       },
     });
-    this.#door = setup.door === undefined ? undefined : this.#newDoor(setup.door, setup.hashes);
+    this.#door = setup.door === undefined ? undefined : this.#newRedisServer(setup.door, setup.hashes);
     this.#acceptor = new LinkAcceptor({
       identity: () => this.#localIdentity(),
       secret: () => this.#credentials.secrets,
@@ -301,7 +301,7 @@ export class NodeShell {
     this.#driver.start();
     this.#startSnapshots();
     this.#credentials.start((part) => this.#onCredentials(part, server));
-    if (this.#door !== undefined) this.#driver.feed({ kind: "clientOpened", client: DOOR_HANDLE });
+    if (this.#door !== undefined) this.#driver.feed({ kind: "clientOpened", client: REDIS_HANDLE });
   }
 
   /** Whoever asked for a page may have it: no stranger, who has the patience of HTTP's own limits. */
@@ -364,12 +364,12 @@ export class NodeShell {
 
   /** By address of those to join: why the last look there led to no cluster. */
   seedErrors(): ReadonlyMap<string, Error> {
-    return this.#lookout.problems;
+    return this.#seedDiscovery.problems;
   }
 
   /** Why this node is refused, if all whom it is to join refuse it. */
   get refusal(): CacheError | undefined {
-    return this.#lookout.refusal;
+    return this.#seedDiscovery.refusal;
   }
 
   /** Refuses new requests from now on, of clients and of other nodes, so that they go elsewhere. */
@@ -381,8 +381,8 @@ export class NodeShell {
 
   /** Whether every request that was taken on has been answered. */
   get isDrained(): boolean {
-    const isDoorDrained = this.#door === undefined || this.#door.isDrained;
-    return this.#clients.underWayCount === 0 && isDoorDrained && this.status().pending === 0;
+    const isRedisDrained = this.#door === undefined || this.#door.isDrained;
+    return this.#clients.inFlightCount === 0 && isRedisDrained && this.status().pending === 0;
   }
 
   /** Sends what is queued for the clients, then closes their links. */
@@ -437,7 +437,7 @@ export class NodeShell {
     });
   }
 
-  #newDoor(door: NonNullable<ShellSetup["door"]>, hashes: Hashes): RedisDoor {
+  #newRedisServer(door: NonNullable<ShellSetup["door"]>, hashes: Hashes): RedisServerHandle {
     const { redisCluster, valueBytesMax, memoryBytes, connectionsMax } = this.#options;
     const { read, write, replication } = this.#options;
     const options = {
@@ -447,7 +447,7 @@ export class NodeShell {
       isCluster: redisCluster,
       timeoutMs: replication.requestMsMax,
     };
-    return new door.Door(door.server, door.address, options, {
+    return new door.RedisServer(door.server, door.address, options, {
       feed: (input) => this.#driver.feed(input),
       getAlone: (key, read) => this.#getAlone(key, read),
       nowMs: () => readNow().monoMs,
@@ -537,7 +537,7 @@ export class NodeShell {
 
   /** What doors and stores tell each other does not concern the core. */
   #feedFromPeers(input: Input): void {
-    if (input.kind === "peer" && isForDoor(input.message)) {
+    if (input.kind === "peer" && isForRedisServer(input.message)) {
       this.#heard(input.from, input.message);
       return;
     }
@@ -565,13 +565,13 @@ export class NodeShell {
     else this.#door?.linkDown(input.member);
   }
 
-  #heard(from: MemberId, message: DoorMessage): void {
+  #heard(from: MemberId, message: RedisServerMessage): void {
     if (message.kind === "watch") this.#tell(from, this.#watchers.take(from, message));
     else this.#door?.heard(from, message);
   }
 
   /** To a member or to this node itself; false when nothing can be said to it. */
-  #tell(member: MemberId, message: DoorMessage): boolean {
+  #tell(member: MemberId, message: RedisServerMessage): boolean {
     if (member !== this.#options.name) return this.#peers.tell(member, message);
     this.#heard(member, message);
     return true;

@@ -18,16 +18,16 @@ import { formatDuration } from "../base/units.ts";
 import type { NodeStatus } from "../core/status.ts";
 import { loadHashes } from "../io/hashes.ts";
 import { clearTimeout, setTimeout } from "../io/timers.ts";
-import { Credentials } from "./credentials.ts";
-import { warnOfMemory } from "./entry-memory.ts";
-import { affordableConnections } from "./file-descriptors.ts";
-import { createHttpServer, type HttpPages, servePages, type Verdict } from "./http.ts";
-import { advertisedAddress, holdConnections, listen } from "./listen.ts";
-import { createLogger, harmless, type NodeLogger } from "./logger.ts";
+import { pageAnswer } from "./dashboard/routes.ts";
+import { advertisedAddress, holdConnections, listen } from "./links/listen.ts";
 import { nameByAddress } from "./node-name.ts";
 import { type CreateCore, NodeShell, type ShellSetup } from "./node-shell.ts";
+import { createHttpServer, type HttpPages, servePages, type Verdict } from "./observability/http.ts";
+import { createLogger, harmless, type NodeLogger } from "./observability/logger.ts";
 import { isWildcardHost, type NodeOptions, type ResolvedNodeOptions, resolveNodeOptions } from "./options.ts";
-import { pageAnswer } from "./page/routes.ts";
+import { warnOfMemory } from "./resources/entry-memory.ts";
+import { affordableConnections } from "./resources/file-descriptors.ts";
+import { Credentials } from "./security/credentials.ts";
 import type { Snapshots } from "./snapshots.ts";
 import { deferred, until } from "./wait.ts";
 
@@ -171,18 +171,18 @@ class NodeServer implements RunningServer {
   /** Who connects before the node has been made waits for it. */
   static async #listen(prepared: Omit<ShellSetup, "address" | "door">): Promise<NodeServer> {
     const { options, credentials, connectionsMax } = prepared;
-    const doorModule = options.redis === undefined ? undefined : await import("./redis/door.ts");
+    const redisModule = options.redis === undefined ? undefined : await import("./redis/redis-server.ts");
     const http = createHttpServer({ tls: credentials.tls, connectionsMax });
     const held = [holdConnections(http)];
     const bound = await listen(http, options.listen);
     let door: ShellSetup["door"];
     try {
       const address = advertisedAddress(bound, options.advertise);
-      if (doorModule !== undefined && options.redis !== undefined) {
-        const server = doorModule.createDoorServer(credentials.tls);
+      if (redisModule !== undefined && options.redis !== undefined) {
+        const server = redisModule.createRedisListener(credentials.tls);
         held.push(holdConnections(server));
         const redis = await doorAddress(server, options.redis, address);
-        door = { server, address: redis, Door: doorModule.RedisDoor };
+        door = { server, address: redis, RedisServer: redisModule.RedisServerHandle };
       }
       const setup = { ...prepared, address: formatAddress(address), door };
       const handOver = held.map((release) => release());

@@ -27,9 +27,9 @@ import {
   resolveNodeCoreOptions,
 } from "../core/options.ts";
 import { isPem } from "../io/pem.ts";
-import { LOG_LEVELS, type LogLevel, type NodeLogger } from "./logger.ts";
-import { resolveSecret, type Secret } from "./secret.ts";
-import type { NodeTls, NodeTlsFiles } from "./tls.ts";
+import { LOG_LEVELS, type LogLevel, type NodeLogger } from "./observability/logger.ts";
+import { resolveSecret, type Secret } from "./security/secret.ts";
+import type { NodeTls, NodeTlsFiles } from "./security/tls.ts";
 
 const MEMORY_BYTES_DEFAULT = 256 * 1024 * 1024;
 const MEMORY_BYTES_MIN = 1024 * 1024;

@@ -10,7 +10,13 @@
 // says "everything".
 
 import type { MemberId, Slot } from "../base/ids.ts";
-import type { Changed, ChangedKey, DoorMessage, Watch, Watching } from "../core/messages/doors.ts";
+import type {
+  Changed,
+  ChangedKey,
+  RedisServerMessage,
+  Watch,
+  Watching,
+} from "../core/messages/redis-server.ts";
 import type { Entry } from "../core/messages/values.ts";
 import { isRecordKey } from "../core/store/entry.ts";
 import type { StoreWatch } from "../core/store/store.ts";
@@ -23,7 +29,7 @@ const TOLD_MAX = 10_000;
 
 export interface SlotWatchersPorts {
   /** Sends to a member, this node itself included; may lose it. Never calls back. */
-  send(member: MemberId, message: DoorMessage): void;
+  send(member: MemberId, message: RedisServerMessage): void;
   /** A random integer from 0 to 2^32 - 1. */
   random(): number;
 }

@@ -14,9 +14,9 @@ import { DataFolder, folderError } from "../disk/data-folder.ts";
 import { type WriteOptions, type Written, writeSnapshot } from "../disk/snapshot-writer.ts";
 import { monotonicMs, readNow } from "../io/clock.ts";
 import { clearTimeout, setTimeout } from "../io/timers.ts";
-import { entryMemory } from "./entry-memory.ts";
-import type { NodeLogger } from "./logger.ts";
+import type { NodeLogger } from "./observability/logger.ts";
 import type { ResolvedNodeOptions } from "./options.ts";
+import { entryMemory } from "./resources/entry-memory.ts";
 
 const NOTHING: WarmStart = Object.freeze({ genesisId: "", wallMs: 0, members: [], rules: [] });
 

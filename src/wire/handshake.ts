@@ -78,7 +78,7 @@ export const PROTOCOL_MAX = 1;
  * Knows what Redis doors need of other nodes: the messages that doors and stores tell each other with, `put`,
  * and increments of integers only. To a node without it nothing of that is sent.
  */
-export const REDIS_DOOR = "redis-door";
+export const REDIS_SERVER = "redis-door";
 
 /** Doors tell each other who listens to what. */
 const LISTENERS = "listeners";
@@ -86,7 +86,7 @@ const LISTENERS = "listeners";
 /** Nodes tell each other the names of their secrets. */
 const SECRETS = "secrets";
 
-/** Gossip may come on the link for data, where that has little to carry (`server/peer-links.ts`). */
+/** Gossip may come on the link for data, where that has little to carry (`server/links/peer-links.ts`). */
 export const ONE_LINK = "one-link";
 
 /** Nodes say how they are, for the page in the browser. */
@@ -107,7 +107,7 @@ export const IS_WARM = "is-warm";
  */
 export const CAPABILITIES: readonly string[] = Object.freeze([
   "overloaded",
-  REDIS_DOOR,
+  REDIS_SERVER,
   SECRETS,
   LISTENERS,
   LOADS,
@@ -137,7 +137,7 @@ export function capabilityFor(message: Message): string | undefined {
     case "watch":
     case "watching":
     case "changed":
-      return REDIS_DOOR;
+      return REDIS_SERVER;
     case "listeners":
     case "listening":
       return LISTENERS;
@@ -202,7 +202,7 @@ export function capabilityFor(message: Message): string | undefined {
       if (change.type === "set" && change.wantsVersion) return TURNS;
       const isOfDoors =
         change.type === "put" || (change.type === "increment" && change.integersOnly === true);
-      return isOfDoors ? REDIS_DOOR : undefined;
+      return isOfDoors ? REDIS_SERVER : undefined;
     }
     default:
       return undefined;

@@ -102,7 +102,7 @@ export const pull: Columns<Pull> = {
   read(bytes, count) {
     const ids = readIntegers(bytes, count, UINT32);
     const ringIds = readRingIds(bytes, count);
-    const rehearsals = readIntegers(bytes, count, BOOL);
+    const preCopies = readIntegers(bytes, count, BOOL);
     const afters = readAfters(bytes, count);
     const { lengths, total } = readLengths(bytes, count, SLOTS_MAX);
     const slots = readList(bytes, total, SLOT);
@@ -123,7 +123,7 @@ export const pull: Columns<Pull> = {
         kind: "pull",
         id: ids[index]! >>> 0,
         ringId: ringIds[index]!,
-        isRehearsal: rehearsals[index] === 1,
+        isRehearsal: preCopies[index] === 1,
         slots: asked,
         digests,
         after: afters[index]!,

@@ -2,7 +2,6 @@
 // A constant's number and the order of fields are the protocol, as in `schema.ts`.
 
 import type { ErrorCode } from "../base/errors.ts";
-import type { ChangedKey, ListenedTo } from "../core/messages/doors.ts";
 import type {
   DepartedBoot,
   Liveness,
@@ -12,6 +11,7 @@ import type {
   Update,
 } from "../core/messages/members.ts";
 import type { AbsenceCause } from "../core/messages/purges.ts";
+import type { ChangedKey, ListenedTo } from "../core/messages/redis-server.ts";
 import type {
   Decide,
   DecidedOperation,

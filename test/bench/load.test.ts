@@ -3,10 +3,10 @@
 
 import { describe, expect, test, vi } from "vitest";
 import { measureFloor } from "../../bench/floors.ts";
-import { hasClient, openTarget } from "../../bench/load/clients.ts";
-import { cpuMicrosOf } from "../../bench/load/cpu.ts";
-import { fill, keyOf, measure } from "../../bench/load/work.ts";
 import { measurePath } from "../../bench/path.ts";
+import { hasClient, openTarget } from "../../src/benchmarks/load/clients.ts";
+import { cpuMicrosOf } from "../../src/benchmarks/load/cpu.ts";
+import { fill, keyOf, measure } from "../../src/benchmarks/load/work.ts";
 
 const WORK = { valueBytes: 100, keys: 200, outstanding: 8, warmupMs: 20, measureMs: 60 } as const;
 

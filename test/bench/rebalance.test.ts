@@ -2,11 +2,11 @@
 // calls.
 
 import { describe, expect, test } from "vitest";
-import { svgChart, terminalChart } from "../../bench/rebalance/chart.ts";
-import { disturbances, isClean, renderMoves, renderPhases } from "../../bench/rebalance/report.ts";
-import type { Phase, SubjectResult } from "../../bench/rebalance/scenario.ts";
-import { percentile, Timeline } from "../../bench/rebalance/timeline.ts";
-import type { CallOutcome, LoadResult } from "../../cluster/load.ts";
+import { svgChart, terminalChart } from "../../src/benchmarks/rebalance/chart.ts";
+import { disturbances, isClean, renderMoves, renderPhases } from "../../src/benchmarks/rebalance/report.ts";
+import type { Phase, SubjectResult } from "../../src/benchmarks/rebalance/scenario.ts";
+import { percentile, Timeline } from "../../src/benchmarks/rebalance/timeline.ts";
+import type { CallOutcome, LoadResult } from "../../src/benchmarks/traffic/load.ts";
 
 function aTimeline(): Timeline {
   const timeline = new Timeline();

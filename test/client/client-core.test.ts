@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Alarms } from "../../src/base/alarms.ts";
 import type { RingId } from "../../src/base/ids.ts";
 import type { CallRequest } from "../../src/client/client-machine.ts";
-import { CLIENT_TIMING } from "../../src/client/timing.ts";
+import { CLIENT_TIMING } from "../../src/client/requests/timing.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
 import type { WriteRequest } from "../../src/core/messages/requests.ts";
 import type { ReadMode } from "../../src/core/messages/values.ts";

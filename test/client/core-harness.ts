@@ -13,7 +13,7 @@ import type {
   ClientInput,
   GetOptions,
 } from "../../src/client/client-machine.ts";
-import type { ClientTiming } from "../../src/client/timing.ts";
+import type { ClientTiming } from "../../src/client/requests/timing.ts";
 import type { Liveness, RingState } from "../../src/core/messages/members.ts";
 import type { ClientReply, Failure, Topology, TopologyMember } from "../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { CacheError } from "../../src/base/errors.ts";
+import { InFlight } from "../../src/client/api/in-flight.ts";
 import type { CallReply, CallRequest, Claimed } from "../../src/client/client-machine.ts";
-import { InFlight } from "../../src/client/in-flight.ts";
 import { LoadStats } from "../../src/client/load/load-stats.ts";
 import { Loader } from "../../src/client/load/loader.ts";
 import type { LoadContext, LoadedValue, LoadPlan } from "../../src/client/load/ports.ts";

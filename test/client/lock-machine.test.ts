@@ -2,8 +2,8 @@ import { describe, expect, test } from "vitest";
 import {
   type LockAnswer,
   LockMachine,
+  type LockParameters,
   type LockRequest,
-  type LockTerms,
 } from "../../src/client/locks/lock-machine.ts";
 import type { LockState } from "../../src/client/locks/lock-state.ts";
 
@@ -16,7 +16,7 @@ class Cluster {
   version = 0;
   readonly machines: LockMachine[] = [];
 
-  terms(id: string, terms: Partial<LockTerms>): LockTerms {
+  terms(id: string, terms: Partial<LockParameters>): LockParameters {
     const wallMs = () => this.nowMs;
     return {
       id,
@@ -29,7 +29,7 @@ class Cluster {
     };
   }
 
-  want(id: string, terms: Partial<LockTerms> = {}): LockMachine {
+  want(id: string, terms: Partial<LockParameters> = {}): LockMachine {
     const machine = new LockMachine(this.terms(id, terms), () => 0.5, this.nowMs);
     this.machines.push(machine);
     this.run(machine, machine.start(this.nowMs));

@@ -4,7 +4,7 @@ import type { Hashes } from "../../src/base/hash.ts";
 import type { CallReply, CallRequest } from "../../src/client/client-machine.ts";
 import type { LockState } from "../../src/client/locks/lock-state.ts";
 import { askOfLock } from "../../src/client/locks/ports.ts";
-import { hasTerms, tagHashesOf } from "../../src/core/terms.ts";
+import { hasMetadata, tagHashesOf } from "../../src/core/metadata.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 
 const given: LockState = { holder: "ada", leaseMs: 1_000, beat: 0, beatAt: 0, token: 0, as: "", waiting: [] };
@@ -60,7 +60,7 @@ describe("The entry of a lock", () => {
 
     expect(written).toEqual({ kind: "written", isStored: true, version: 0 });
     const { format, value } = changeIn(asked[1]);
-    expect(hasTerms(format, value)).toBe(false);
+    expect(hasMetadata(format, value)).toBe(false);
     expect(told).toEqual({ kind: "queued", status: "none" });
   });
 });

@@ -1,7 +1,7 @@
 // Calls on many keys while nodes come and go.
 
 import { afterEach, expect, test, vi } from "vitest";
-import { type Cache, connect } from "../../src/client/cache.ts";
+import { type Cache, connect } from "../../src/client/api/cache.ts";
 import { FakeCluster } from "./fake-node.ts";
 
 const open: { close(): Promise<void> }[] = [];

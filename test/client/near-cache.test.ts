@@ -7,7 +7,7 @@ import type { Slot } from "../../src/base/ids.ts";
 import type { CallRequest } from "../../src/client/client-machine.ts";
 import { Changes } from "../../src/client/near/changes.ts";
 import { NearCache } from "../../src/client/near/near-cache.ts";
-import { decodeValue, encodeValue } from "../../src/client/values.ts";
+import { decodeValue, encodeValue } from "../../src/client/values/values.ts";
 import type { Waiter } from "../../src/client/waiters.ts";
 import type { GetReply } from "../../src/core/messages/replies.ts";
 import { ChangeLog } from "../../src/core/store/change-log.ts";

@@ -1,7 +1,13 @@
 // The ledger's verdicts, as a table: what was written, how it ended, what is held, what that means.
 
 import { describe, expect, test } from "vitest";
-import { CounterLedger, type Finding, Ledger, ledgerValue, type WriteEnd } from "../../cluster/ledger.ts";
+import {
+  CounterLedger,
+  type Finding,
+  Ledger,
+  ledgerValue,
+  type WriteEnd,
+} from "../../src/benchmarks/traffic/ledger.ts";
 
 type Step = readonly ["set" | "delete", WriteEnd];
 

@@ -1,8 +1,8 @@
 // The load generator against caches whose faults are known: it must report exactly those.
 
 import { describe, expect, test } from "vitest";
-import { type CallEnd, LoadGenerator, type LoadTarget } from "../../cluster/load.ts";
 import { CacheError } from "../../src/base/errors.ts";
+import { type CallEnd, LoadGenerator, type LoadTarget } from "../../src/benchmarks/traffic/load.ts";
 import { waitFor } from "../../src/local/wait.ts";
 
 /** A right cache in this process; `before` runs ahead of every single call and may delay or fail it. */

@@ -3,10 +3,10 @@ import type { Hashes } from "../../src/base/hash.ts";
 import { slotOfKey } from "../../src/base/hash.ts";
 import type { MemberId, Slot } from "../../src/base/ids.ts";
 import type { Change } from "../../src/core/messages/values.ts";
+import { withMetadata } from "../../src/core/metadata.ts";
 import { COLD_STANDING_MS } from "../../src/core/node/admission.ts";
 import type { NodeCoreInput } from "../../src/core/options.ts";
 import { Ring, ringParameters } from "../../src/core/ring/ring.ts";
-import { withTerms } from "../../src/core/terms.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 import { MiniCluster } from "./mini-cluster.ts";
 
@@ -90,7 +90,7 @@ describe("NodeCore", () => {
       expiresAt: 0,
       condition: "version",
       ifVersion: 1,
-      value: withTerms(new Uint8Array([1]), 0, { staleMs: 0, loadMs: 5, tags: [], since: 1 }),
+      value: withMetadata(new Uint8Array([1]), 0, { staleMs: 0, loadMs: 5, tags: [], since: 1 }),
     };
     const operation = { opClient: 1, opSeq: 1, attempt: 1, begunAt: 0, notAfter: 0, isDecidedHere: false };
     const keep = { kind: "write", id: 5, key: "k", change, write: "quorum", ...operation } as const;

@@ -4,11 +4,11 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { RETRIES } from "../../src/client/retry-budget.ts";
-import { CLIENT_TIMING } from "../../src/client/timing.ts";
+import { RETRIES } from "../../src/client/flow-control/retry-budget.ts";
+import { CLIENT_TIMING } from "../../src/client/requests/timing.ts";
 import { REPLICATION_DEFAULTS } from "../../src/core/options.ts";
 import { SLICE_MS } from "../../src/disk/snapshot-writer.ts";
-import { CHANNEL_LIMITS } from "../../src/server/channel.ts";
+import { CHANNEL_LIMITS } from "../../src/server/links/channel.ts";
 import { resolveLinkLimits, VALUE_BYTES_MAX_DEFAULT } from "../../src/wire/limits.ts";
 import { ROOT } from "../support/ensure-built.ts";
 import { allRows, readPage } from "../support/pages.ts";
@@ -25,7 +25,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "nesting depth of a value": ["client VALUE_DEPTH_MAX"],
   "objects and arrays in a value": ["client VALUE_CONTAINERS_MAX"],
   "tags per value": ["core TAGS_MAX", "core TAG_BYTES_MAX"],
-  "duration of a `getOrSet` load": ["core/replication LOAD_MS_MAX"],
+  "duration of a `getOrSet` load": ["core/coordinator LOAD_MS_MAX"],
   "keys per transaction": ["wire TRANSACTION_KEYS_MAX"],
   // What a slot's index can address; no constant says it.
   "keys with the same hash tag (`{tag}`)": [],
@@ -42,7 +42,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   ],
   "invalidated tags, and prefixes of cleared views": ["core/store RULES_MAX"],
   "clients queued for [locks](locks.md)": ["core WAITERS_MAX lock-queues.ts"],
-  "keys being [loaded](loading.md) (stampede protection)": ["core/replication LOADS_MAX"],
+  "keys being [loaded](loading.md) (stampede protection)": ["core/loading LOADS_MAX"],
   "operations remembered to deduplicate retries": [REPLICATION_DEFAULTS.operationsMax],
   "snapshots per data folder": ["disk KEPT"],
   "memory for writing a snapshot": ["disk BUFFER_BYTES"],
@@ -108,8 +108,8 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "request size": ["server/redis ARGUMENTS_MAX"],
   "requests in flight per connection": ["server/redis RUNNING_MAX"],
   "keys in flight across all clients of a node": [
-    "server/redis UNDER_WAY_HIGH",
-    "server/redis UNDER_WAY_MAX",
+    "server/redis IN_FLIGHT_HIGH",
+    "server/redis IN_FLIGHT_MAX",
   ],
   "requested values not yet delivered, per connection": [
     "server/redis BYTES_MAX",

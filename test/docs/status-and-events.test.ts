@@ -1,12 +1,12 @@
-// Checks that docs/status-and-events.md lists exactly the fields of `NodeStatus` and `NodeEvent`. Types do not
-// exist at run time, so the test reads their declarations from the sources. It finds them by name, so they can
-// move between files.
+// Checks that docs/status-and-events.md lists exactly the fields of `NodeStatus` and `NodeEvent`. Types do
+// not exist at run time, so the test reads their declarations from the sources. It finds them by name, so
+// they can move between files.
 
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { NodeEvent } from "../../src/core/events.ts";
-import { describe as describeEvent } from "../../src/server/events.ts";
+import { describe as describeEvent } from "../../src/server/observability/events.ts";
 import { ROOT } from "../support/ensure-built.ts";
 import { allRows, codesIn, readPage, tableBelow } from "../support/pages.ts";
 

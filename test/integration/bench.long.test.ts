@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { measureCrowd } from "../../bench/crowd.ts";
-import { measureFailover } from "../../bench/failover.ts";
-import { startRingholdNodes } from "../../bench/peers/servers.ts";
+import { measureFailover } from "../../src/benchmarks/failover.ts";
+import { startRingholdNodes } from "../../src/benchmarks/peers/servers.ts";
 
 const run = promisify(execFile);
 
@@ -31,7 +31,7 @@ test("bench/versus.ts compares the contenders it is asked for, prints their medi
   expect(drawn).toContain("get, 100 bytes, 64 outstanding");
 });
 
-test("bench/failover.ts kills a node and counts what callers noticed", async () => {
+test("src/benchmarks/failover.ts kills a node and counts what callers noticed", async () => {
   const servers = await startRingholdNodes(3, []);
   try {
     const options = { client: "ringhold", victim: 1, rate: 100, watchMs: 1_500 } as const;

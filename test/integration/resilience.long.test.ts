@@ -2,7 +2,6 @@
 
 import { describe, expect, test } from "vitest";
 import { deletesWhileAway, expiryThroughFailover } from "../../cluster/aging.ts";
-import { LoadGenerator } from "../../cluster/load.ts";
 import { withLocalSession } from "../../cluster/local-session.ts";
 import {
   killAll,
@@ -12,6 +11,7 @@ import {
   rollingRestart,
   type ScenarioResult,
 } from "../../cluster/scenarios.ts";
+import { LoadGenerator } from "../../src/benchmarks/traffic/load.ts";
 
 /** A rate that five nodes which have just started carry on two slow cores: more they would rightly refuse. */
 const SHORT = { rate: 500, keys: 5_000, calmMs: 600 };

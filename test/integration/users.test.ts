@@ -9,7 +9,7 @@ import { COMMAND_CLASSES, type CommandClass } from "../../src/base/grants.ts";
 import { type Cache, CacheError, connect, type EmbeddedNode, startNode } from "../../src/index.ts";
 import { sendCommand } from "../../src/local/node-command.ts";
 import { askNode } from "../../src/local/node-http.ts";
-import { userEntry } from "../../src/server/users.ts";
+import { userEntry } from "../../src/server/security/users.ts";
 import { expectListed, listed } from "../support/listed.ts";
 import { RawRedis } from "../support/raw-redis.ts";
 

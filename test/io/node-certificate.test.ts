@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { connect, createServer, type Server, TLSSocket } from "node:tls";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { isCertifiedFor, nodeCertificateFault } from "../../src/io/node-certificate.ts";
-import { tlsServerOptions } from "../../src/server/tls.ts";
+import { tlsServerOptions } from "../../src/server/security/tls.ts";
 import { Authority, pemOf, type Subject } from "../support/authority.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "ringhold-certificate-"));

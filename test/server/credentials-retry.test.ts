@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test, vi } from "vitest";
 import { fingerprint } from "../../src/io/proofs.ts";
-import { Credentials } from "../../src/server/credentials.ts";
+import { Credentials } from "../../src/server/security/credentials.ts";
 
 const failing = vi.hoisted(() => ({ is: false, count: 0 }));
 vi.mock("node:fs", async (original) => {

@@ -1,11 +1,11 @@
 // Stand-ins for what surrounds the shell: a core that does what a test says, and links without sockets.
 
 import type { MemberId, RingId } from "../../src/base/ids.ts";
+import type { ClusterView } from "../../src/core/cluster/cluster-view.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
 import type { Effect, Input, Now } from "../../src/core/machine.ts";
 import type { Message, Path } from "../../src/core/messages/message.ts";
-import type { ClusterView } from "../../src/core/replication/cluster-view.ts";
-import { NOT_ALONE } from "../../src/core/replication/reads.ts";
+import { NOT_ALONE } from "../../src/core/read/reads.ts";
 import type { NodeStatus } from "../../src/core/status.ts";
 import { type Link, type LinkHandlers, OPEN_ACCESS, type RemoteIdentity } from "../../src/io/link.ts";
 import type { NodeMachine } from "../../src/server/node-shell.ts";

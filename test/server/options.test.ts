@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { CacheError } from "../../src/base/errors.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import { type NodeOptions, resolveNodeOptions } from "../../src/server/options.ts";
-import { Secret } from "../../src/server/secret.ts";
+import { Secret } from "../../src/server/security/secret.ts";
 import { SLOT, T0, TEST_HASHES, value } from "../contract/store-contract.ts";
 
 const SECRET = "a secret of more than sixteen bytes";

@@ -6,10 +6,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { resolveClientOptions } from "../../src/client/options.ts";
-import { readSecretFile } from "../../src/server/secret.ts";
-import { checkTls, readTlsFiles } from "../../src/server/tls.ts";
-import { readUsersFile, userEntry } from "../../src/server/users.ts";
+import { resolveClientOptions } from "../../src/client/api/options.ts";
+import { readSecretFile } from "../../src/server/security/secret.ts";
+import { checkTls, readTlsFiles } from "../../src/server/security/tls.ts";
+import { readUsersFile, userEntry } from "../../src/server/security/users.ts";
 import { AUTHORITY, NODE_CERTIFICATE, NODE_KEY } from "../support/certificates.ts";
 import { savedForms } from "../support/encodings.ts";
 

@@ -1,6 +1,6 @@
-// A node's way to the other nodes, as server/peer-links.ts and server/channel.ts go it: connections are
-// dialled when there is something to send, what waits meanwhile is kept for two seconds at most, and attempts
-// that fail come further and further apart.
+// A node's way to the other nodes, as server/links/peer-links.ts and server/links/channel.ts go it:
+// connections are dialled when there is something to send, what waits meanwhile is kept for two seconds at
+// most, and attempts that fail come further and further apart.
 
 import type { MemberId } from "../../src/base/ids.ts";
 import type { Prng } from "../../src/base/prng.ts";

@@ -1,11 +1,11 @@
 // Deliberately broken variants, made by wrapping: a campaign that does not catch them proves nothing. None of
 // them needs a hook in the code under test.
 
-import { settledEntry } from "../../src/core/consensus/prepared.ts";
 import type { Effect, Input, Now } from "../../src/core/machine.ts";
 import type { FollowReply } from "../../src/core/messages/replies.ts";
 import type { ClearRequest, ClientRequest, WriteRequest } from "../../src/core/messages/requests.ts";
 import type { NodeCoreOptions } from "../../src/core/options.ts";
+import { settledEntry } from "../../src/core/replica/prepared.ts";
 import { isPrepared, isRecordKey } from "../../src/core/store/entry.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import type { ClientEffect, ClientInput, ClientMachine } from "./client-adapter.ts";
@@ -69,20 +69,20 @@ class StubbornReplica extends HastyReplica {
  * without a barrier.
  */
 class UnpreparedNewcomer extends HastyReplica {
-  readonly #rehearsals = new Set<number>();
+  readonly #preCopies = new Set<number>();
 
   override step(input: Input, now: Now): readonly Effect[] {
     const effects = super.step(this.#emptied(input), now);
     for (const effect of effects) {
       if (effect.kind !== "send" || effect.path !== "peer" || effect.message.kind !== "pull") continue;
-      if (effect.message.isRehearsal) this.#rehearsals.add(effect.message.id);
+      if (effect.message.isRehearsal) this.#preCopies.add(effect.message.id);
     }
     return effects;
   }
 
   #emptied(input: Input): Input {
     if (input.kind !== "peer" || input.message.kind !== "pulled") return input;
-    return this.#rehearsals.delete(input.message.id) ? withoutEntries(input) : input;
+    return this.#preCopies.delete(input.message.id) ? withoutEntries(input) : input;
   }
 }
 

@@ -10,7 +10,7 @@ import { Follower } from "../../src/client/near/follower.ts";
 import { NearCache } from "../../src/client/near/near-cache.ts";
 import type { CallResult, Waiter } from "../../src/client/waiters.ts";
 import type { Now } from "../../src/core/machine.ts";
-import { bareValue } from "../../src/core/terms.ts";
+import { bareValue } from "../../src/core/metadata.ts";
 import { Callers } from "./callers.ts";
 import type { ClientEffect, ClientInput, ClientMachine, Settled } from "./client-adapter.ts";
 import { ClientProcess } from "./client-process.ts";

@@ -347,7 +347,7 @@ export class NodeProcess implements Endpoint {
     }
   }
 
-  /** As in server/peer-links.ts: without a cluster, a node takes nothing but a member's table. */
+  /** As in server/links/peer-links.ts: without a cluster, a node takes nothing but a member's table. */
   #isTable({ id, genesisId }: Peer, message: Message): boolean {
     const isTable = message.kind === "sync" && message.records.some((record) => record.id === id);
     if (isTable && genesisId !== "") this.#step({ kind: "genesis", genesisId });
@@ -461,7 +461,7 @@ export class NodeProcess implements Endpoint {
     });
   }
 
-  /** Calls everybody for whom the addresses stand, as server/lookout.ts does it. */
+  /** Calls everybody for whom the addresses stand, as server/links/seed-discovery.ts does it. */
   #look(at: readonly string[]): void {
     const { connections, queue, resolve } = this.#env;
     const sights = at.map((each) => {

@@ -4,6 +4,7 @@
 
 import type { Hashes } from "../../src/base/hash.ts";
 import type { Slot } from "../../src/base/ids.ts";
+import { bareValue, isBound } from "../../src/core/metadata.ts";
 import { SegmentStore, type SegmentStoreOptions } from "../../src/core/store/segment-store.ts";
 import {
   type HashedVersion,
@@ -11,7 +12,6 @@ import {
   type StoreWatch,
   watchBoth,
 } from "../../src/core/store/store.ts";
-import { bareValue, isBound } from "../../src/core/terms.ts";
 import { isFiller } from "./full-load.ts";
 import { Violation } from "./violation.ts";
 

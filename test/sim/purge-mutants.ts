@@ -6,9 +6,9 @@ import type { Effect, Input, Now } from "../../src/core/machine.ts";
 import type { Message } from "../../src/core/messages/message.ts";
 import type { AbsenceCause } from "../../src/core/messages/purges.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
+import { isLoadPlaceholder } from "../../src/core/metadata.ts";
 import type { NodeCoreOptions } from "../../src/core/options.ts";
 import type { MergeOptions, MergeResult, Store } from "../../src/core/store/store.ts";
-import { isLoadingMark } from "../../src/core/terms.ts";
 import type { Control } from "./controls.ts";
 import type { NodeFactory, NodePorts } from "./node-process.ts";
 import { ObservedStore } from "./observed-store.ts";
@@ -59,7 +59,8 @@ class PlaceholderKeeper extends WrappedNode {
     if (input.kind !== "client" || input.request.kind !== "write") return super.step(input, now);
     const { id, key, change } = input.request;
     const held = this.#store.peek(slotOfKey(key), key);
-    if (change.type !== "delete" || held === undefined || !isLoadingMark(held)) return super.step(input, now);
+    if (change.type !== "delete" || held === undefined || !isLoadPlaceholder(held))
+      return super.step(input, now);
     return [{ kind: "reply", client: input.client, message: { kind: "written", id, outcome: false } }];
   }
 }

@@ -2,15 +2,15 @@
 
 import { CacheError } from "../../src/base/errors.ts";
 import type { Hashes } from "../../src/base/hash.ts";
+import { allSlots, SlotWalk } from "../../src/client/bulk/slot-walk.ts";
 import { ClientCore } from "../../src/client/client-core.ts";
 import type { CallReply, CallRequest } from "../../src/client/client-machine.ts";
 import { answerIn, lockRequest } from "../../src/client/locks/ports.ts";
-import { allSlots, SlotWalk } from "../../src/client/slot-walk.ts";
-import type { ClientTiming } from "../../src/client/timing.ts";
+import type { ClientTiming } from "../../src/client/requests/timing.ts";
 import type { Now } from "../../src/core/machine.ts";
 import { type TransactionItem, VALUE_FORMAT } from "../../src/core/messages/values.ts";
+import { asPinned, bareValue, withMetadata } from "../../src/core/metadata.ts";
 import { NodeCore } from "../../src/core/node-core.ts";
-import { asPinned, bareValue, withTerms } from "../../src/core/terms.ts";
 import { decodeFrame, encodeFrame } from "../../src/wire/codec.ts";
 import type {
   ClientEffect,
@@ -29,7 +29,7 @@ import type { ClientFactory, ClientSpec } from "./world.ts";
 
 /** Numbers of the calls that a walk over all slots consists of: above those of callers. */
 const PART_CALLS_FROM = 1e9;
-/** As in `client/sweep.ts`. */
+/** As in `client/bulk/sweep.ts`. */
 const ROUND_PAUSE_MS = 20;
 const PAGE_KEYS = 5;
 /** One get in so many enters the core as those do that can be aborted: by itself. */
@@ -57,7 +57,7 @@ const createWith =
     return new CoreClient(new ClientCore({ seeds, clientId, timing }, { hashes, prng }, now), hashes, pins);
   };
 
-/** One that sends its sets to all replicas itself (`client/direct-sets.ts`). */
+/** One that sends its sets to all replicas itself (`client/requests/direct-sets.ts`). */
 export const createDirectClient = createWith({});
 const createFormerClient = createWith({ directBytesMax: 0 });
 /** One in four leaves all sets to coordinators, as clients of the release before do. */
@@ -229,7 +229,7 @@ export class CoreClient implements ClientMachine {
       case "keep": {
         const { value, claim, ttlMs } = operation;
         const terms = { staleMs: 0, loadMs: 0, since: claim.version, tags: [this.#tagOf(key)] };
-        const bytes = withTerms(this.#encoder.encode(value), VALUE_FORMAT.text, terms);
+        const bytes = withMetadata(this.#encoder.encode(value), VALUE_FORMAT.text, terms);
         const expiresAt = Math.ceil(this.#core.clusterWallMs(now.wallMs) + ttlMs);
         const { version: ifVersion } = claim;
         const put = { type: "put", value: bytes, format: VALUE_FORMAT.msgpack, expiresAt } as const;

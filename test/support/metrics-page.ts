@@ -1,9 +1,9 @@
 // The page of metrics of a node that has everything, for tests of the manual and of its format.
 
-import { EventFold } from "../../src/server/events.ts";
-import { metricsPage } from "../../src/server/metrics.ts";
-import type { MetricsOptions } from "../../src/server/prometheus.ts";
-import { RequestMetrics } from "../../src/server/request-metrics.ts";
+import { EventFold } from "../../src/server/observability/events.ts";
+import { metricsPage } from "../../src/server/observability/metrics.ts";
+import type { MetricsOptions } from "../../src/server/observability/prometheus.ts";
+import { RequestMetrics } from "../../src/server/observability/request-metrics.ts";
 import { aStatus, ONE_EVENT_OF_EACH_TYPE } from "../server/fakes.ts";
 
 const recordNothing = { error() {}, warn() {}, info() {}, debug() {} };

@@ -30,48 +30,54 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   // What an application could write as well.
   adapters: ["index"],
   local: ["base", "core", "wire", "io", "disk", "server", "index"],
-  cluster: ["base", "core", "wire", "io", "disk", "server", "client", "index", "local"],
-  bench: ["base", "core", "wire", "io", "disk", "server", "client", "index", "local", "cluster"],
-  cli: ["base", "core", "wire", "io", "disk", "server", "client", "index", "local", "bench"],
+  // The benchmarks that the command ships.
+  benchmarks: ["base", "core", "io", "server", "client", "index", "local"],
+  cluster: ["base", "core", "wire", "io", "disk", "server", "client", "index", "local", "benchmarks"],
+  bench: [
+    "base",
+    "core",
+    "wire",
+    "io",
+    "disk",
+    "server",
+    "client",
+    "index",
+    "local",
+    "benchmarks",
+    "cluster",
+  ],
+  cli: ["base", "core", "wire", "io", "disk", "server", "client", "index", "local", "benchmarks"],
 };
 
-/** What each part of core may import of core. `contract`: the files that state what the parts agree on. */
-const CORE_PARTS: Readonly<Record<string, readonly string[]>> = {
-  contract: ["store"],
-  ring: ["contract"],
-  membership: ["contract"],
-  store: ["contract"],
-  // Parts of what a replica does, which call each other: writes, atomic changes, purges and eviction.
-  replication: ["contract", "ring", "store", "consensus", "purge", "eviction"],
-  consensus: ["contract", "ring", "store", "replication", "purge"],
-  purge: ["contract", "ring", "store", "replication", "consensus"],
-  eviction: ["contract", "store", "replication", "consensus", "purge"],
-  helpers: ["contract", "ring", "store", "replication"],
-  node: [
-    "contract",
-    "ring",
-    "store",
-    "replication",
-    "consensus",
-    "purge",
-    "eviction",
-    "membership",
-    "helpers",
-  ],
-  "node-core": [
-    "contract",
-    "ring",
-    "store",
-    "replication",
-    "consensus",
-    "purge",
-    "eviction",
-    "membership",
-    "helpers",
-    "node",
-  ],
-};
-const CORE_CONTRACT = ["capabilities", "messages", "machine", "events", "options", "terms", "warm-start"];
+/**
+ * The parts of core, from the bottom up. A part imports only from the rows above its own, so imports run one
+ * way. `contract`: the files that state what the parts agree on.
+ */
+const CORE_ROWS: readonly (readonly string[])[] = [
+  ["contract"],
+  ["ring", "membership", "store"],
+  ["cluster"],
+  ["purge"],
+  ["replica"],
+  ["repair", "eviction"],
+  ["quorum", "rebalance"],
+  ["read"],
+  ["write"],
+  ["transactions", "loading", "invalidation", "locks"],
+  ["coordinator"],
+  ["helpers"],
+  ["node"],
+  ["node-core"],
+];
+const CORE_CONTRACT = ["capabilities", "messages", "machine", "events", "options", "metadata", "warm-start"];
+
+const rowOf = (part: string): number => CORE_ROWS.findIndex((row) => row.includes(part));
+
+/** Only `node` joins membership with the rest. The machine's contract names the store that it is given. */
+function mayImport(from: string, to: string): boolean {
+  if (to === "membership") return rowOf(from) >= rowOf("node");
+  return rowOf(to) < rowOf(from) || (from === "contract" && to === "store");
+}
 
 /** Packages that pure layers may import. */
 const PURE_PACKAGES: Readonly<Record<string, readonly string[]>> = {
@@ -174,7 +180,7 @@ const coreParts: Rule = (file) => {
   if (from === undefined) return [];
   return relativeImports(file).flatMap(({ target, offset }) => {
     const to = corePartOf(target);
-    if (to === undefined || to === from || CORE_PARTS[from]!.includes(to)) return [];
+    if (to === undefined || to === from || mayImport(from, to)) return [];
     return [at(file, offset, `core's ${from} may not import ${target}`)];
   });
 };
@@ -217,8 +223,8 @@ const CLOCKS =
 const realTime: Rule = (file, files) => {
   if (!file.path.startsWith("src/") || TIME_SOURCES.includes(file.path) || isPure(file.path, files))
     return [];
-  // Runs in a browser.
-  if (file.path.startsWith("src/dashboard/page/")) return [];
+  // The one runs in a browser, the other only in processes of the command.
+  if (/^src\/(?:dashboard\/page|benchmarks)\//.test(file.path)) return [];
   const lists = file.withoutComments.matchAll(/import\s*\{([^}]*)\}\s*from\s*"[^"]*\/timers\.ts"/g);
   const imported = new Set([...lists].flatMap(([, names]) => names!.split(",").map((one) => one.trim())));
   return [
@@ -317,7 +323,7 @@ function corePartOf(path: string): string | undefined {
   const [, folder, file] = match;
   if (CORE_CONTRACT.includes((folder ?? file)!)) return "contract";
   const part = folder ?? (file === "node-core" ? file : "");
-  return part in CORE_PARTS ? part : "helpers";
+  return rowOf(part) >= 0 ? part : "helpers";
 }
 
 /** base, core, wire, and of the client its core with all that it imports from the client's folder. */

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { Redis } from "ioredis6";
-import { LoadGenerator, type LoadTarget } from "../../cluster/load.ts";
+import { LoadGenerator, type LoadTarget } from "../../src/benchmarks/traffic/load.ts";
 import type { Cache, CacheError, connect } from "../../src/index.ts";
 import { keepPromises } from "./promises.ts";
 

@@ -2,7 +2,7 @@
 // they are only found, and their usage shown as help.
 
 import { Command } from "commander";
-import { FAILOVER_USAGE, LOAD_USAGE, REBALANCE_USAGE } from "../../../bench/usage.ts";
+import { FAILOVER_USAGE, LOAD_USAGE, REBALANCE_USAGE } from "../../benchmarks/usage.ts";
 import { QuietExit } from "../failure.ts";
 
 /** Runs a benchmark with its own arguments; returns the exit code. */
@@ -20,19 +20,19 @@ const BENCHMARKS: readonly Benchmark[] = [
     name: "load",
     description: "how many calls a fresh cluster takes, or a running one (--server), and how long they take",
     usage: LOAD_USAGE,
-    load: async () => (await import("../../../bench/load.ts")).runLoad,
+    load: async () => (await import("../../benchmarks/load.ts")).runLoad,
   },
   {
     name: "rebalance",
     description: "add and remove nodes under load, beside Redis Cluster where it is installed",
     usage: REBALANCE_USAGE,
-    load: async () => (await import("../../../bench/rebalance/run.ts")).runRebalance,
+    load: async () => (await import("../../benchmarks/rebalance/run.ts")).runRebalance,
   },
   {
     name: "failover",
     description: "kill a node under load, beside Redis Cluster where it and ioredis are installed",
     usage: FAILOVER_USAGE,
-    load: async () => (await import("../../../bench/failover.ts")).runFailover,
+    load: async () => (await import("../../benchmarks/failover.ts")).runFailover,
   },
 ];
 
@@ -42,7 +42,7 @@ export function benchCommand(): Command {
   // The process from which a benchmark calls.
   command.addCommand(
     new Command("client").argument("<task>").action(async (task: string) => {
-      const { runClient } = await import("../../../bench/load/client-process.ts");
+      const { runClient } = await import("../../benchmarks/load/client-process.ts");
       await runClient(task);
     }),
     { hidden: true },

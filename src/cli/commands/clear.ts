@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { type ConnectionOptions, withCache } from "../connection.ts";
 import { UsageError } from "../failure.ts";
 import { option } from "../options.ts";
-import { printJson, printLine } from "../output.ts";
+import { printJson, printLine } from "../output/output.ts";
 import { dataCommand } from "./data.ts";
 
 interface ClearOptions extends ConnectionOptions {

@@ -7,10 +7,7 @@ import { DEFAULT_PORT, PORT_MAX } from "../../base/address.ts";
 import { monotonicMs } from "../../io/clock.ts";
 import type { LocalCluster } from "../../local/local-cluster.ts";
 import { STATE_DIRECTORY } from "../../local/state-directory.ts";
-import { collectView, processesOf } from "../cluster-view.ts";
 import { EXIT, QuietExit, UsageError } from "../failure.ts";
-import { redraw } from "../live-view.ts";
-import { type ClusterView, renderMembers, renderVerdict, stateOf } from "../members-table.ts";
 import {
   checkSharedFlags,
   type SharedNodeFlags,
@@ -18,8 +15,11 @@ import {
   withSharedNodeFlags,
 } from "../node-options.ts";
 import { integer, option } from "../options.ts";
-import { paintFor, printJson, printLine, tell } from "../output.ts";
-import { untilInterrupted } from "../signals.ts";
+import { collectView, processesOf } from "../output/cluster-view.ts";
+import { redraw } from "../output/live-view.ts";
+import { type ClusterView, renderMembers, renderVerdict, stateOf } from "../output/members-table.ts";
+import { paintFor, printJson, printLine, tell } from "../output/output.ts";
+import { untilInterrupted } from "../process/signals.ts";
 
 interface StartOptions extends SharedNodeFlags {
   readonly nodes: number;

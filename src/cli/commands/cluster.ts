@@ -5,13 +5,13 @@ import { resolve } from "node:path";
 import { Command } from "commander";
 import type { LocalCluster } from "../../local/local-cluster.ts";
 import { STATE_DIRECTORY } from "../../local/state-directory.ts";
-import { collectView, processesOf } from "../cluster-view.ts";
-import { renderMembers } from "../members-table.ts";
 import { namedCommand } from "../named-command.ts";
 import { option } from "../options.ts";
-import { paintFor, printJson, printLine, tell } from "../output.ts";
-import { renderPlan } from "../ring-text.ts";
-import { type Simulated, simulate } from "../simulate.ts";
+import { collectView, processesOf } from "../output/cluster-view.ts";
+import { renderMembers } from "../output/members-table.ts";
+import { paintFor, printJson, printLine, tell } from "../output/output.ts";
+import { renderPlan } from "../output/ring-text.ts";
+import { type Simulated, simulate } from "../planning/simulate.ts";
 import { clusterStartCommand } from "./cluster-start.ts";
 
 interface StateOptions {

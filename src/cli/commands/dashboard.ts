@@ -4,10 +4,10 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { Command } from "commander";
-import { askAny } from "../cluster-view.ts";
 import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { option } from "../options.ts";
-import { printJson, printLine, tell } from "../output.ts";
+import { askAny } from "../output/cluster-view.ts";
+import { printJson, printLine, tell } from "../output/output.ts";
 
 interface DashboardOptions extends ConnectionOptions {
   readonly print?: boolean;

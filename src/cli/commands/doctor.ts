@@ -5,11 +5,11 @@ import { Command } from "commander";
 import { monotonicMs } from "../../io/clock.ts";
 import { sleep } from "../../io/timers.ts";
 import type { NodeHttpOptions } from "../../local/node-http.ts";
-import { collectView } from "../cluster-view.ts";
 import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { diagnose, type Look } from "../diagnose.ts";
 import { option, timeout } from "../options.ts";
-import { paintFor, printJson, printLine } from "../output.ts";
+import { collectView } from "../output/cluster-view.ts";
+import { paintFor, printJson, printLine } from "../output/output.ts";
 
 interface DoctorOptions extends ConnectionOptions {
   readonly for: number;

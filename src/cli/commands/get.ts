@@ -4,7 +4,7 @@
 import type { Command } from "commander";
 import { withCache } from "../connection.ts";
 import { EXIT, QuietExit } from "../failure.ts";
-import { printJson, tell, writeValue } from "../output.ts";
+import { printJson, tell, writeValue } from "../output/output.ts";
 import { dataCommand, given, type ReadOptions, withReadMode } from "./data.ts";
 
 /** See the top of the file. */

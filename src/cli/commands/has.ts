@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { withCache } from "../connection.ts";
 import { EXIT, QuietExit } from "../failure.ts";
-import { printJson, printLine } from "../output.ts";
+import { printJson, printLine } from "../output/output.ts";
 import { dataCommand, given, type ReadOptions, withReadMode } from "./data.ts";
 
 /** See the top of the file. */

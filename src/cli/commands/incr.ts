@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { withCache } from "../connection.ts";
 import { finiteNumber, lifetime, option } from "../options.ts";
-import { printJson, printLine } from "../output.ts";
+import { printJson, printLine } from "../output/output.ts";
 import { dataCommand, given, type WriteOptions, withWriteMode } from "./data.ts";
 
 interface IncrementOptions extends WriteOptions {

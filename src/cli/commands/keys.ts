@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import type { ConnectionOptions } from "../connection.ts";
 import { withCache } from "../connection.ts";
 import { integer, option } from "../options.ts";
-import { printJson, printKey } from "../output.ts";
+import { printJson, printKey } from "../output/output.ts";
 import { dataCommand, given } from "./data.ts";
 
 interface KeysOptions extends ConnectionOptions {

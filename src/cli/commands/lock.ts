@@ -7,9 +7,9 @@ import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
 import { QuietExit } from "../failure.ts";
 import { lifetime, option, timeout } from "../options.ts";
-import { tell } from "../output.ts";
-import { ProcessGroup } from "../process-group.ts";
-import { exitCodeOfSignal, onSignals, untilInterrupted } from "../signals.ts";
+import { tell } from "../output/output.ts";
+import { ProcessGroup } from "../process/process-group.ts";
+import { exitCodeOfSignal, onSignals, untilInterrupted } from "../process/signals.ts";
 import { dataCommand, given } from "./data.ts";
 
 interface LockCommandOptions extends ConnectionOptions {

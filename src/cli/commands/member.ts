@@ -5,14 +5,14 @@
 import { Command } from "commander";
 import { isZone } from "../../base/ids.ts";
 import { isInRing } from "../../core/messages/members.ts";
-import { collectView } from "../cluster-view.ts";
 import { type ConnectionOptions, commandOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { UsageError } from "../failure.ts";
 import { namedCommand } from "../named-command.ts";
 import { integer, option } from "../options.ts";
-import { printJson, printLine } from "../output.ts";
-import { renderPlan } from "../ring-text.ts";
-import { simulate } from "../simulate.ts";
+import { collectView } from "../output/cluster-view.ts";
+import { printJson, printLine } from "../output/output.ts";
+import { renderPlan } from "../output/ring-text.ts";
+import { simulate } from "../planning/simulate.ts";
 
 interface SetOptions extends ConnectionOptions {
   readonly weight?: number;

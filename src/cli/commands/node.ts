@@ -76,7 +76,7 @@ export function nodeCommand(): Command {
     .addOption(new Option("--owner-pid <pid>").argParser(integer(1, 2 ** 31)).hideHelp())
     .action(async (flags: NodeFlags) => {
       checkTls(flags);
-      const { runNode } = await import("../run-node.ts");
+      const { runNode } = await import("../process/run-node.ts");
       await runNode(flags);
     });
   return command;

@@ -5,13 +5,13 @@ import { Command } from "commander";
 import { formatCount } from "../../base/text-table.ts";
 import { formatBytes } from "../../base/units.ts";
 import { MEMORY_BYTES_MAX } from "../../server/options.ts";
-import { type CallCosts, type Capacity, planCapacity, roomIn } from "../capacity.ts";
-import { collectView } from "../cluster-view.ts";
 import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { UsageError } from "../failure.ts";
 import { amount, integer, option, size } from "../options.ts";
-import { printJson, printLine, tell } from "../output.ts";
-import { untilInterrupted } from "../signals.ts";
+import { collectView } from "../output/cluster-view.ts";
+import { printJson, printLine, tell } from "../output/output.ts";
+import { type CallCosts, type Capacity, planCapacity, roomIn } from "../planning/capacity.ts";
+import { untilInterrupted } from "../process/signals.ts";
 
 interface PlanOptions extends ConnectionOptions {
   readonly running?: boolean;
@@ -92,7 +92,7 @@ async function plan(options: PlanOptions): Promise<void> {
     throw new UsageError(`--memory is at most ${formatBytes(MEMORY_BYTES_MAX)}: no node keeps more`);
   let costs = costsFor(options.value);
   if (options.measure) {
-    const { measureCosts } = await import("../measure-costs.ts");
+    const { measureCosts } = await import("../planning/measure-costs.ts");
     await untilInterrupted(async (signal) => {
       costs = await measureCosts(options.value, { signal, onProgress: tell });
     });

@@ -2,13 +2,13 @@
 // works out what such a change would move and how long it would take, and changes nothing.
 
 import { Command } from "commander";
-import { collectView } from "../cluster-view.ts";
 import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
-import type { ClusterView } from "../members-table.ts";
 import { option } from "../options.ts";
-import { printJson, printLine } from "../output.ts";
-import { type RingRow, renderPlan, renderRing } from "../ring-text.ts";
-import { parseSimulated, ringMembersOf, simulate } from "../simulate.ts";
+import { collectView } from "../output/cluster-view.ts";
+import type { ClusterView } from "../output/members-table.ts";
+import { printJson, printLine } from "../output/output.ts";
+import { type RingRow, renderPlan, renderRing } from "../output/ring-text.ts";
+import { parseSimulated, ringMembersOf, simulate } from "../planning/simulate.ts";
 
 interface RingOptions extends ConnectionOptions {
   readonly simulate?: readonly string[];

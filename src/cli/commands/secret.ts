@@ -5,11 +5,11 @@
 import { existsSync } from "node:fs";
 import { Command } from "commander";
 import { readText } from "../../io/text-file.ts";
-import { readSecretFile, secretLines } from "../../server/secret.ts";
+import { readSecretFile, secretLines } from "../../server/security/secret.ts";
 import { UsageError } from "../failure.ts";
 import { namedCommand } from "../named-command.ts";
 import { option } from "../options.ts";
-import { printJson, printLine } from "../output.ts";
+import { printJson, printLine } from "../output/output.ts";
 import { newSecret, replaceFile } from "../private-file.ts";
 
 /** See the top of the file. */

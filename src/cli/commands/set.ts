@@ -9,7 +9,7 @@ import { decodeText } from "../../io/text-file.ts";
 import { withCache } from "../connection.ts";
 import { EXIT, QuietExit, UsageError } from "../failure.ts";
 import { integer, lifetime, option } from "../options.ts";
-import { printJson, printLine, tell } from "../output.ts";
+import { printJson, printLine, tell } from "../output/output.ts";
 import { parseJson, parseNumber } from "../value-text.ts";
 import { dataCommand, given, type WriteOptions, withWriteMode } from "./data.ts";
 

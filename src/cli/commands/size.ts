@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { type ConnectionOptions, withCache } from "../connection.ts";
-import { printJson, printLine } from "../output.ts";
+import { printJson, printLine } from "../output/output.ts";
 import { dataCommand } from "./data.ts";
 
 /** See the top of the file. */

@@ -4,12 +4,12 @@
 import type { Command } from "commander";
 import type { Cache } from "../../index.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
-import { writeExport } from "../export-target.ts";
-import { isLockEntry } from "../lock-entry.ts";
+import { writeExport } from "../import-export/export-target.ts";
+import { isLockEntry } from "../import-export/lock-entry.ts";
+import { inOrder } from "../import-export/ordered-calls.ts";
 import { option } from "../options.ts";
-import { inOrder } from "../ordered-calls.ts";
-import { tell } from "../output.ts";
-import { Progress } from "../progress.ts";
+import { tell } from "../output/output.ts";
+import { Progress } from "../output/progress.ts";
 import { dataCommand, given } from "./data.ts";
 
 /** A read may wait behind those of large values. */
@@ -61,7 +61,7 @@ async function exportTo(file: string, options: ExportOptions): Promise<void> {
 
 /** `undefined` stands for a lock, or a key that has gone since it was listed. */
 async function* exportedLines(cache: Cache, { prefix }: ExportOptions): AsyncGenerator<string | undefined> {
-  const { lineOf } = await import("../entry-lines.ts");
+  const { lineOf } = await import("../import-export/entry-lines.ts");
   let recentBytes = FIRST_ENTRY_BYTES;
   yield* inOrder(withoutRepeats(cache.keys(given({ prefix }))), {
     bytesOf: () => Math.ceil(recentBytes),

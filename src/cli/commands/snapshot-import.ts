@@ -3,13 +3,13 @@
 
 import type { Command } from "commander";
 import { type ConnectionOptions, withCache } from "../connection.ts";
-import type { ImportPlan, LineOutcome } from "../entry-import.ts";
 import { EXIT } from "../failure.ts";
-import { ImportSource } from "../import-source.ts";
+import type { ImportPlan, LineOutcome } from "../import-export/entry-import.ts";
+import { ImportSource } from "../import-export/import-source.ts";
 import { integer, option } from "../options.ts";
-import { note, printJson, printLine, tell } from "../output.ts";
-import { Progress } from "../progress.ts";
-import { withCleanUp } from "../signals.ts";
+import { note, printJson, printLine, tell } from "../output/output.ts";
+import { Progress } from "../output/progress.ts";
+import { withCleanUp } from "../process/signals.ts";
 import { dataCommand } from "./data.ts";
 
 /** Bad lines that are named, and different notes that are given; further bad lines are only counted. */
@@ -32,7 +32,7 @@ export function importCommand(): Command {
 }
 
 async function importFrom(file: string, options: ImportOptions): Promise<void> {
-  const { importEntries } = await import("../entry-import.ts");
+  const { importEntries } = await import("../import-export/entry-import.ts");
   const report = new ImportReport(options.skip);
   await ImportSource.read(file, (source) =>
     withCache(options, (cache) =>

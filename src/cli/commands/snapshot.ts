@@ -2,10 +2,10 @@
 // their own.
 
 import { Command } from "commander";
-import { collectView } from "../cluster-view.ts";
 import { type ConnectionOptions, commandOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { EXIT } from "../failure.ts";
-import { printJson, printLine } from "../output.ts";
+import { collectView } from "../output/cluster-view.ts";
+import { printJson, printLine } from "../output/output.ts";
 import { exportCommand } from "./snapshot-export.ts";
 import { importCommand } from "./snapshot-import.ts";
 

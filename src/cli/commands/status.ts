@@ -2,15 +2,15 @@
 // `--json` prints the asked node's whole status.
 
 import { Command } from "commander";
-import { changeLine } from "../change-line.ts";
-import { askAny, collectView } from "../cluster-view.ts";
 import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { describeError } from "../failure.ts";
-import { redraw } from "../live-view.ts";
-import { type ClusterView, renderMembers, renderVerdict } from "../members-table.ts";
 import { option } from "../options.ts";
-import { paintFor, printJson, printLine } from "../output.ts";
-import { untilInterrupted } from "../signals.ts";
+import { changeLine } from "../output/change-line.ts";
+import { askAny, collectView } from "../output/cluster-view.ts";
+import { redraw } from "../output/live-view.ts";
+import { type ClusterView, renderMembers, renderVerdict } from "../output/members-table.ts";
+import { paintFor, printJson, printLine } from "../output/output.ts";
+import { untilInterrupted } from "../process/signals.ts";
 
 interface StatusOptions extends ConnectionOptions {
   readonly watch?: boolean;

@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { wallMs } from "../../io/clock.ts";
 import { withCache } from "../connection.ts";
 import { EXIT, QuietExit } from "../failure.ts";
-import { printJson, printLine, tell } from "../output.ts";
+import { printJson, printLine, tell } from "../output/output.ts";
 import { dataCommand, given, type ReadOptions, withReadMode } from "./data.ts";
 
 /** See the top of the file. */

@@ -6,13 +6,13 @@ import { existsSync } from "node:fs";
 import { Command, Option } from "commander";
 import { COMMAND_CLASSES, type CommandClass } from "../../base/grants.ts";
 import { readText } from "../../io/text-file.ts";
-import { SECRET_BYTES_MIN, secretLines } from "../../server/secret.ts";
-import { isUserName, parseUsers, readUsersFile, userEntry } from "../../server/users.ts";
+import { SECRET_BYTES_MIN, secretLines } from "../../server/security/secret.ts";
+import { isUserName, parseUsers, readUsersFile, userEntry } from "../../server/security/users.ts";
 import { readFile, readSecrets } from "../connection.ts";
 import { UsageError } from "../failure.ts";
 import { namedCommand } from "../named-command.ts";
 import { option } from "../options.ts";
-import { printJson, printLine } from "../output.ts";
+import { printJson, printLine } from "../output/output.ts";
 import { newSecret, replaceFile } from "../private-file.ts";
 
 interface FileFlags {

@@ -1,8 +1,8 @@
 // Values with their terms as bytes: what they are tagged with, for how long they are served past their time.
 
 import type { Hashes } from "../../base/hash.ts";
-import { type Terms, withTerms } from "../../core/terms.ts";
-import { type EncodedValue, encodeValue } from "../values.ts";
+import { type Metadata, withMetadata } from "../../core/metadata.ts";
+import { type EncodedValue, encodeValue } from "../values/values.ts";
 import { checkTagCount, type KeepPlan, NO_KEEP } from "./options.ts";
 
 const encoder = new TextEncoder();
@@ -34,7 +34,7 @@ export function encodeKept(
   const encoded = encodeValue(origin.isNothing === true ? null : value, bytesMax);
   const isPlain = origin === NOT_LOADED && !isPinned && tags.length === 0 && (ttlMs === 0 || staleMs === 0);
   if (isPlain && origin.isNothing !== true) return { format: encoded.format, bytes: encoded.bytes, ttlMs };
-  const terms: Terms = {
+  const terms: Metadata = {
     staleMs: ttlMs === 0 ? 0 : staleMs,
     loadMs: Math.round(origin.loadMs),
     since: origin.since,
@@ -42,12 +42,12 @@ export function encodeKept(
     isNothing: origin.isNothing === true,
     tags: tags.map((tag) => ({ hash: hashes.hash32(tag), text: encoder.encode(tag) })),
   };
-  const bytes = withTerms(encoded.bytes, encoded.format, terms);
+  const bytes = withMetadata(encoded.bytes, encoded.format, terms);
   return { format: 0, bytes, ttlMs: ttlMs === 0 ? 0 : ttlMs + staleMs };
 }
 
 /** The tags as terms of an empty value, for a counter; `undefined` for none. */
-export function counterTerms({ tags }: KeepPlan, hashes: Hashes): Uint8Array | undefined {
+export function counterMetadata({ tags }: KeepPlan, hashes: Hashes): Uint8Array | undefined {
   if (tags.length === 0) return undefined;
   return encodeKept("", { ...NO_KEEP, tags }, { hashes, bytesMax: 0 }).bytes;
 }

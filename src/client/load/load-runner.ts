@@ -4,9 +4,9 @@
 import { CacheError } from "../../base/errors.ts";
 import { ABANDONED_REST_MS } from "../../core/messages/requests.ts";
 import type { Change } from "../../core/messages/values.ts";
-import { withoutTerms } from "../../core/terms.ts";
+import { withoutMetadata } from "../../core/metadata.ts";
+import { deleteOf } from "../api/read-then-write.ts";
 import type { Claimed } from "../client-machine.ts";
-import { deleteOf } from "../read-then-write.ts";
 import { LoadStack } from "./load-stack.ts";
 import type { Copy, Encoded, LoadedValue, LoaderPorts, LoadPlan, Storable } from "./ports.ts";
 
@@ -98,7 +98,7 @@ export class LoadRunner {
   /** Never rejects. While a cluster is upgraded it takes plain values only. */
   async #store(key: string, storable: Storable, changeOf: (form: Storable) => Change): Promise<boolean> {
     let outcome = await this.#write(key, changeOf(storable));
-    const plain = outcome === "unsupported" ? withoutTerms(storable) : undefined;
+    const plain = outcome === "unsupported" ? withoutMetadata(storable) : undefined;
     if (plain !== undefined) outcome = await this.#write(key, changeOf(plain));
     if (outcome !== "done") this.#ports.stats.lostTotal++;
     return outcome === "done";

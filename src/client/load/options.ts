@@ -2,7 +2,7 @@
 
 import { CacheError } from "../../base/errors.ts";
 import { parseDurationMs } from "../../base/units.ts";
-import { TAG_BYTES_MAX, TAGS_MAX } from "../../core/terms.ts";
+import { TAG_BYTES_MAX, TAGS_MAX } from "../../core/metadata.ts";
 import { hasUtf8LengthWithin } from "../../wire/fields.ts";
 import {
   type CallOptions,
@@ -11,8 +11,8 @@ import {
   invalidArgument,
   type KeepOptions,
   type Ttl,
-} from "../arguments.ts";
-import { isWellFormed } from "../value-check.ts";
+} from "../api/arguments.ts";
+import { isWellFormed } from "../values/check.ts";
 import type { LoadedValue } from "./ports.ts";
 
 /** What {@link Cache.getOrSet} takes. */

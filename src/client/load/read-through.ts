@@ -10,12 +10,12 @@
 import { CacheError } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
-import { freshUntil, hasTerms, loadMsOf, standsForNothing } from "../../core/terms.ts";
+import { freshUntil, hasMetadata, loadMsOf, standsForNothing } from "../../core/metadata.ts";
 import { unlessAborted } from "../../io/shared-signal.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import type { CallReply } from "../client-machine.ts";
 import { type ClientDriver, closedError } from "../driver.ts";
-import type { Decode } from "../values.ts";
+import type { Decode } from "../values/values.ts";
 import { SingleWaiter, type Waiter } from "../waiters.ts";
 import { encodeKept, type Origin } from "./encode.ts";
 import { LoadStats } from "./load-stats.ts";
@@ -172,7 +172,7 @@ export class ReadThrough {
   }
 
   #isDueToRenew(reply: GetReply): boolean {
-    if (reply.expiresAt === 0 || !hasTerms(reply.format, reply.value)) return false;
+    if (reply.expiresAt === 0 || !hasMetadata(reply.format, reply.value)) return false;
     const leftMs = freshUntil(reply) - this.#driver.wallMs();
     return leftMs < -Math.log(Math.random()) * loadMsOf(reply.value);
   }

@@ -56,7 +56,7 @@ export type LockAnswer =
   | { readonly kind: "failed"; readonly error: unknown; readonly isPassing: boolean };
 
 /** What a lock is asked for with. */
-export interface LockTerms {
+export interface LockParameters {
   /** Names this call; nobody else uses it. */
   readonly id: string;
   readonly leaseMs: number;
@@ -85,7 +85,7 @@ type Then = (answer: LockAnswer, nowMs: number) => LockRequest | undefined;
 
 /** See the top of the file. All instants are of one monotonic clock. */
 export class LockMachine {
-  readonly #terms: LockTerms;
+  readonly #terms: LockParameters;
   /** From 0 to 1. */
   readonly #random: () => number;
   #phase: LockPhase = "asking";
@@ -112,7 +112,7 @@ export class LockMachine {
   #isLeaving = false;
   #error: unknown;
 
-  constructor(terms: LockTerms, random: () => number, nowMs: number) {
+  constructor(terms: LockParameters, random: () => number, nowMs: number) {
     this.#terms = terms;
     this.#random = random;
     this.#untilMs = nowMs + terms.waitMs;

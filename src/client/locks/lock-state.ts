@@ -2,7 +2,7 @@
 //
 // The state names who has the lock. Whoever changes it replaces just the version that it read, so all see
 // one order of changes. Released clients also queue in it (`waiting`), and a holder passes the lock to them
-// first. Today's clients queue at the key's first node (`core/consensus/lock-queues.ts`).
+// first. Today's clients queue at the key's first node (`core/locks/lock-queues.ts`).
 //
 // No clock decides who has it. The holder counts its `beat` on, a few times in each lease. Who has seen the
 // same beat for longer than the lease by its own clock takes the holder for gone (`WATCH_FACTOR`); by then

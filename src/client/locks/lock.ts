@@ -6,9 +6,9 @@ import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import {
   type LockAnswer,
   LockMachine,
+  type LockParameters,
   type LockPhase,
   type LockRequest,
-  type LockTerms,
 } from "./lock-machine.ts";
 
 /** Reads or replaces the state of one lock. Never rejects. */
@@ -24,7 +24,7 @@ export class LockCall {
   #isStarted = false;
   readonly #listeners: ((phase: LockPhase) => void)[] = [];
 
-  constructor(ask: AskOfLock, terms: LockTerms) {
+  constructor(ask: AskOfLock, terms: LockParameters) {
     this.#ask = ask;
     this.machine = new LockMachine(terms, Math.random, monotonicMs());
   }

@@ -6,10 +6,10 @@ import { CacheError } from "../../base/errors.ts";
 import { preciseWallMs } from "../../io/clock.ts";
 import { shareSignal } from "../../io/shared-signal.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
+import { KeyQueues } from "../api/key-queues.ts";
 import { type ClientDriver, closedError } from "../driver.ts";
-import { KeyQueues } from "../key-queues.ts";
 import { type AskOfLock, Lock, LockCall } from "./lock.ts";
-import type { LockMachine, LockTerms } from "./lock-machine.ts";
+import type { LockMachine, LockParameters } from "./lock-machine.ts";
 import { askOfLock } from "./ports.ts";
 
 /** The longest delay of a timer. */
@@ -18,7 +18,7 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 const CLOCK_ERROR_MS_MAX = 50;
 
 /** What a lock is asked for with. */
-export interface LockPlan extends Pick<LockTerms, "leaseMs" | "waitMs" | "as"> {
+export interface LockPlan extends Pick<LockParameters, "leaseMs" | "waitMs" | "as"> {
   readonly name: string;
   readonly key: string;
   /** For each request. */

@@ -1,7 +1,7 @@
 // What `Cache.lock` and `Cache.election` are asked for, checked and with defaults.
 
 import { hostname } from "node:os";
-import { checkDuration, type ElectionOptions, invalidArgument, type LockOptions } from "../arguments.ts";
+import { checkDuration, type ElectionOptions, invalidArgument, type LockOptions } from "../api/arguments.ts";
 
 const LEASE_MS = 10_000;
 /** A shorter lease is lost to any pause of a process. */

@@ -6,10 +6,10 @@ import { CacheError } from "../../base/errors.ts";
 import type { Hashes } from "../../base/hash.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { type Change, VALUE_FORMAT } from "../../core/messages/values.ts";
-import { withTerms } from "../../core/terms.ts";
+import { withMetadata } from "../../core/metadata.ts";
+import { deleteOf } from "../api/read-then-write.ts";
 import type { CallReply, CallRequest } from "../client-machine.ts";
-import { deleteOf } from "../read-then-write.ts";
-import { decodeValue, encodeValue } from "../values.ts";
+import { decodeValue, encodeValue } from "../values/values.ts";
 import type { AskOfLock } from "./lock.ts";
 import type { LockAnswer, LockRequest } from "./lock-machine.ts";
 import { FOREIGN, isLockState, type LockState } from "./lock-state.ts";
@@ -108,7 +108,7 @@ function changeTo(state: LockState, ifVersion: number, hashes: Hashes | undefine
   if (hashes === undefined) return { type: "set", value: bytes, format, ttlMs, condition, ifVersion };
   // A released client whose turn it is waits for this tag.
   const tags = state.beat === 0 ? [tagOf(state.holder, hashes)] : [];
-  const value = withTerms(bytes, format, { staleMs: 0, loadMs: 0, tags, isBound: true });
+  const value = withMetadata(bytes, format, { staleMs: 0, loadMs: 0, tags, isBound: true });
   const { msgpack } = VALUE_FORMAT;
   return { type: "set", value, format: msgpack, ttlMs, condition, ifVersion, wantsVersion: true };
 }

@@ -6,12 +6,12 @@
 import { randomUUID } from "node:crypto";
 import { CacheError } from "../../base/errors.ts";
 import { formatBytes } from "../../base/units.ts";
-import { recordKeyOf } from "../../core/consensus/prepared.ts";
 import type { TransactionItem } from "../../core/messages/values.ts";
-import { changeBytes } from "../../core/replication/decide.ts";
+import { changeBytes } from "../../core/replica/decide.ts";
+import { recordKeyOf } from "../../core/replica/prepared.ts";
 import { unlessAborted } from "../../io/shared-signal.ts";
 import { clearTimeout, setTimeout, sleep } from "../../io/timers.ts";
-import type { KeyQueues, Ticket } from "../key-queues.ts";
+import type { KeyQueues, Ticket } from "../api/key-queues.ts";
 import { Transaction, type TransactionPorts } from "./transaction.ts";
 
 /** How often it is run. With the pauses that is some three seconds. */

@@ -7,7 +7,7 @@
 import { CacheError } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Change, TransactionItem } from "../../core/messages/values.ts";
-import { type Current, decide } from "../../core/replication/decide.ts";
+import { type Current, decide } from "../../core/replica/decide.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import {
   checkIncrement,
@@ -17,8 +17,8 @@ import {
   type KeepOptions,
   OPTION_NAMES,
   type Ttl,
-} from "../arguments.ts";
-import type { Decode } from "../values.ts";
+} from "../api/arguments.ts";
+import type { Decode } from "../values/values.ts";
 
 /** The cache as a transaction sees it. */
 export interface TransactionPorts {

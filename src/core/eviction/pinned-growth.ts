@@ -1,9 +1,9 @@
 // How many bytes a write adds to the pinned entries of a replica: what `pinned-quota.ts` admits.
 
-import { readPrepared } from "../consensus/prepared.ts";
 import type { Change, Content, Entry } from "../messages/values.ts";
+import { isPinned } from "../metadata.ts";
+import { readPrepared } from "../replica/prepared.ts";
 import { isPrepared } from "../store/entry.ts";
-import { isPinned } from "../terms.ts";
 
 /** A record's header and padding, at most. */
 const RECORD_BYTES = 64;

@@ -8,9 +8,9 @@
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { PURGES } from "../capabilities.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { Outbox } from "../cluster/outbox.ts";
 import type { Now } from "../machine.ts";
-import type { ClusterView } from "../replication/cluster-view.ts";
-import type { Outbox } from "../replication/outbox.ts";
 import { PINNED_SHARE_MAX, type Store } from "../store/store.ts";
 
 /**

@@ -12,12 +12,12 @@
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { PURGES } from "../capabilities.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
 import type { KeyUse } from "../messages/purges.ts";
 import { forEachKey, PackedKeys } from "../purge/packed-keys.ts";
 import type { SlotPeers } from "../purge/slot-peers.ts";
-import type { ClusterView } from "../replication/cluster-view.ts";
-import type { Outbox } from "../replication/outbox.ts";
-import type { SlotStates } from "../replication/slot-states.ts";
 import type { Store } from "../store/store.ts";
 
 export interface UseReportsParts {

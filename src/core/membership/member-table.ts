@@ -14,8 +14,8 @@ export const MEMBERS_MAX = 4_096;
 
 /**
  * How long the table keeps what left or was evicted, and a node that died before it ever was in the ring.
- * Longer than a member that has left waits for those who take over (`node/tenure.ts`). With a day instead,
- * three redeployments of 1,000 nodes with names of their own would fill the table.
+ * Longer than a member that has left waits for those who take over (`node/ring-lifecycle.ts`). With a day
+ * instead, three redeployments of 1,000 nodes with names of their own would fill the table.
  */
 const OUT_MS = 900_000;
 

@@ -2,10 +2,10 @@
 // each other. Messages are plain data. The wire layer turns them into bytes and back, and checks every
 // field's type and range on the way in, so that the core may rely on their types.
 
-import type { DoorMessage } from "./doors.ts";
 import type { GossipMessage } from "./members.ts";
 import type { About, ReportMessage, SafetyQuery, SafetyReply, Secrets } from "./nodes.ts";
 import type { PurgeMessage } from "./purges.ts";
+import type { RedisServerMessage } from "./redis-server.ts";
 import type {
   CatchUp,
   CatchUpReply,
@@ -61,7 +61,7 @@ export type PeerMessage =
   | PurgeMessage
   | SafetyQuery
   | SafetyReply
-  | DoorMessage
+  | RedisServerMessage
   | Secrets
   | About
   | ReportMessage

@@ -58,7 +58,7 @@ export interface ReadReplicaReply {
 /**
  * Store one version. `purpose` `client` is a foreground write, bound to the ring; the others merge by
  * version. `rehearsal` goes to who will keep the key under the planned ring, and is not answered. Clients
- * send it as well (`replication/direct-writes.ts`).
+ * send it as well (`write/direct-writes.ts`).
  */
 export interface Replicate {
   readonly kind: "replicate";
@@ -100,7 +100,7 @@ export interface ReplicateReply {
 
 /**
  * "Store nothing older than this version under the key from now on, and say what you hold": how a change
- * begins that cannot be decided here alone (`consensus/decision.ts`). For the rest as {@link ReadReplica}.
+ * begins that cannot be decided here alone (`write/proposer.ts`). For the rest as {@link ReadReplica}.
  */
 export interface PromiseRequest extends Omit<ReadReplica, "kind"> {
   readonly kind: "promise";

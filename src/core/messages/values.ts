@@ -28,7 +28,7 @@ export type ReadScope = ReadMode | "any";
  */
 export interface Entry {
   readonly key: string;
-  /** Hybrid logical clock stamp, a safe integer above 0 (see `replication/clock.ts`). */
+  /** Hybrid logical clock stamp, a safe integer above 0 (see `cluster/hybrid-clock.ts`). */
   readonly version: number;
   /** xxHash32 of the coordinator's member id: breaks ties between coordinators. */
   readonly origin: number;
@@ -74,7 +74,7 @@ export type Change =
       readonly integersOnly?: true;
       /** Pins the counter. Not together with `integersOnly`. */
       readonly isPinned?: true;
-      /** The tags of a counter that this change creates, as the terms of an empty value (`terms.ts`). */
+      /** The tags of a counter that this change creates, as the terms of an empty value (`metadata.ts`). */
       readonly terms?: Uint8Array;
     }
   | {

@@ -9,10 +9,10 @@
 // to compare it with. By a clock hours ahead all that has a time to live is expired, and what it told the
 // other replicas of that would cost theirs, too.
 
+import { majorityOf } from "../cluster/cluster-view.ts";
+import type { HybridClock } from "../cluster/hybrid-clock.ts";
+import type { Outbox } from "../cluster/outbox.ts";
 import type { Now } from "../machine.ts";
-import type { HybridClock } from "../replication/clock.ts";
-import { majorityOf } from "../replication/cluster-view.ts";
-import type { Outbox } from "../replication/outbox.ts";
 import type { Cluster } from "./cluster.ts";
 import type { ClusterTime } from "./cluster-time.ts";
 import { CLOCKS_MIN, type Heartbeats } from "./heartbeats.ts";

@@ -12,14 +12,14 @@
 import type { Hashes } from "../../base/hash.ts";
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
 import type { Now } from "../machine.ts";
 import { Membership } from "../membership/membership.ts";
 import { isInRing, type MemberRecord, wantedPlace } from "../messages/members.ts";
 import type { NodeCoreOptions } from "../options.ts";
-import type { ClusterView } from "../replication/cluster-view.ts";
-import type { SlotStates } from "../replication/slot-states.ts";
+import { planOf, type RingPlan } from "../rebalance/ring-change.ts";
 import { computeRingId, RING_MEMBERS_MAX, Ring, type RingMember, ringParameters } from "../ring/ring.ts";
-import { planOf, type RingPlan } from "../ring-change/ring-change.ts";
 import type { FormerMember } from "../warm-start.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 

@@ -3,8 +3,8 @@
 // they are dropped, some at a time.
 
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
-import type { Fill } from "../replication/fill.ts";
-import type { SlotStates } from "../replication/slot-states.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
+import type { Fill } from "../repair/fill.ts";
 import type { Store } from "../store/store.ts";
 import type { Cluster } from "./cluster.ts";
 

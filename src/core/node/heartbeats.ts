@@ -19,9 +19,9 @@
 // Wall clocks give the skew: the lower median over the cluster, this node included.
 
 import type { MemberId } from "../../base/ids.ts";
+import type { Outbox } from "../cluster/outbox.ts";
 import type { Now } from "../machine.ts";
 import type { Pong } from "../messages/replies.ts";
-import type { Outbox } from "../replication/outbox.ts";
 
 /**
  * Milliseconds between heartbeats. Half would double idle traffic; double would miss the silence bounds

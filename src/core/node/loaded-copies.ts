@@ -7,10 +7,10 @@
 // not been deleted there.
 //
 // Loaded copies are kept when the ring gives their slots to this node. They count as little as an empty
-// replica's until they were compared (replication/warming.ts), and are in doubt until all replicas were.
+// replica's until they were compared (repair/warming.ts), and are in doubt until all replicas were.
 
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
-import type { SlotStates } from "../replication/slot-states.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
 import type { Store } from "../store/store.ts";
 import type { FormerMember, WarmStart } from "../warm-start.ts";
 
@@ -68,7 +68,7 @@ export class LoadedCopies {
   placed(slots: readonly Slot[], states: SlotStates): void {
     if (!this.#isKept || slots.length === 0) return;
     this.#isKept = false;
-    for (const slot of slots) states.doubt(slot);
+    for (const slot of slots) states.flagForRepair(slot);
   }
 }
 

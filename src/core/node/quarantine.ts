@@ -12,10 +12,10 @@
 // invent members.
 
 import type { MemberId } from "../../base/ids.ts";
+import { stampOf } from "../cluster/hybrid-clock.ts";
 import type { NodeEvent } from "../events.ts";
 import type { PeerMessage } from "../messages/message.ts";
 import { unpackVersions } from "../purge/packed-keys.ts";
-import { stampOf } from "../replication/clock.ts";
 
 /** What a member said that it cannot know. */
 export type Offence = "version" | "record" | "members" | "owner";

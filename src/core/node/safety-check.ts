@@ -6,9 +6,9 @@
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 import { SAFETY } from "../capabilities.ts";
+import type { Outbox } from "../cluster/outbox.ts";
 import type { Now } from "../machine.ts";
 import type { SafetyReply } from "../messages/nodes.ts";
-import type { Outbox } from "../replication/outbox.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 

@@ -20,7 +20,7 @@
 // majority.
 //
 // A member that leaves and is dead is no exception. One that leaves while it is cut off, and is not found
-// dead yet, is waited for (`replication/warming.ts`).
+// dead yet, is waited for (`repair/warming.ts`).
 //
 // In a healthy cluster everybody was asked within the lease, however large it is (heartbeats.ts), so half of
 // the ring has answered within half of it. Source: leases counted from the sending of a heartbeat as in

@@ -4,8 +4,8 @@
 // only as a floor that came with a snapshot or a copy: the *inherited floor*.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
 import type { AbsenceCause, AbsenceQuery } from "../messages/purges.ts";
-import type { SlotStates } from "../replication/slot-states.ts";
 import { compareVersions } from "../store/entry.ts";
 import type { HashedVersion, Store } from "../store/store.ts";
 import type { PurgeLog } from "./purge-log.ts";

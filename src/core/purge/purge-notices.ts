@@ -6,11 +6,11 @@
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { PURGES } from "../capabilities.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
 import type { Now } from "../machine.ts";
 import type { PurgeAck, Purged } from "../messages/purges.ts";
-import type { ClusterView } from "../replication/cluster-view.ts";
-import type { Outbox } from "../replication/outbox.ts";
-import type { SlotStates } from "../replication/slot-states.ts";
 import type { Store } from "../store/store.ts";
 import { PACKED_ITEMS_MAX, packVersions, unpackVersions } from "./packed-keys.ts";
 import type { PurgeLog } from "./purge-log.ts";

@@ -2,7 +2,7 @@
 // too, because new replicas still copy from them.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
-import type { ClusterView } from "../replication/cluster-view.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
 import { rememberByLists } from "../ring/list-pairs.ts";
 import type { Ring } from "../ring/ring.ts";
 

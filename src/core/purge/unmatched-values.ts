@@ -13,12 +13,12 @@
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { PURGES } from "../capabilities.ts";
+import { type ClusterView, sourcesNeeded } from "../cluster/cluster-view.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
 import type { Now } from "../machine.ts";
 import type { AbsenceCause, AbsenceQuery, AbsenceReply } from "../messages/purges.ts";
 import type { Entry } from "../messages/values.ts";
-import { type ClusterView, sourcesNeeded } from "../replication/cluster-view.ts";
-import type { Outbox } from "../replication/outbox.ts";
-import type { SlotStates } from "../replication/slot-states.ts";
 import { entryHash } from "../store/digest.ts";
 import { isKept, isSameVersion, isUnevictable } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";

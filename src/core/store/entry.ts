@@ -2,14 +2,14 @@
 // helpers, shared by the store engines and by replication, so that every replica decides the same.
 
 import type { Entry } from "../messages/values.ts";
-import { freshUntil, isBound, standsForNothing } from "../terms.ts";
+import { freshUntil, isBound, standsForNothing } from "../metadata.ts";
 import type { EntryHead } from "./store.ts";
 
 /** The part of an entry that orders it among the versions of its key. */
 export type EntryVersion = Pick<Entry, "version" | "origin">;
 
 /**
- * The `expiresAt` of what is prepared for a transaction (`consensus/prepared.ts`): a ttl has at most 2^48
+ * The `expiresAt` of what is prepared for a transaction (`replica/prepared.ts`): a ttl has at most 2^48
  * milliseconds.
  */
 export const PREPARED_UNTIL = Number.MAX_SAFE_INTEGER - 1;
@@ -82,8 +82,8 @@ export function isKept(entry: Pick<Entry, "value" | "expiresAt">, wallMs: number
 }
 
 /**
- * Whether the entry is a value that a reader may see at `wallMs`: one that is stale (`terms.ts`) only whoever
- * asks for such.
+ * Whether the entry is a value that a reader may see at `wallMs`: one that is stale (`metadata.ts`) only
+ * whoever asks for such.
  */
 export function isLive(entry: Pick<Entry, "value" | "expiresAt" | "format">, wallMs: number): boolean {
   return entry.value !== undefined && isFresh(entry, wallMs) && !standsForNothing(entry);

@@ -10,7 +10,7 @@
 // shorter one. That removes more than was asked for, and never too little.
 
 import type { ValueFormat } from "../messages/values.ts";
-import { hasTerms, tagHashesOf } from "../terms.ts";
+import { hasMetadata, tagHashesOf } from "../metadata.ts";
 
 /** Tags, and prefixes, that are told apart: some 3 MB when all are used. */
 const RULES_MAX = 32_768;
@@ -63,7 +63,7 @@ export class Invalidations {
       const rule = this.#prefixes.get(key.slice(0, length));
       if (rule !== undefined && rule.version > version) version = rule.version;
     }
-    if ((this.#tags.size > 0 || this.#tagged.version > 0) && hasTerms(format, value)) {
+    if ((this.#tags.size > 0 || this.#tagged.version > 0) && hasMetadata(format, value)) {
       const hashes = tagHashesOf(value);
       if (hashes.length > 0 && this.#tagged.version > version) version = this.#tagged.version;
       for (const hash of hashes) {

@@ -12,9 +12,9 @@
 // Expired values are evicted like others here: turning them into tombstones is the sweeper's work.
 
 import { Ghosts } from "./ghosts.ts";
-import type { Holdings } from "./holdings.ts";
 import { FIRST_OFFSET, MAIN, NONE, SMALL, TOMBSTONES } from "./log.ts";
 import { CHUNK, DEAD, hashAt, setUsesAt, sizeAt, USES_MAX, usesAt } from "./record.ts";
+import type { RecordTable } from "./record-table.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 
 /** S3-FIFO's share of the small queue. */
@@ -45,7 +45,7 @@ export type OnEvicted = (ref: number) => void;
 
 /** See the top of the file. */
 export class Reclaimer {
-  readonly #holdings: Holdings;
+  readonly #recordTable: RecordTable;
   readonly #pool: SegmentPool;
   readonly #onEvicted: OnEvicted;
   readonly #dropTombstone: (ref: number) => void;
@@ -59,7 +59,7 @@ export class Reclaimer {
 
   constructor(
     parts: {
-      readonly holdings: Holdings;
+      readonly recordTable: RecordTable;
       readonly pool: SegmentPool;
       /** Removes a tombstone before its time and raises the floor. */
       readonly dropTombstone: (ref: number) => void;
@@ -68,7 +68,7 @@ export class Reclaimer {
     },
     onEvicted: OnEvicted,
   ) {
-    this.#holdings = parts.holdings;
+    this.#recordTable = parts.recordTable;
     this.#pool = parts.pool;
     this.#dropTombstone = parts.dropTombstone;
     this.#onIdle = parts.onIdle;
@@ -95,7 +95,7 @@ export class Reclaimer {
   }
 
   #hasVictim(): boolean {
-    const { log } = this.#holdings;
+    const { log } = this.#recordTable;
     return (
       this.#victim !== NONE &&
       log.queueOfSegment(this.#victim) !== 0 &&
@@ -115,7 +115,7 @@ export class Reclaimer {
 
   #maybeClean(gainMin: number): boolean {
     if (!this.#mayMove()) return false;
-    const { log, index } = this.#holdings;
+    const { log, index } = this.#recordTable;
     const { segmentBytes } = this.#pool;
     const dead = log.deadBytes;
     if (
@@ -130,7 +130,7 @@ export class Reclaimer {
   }
 
   #maybeEvict(): boolean {
-    const { log } = this.#holdings;
+    const { log } = this.#recordTable;
     const small = log.liveBytes(SMALL);
     const main = log.liveBytes(MAIN);
     const isSmallFull = small > (small + main) * SMALL_SHARE;
@@ -142,12 +142,12 @@ export class Reclaimer {
   }
 
   #maybeDropTombstones(): boolean {
-    const oldest = this.#holdings.log.oldest(TOMBSTONES);
+    const oldest = this.#recordTable.log.oldest(TOMBSTONES);
     return oldest !== NONE && this.#begin(oldest, true);
   }
 
   #begin(segment: number, isEvicting: boolean): boolean {
-    const { log } = this.#holdings;
+    const { log } = this.#recordTable;
     log.close(segment);
     this.#victim = segment;
     this.#birth = log.birthOf(segment);
@@ -162,7 +162,7 @@ export class Reclaimer {
    * @param usesEvicted Values with at most this use count are evicted
    */
   #empty(budget: number, usesEvicted: number): number {
-    const { log } = this.#holdings;
+    const { log } = this.#recordTable;
     const segment = this.#victim;
     const words = this.#pool.wordsOf(segment);
     let cost = 0;
@@ -179,15 +179,15 @@ export class Reclaimer {
   }
 
   #dispose(ref: number, words: Int32Array, at: number, usesEvicted: number): void {
-    const { log } = this.#holdings;
-    if (this.#holdings.isForeign(words, at)) {
+    const { log } = this.#recordTable;
+    if (this.#recordTable.isForeign(words, at)) {
       log.kill(ref);
       return;
     }
     const queue = log.queueOf(ref);
     const mayMove = this.#mayMove();
     if (!this.#isEvicting) {
-      if (mayMove) this.#holdings.move(ref, queue, this.#victim);
+      if (mayMove) this.#recordTable.move(ref, queue, this.#victim);
       else this.#victim = NONE;
       return;
     }
@@ -196,7 +196,7 @@ export class Reclaimer {
       return;
     }
     const isChunk = (words[at]! & CHUNK) !== 0;
-    const entry = isChunk ? this.#holdings.ownerOf(ref) : ref;
+    const entry = isChunk ? this.#recordTable.ownerOf(ref) : ref;
     const entryWords = log.wordsOf(entry);
     const entryAt = log.wordOf(entry);
     const uses = usesAt(entryWords, entryAt);
@@ -204,7 +204,7 @@ export class Reclaimer {
       this.evict(entry);
       return;
     }
-    const moved = this.#holdings.move(ref, MAIN, undefined);
+    const moved = this.#recordTable.move(ref, MAIN, undefined);
     if (isChunk) return;
     setUsesAt(log.wordsOf(moved), log.wordOf(moved), uses - 1);
     if (uses === 1) this.#onIdle(moved);
@@ -217,13 +217,13 @@ export class Reclaimer {
 
   /** Evicts one value. */
   evict(ref: number): void {
-    const { log } = this.#holdings;
+    const { log } = this.#recordTable;
     const queue = log.queueOf(ref);
     const hash = hashAt(log.wordsOf(ref), log.wordOf(ref));
     this.#onEvicted(ref);
-    this.#holdings.remove(ref);
+    this.#recordTable.remove(ref);
     if (queue !== MAIN) {
-      this.ghosts.setWindow(this.#holdings.ledger.total);
+      this.ghosts.setWindow(this.#recordTable.ledger.total);
       this.ghosts.remember(hash);
     }
   }

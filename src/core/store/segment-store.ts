@@ -2,7 +2,7 @@
 // some thousand buffers, however many entries there are, so it neither pauses for them nor pays for them.
 //
 // The parts, each in its file: `segment-pool.ts` the memory, `log.ts` records in segments in queues,
-// `slot-index.ts` hash tables by slot, `slot-ledger.ts` counts, digests and floors by slot, `holdings.ts`
+// `slot-index.ts` hash tables by slot, `slot-ledger.ts` counts, digests and floors by slot, `record-table.ts`
 // these four in agreement, `reclaimer.ts` cleaning and eviction, `sweeper.ts` expiry. Here is what the Store
 // interface asks, decided as the rules of store.ts say.
 //
@@ -19,10 +19,9 @@ import type { Hashes } from "../../base/hash.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
 import { type Entry, VALUE_FORMAT } from "../messages/values.ts";
-import { freshUntil, hasTerms, isBound, madeAt, mayBeBound, standsForNothing } from "../terms.ts";
+import { freshUntil, hasMetadata, isBound, madeAt, mayBeBound, standsForNothing } from "../metadata.ts";
 import { compareVersions, headOf, isExpired, isPrepared, isUnevictable, tombstoneOf } from "./entry.ts";
 import { Ghosts } from "./ghosts.ts";
-import { Holdings } from "./holdings.ts";
 import { type InvalidationRules, Invalidations } from "./invalidations.ts";
 import { KeyBuffer } from "./key-buffer.ts";
 import {
@@ -54,6 +53,7 @@ import {
   usesAt,
   versionAt,
 } from "./record.ts";
+import { RecordTable } from "./record-table.ts";
 import { type AllocateMemory, SegmentPool } from "./segment-pool.ts";
 import {
   type EntryHead,
@@ -176,7 +176,7 @@ export class SegmentStore implements Store {
   /** An entry that is marked with another epoch has its next read reported. */
   #reportEpoch = 1;
   readonly #pool: SegmentPool;
-  readonly #holdings: Holdings;
+  readonly #recordTable: RecordTable;
   readonly #log: Log;
   readonly #reclaimer: Reclaimer;
   readonly invalidations = new Invalidations();
@@ -226,11 +226,11 @@ export class SegmentStore implements Store {
     this.#freeWanted = Math.max(FREE_MIN + 2, Math.floor(countMax * FREE_SHARE));
     this.#key = new KeyBuffer(hashes);
     this.#pool = new SegmentPool(segmentBytes, countMax, allocate);
-    this.#holdings = new Holdings(this.#pool);
-    this.#log = this.#holdings.log;
+    this.#recordTable = new RecordTable(this.#pool);
+    this.#log = this.#recordTable.log;
     this.#reclaimer = new Reclaimer(
       {
-        holdings: this.#holdings,
+        recordTable: this.#recordTable,
         pool: this.#pool,
         dropTombstone: (ref) => this.#dropTombstone(ref),
         onIdle: (ref) => {
@@ -244,27 +244,27 @@ export class SegmentStore implements Store {
         this.#notePurged(this.#hashedVersionOf(ref));
       },
     );
-    this.#sweeper = new Sweeper(this.#holdings, {
+    this.#sweeper = new Sweeper(this.#recordTable, {
       onDue: (ref) => this.#onDue(ref),
       onLook: (ref) => {
-        if (this.#isOver(ref, this.#holdings.keyOf(ref))) this.#expire(ref, this.#wallMs);
+        if (this.#isOver(ref, this.#recordTable.keyOf(ref))) this.#expire(ref, this.#wallMs);
       },
     });
   }
 
   peek(slot: Slot, key: string): Entry | undefined {
     const ref = this.#find(slot, key);
-    return ref === 0 ? undefined : this.#holdings.entryOf(ref, key);
+    return ref === 0 ? undefined : this.#recordTable.entryOf(ref, key);
   }
 
   head(slot: Slot, key: string): EntryHead | undefined {
     const ref = this.#find(slot, key);
-    return ref === 0 ? undefined : this.#holdings.headOf(ref, key);
+    return ref === 0 ? undefined : this.#recordTable.headOf(ref, key);
   }
 
   get(slot: Slot, key: string, wallMs: number): Entry | undefined {
     this.#wallMs = wallMs;
-    const holdings = this.#holdings;
+    const recordTable = this.#recordTable;
     const ref = this.#find(slot, key);
     if (ref === 0) return undefined;
     const words = this.#log.wordsOf(ref);
@@ -273,13 +273,13 @@ export class SegmentStore implements Store {
     const dueMs = dueAt(words, at);
     if (dueMs !== 0 && wallMs >= dueMs) return undefined;
     this.#countReadAt(slot, words, at);
-    const entry = holdings.entryOf(ref, key);
-    if (entry.value !== undefined) holdings.lender.lend(entry.value);
+    const entry = recordTable.entryOf(ref, key);
+    if (entry.value !== undefined) recordTable.lender.lend(entry.value);
     return entry;
   }
 
   giveBack(value: Uint8Array): void {
-    this.#holdings.lender.giveBack(value);
+    this.#recordTable.lender.giveBack(value);
   }
 
   merge(slot: Slot, entry: Entry, wallMs: number, options?: MergeOptions): MergeResult {
@@ -288,11 +288,11 @@ export class SegmentStore implements Store {
     const { hash } = this.#key;
     this.#foundSlot = NO_SLOT;
     if (held === 0) {
-      const { ledger } = this.#holdings;
+      const { ledger } = this.#recordTable;
       const floor = options?.belowFloor === true ? ledger.cleared(slot) : ledger.floor(slot);
       if (entry.version <= floor) return { status: "newer", heldVersion: floor };
     } else {
-      const heldVersion = this.#holdings.versionOf(held);
+      const heldVersion = this.#recordTable.versionOf(held);
       const order = compareVersions(entry, heldVersion);
       if (order === 0) return STORED;
       if (order < 0) return { status: "newer", heldVersion: heldVersion.version };
@@ -318,12 +318,12 @@ export class SegmentStore implements Store {
   }
 
   countUse(slot: Slot, hash: number): void {
-    const ref = this.#holdings.index.seek(slot, hash);
+    const ref = this.#recordTable.index.seek(slot, hash);
     if (ref !== 0) countUseAt(this.#log.wordsOf(ref), this.#log.wordOf(ref));
   }
 
   countRead(slot: Slot, hash: number): void {
-    const ref = this.#holdings.index.seek(slot, hash);
+    const ref = this.#recordTable.index.seek(slot, hash);
     if (ref !== 0) this.#countReadAt(slot, this.#log.wordsOf(ref), this.#log.wordOf(ref));
   }
 
@@ -336,7 +336,7 @@ export class SegmentStore implements Store {
   }
 
   reportNextRead(slot: Slot, hash: number): void {
-    const ref = this.#holdings.index.seek(slot, hash);
+    const ref = this.#recordTable.index.seek(slot, hash);
     if (ref !== 0) setReportedAt(this.#log.wordsOf(ref), this.#log.wordOf(ref), 0);
   }
 
@@ -346,7 +346,7 @@ export class SegmentStore implements Store {
 
   usedHashes(slot: Slot): readonly number[] {
     const hashes: number[] = [];
-    for (const ref of this.#holdings.index.refs(slot)) {
+    for (const ref of this.#recordTable.index.refs(slot)) {
       const words = this.#log.wordsOf(ref);
       const at = this.#log.wordOf(ref);
       for (let uses = usesAt(words, at); uses > 0; uses--) hashes.push(hashAt(words, at));
@@ -355,18 +355,18 @@ export class SegmentStore implements Store {
   }
 
   applyPurge(purged: HashedVersion, isFinal: boolean): PurgeResult {
-    const holdings = this.#holdings;
-    const ref = holdings.findVersion(purged);
+    const recordTable = this.#recordTable;
+    const ref = recordTable.findVersion(purged);
     if (ref === 0) return ABSENT;
-    const order = compareVersions(holdings.versionOf(ref), purged);
-    if (order > 0 || (order === 0 && holdings.isTombstone(ref))) return DONE;
+    const order = compareVersions(recordTable.versionOf(ref), purged);
+    if (order > 0 || (order === 0 && recordTable.isTombstone(ref))) return DONE;
     this.#foundSlot = NO_SLOT;
-    if (holdings.isTombstone(ref)) {
+    if (recordTable.isTombstone(ref)) {
       this.#dropTombstone(ref);
       return ABSENT;
     }
-    const dueMs = holdings.dueOf(ref);
-    const key = holdings.keyOf(ref);
+    const dueMs = recordTable.dueOf(ref);
+    const key = recordTable.keyOf(ref);
     if ((dueMs !== 0 && dueMs <= this.#wallMs) || this.#isOver(ref, key)) {
       this.#expire(ref, this.#wallMs);
       return this.applyPurge(purged, isFinal);
@@ -381,51 +381,51 @@ export class SegmentStore implements Store {
     const ref = this.#find(slot, key);
     if (ref === 0) return;
     this.#foundSlot = NO_SLOT;
-    this.raiseFloor(slot, this.#holdings.versionOf(ref).version);
+    this.raiseFloor(slot, this.#recordTable.versionOf(ref).version);
     this.#tellGone(ref);
-    this.#holdings.remove(ref);
+    this.#recordTable.remove(ref);
   }
 
   expect(slot: Slot, count: number): void {
-    if (count > 0 && this.#makeRoom(0)) this.#holdings.index.maybeBegin(slot, count);
+    if (count > 0 && this.#makeRoom(0)) this.#recordTable.index.maybeBegin(slot, count);
   }
 
   mergePacked(slot: Slot, entry: PackedEntry, wallMs: number): boolean {
     this.#wallMs = wallMs;
     this.#foundSlot = NO_SLOT;
-    const holdings = this.#holdings;
-    const { ledger } = holdings;
+    const recordTable = this.#recordTable;
+    const { ledger } = recordTable;
     const { valueBytes } = entry;
     const key = this.#key;
-    if (valueBytes === undefined || holdings.isLarge(valueBytes) || isExpired(entry, wallMs)) return false;
+    if (valueBytes === undefined || recordTable.isLarge(valueBytes) || isExpired(entry, wallMs)) return false;
     if (this.invalidations.seq > 0 || ledger.cleared(slot) > 0 || isUnevictablePacked(entry)) return false;
     if (this.#watch.watches(slot) || !key.maybeSetPacked(entry)) return false;
-    if (holdings.find(slot, key.hash, key) !== 0) return false;
+    if (recordTable.find(slot, key.hash, key) !== 0) return false;
     if (key.length + valueBytes > this.#packedBytesMax) return false;
-    if (!this.#makeRoom(valueBytes) || !holdings.index.hasRoom(slot, key.hash)) return false;
-    holdings.putPacked(slot, key, entry);
+    if (!this.#makeRoom(valueBytes) || !recordTable.index.hasRoom(slot, key.hash)) return false;
+    recordTable.putPacked(slot, key, entry);
     return true;
   }
 
   floor(slot: Slot): number {
-    return this.#holdings.ledger.floor(slot);
+    return this.#recordTable.ledger.floor(slot);
   }
 
   clearedVersion(slot: Slot): number {
-    return this.#holdings.ledger.cleared(slot);
+    return this.#recordTable.ledger.cleared(slot);
   }
 
   newest(slot: Slot): number {
-    return this.#holdings.ledger.newest(slot);
+    return this.#recordTable.ledger.newest(slot);
   }
 
   raiseFloor(slot: Slot, version: number): void {
-    this.#holdings.ledger.raiseFloor(slot, version);
+    this.#recordTable.ledger.raiseFloor(slot, version);
   }
 
   clear(slot: Slot, version: number): number {
     this.#foundSlot = NO_SLOT;
-    const { ledger } = this.#holdings;
+    const { ledger } = this.#recordTable;
     const before = ledger.valuesIn(slot);
     if (version >= ledger.newest(slot)) this.#removeAll(slot);
     else this.#removeUpTo(slot, version);
@@ -435,21 +435,21 @@ export class SegmentStore implements Store {
   }
 
   *entries(slot: Slot): Generator<Entry, void> {
-    for (const ref of this.#holdings.index.refs(slot)) {
-      const key = this.#holdings.keyOf(ref);
-      yield this.#isOver(ref, key) ? this.#holdings.tombstoneOf(ref) : this.#holdings.entryOf(ref, key);
+    for (const ref of this.#recordTable.index.refs(slot)) {
+      const key = this.#recordTable.keyOf(ref);
+      yield this.#isOver(ref, key) ? this.#recordTable.tombstoneOf(ref) : this.#recordTable.entryOf(ref, key);
     }
   }
 
   pack(slot: Slot, taker: EntryTaker): number {
     let count = 0;
-    for (const refs of this.#holdings.index.refsByTable(slot)) {
+    for (const refs of this.#recordTable.index.refsByTable(slot)) {
       for (let index = 0; index < refs.length; index++) {
         if (taker.isFull) return count;
         if (index % LOOK_AHEAD === 0) this.#log.bring(refs, index, LOOK_AHEAD);
         const ref = refs[index]!;
-        if (this.#holdings.showPacked(ref, this.#packed)) taker.packed(this.#packed);
-        else taker.entry(this.#holdings.entryOf(ref, this.#holdings.keyOf(ref)));
+        if (this.#recordTable.showPacked(ref, this.#packed)) taker.packed(this.#packed);
+        else taker.entry(this.#recordTable.entryOf(ref, this.#recordTable.keyOf(ref)));
         count++;
       }
     }
@@ -457,34 +457,34 @@ export class SegmentStore implements Store {
   }
 
   *heads(slot: Slot): Generator<EntryHead, void> {
-    for (const ref of this.#holdings.index.refs(slot)) {
-      const key = this.#holdings.keyOf(ref);
+    for (const ref of this.#recordTable.index.refs(slot)) {
+      const key = this.#recordTable.keyOf(ref);
       yield this.#isOver(ref, key)
-        ? headOf(this.#holdings.tombstoneOf(ref))
-        : this.#asRead(this.#holdings.headOf(ref, key), ref);
+        ? headOf(this.#recordTable.tombstoneOf(ref))
+        : this.#asRead(this.#recordTable.headOf(ref, key), ref);
     }
   }
 
   #asRead(head: EntryHead, ref: number): EntryHead {
     if (head.size === undefined || head.format !== VALUE_FORMAT.msgpack) return head;
-    const { format, value } = this.#holdings.beginningOf(ref);
-    if (!hasTerms(format, value)) return head;
+    const { format, value } = this.#recordTable.beginningOf(ref);
+    if (!hasMetadata(format, value)) return head;
     const expiresAt = freshUntil({ expiresAt: head.expiresAt, format, value });
     return { ...head, expiresAt, size: standsForNothing({ format, value }) ? undefined : head.size };
   }
 
   count(slot: Slot): number {
-    return this.#holdings.ledger.valuesIn(slot);
+    return this.#recordTable.ledger.valuesIn(slot);
   }
 
   digest(slot: Slot): SlotDigest {
-    return this.#holdings.ledger.digest(slot);
+    return this.#recordTable.ledger.digest(slot);
   }
 
   drop(slot: Slot): void {
     this.#foundSlot = NO_SLOT;
     this.#removeAll(slot);
-    this.#holdings.ledger.resetFloors(slot);
+    this.#recordTable.ledger.resetFloors(slot);
   }
 
   invalidate(rules: InvalidationRules): boolean {
@@ -517,7 +517,7 @@ export class SegmentStore implements Store {
   }
 
   stats(): StoreStats {
-    const { ledger } = this.#holdings;
+    const { ledger } = this.#recordTable;
     return {
       entries: ledger.values,
       tombstones: ledger.total - ledger.values,
@@ -551,40 +551,40 @@ export class SegmentStore implements Store {
     this.#foundKey = key;
     this.#foundSlot = slot;
     this.#key.set(key);
-    this.#found = this.#holdings.find(slot, this.#key.hash, this.#key);
+    this.#found = this.#recordTable.find(slot, this.#key.hash, this.#key);
     if (this.#found !== 0 && this.#isOver(this.#found, key)) {
       this.#expire(this.#found, this.#wallMs);
-      this.#found = this.#holdings.find(slot, this.#key.hash, this.#key);
+      this.#found = this.#recordTable.find(slot, this.#key.hash, this.#key);
     }
     return this.#found;
   }
 
   #isInvalidated(slot: Slot, { key, version, format, value }: Entry): boolean {
     const made = madeAt({ format, value, version });
-    if (made < version && made <= this.#holdings.ledger.cleared(slot)) return true;
+    if (made < version && made <= this.#recordTable.ledger.cleared(slot)) return true;
     return this.invalidations.seq > 0 && this.invalidations.versionFor(key, format, value) >= made;
   }
 
   /** Whether a value that is held was invalidated. */
   #isOver(ref: number, key: string): boolean {
-    if (this.invalidations.seq === 0 || this.#holdings.isTombstone(ref)) return false;
-    const { format, value } = this.#holdings.beginningOf(ref);
+    if (this.invalidations.seq === 0 || this.#recordTable.isTombstone(ref)) return false;
+    const { format, value } = this.#recordTable.beginningOf(ref);
     return this.invalidations.versionFor(key, format, value) >= this.#madeAt(ref);
   }
 
   #holdValue({ slot, hash, entry, held }: Arrival, isCold: boolean): MergeResult {
-    const holdings = this.#holdings;
+    const recordTable = this.#recordTable;
     const killed = this.#log.killed;
     const key = this.#key;
     const dueMs = entry.expiresAt;
     const valueBytes = entry.value?.length ?? 0;
-    if (holdings.bytesFor(entry, { keyBytes: key.length, valueBytes, dueMs }) > this.#entryBytesMax)
+    if (recordTable.bytesFor(entry, { keyBytes: key.length, valueBytes, dueMs }) > this.#entryBytesMax)
       return FULL;
-    if (!this.#makeRoom(valueBytes) || !holdings.index.hasRoom(slot, hash)) return FULL;
+    if (!this.#makeRoom(valueBytes) || !recordTable.index.hasRoom(slot, hash)) return FULL;
     // Making room may have moved or evicted it.
-    const replaced = this.#log.killed === killed ? held : holdings.find(slot, hash, key);
+    const replaced = this.#log.killed === killed ? held : recordTable.find(slot, hash, key);
     const { queue, uses } = unevictablePlaceOf(entry) ?? this.#placeOf(replaced, hash, isCold);
-    holdings.put({ slot, hash, key, entry, queue, uses, dueMs, replaced });
+    recordTable.put({ slot, hash, key, entry, queue, uses, dueMs, replaced });
     if (isCold && queue === MAIN && uses === 0) this.#listener.idle(slot, hash);
     return STORED;
   }
@@ -602,27 +602,27 @@ export class SegmentStore implements Store {
   }
 
   #holdTombstone({ slot, hash, entry, held }: Arrival, dropAt: number): void {
-    const holdings = this.#holdings;
+    const recordTable = this.#recordTable;
     const killed = this.#log.killed;
     const key = this.#key;
-    const bytes = holdings.bytesFor(entry, { keyBytes: key.length, valueBytes: 0, dueMs: dropAt });
+    const bytes = recordTable.bytesFor(entry, { keyBytes: key.length, valueBytes: 0, dueMs: dropAt });
     const hasRoom =
-      bytes <= this.#tombstoneBytesMax && this.#makeRoom(0) && holdings.index.hasRoom(slot, hash);
-    const replaced = this.#log.killed === killed ? held : holdings.find(slot, hash, key);
+      bytes <= this.#tombstoneBytesMax && this.#makeRoom(0) && recordTable.index.hasRoom(slot, hash);
+    const replaced = this.#log.killed === killed ? held : recordTable.find(slot, hash, key);
     if (!hasRoom) {
       // It would go at once: the floor speaks for it (rule 2).
-      if (replaced !== 0) holdings.remove(replaced);
+      if (replaced !== 0) recordTable.remove(replaced);
       this.#notePurged({ slot, hash, version: entry.version, origin: entry.origin });
       return;
     }
-    holdings.put({ slot, hash, key, entry, queue: TOMBSTONES, uses: 0, dueMs: dropAt, replaced });
+    recordTable.put({ slot, hash, key, entry, queue: TOMBSTONES, uses: 0, dueMs: dropAt, replaced });
     this.#dropOverShare();
   }
 
   /** Forgets a tombstone, at its time or before: from now on the floor speaks for it (rule 2). */
   #dropTombstone(ref: number): void {
     this.#notePurged(this.#hashedVersionOf(ref));
-    this.#holdings.remove(ref);
+    this.#recordTable.remove(ref);
   }
 
   #notePurged(purged: HashedVersion): void {
@@ -656,7 +656,7 @@ export class SegmentStore implements Store {
       this.#dropOffset += sizeAt(words, at);
       if ((words[at]! & DEAD) !== 0) continue;
       const ref = log.refOf(segment, at);
-      if (this.#holdings.isForeign(words, at)) log.kill(ref);
+      if (this.#recordTable.isForeign(words, at)) log.kill(ref);
       else this.#dropTombstone(ref);
     }
   }
@@ -664,7 +664,7 @@ export class SegmentStore implements Store {
   /** Sees to it that a value of so many bytes can be put. Returns false when it cannot. */
   #makeRoom(valueBytes: number): boolean {
     const pool = this.#pool;
-    const needed = FREE_MIN + this.#holdings.segmentsFor(valueBytes) - 3;
+    const needed = FREE_MIN + this.#recordTable.segmentsFor(valueBytes) - 3;
     this.#limitPool();
     pool.provide(Math.max(needed, this.#freeWanted));
     // Nothing is evicted for what would not fit all the same.
@@ -686,53 +686,53 @@ export class SegmentStore implements Store {
   /** Keeps room for the ghosts that so many entries will have, and for what others keep. */
   #limitPool(): void {
     const { ghosts } = this.#reclaimer;
-    const ghostBytes = Math.max(ghosts.bytes, Ghosts.bytesFor(this.#holdings.ledger.total));
+    const ghostBytes = Math.max(ghosts.bytes, Ghosts.bytesFor(this.#recordTable.ledger.total));
     const bytesMax = this.#options.bytesMax - ghostBytes - this.#reservedBytes;
     this.#pool.setLimit(Math.floor(bytesMax / this.#pool.segmentBytes));
   }
 
   #removeAll(slot: Slot): void {
-    const { ledger } = this.#holdings;
+    const { ledger } = this.#recordTable;
     if (ledger.allIn(slot) === 0) return;
-    if (ledger.allIn(slot) <= EAGER_DROP_MAX || !this.#holdings.maybeDisown(slot)) {
+    if (ledger.allIn(slot) <= EAGER_DROP_MAX || !this.#recordTable.maybeDisown(slot)) {
       this.#removeUpTo(slot, Number.POSITIVE_INFINITY);
     } else this.#sweeper.slotDisowned();
   }
 
   /** Cost: all records of the slot. */
   #removeUpTo(slot: Slot, version: number): void {
-    const holdings = this.#holdings;
-    const gone = [...holdings.index.refs(slot)].filter((ref) => this.#madeAt(ref) <= version);
-    for (const ref of gone) holdings.remove(ref);
+    const recordTable = this.#recordTable;
+    const gone = [...recordTable.index.refs(slot)].filter((ref) => this.#madeAt(ref) <= version);
+    for (const ref of gone) recordTable.remove(ref);
   }
 
   #madeAt(ref: number): number {
-    const { version } = this.#holdings.versionOf(ref);
-    return this.#holdings.isTombstone(ref)
+    const { version } = this.#recordTable.versionOf(ref);
+    return this.#recordTable.isTombstone(ref)
       ? version
-      : madeAt({ version, ...this.#holdings.beginningOf(ref) });
+      : madeAt({ version, ...this.#recordTable.beginningOf(ref) });
   }
 
   #tellGone(ref: number): void {
     const slot = slotAt(this.#log.wordsOf(ref), this.#log.wordOf(ref)) as Slot;
-    if (this.#watch.watches(slot)) this.#watch.gone(slot, this.#holdings.keyOf(ref));
+    if (this.#watch.watches(slot)) this.#watch.gone(slot, this.#recordTable.keyOf(ref));
   }
 
   /** The sweeper found a value that expired, or a tombstone whose time is over. */
   #onDue(ref: number): void {
-    if (this.#holdings.isTombstone(ref)) this.#dropTombstone(ref);
-    else this.#expire(ref, this.#holdings.dueOf(ref));
+    if (this.#recordTable.isTombstone(ref)) this.#dropTombstone(ref);
+    else this.#expire(ref, this.#recordTable.dueOf(ref));
   }
 
   /** Leaves a tombstone in the place of a value whose time was over at `wallMs`. */
   #expire(ref: number, wallMs: number): void {
-    const holdings = this.#holdings;
+    const recordTable = this.#recordTable;
     this.#expirationsTotal++;
     this.#tellGone(ref);
     const words = this.#log.wordsOf(ref);
     const at = this.#log.wordOf(ref);
     const slot = slotAt(words, at) as Slot;
-    const entry = holdings.tombstoneOf(ref);
+    const entry = recordTable.tombstoneOf(ref);
     this.#key.set(entry.key);
     const arrival = { slot, hash: hashAt(words, at), entry, held: ref };
     this.#holdTombstone(arrival, wallMs + this.#options.tombstoneTtlMs);

@@ -11,9 +11,9 @@
 // What was invalidated has no time that a segment could know. All segments are walked for it, in the same
 // pass that buries.
 
-import type { Holdings } from "./holdings.ts";
 import { FIRST_OFFSET, type Log, NONE } from "./log.ts";
 import { CHUNK, DEAD, dueAt, sizeAt, TOMBSTONE } from "./record.ts";
+import type { RecordTable } from "./record-table.ts";
 
 /**
  * Walking over a record takes some 15 ns: a hundred times that, per record held, is the rest between two
@@ -33,7 +33,7 @@ export interface SweeperHandlers {
 
 /** See the top of the file. */
 export class Sweeper {
-  readonly #holdings: Holdings;
+  readonly #recordTable: RecordTable;
   readonly #log: Log;
   readonly #handlers: SweeperHandlers;
 
@@ -55,9 +55,9 @@ export class Sweeper {
   #lookAtMs = 0;
   #isLooking = false;
 
-  constructor(holdings: Holdings, handlers: SweeperHandlers) {
-    this.#holdings = holdings;
-    this.#log = holdings.log;
+  constructor(recordTable: RecordTable, handlers: SweeperHandlers) {
+    this.#recordTable = recordTable;
+    this.#log = recordTable.log;
     this.#handlers = handlers;
   }
 
@@ -83,7 +83,7 @@ export class Sweeper {
       this.#isLooking = true;
       this.#burialAt = 0;
       this.#isBurialDue = false;
-      this.#lookAtMs = wallMs + Math.floor(this.#holdings.ledger.total * REST_MS_PER_RECORD);
+      this.#lookAtMs = wallMs + Math.floor(this.#recordTable.ledger.total * REST_MS_PER_RECORD);
     }
     while (units > 0 && this.isBurying) units -= this.bury();
     while (units > 0 && (this.#isWalking() || this.#choose(wallMs))) units -= this.#walk(wallMs, units);
@@ -113,7 +113,7 @@ export class Sweeper {
     if (this.#burialAt >= pool.numberEnd) {
       this.#burialAt = NONE;
       this.#isLooking = false;
-      if (!this.#isBurialDue) this.#holdings.ledger.allBuried();
+      if (!this.#isBurialDue) this.#recordTable.ledger.allBuried();
       return 1;
     }
     return this.#burySegment(this.#burialAt++);
@@ -127,7 +127,7 @@ export class Sweeper {
       const at = this.#log.wordAt(segment, offset);
       offset += sizeAt(words, at);
       if ((words[at]! & DEAD) !== 0) continue;
-      if (this.#holdings.isForeign(words, at)) this.#log.kill(this.#log.refOf(segment, at));
+      if (this.#recordTable.isForeign(words, at)) this.#log.kill(this.#log.refOf(segment, at));
       else if (this.#isLooking && (words[at]! & (CHUNK | TOMBSTONE)) === 0)
         this.#handlers.onLook(this.#log.refOf(segment, at));
       else continue;
@@ -171,7 +171,7 @@ export class Sweeper {
     while (this.#isWalking() && this.#offset < log.usedOf(segment)) {
       if (units >= budget) return units;
       const at = log.wordAt(segment, this.#offset);
-      const isLive = (words[at]! & (DEAD | CHUNK)) === 0 && !this.#holdings.isForeign(words, at);
+      const isLive = (words[at]! & (DEAD | CHUNK)) === 0 && !this.#recordTable.isForeign(words, at);
       const dueMs = isLive ? dueAt(words, at) : 0;
       this.#offset += sizeAt(words, at);
       if (dueMs !== 0 && dueMs <= wallMs) {
@@ -188,7 +188,7 @@ export class Sweeper {
   }
 
   #finish(wallMs: number): void {
-    const restMs = Math.floor(this.#holdings.ledger.total * REST_MS_PER_RECORD);
+    const restMs = Math.floor(this.#recordTable.ledger.total * REST_MS_PER_RECORD);
     const { dueMs } = this.#log;
     const next = Math.min(this.#leftDueMs, dueMs[this.#segment]!);
     if (next !== Number.POSITIVE_INFINITY) dueMs[this.#segment] = Math.max(next, wallMs + restMs);

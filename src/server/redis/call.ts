@@ -170,7 +170,7 @@ export class Call implements Waiter {
 }
 
 /** Operations of one request that are under way at a time: a node bounds those of all its clients. */
-const UNDER_WAY_MAX = 2_048;
+const IN_FLIGHT_MAX = 2_048;
 /**
  * Operations of one request that are started in one turn of the event loop: what the node has at hand is
  * answered at once, and others wait.
@@ -196,7 +196,7 @@ class Fan<T> {
   readonly #keep: (answer: Answer) => Answer;
   readonly #perTurn: number;
   readonly #answers: Answer[] = [];
-  readonly #window = new ReadWindow(UNDER_WAY_MAX);
+  readonly #window = new ReadWindow(IN_FLIGHT_MAX);
   #started = 0;
   #settled = 0;
   /** Also while it waits for its next turn to start more. */

@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { parseAddress } from "../../base/address.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
-import type { ClusterView } from "../../core/replication/cluster-view.ts";
+import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { Ring } from "../../core/ring/ring.ts";
 
 /** A member as Redis clients see it. */
@@ -38,7 +38,7 @@ export class ClusterMap {
   }
 
   /** A member told where its door is; "" when it has none. Addresses that are none are taken for "". */
-  setDoor(member: MemberId, address: string): void {
+  setRedisServer(member: MemberId, address: string): void {
     const parsed = address === "" ? undefined : parseAddress(address);
     if (parsed === undefined) this.#doors.delete(member);
     else this.#doors.set(member, parsed);

@@ -77,7 +77,7 @@ export function isSubscriber(session: Session): boolean {
 }
 
 /** Counters that INFO shows. */
-export interface DoorCounters {
+export interface RedisCounters {
   connectionsTotal: number;
   commandsTotal: number;
   rejectedTotal: number;
@@ -96,7 +96,7 @@ export interface Services {
   readonly tracker: Tracker;
   readonly sweep: SlotSweep;
   readonly map: ClusterMap;
-  readonly counters: DoorCounters;
+  readonly counters: RedisCounters;
   /** Whether the door presents itself as a cluster. */
   readonly isCluster: boolean;
   /** Whether connections must prove something. */

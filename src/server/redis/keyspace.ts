@@ -12,17 +12,17 @@
 
 import { IdTable } from "../../base/id-table.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
+import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { Input } from "../../core/machine.ts";
 import type { ClientReply, Failure, GetReply } from "../../core/messages/replies.ts";
 import type { ClientRequest, Want } from "../../core/messages/requests.ts";
 import type { Change, Entry, ReadMode, WriteMode } from "../../core/messages/values.ts";
-import type { ClusterView } from "../../core/replication/cluster-view.ts";
-import { NOT_ALONE } from "../../core/replication/reads.ts";
-import { bareValue, freshUntil } from "../../core/terms.ts";
+import { bareValue, freshUntil } from "../../core/metadata.ts";
+import { NOT_ALONE } from "../../core/read/reads.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
-import { inPlainValue } from "../older-builds.ts";
-import type { RequestMetrics } from "../request-metrics.ts";
-import { DOOR_HANDLE } from "./door-handle.ts";
+import { inPlainValue } from "../links/legacy-peers.ts";
+import type { RequestMetrics } from "../observability/request-metrics.ts";
+import { REDIS_HANDLE } from "./server-handle.ts";
 
 /** An answer to an operation. */
 export type Answer = Exclude<ClientReply, { kind: "pong" | "topology" | "topologyNews" | "overloaded" }>;
@@ -68,7 +68,7 @@ export interface CoreKeyspacePorts {
 }
 
 /** Operations under way above which connections should start no more ({@link CoreKeyspace.isFull}). */
-const UNDER_WAY_HIGH = 16_384;
+const IN_FLIGHT_HIGH = 16_384;
 /** Requests of one step. */
 const BATCH_MAX = 1_024;
 /** How often deadlines are looked at. */
@@ -97,7 +97,7 @@ type Request = Exclude<ClientRequest, { kind: "ping" | "command" | "place" | "sn
 export class CoreKeyspace implements Keyspace {
   readonly isOwnView = false;
   readonly #ports: CoreKeyspacePorts;
-  readonly #underWay = new IdTable<Operation>();
+  readonly #inFlight = new IdTable<Operation>();
   /** To be asked with the next flush. */
   #asked: Operation[] = [];
   readonly #sleeping = new Map<Operation, NodeJS.Timeout>();
@@ -112,12 +112,12 @@ export class CoreKeyspace implements Keyspace {
 
   /** Operations that are not settled. */
   get pending(): number {
-    return this.#underWay.size + this.#sleeping.size;
+    return this.#inFlight.size + this.#sleeping.size;
   }
 
   /** Whether those who can should wait before they ask more. */
   get isFull(): boolean {
-    return this.pending >= UNDER_WAY_HIGH;
+    return this.pending >= IN_FLIGHT_HIGH;
   }
 
   /** Whether {@link CoreKeyspace.flush} has something to do. */
@@ -186,7 +186,7 @@ export class CoreKeyspace implements Keyspace {
     this.#start({ kind: "clear", id: 0, slots, notAfter: 0, ...operation }, waiter, undefined);
   }
 
-  /** Takes an answer of the core for {@link DOOR_HANDLE}. */
+  /** Takes an answer of the core for {@link REDIS_HANDLE}. */
   reply(message: ClientReply): void {
     const { kind } = message;
     if (kind === "pong" || kind === "topology" || kind === "topologyNews" || kind === "overloaded") return;
@@ -218,8 +218,8 @@ export class CoreKeyspace implements Keyspace {
       elsewhere: false,
     });
     for (const timer of this.#sleeping.values()) clearTimeout(timer);
-    const operations = [...this.#underWay.values(), ...this.#sleeping.keys()];
-    this.#underWay.clear();
+    const operations = [...this.#inFlight.values(), ...this.#sleeping.keys()];
+    this.#inFlight.clear();
     this.#asked = [];
     this.#sleeping.clear();
     for (const operation of operations) operation.waiter.settle(failure(operation));
@@ -232,9 +232,9 @@ export class CoreKeyspace implements Keyspace {
   }
 
   #send(operation: Operation): void {
-    operation.id = this.#underWay.nextId();
+    operation.id = this.#inFlight.nextId();
     operation.attempts++;
-    this.#underWay.add(operation.id, operation);
+    this.#inFlight.add(operation.id, operation);
     this.#asked.push(operation);
     if (this.#asked.length === 1 && !this.#isFlushing) this.#ports.soon();
     this.#sweep ??= setTimeout(() => this.#sweepDeadlines(), SWEEP_MS);
@@ -249,9 +249,9 @@ export class CoreKeyspace implements Keyspace {
     for (const operation of asked) {
       const { to } = operation;
       if (to === undefined) requests.push(inForm(operation));
-      else feed({ kind: "client", client: DOOR_HANDLE, request: inForm(operation), to });
+      else feed({ kind: "client", client: REDIS_HANDLE, request: inForm(operation), to });
     }
-    if (requests.length > 0) feed({ kind: "clientBatch", client: DOOR_HANDLE, requests });
+    if (requests.length > 0) feed({ kind: "clientBatch", client: REDIS_HANDLE, requests });
   }
 
   #drain(): void {
@@ -259,9 +259,9 @@ export class CoreKeyspace implements Keyspace {
     this.#arrived = [];
     const nowMs = this.#ports.nowMs();
     for (const answer of arrived) {
-      const operation = this.#underWay.get(answer.id);
+      const operation = this.#inFlight.get(answer.id);
       if (operation === undefined) continue;
-      this.#underWay.delete(answer.id);
+      this.#inFlight.delete(answer.id);
       this.#answered(operation, answer, nowMs);
     }
   }
@@ -301,10 +301,10 @@ export class CoreKeyspace implements Keyspace {
   #sweepDeadlines(): void {
     this.#sweep = undefined;
     const nowMs = this.#ports.nowMs();
-    for (const operation of this.#underWay.values()) {
+    for (const operation of this.#inFlight.values()) {
       if (operation.deadlineMs > nowMs) continue;
       const { id } = operation;
-      this.#underWay.delete(id);
+      this.#inFlight.delete(id);
       const failure: Failure = {
         kind: "failed",
         id,
@@ -315,7 +315,7 @@ export class CoreKeyspace implements Keyspace {
       };
       this.#settle(operation, failure, "ERR_TIMEOUT", nowMs);
     }
-    if (this.#underWay.size > 0) this.#sweep = setTimeout(() => this.#sweepDeadlines(), SWEEP_MS);
+    if (this.#inFlight.size > 0) this.#sweep = setTimeout(() => this.#sweepDeadlines(), SWEEP_MS);
   }
 }
 

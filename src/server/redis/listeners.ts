@@ -6,7 +6,7 @@
 // earlier version.
 
 import type { MemberId } from "../../base/ids.ts";
-import type { ListenedTo, Listeners, Listening } from "../../core/messages/doors.ts";
+import type { ListenedTo, Listeners, Listening } from "../../core/messages/redis-server.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import { LISTENED_MAX } from "../../wire/limits.ts";
 import { CommandError } from "./protocol/errors.ts";

@@ -3,10 +3,10 @@ import { type Hashes, slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { pinnedGrowth } from "../../../src/core/eviction/pinned-growth.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
-import { asPinned } from "../../../src/core/terms.ts";
+import { asPinned } from "../../../src/core/metadata.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
-import { at, entry, makeFixture } from "../replication/fixture.ts";
-import { setTo } from "../replication/trio.ts";
+import { at, entry, makeFixture } from "../fixture.ts";
+import { setTo } from "../trio.ts";
 
 let hashes: Hashes;
 

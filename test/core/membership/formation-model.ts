@@ -29,7 +29,7 @@ export class FormationModel {
   readonly #create: (self: MemberId, seeds: readonly string[]) => Formation;
   readonly #addresses: readonly string[];
   readonly #running = new Map<string, Process>();
-  readonly #underWay: (() => void)[] = [];
+  readonly #inFlight: (() => void)[] = [];
   #generation = 0;
   /** Whether every eighth call ends without an answer. */
   #isCut = true;
@@ -60,12 +60,12 @@ export class FormationModel {
   }
 
   #later(work: () => void): void {
-    this.#underWay.push(work);
+    this.#inFlight.push(work);
   }
 
   #step(): void {
-    const index = this.#chance.below(this.#underWay.length);
-    this.#underWay.splice(index, 1)[0]?.();
+    const index = this.#chance.below(this.#inFlight.length);
+    this.#inFlight.splice(index, 1)[0]?.();
     for (const process of this.#running.values()) if (this.#isOver(process)) process.genesisId = "";
   }
 

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
+import { HybridClock } from "../../../src/core/cluster/hybrid-clock.ts";
+import { Outbox } from "../../../src/core/cluster/outbox.ts";
 import type { Now } from "../../../src/core/machine.ts";
 import { ClockWatch } from "../../../src/core/node/clock-watch.ts";
 import type { Cluster } from "../../../src/core/node/cluster.ts";
 import { ClusterTime } from "../../../src/core/node/cluster-time.ts";
 import type { Heartbeats } from "../../../src/core/node/heartbeats.ts";
-import { HybridClock } from "../../../src/core/replication/clock.ts";
-import { Outbox } from "../../../src/core/replication/outbox.ts";
 
 const at = (ms: number): Now => ({ monoMs: ms, wallMs: 1_800_000_000_000 + ms });
 

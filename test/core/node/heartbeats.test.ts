@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
+import { Outbox } from "../../../src/core/cluster/outbox.ts";
 import { Heartbeats } from "../../../src/core/node/heartbeats.ts";
-import { Outbox } from "../../../src/core/replication/outbox.ts";
 
 const B = "b" as MemberId;
 const C = "c" as MemberId;

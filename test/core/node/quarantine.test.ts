@@ -2,6 +2,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
 import { slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId, Slot } from "../../../src/base/ids.ts";
+import { stampOf } from "../../../src/core/cluster/hybrid-clock.ts";
 import type { GossipMessage, MemberRecord } from "../../../src/core/messages/members.ts";
 import type { PeerMessage } from "../../../src/core/messages/message.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
@@ -11,7 +12,6 @@ import {
   QUARANTINE_MS,
   Quarantine,
 } from "../../../src/core/node/quarantine.ts";
-import { stampOf } from "../../../src/core/replication/clock.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { FIRST_TRY } from "../../first-try.ts";
 import { MiniCluster } from "../mini-cluster.ts";

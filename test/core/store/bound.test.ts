@@ -1,10 +1,10 @@
 import { beforeAll, expect, it } from "vitest";
 import { type Hashes, slotOfKey } from "../../../src/base/hash.ts";
-import { recordKeyOf } from "../../../src/core/consensus/prepared.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
+import { withMetadata } from "../../../src/core/metadata.ts";
+import { recordKeyOf } from "../../../src/core/replica/prepared.ts";
 import { PREPARED_UNTIL } from "../../../src/core/store/entry.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
-import { withTerms } from "../../../src/core/terms.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 
 let hashes: Hashes;
@@ -20,7 +20,7 @@ function entry(key: string, over: Partial<Entry> = {}): Entry {
 
 it("SegmentStore never evicts what locks and transactions go by, and counts no records", () => {
   const store = new SegmentStore({ bytesMax: 256 * 1024 }, hashes);
-  const lock = withTerms(new Uint8Array(10), 2, { staleMs: 0, loadMs: 0, tags: [], isBound: true });
+  const lock = withMetadata(new Uint8Array(10), 2, { staleMs: 0, loadMs: 0, tags: [], isBound: true });
   const bound = [
     entry("lock", { value: lock, format: 0 }),
     entry("prepared", { expiresAt: PREPARED_UNTIL }),

@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { withMetadata } from "../../../src/core/metadata.ts";
 import { type InvalidationRules, Invalidations } from "../../../src/core/store/invalidations.ts";
-import { withTerms } from "../../../src/core/terms.ts";
 
 const tagged = (...hashes: readonly number[]) =>
-  withTerms(new Uint8Array(1), 2, {
+  withMetadata(new Uint8Array(1), 2, {
     staleMs: 0,
     loadMs: 0,
     tags: hashes.map((hash) => ({ hash, text: new Uint8Array([hash]) })),

@@ -7,13 +7,13 @@ import { describe, expect, test } from "vitest";
 import { AssertionError } from "../../../src/base/assert.ts";
 import type { Slot } from "../../../src/base/ids.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
-import { Holdings } from "../../../src/core/store/holdings.ts";
+import { withMetadata } from "../../../src/core/metadata.ts";
 import { KeyBuffer } from "../../../src/core/store/key-buffer.ts";
 import { SMALL } from "../../../src/core/store/log.ts";
+import { RecordTable } from "../../../src/core/store/record-table.ts";
 import { ARENA_SEGMENTS, SegmentPool } from "../../../src/core/store/segment-pool.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import type { Store, StoreWatch } from "../../../src/core/store/store.ts";
-import { withTerms } from "../../../src/core/terms.ts";
 import { type BasicStore, ModelStore } from "../../contract/model-store.ts";
 import {
   describeStore,
@@ -136,7 +136,7 @@ class Player {
           : value(step.key, this.version, {
               ...(tags === undefined
                 ? { value: content }
-                : { format: 0, value: withTerms(content, 2, { staleMs: 0, loadMs: 0, tags }) }),
+                : { format: 0, value: withMetadata(content, 2, { staleMs: 0, loadMs: 0, tags }) }),
               ...{ expiresAt, opAttempt, opSeq },
             });
       return this.#stores.map((store) =>
@@ -203,7 +203,7 @@ describe("SegmentStore against the obvious store", () => {
 
   test("finds the tags of a value wherever its first piece ends", () => {
     const tags = Array.from({ length: 8 }, (_, hash) => ({ hash, text: new Uint8Array([97]) }));
-    const value = withTerms(new Uint8Array(600), 0, { staleMs: 0, loadMs: 0, tags });
+    const value = withMetadata(new Uint8Array(600), 0, { staleMs: 0, loadMs: 0, tags });
     const blank = { format: 0, expiresAt: 0, origin: 1, opClient: 0, opSeq: 0, opAttempt: 0 } as const;
     const slot = SLOTS[0]!;
 
@@ -286,7 +286,7 @@ describe("SegmentStore", () => {
     ["its slot is cleared", (store: SegmentStore) => store.clear(SLOT, 6)],
   ])("ends a loaded value when %s after its load began, whichever comes first", (_, end) => {
     const terms = { staleMs: 0, loadMs: 1, since: 5, tags: [{ hash: 1, text: new Uint8Array(1) }] };
-    const loaded = value("k", 9, { format: 0, value: withTerms(new Uint8Array(1), 2, terms) });
+    const loaded = value("k", 9, { format: 0, value: withMetadata(new Uint8Array(1), 2, terms) });
     const [before, after, later] = [tiny(40_000), tiny(40_000), tiny(40_000)];
 
     before.merge(SLOT, loaded, T0);
@@ -294,7 +294,7 @@ describe("SegmentStore", () => {
     end(after);
     after.merge(SLOT, loaded, T0);
     end(later);
-    later.merge(SLOT, { ...loaded, value: withTerms(new Uint8Array(1), 2, { ...terms, since: 7 }) }, T0);
+    later.merge(SLOT, { ...loaded, value: withMetadata(new Uint8Array(1), 2, { ...terms, since: 7 }) }, T0);
 
     expect([before, after, later].map((store) => store.get(SLOT, "k", T0) !== undefined)).toEqual([
       false,
@@ -491,7 +491,7 @@ describe("SegmentStore", () => {
   );
 });
 
-describe("Holdings", () => {
+describe("RecordTable", () => {
   /** The bits that say how often an entry was used: any value of them is right. */
   /** The use count and the report epoch change in place. */
   const USES = 0b11_0000 | (0b11 << 30);
@@ -502,7 +502,7 @@ describe("Holdings", () => {
     ["a value in chunks", value("some key", 7, { value: bytesOf(1, 3_000), opSeq: 2 ** 50 }), 13],
   ])("asserts that the header of %s is whole: no bit of it can change unnoticed", (_, entry, headerWords) => {
     const pool = new SegmentPool(1024, 16);
-    const holdings = new Holdings(pool);
+    const recordTable = new RecordTable(pool);
     const key = new KeyBuffer(TEST_HASHES);
     key.set(entry.key);
     const { hash } = key;
@@ -516,20 +516,20 @@ describe("Holdings", () => {
       dueMs: entry.expiresAt,
       replaced: 0,
     } as const;
-    holdings.put(put);
-    const ref = holdings.find(SLOT, hash, key);
-    const words = holdings.log.wordsOf(ref);
-    const at = holdings.log.wordOf(ref);
+    recordTable.put(put);
+    const ref = recordTable.find(SLOT, hash, key);
+    const words = recordTable.log.wordsOf(ref);
+    const at = recordTable.log.wordOf(ref);
 
     for (let bit = 0; bit < 32 * headerWords; bit++) {
       const mask = 1 << (bit % 32);
       const word = at + (bit >> 5);
       if (word === at && (mask & USES) !== 0) continue;
       words[word] = words[word]! ^ mask;
-      expect(() => holdings.find(SLOT, hash, key), `bit ${bit}`).toThrow(AssertionError);
+      expect(() => recordTable.find(SLOT, hash, key), `bit ${bit}`).toThrow(AssertionError);
       words[word] = words[word]! ^ mask;
     }
-    expect(holdings.entryOf(holdings.find(SLOT, hash, key), entry.key)).toEqual(entry);
+    expect(recordTable.entryOf(recordTable.find(SLOT, hash, key), entry.key)).toEqual(entry);
   });
 });
 

@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import type { Failure, GetReply } from "../../../src/core/messages/replies.ts";
 import type { Change, TransactionItem } from "../../../src/core/messages/values.ts";
-import { decide } from "../../../src/core/replication/decide.ts";
+import { decide } from "../../../src/core/replica/decide.ts";
 import { type AtomicRun, runAtomically } from "../../../src/server/redis/atomic/atomic.ts";
 import { KeyView } from "../../../src/server/redis/atomic/key-view.ts";
 import { ask } from "../../../src/server/redis/call.ts";

@@ -68,13 +68,13 @@ describe("A command of several keys, one of which finds no quorum,", () => {
 });
 
 test("MSETNX has no more than 2,048 keys under way", async () => {
-  let underWay = 0;
+  let inFlight = 0;
   let most = 0;
   const waiters: Waiter[] = [];
   const keyspace: Keyspace = {
     isOwnView: false,
     get: (_key, _want, waiter) => {
-      most = Math.max(most, ++underWay);
+      most = Math.max(most, ++inFlight);
       waiters.push(waiter);
     },
     write: (_key, _change, waiter) => waiter.settle({ kind: "written", id: 0, outcome: true }),
@@ -85,7 +85,7 @@ test("MSETNX has no more than 2,048 keys under way", async () => {
   const result = STRING_COMMANDS.msetnx!(call, {} as Context);
 
   for (const waiter of waiters) {
-    underWay--;
+    inFlight--;
     waiter.settle({
       ...{ kind: "got", id: 0, found: false, format: 0 as never },
       ...{ value: new Uint8Array(0), version: 0, expiresAt: 0 },

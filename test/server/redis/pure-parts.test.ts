@@ -4,7 +4,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { MemberId, Slot } from "../../../src/base/ids.ts";
-import type { ClusterView } from "../../../src/core/replication/cluster-view.ts";
+import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { ClusterMap } from "../../../src/server/redis/cluster-map.ts";
@@ -198,8 +198,8 @@ describe("ClusterMap", async () => {
 
   test("shows every slot once, at its owner where that has a door", () => {
     const map = new ClusterMap(view, { host: "h", port: 1 });
-    map.setDoor("b" as MemberId, "h:2");
-    map.setDoor("c" as MemberId, "h:3");
+    map.setRedisServer("b" as MemberId, "h:2");
+    map.setRedisServer("c" as MemberId, "h:3");
 
     expect(map.nodes().map(({ port }) => port)).toEqual([1, 2, 3]);
     expect(slotsShown(map)).toBe(16_384);
@@ -209,7 +209,7 @@ describe("ClusterMap", async () => {
 
   test("gives the slots of a member without a door, or that is down, to others", () => {
     const map = new ClusterMap(view, { host: "h", port: 1 });
-    map.setDoor("b" as MemberId, "h:2");
+    map.setRedisServer("b" as MemberId, "h:2");
 
     expect(map.nodes()).toHaveLength(2);
     expect(slotsShown(map)).toBe(16_384);

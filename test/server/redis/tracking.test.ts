@@ -5,9 +5,14 @@ import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId, RingId, Slot } from "../../../src/base/ids.ts";
-import type { Changed, DoorMessage, Watch, Watching } from "../../../src/core/messages/doors.ts";
+import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
+import type {
+  Changed,
+  RedisServerMessage,
+  Watch,
+  Watching,
+} from "../../../src/core/messages/redis-server.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
-import type { ClusterView } from "../../../src/core/replication/cluster-view.ts";
 import type { Ring } from "../../../src/core/ring/ring.ts";
 import { ReadTable } from "../../../src/server/redis/caching/read-table.ts";
 import { SlotWatch } from "../../../src/server/redis/caching/slot-watch.ts";
@@ -249,7 +254,7 @@ class World {
     return true;
   }
 
-  #deliver(from: MemberId, message: DoorMessage): void {
+  #deliver(from: MemberId, message: RedisServerMessage): void {
     if (!this.cut.has(from)) this.watch.heard(from, message as Changed | Watching);
   }
 }

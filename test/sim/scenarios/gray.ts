@@ -1,7 +1,7 @@
 // One node answers its heartbeats and serves badly. Nothing is wrong enough for anybody to be declared dead,
 // so callers have to be led around it: a gray failure is measured by what they feel.
 
-import { Window } from "../../../src/client/window.ts";
+import { Window } from "../../../src/client/flow-control/window.ts";
 import { finish } from "../judge.ts";
 import type { Heal } from "../network.ts";
 import type { Scenario } from "../run-seed.ts";

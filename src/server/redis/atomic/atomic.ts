@@ -10,9 +10,9 @@
 
 import { randomUUID } from "node:crypto";
 import { TRANSACTIONS } from "../../../core/capabilities.ts";
-import { recordKeyOf } from "../../../core/consensus/prepared.ts";
 import type { Failure } from "../../../core/messages/replies.ts";
 import type { Change, TransactionItem } from "../../../core/messages/values.ts";
+import { recordKeyOf } from "../../../core/replica/prepared.ts";
 import { sleep } from "../../../io/timers.ts";
 import { TRANSACTION_KEYS_MAX } from "../../../wire/limits.ts";
 import { ask, askAll } from "../call.ts";

@@ -8,7 +8,7 @@
 import type { Failure, GetReply } from "../../../core/messages/replies.ts";
 import type { Want } from "../../../core/messages/requests.ts";
 import type { Change, Entry } from "../../../core/messages/values.ts";
-import { decide } from "../../../core/replication/decide.ts";
+import { decide } from "../../../core/replica/decide.ts";
 import type { Answer, Keyspace, Waiter } from "../keyspace.ts";
 
 const HELD_BYTES_MAX = 64 * 1024 * 1024;

@@ -18,7 +18,7 @@ const KEY_UNITS_MAX = 16 * 1024 * 1024;
 export interface Read {
   /** What was read; while reads are under way, the least that those which ended came to. */
   version: number;
-  underWay: number;
+  inFlight: number;
   /** The newest version that was told of while reads were under way, and of whose. */
   changed: number;
 }
@@ -58,10 +58,10 @@ export class ReadTable {
     }
     const known = readers.get(reader);
     if (known !== undefined) {
-      if (known.underWay++ === 0) known.version = Number.POSITIVE_INFINITY;
+      if (known.inFlight++ === 0) known.version = Number.POSITIVE_INFINITY;
       return known;
     }
-    const read: Read = { version: Number.POSITIVE_INFINITY, underWay: 1, changed: 0 };
+    const read: Read = { version: Number.POSITIVE_INFINITY, inFlight: 1, changed: 0 };
     readers.set(reader, read);
     this.#reads++;
     while (this.#reads > this.#readsMax || this.#keyUnits > KEY_UNITS_MAX) this.#dropOldest();
@@ -82,7 +82,7 @@ export class ReadTable {
     if (this.#byKey.get(key)?.get(reader) !== read) return;
     read.version = Math.min(read.version, version);
     if (!isVouchedFor) read.changed = Number.POSITIVE_INFINITY;
-    if (--read.underWay > 0) return;
+    if (--read.inFlight > 0) return;
     if (read.changed > read.version) {
       this.#remove(key, reader);
       this.#onStale(reader, key);
@@ -99,7 +99,7 @@ export class ReadTable {
     if (readers === undefined) return;
     const newest = version === 0 ? Number.POSITIVE_INFINITY : version;
     for (const [reader, read] of [...readers]) {
-      if (read.underWay > 0) read.changed = Math.max(read.changed, newest);
+      if (read.inFlight > 0) read.changed = Math.max(read.changed, newest);
       else if (newest > read.version) {
         this.#remove(key, reader);
         if (reader !== except) this.#onStale(reader, key);

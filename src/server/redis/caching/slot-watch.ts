@@ -11,8 +11,8 @@
 // Bounds: 2 KiB per member; questions end after `ANSWER_MS_MAX`.
 
 import type { MemberId, Slot } from "../../../base/ids.ts";
-import type { Changed, ChangedKey, Watch, Watching } from "../../../core/messages/doors.ts";
-import type { ClusterView } from "../../../core/replication/cluster-view.ts";
+import type { ClusterView } from "../../../core/cluster/cluster-view.ts";
+import type { Changed, ChangedKey, Watch, Watching } from "../../../core/messages/redis-server.ts";
 import { clearInterval, setInterval } from "../../../io/timers.ts";
 import { SlotSet } from "../../slot-set.ts";
 

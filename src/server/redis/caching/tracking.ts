@@ -11,7 +11,7 @@
 
 import { slotOfKey } from "../../../base/hash.ts";
 import type { MemberId } from "../../../base/ids.ts";
-import type { Changed, ChangedKey, Watching } from "../../../core/messages/doors.ts";
+import type { Changed, ChangedKey, Watching } from "../../../core/messages/redis-server.ts";
 import type { Want } from "../../../core/messages/requests.ts";
 import type { Change, ReadMode } from "../../../core/messages/values.ts";
 import { clearTimeout, queueMicrotask, setTimeout } from "../../../io/timers.ts";

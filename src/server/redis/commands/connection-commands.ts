@@ -1,7 +1,7 @@
 // The commands about the connection itself: HELLO, AUTH, CLIENT, PING, SELECT, RESET and the like.
 
 import { OPEN_ACCESS } from "../../../io/link.ts";
-import { DEFAULT_USER } from "../../users.ts";
+import { DEFAULT_USER } from "../../security/users.ts";
 import type { Call } from "../call.ts";
 import { type Context, type Handler, isSubscriber, type Session } from "../context.ts";
 import { CommandError, NO_SUCH_DATABASE, NOT_AN_INTEGER, SYNTAX_ERROR } from "../protocol/errors.ts";

@@ -22,26 +22,26 @@ export function inNoDatabase(index: bigint): ErrorReply {
 
 /** What an operation's failure is to a Redis client. */
 export function errorOf(failure: Failure, isWrite: boolean): ErrorReply {
-  const doubt = failure.applied === "maybe" ? "; the write may have been applied" : "";
+  const flagForRepair = failure.applied === "maybe" ? "; the write may have been applied" : "";
   switch (failure.code) {
     case "ERR_NO_QUORUM":
       return new ErrorReply(
         isWrite && failure.applied === "no"
           ? "NOREPLICAS Not enough good replicas to write."
           : isWrite
-            ? `TIMEOUT Not enough replicas answered${doubt}`
+            ? `TIMEOUT Not enough replicas answered${flagForRepair}`
             : "CLUSTERDOWN Not enough replicas of the key can be reached",
       );
     case "ERR_TIMEOUT":
-      return new ErrorReply(`TIMEOUT ${failure.message}${doubt}`);
+      return new ErrorReply(`TIMEOUT ${failure.message}${flagForRepair}`);
     case "ERR_OVERLOADED":
-      return new ErrorReply(`BUSY ${failure.message}${doubt}`);
+      return new ErrorReply(`BUSY ${failure.message}${flagForRepair}`);
     case "ERR_TOO_LARGE":
-      return new ErrorReply(`${TOO_LONG}${doubt}`);
+      return new ErrorReply(`${TOO_LONG}${flagForRepair}`);
     case "ERR_NOT_A_NUMBER":
       return new ErrorReply(NOT_AN_INTEGER);
     default:
-      return new ErrorReply(`ERR ${failure.message}${doubt}`);
+      return new ErrorReply(`ERR ${failure.message}${flagForRepair}`);
   }
 }
 

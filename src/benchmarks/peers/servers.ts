@@ -1,0 +1,181 @@
+// Starts what is compared: a Ringhold cluster, Redis Clusters, memcached servers. All on free loopback ports,
+// in memory only, in temporary directories, and gone when the benchmark ends.
+
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createConnection } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { findFreePorts } from "../../local/free-port.ts";
+import { LocalCluster } from "../../local/local-cluster.ts";
+import { commandFile } from "../../local/node-process.ts";
+import { waitFor } from "../../local/wait.ts";
+
+/** Servers that run. */
+export interface Servers {
+  readonly addresses: readonly string[];
+  readonly pids: readonly number[];
+  stop(): Promise<void>;
+}
+
+/** Servers of which each can be ended and started again; `pids` are those of the first start. */
+export interface RestartableServers extends Servers {
+  end(index: number, signal: NodeJS.Signals): Promise<void>;
+  startAgain(index: number): Promise<void>;
+}
+
+/** The version a program reports, or `undefined` when it is not installed. */
+export function versionOf(program: string): string | undefined {
+  try {
+    const text = execFileSync(program, ["--version"], { encoding: "utf8" });
+    return /\d+\.\d+\.\d+/.exec(text)?.[0];
+  } catch {
+    return undefined;
+  }
+}
+
+/** A Ringhold cluster of real processes; a single node has nobody to copy to. */
+export async function startRingholdNodes(
+  nodes: number,
+  nodeArguments: readonly string[],
+  command = commandFile(),
+): Promise<Servers> {
+  const stateDirectory = mkdtempSync(join(tmpdir(), "ringhold-bench-"));
+  const cluster = await LocalCluster.start({ stateDirectory, nodes, basePort: 0, nodeArguments, command });
+  if (nodes > 1) await cluster.untilSafe();
+  const running = cluster.nodes();
+  return {
+    addresses: running.map(({ address }) => address),
+    pids: running.flatMap(({ pid }) => (pid === undefined ? [] : [pid])),
+    stop: () => cluster.destroy(),
+  };
+}
+
+/** Redis servers that know nothing of each other, without persistence. */
+export async function startRedisServers(count: number, config: readonly string[] = []): Promise<Servers> {
+  const flags = (port: string) => ["--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"];
+  return startEach(count, "redis-server", (port) => [...flags(port), ...config]);
+}
+
+/** A Redis Cluster of 3 masters, each with `replicasEach` replicas, without persistence. */
+export async function startRedisCluster(
+  replicasEach: number,
+  config: readonly string[] = [],
+): Promise<RestartableServers> {
+  const count = 3 + 3 * replicasEach;
+  const directory = mkdtempSync(join(tmpdir(), "redis-bench-"));
+  const ports = await findFreePorts(2 * count);
+  const clientPorts = ports.slice(0, count);
+  const startOne = (port: number, index: number) =>
+    spawn(
+      "redis-server",
+      [
+        ...["--port", `${port}`, "--bind", "127.0.0.1", "--dir", directory],
+        ...["--cluster-enabled", "yes", "--cluster-port", `${ports[count + index]}`],
+        ...["--cluster-config-file", `nodes-${port}.conf`, "--save", "", "--appendonly", "no"],
+        ...["--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0"],
+        ...config,
+      ],
+      { stdio: "ignore" },
+    );
+  const children = clientPorts.map(startOne);
+  const addresses = clientPorts.map((port) => `127.0.0.1:${port}`);
+  const servers = {
+    addresses,
+    pids: pidsOf(children),
+    stop: () => stopAll(children, directory),
+    async end(index: number, signal: NodeJS.Signals) {
+      children[index]!.kill(signal);
+      await once(children[index]!, "exit");
+    },
+    async startAgain(index: number) {
+      children[index] = startOne(clientPorts[index]!, index);
+      await untilListening(clientPorts[index]!);
+    },
+  };
+  try {
+    await Promise.all(clientPorts.map(untilListening));
+    const flags = [
+      "--cluster",
+      "create",
+      ...addresses,
+      "--cluster-replicas",
+      `${replicasEach}`,
+      "--cluster-yes",
+    ];
+    execFileSync("redis-cli", flags, { stdio: "ignore", timeout: 60_000 });
+    await waitFor(() => clientPorts.every((port) => isRedisReady(port, replicasEach)), {
+      what: "the Redis Cluster to be ready",
+      timeoutMs: 30_000,
+      intervalMs: 200,
+    });
+  } catch (error) {
+    await servers.stop();
+    throw error;
+  }
+  return servers;
+}
+
+function isRedisReady(port: number, replicasEach: number): boolean {
+  const ask = (...command: string[]) =>
+    execFileSync("redis-cli", ["-p", `${port}`, ...command], { encoding: "utf8" });
+  if (!ask("cluster", "info").includes("cluster_state:ok")) return false;
+  const replication = ask("info", "replication");
+  return replication.includes("role:slave")
+    ? replication.includes("master_link_status:up")
+    : replication.includes(`connected_slaves:${replicasEach}`);
+}
+
+/** Memcached servers with one thread each: as many cores as one node of the others uses. */
+export async function startMemcached(count: number): Promise<Servers> {
+  const flags = ["-l", "127.0.0.1", "-t", "1", "-m", "1024", "-u", "nobody"];
+  return startEach(count, "memcached", (port) => ["-p", port, ...flags]);
+}
+
+/** So many servers of one program, each on a port of its own. */
+async function startEach(
+  count: number,
+  program: string,
+  flagsFor: (port: string) => readonly string[],
+): Promise<Servers> {
+  const ports = await findFreePorts(count);
+  const children = ports.map((port) => spawn(program, flagsFor(`${port}`), { stdio: "ignore" }));
+  await Promise.all(ports.map(untilListening));
+  return {
+    addresses: ports.map((port) => `127.0.0.1:${port}`),
+    pids: pidsOf(children),
+    stop: () => stopAll(children, undefined),
+  };
+}
+
+async function untilListening(port: number): Promise<void> {
+  const isListening = () =>
+    new Promise<boolean>((resolve) => {
+      const socket = createConnection({ port, host: "127.0.0.1" });
+      socket.once("connect", () => {
+        socket.destroy();
+        resolve(true);
+      });
+      socket.once("error", () => resolve(false));
+    });
+  await waitFor(isListening, { what: `port ${port} to be listened on`, timeoutMs: 10_000, intervalMs: 20 });
+}
+
+function pidsOf(children: readonly ChildProcess[]): number[] {
+  return children.flatMap(({ pid }) => (pid === undefined ? [] : [pid]));
+}
+
+async function stopAll(children: readonly ChildProcess[], directory: string | undefined): Promise<void> {
+  await Promise.all(
+    children.map(
+      (child) =>
+        new Promise<void>((resolve) => {
+          if (child.exitCode !== null || child.signalCode !== null) return resolve();
+          child.once("exit", () => resolve());
+          child.kill("SIGKILL");
+        }),
+    ),
+  );
+  if (directory !== undefined) rmSync(directory, { recursive: true, force: true });
+}

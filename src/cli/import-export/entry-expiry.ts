@@ -1,0 +1,159 @@
+// When an imported entry expires. Other programs write that in many ways: this file reads those that have one
+// meaning, and refuses the others with the reason. `Date.parse` alone would guess: it reads 03.04.2027 as
+// March 4, February 30 as March 2, and a time without a zone in the zone of this machine.
+
+import { parseDurationMs } from "../../base/units.ts";
+import { wallMs } from "../../io/clock.ts";
+
+/** What the user has said about a file, and where remarks go. */
+export interface ExpiryOptions {
+  /** The instant from which a ttl counts. @default now */
+  readonly nowMs?: number;
+  /** The unit of a `ttl` that is a bare number. Without it such a line is refused. */
+  readonly ttlUnit?: "s" | "ms" | undefined;
+  /** The zone of a time that names none. Without it such a line is refused. */
+  readonly timeZone?: "utc" | "local" | undefined;
+  /** Told of what was ignored, or read otherwise than may have been meant. */
+  readonly onNote?: (text: string) => void;
+}
+
+/** A field of a line: its name as it is written, and its value. */
+export type Field = readonly [name: string, raw: unknown];
+
+/** Field names, in lower case and without separators. */
+const INSTANT_NAME = /^(?:expires?at|expiresatms|expires(?:on)?|expir(?:y|ation)(?:date)?)$/;
+const TTL_NAME = /^(?:pttl|(?:ttl|timetolive|expires?in)(ms|millis|milliseconds|s|secs?|seconds)?)$/;
+/** Names that speak of a lifetime: if such a field were ignored, its entry would never expire. */
+const LIFETIME_NAME = /^p?ttl|ttl$|expir|^(?:ex|px|exp|exat|pxat|maxage|lifetime|timeout|validuntil)$/;
+
+/** Unix time passed 1e9 seconds in 2001. From 1e11 to 1e12 it is before 2001 in ms, after 5000 in seconds. */
+const SECONDS_MIN = 1e9;
+const SECONDS_MAX = 1e11;
+const MS_MIN = 1e12;
+/** Above the longest ttl of an entry, and below today in microseconds. */
+const MS_MAX = 1e15;
+
+const CLOCK = String.raw`(?<clock>\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?)`;
+const ZONE = String.raw`(?<zone>Z|UTC|GMT|(?:UTC|GMT)?[+-]\d\d(?::?\d\d)?)`;
+const TIME = `(?:[T ]${CLOCK} ?${ZONE}?)?`;
+const MONTH = "(?<month>[a-z]{3,9})";
+const WEEKDAY = "(?:[a-z]{3,9},? )?";
+/** ISO 8601, the dates of HTTP and mail, and `String(date)`. In none can day and month be confused. */
+const DATE_FORMS: readonly RegExp[] = [
+  String.raw`(?<year>\d{4}|\+\d{6})[-/](?<month>\d\d?)[-/](?<day>\d\d?)${TIME}`,
+  String.raw`${WEEKDAY}(?<day>\d\d?)[ -]${MONTH}[ -](?<year>\d{4})${TIME}`,
+  String.raw`${WEEKDAY}${MONTH} (?<day>\d\d?),? (?<year>\d{4})${TIME}(?: \([^()]*\))?`,
+].map((form) => new RegExp(`^${form}$`, "i"));
+const MONTHS = "january february march april may june july august september october november december";
+/** 20270101 and 20270101120000 are dates without separators, and also Unix times. */
+const DIGITS_OF_DATE = /^20\d\d(?:0[1-9]|1[0-2])[0-3]\d(?:[0-2]\d[0-5]\d[0-5]\d)?$/;
+
+/** Whether a field of this name is about the entry's lifetime. */
+export function isLifetimeField(name: string): boolean {
+  const plain = plainName(name);
+  return INSTANT_NAME.test(plain) || TTL_NAME.test(plain) || LIFETIME_NAME.test(plain);
+}
+
+/**
+ * Milliseconds since 1970 at which the entry expires; `undefined` for never.
+ *
+ * @param fields Those for which {@link isLifetimeField} holds.
+ * @throws {Error} naming the field, its value and what to write instead
+ */
+export function expiryOf(fields: readonly Field[], options: ExpiryOptions): number | undefined {
+  const given = fields.filter(([, raw]) => raw !== null);
+  const field = given.find(([name]) => name === "expiresAt") ?? given[0];
+  if (field === undefined) return undefined;
+  for (const [other] of given.filter((each) => each !== field)) {
+    if (field[0] !== "expiresAt") throw new Error(`it has ${shown(field[0])} and ${shown(other)}: keep one`);
+    options.onNote?.(`${shown(other)} is ignored on lines that have "expiresAt"`);
+  }
+  const name = plainName(field[0]);
+  if (INSTANT_NAME.test(name)) return instantOf(field, options);
+  if (TTL_NAME.test(name)) return endOfTtl(field, options);
+  throw new Error(`${shown(field[0])} is not understood: name it "expiresAt" (a date) or "ttl" (a duration)`);
+}
+
+/** A name or value for a message: as JSON, and short. */
+export function shown(raw: unknown): string {
+  if (typeof raw === "string") return JSON.stringify(raw.length > 50 ? `${raw.slice(0, 50)}...` : raw);
+  return typeof raw === "object" ? "an object" : String(raw).slice(0, 50);
+}
+
+function plainName(name: string): string {
+  return name.toLowerCase().replaceAll(/[\s_-]/g, "");
+}
+
+function refusal([name, raw]: Field, why: string): Error {
+  return new Error(`${shown(name)} is ${why}, received ${shown(raw)}`);
+}
+
+function endOfTtl(field: Field, { nowMs = wallMs(), ttlUnit }: ExpiryOptions): number | undefined {
+  const [name, raw] = field;
+  const count = numberOf(raw);
+  // What the TTL and PTTL commands of Redis answer for a key that never expires.
+  if (count === -1) return undefined;
+  const withUnit = typeof raw === "string" ? parseDurationMs(raw) : undefined;
+  const amount = withUnit ?? count;
+  if (amount === undefined || amount <= 0)
+    throw refusal(field, 'no duration above 0 such as "30s" (null is for never)');
+  if (withUnit !== undefined) return nowMs + withUnit;
+  const unit = unitIn(plainName(name)) ?? ttlUnit;
+  if (unit === undefined)
+    throw refusal(field, 'without a unit: write it as "30s", or give --ttl-unit s or ms');
+  // DynamoDB and Memcached write the instant there.
+  if (unit === "s" && amount >= SECONDS_MIN) throw refusal(field, 'a Unix time: name the field "expiresAt"');
+  return nowMs + (unit === "s" ? amount * 1_000 : amount);
+}
+
+function unitIn(name: string): "s" | "ms" | undefined {
+  if (name === "pttl") return "ms";
+  const suffix = TTL_NAME.exec(name)?.[1];
+  if (suffix === undefined) return undefined;
+  return suffix.startsWith("m") ? "ms" : "s";
+}
+
+function numberOf(raw: unknown): number | undefined {
+  if (typeof raw === "number" || typeof raw === "bigint") return Number(raw);
+  return typeof raw === "string" && /^-?\d+(?:\.\d+)?$/.test(raw.trim()) ? Number(raw) : undefined;
+}
+
+function instantOf(field: Field, options: ExpiryOptions): number {
+  const [name, raw] = field;
+  const count = numberOf(raw);
+  const isSmall = count !== undefined && count < SECONDS_MIN;
+  // Only the field's own name makes a small number an instant: under "expiry" it may be a duration.
+  const isReadable = !isSmall || (typeof raw === "number" && plainName(name).endsWith("at"));
+  if (count !== undefined && isReadable) return unixTime(field, count, options);
+  const text = typeof raw === "string" && raw.length < 100 ? raw.trim() : "";
+  const parts = DATE_FORMS.map((form) => form.exec(text)?.groups).find((groups) => groups !== undefined);
+  if (parts === undefined)
+    throw refusal(field, "neither a date such as 2027-01-31T00:00:00Z nor a Unix time");
+  if (parts.clock !== undefined && parts.zone === undefined && options.timeZone === undefined)
+    throw refusal(field, "without a time zone: end it with Z or +01:00, or give --time-zone utc or local");
+  const ms = calendarTime(parts, options.timeZone === "local");
+  if (Number.isNaN(ms)) throw refusal(field, "a date or time that does not exist");
+  return ms;
+}
+
+function unixTime(field: Field, count: number, { onNote }: ExpiryOptions): number {
+  if (count <= 0) throw refusal(field, "not above 0: write null for an entry that never expires");
+  const isAmbiguous = (count >= SECONDS_MAX && count < MS_MIN) || DIGITS_OF_DATE.test(String(count));
+  if (isAmbiguous || count >= MS_MAX)
+    throw refusal(field, "not clearly Unix seconds or milliseconds: write it as 2027-01-31T00:00:00Z");
+  if (count < SECONDS_MIN)
+    onNote?.(`${shown(field[0])} is a time before 2001, so the entry has expired: "ttl" takes a duration`);
+  return count < SECONDS_MAX ? count * 1_000 : count;
+}
+
+/** NaN for what is not in the calendar. A date without a time is its midnight. */
+function calendarTime(parts: Readonly<Record<string, string | undefined>>, isLocal: boolean): number {
+  const { year = "", month = "", day = "", clock = "00:00", zone } = parts;
+  const monthNumber =
+    Number(month) || 1 + MONTHS.split(" ").findIndex((each) => each.startsWith(month.toLowerCase()));
+  const date = `${year}-${String(monthNumber).padStart(2, "0")}-${day.padStart(2, "0")}`;
+  if (new Date(`${date}T00:00Z`).getUTCDate() !== Number(day)) return Number.NaN;
+  const [, hours = "+00", minutes = "00"] = /([+-]\d\d):?(\d\d)?$/.exec(zone ?? "") ?? [];
+  const offset = zone === undefined && isLocal ? "" : `${hours}:${minutes}`;
+  return Date.parse(`${date}T${clock.replace(",", ".")}${offset}`);
+}

@@ -1,0 +1,92 @@
+// Stores the entries of lines of JSON in a cluster. A wrong line is named and left out; a failure of the
+// cluster stops the import, and the lines before it are all done.
+
+import type { Cache } from "../../index.ts";
+import { wallMs } from "../../io/clock.ts";
+import type { ExpiryOptions } from "./entry-expiry.ts";
+import { type LineEntry, parseLine } from "./entry-lines.ts";
+import { isLockEntry } from "./lock-entry.ts";
+import { inOrder } from "./ordered-calls.ts";
+import { type TextLine, textLines } from "./text-lines.ts";
+
+/** A write may wait behind those of large values. */
+const WRITE_MS_MAX = 30_000;
+
+/** How the lines are read. */
+export interface ImportPlan extends Pick<ExpiryOptions, "ttlUnit" | "timeZone"> {
+  /** Lines at the beginning that are passed over. */
+  readonly skip: number;
+}
+
+/** What became of a line. */
+export interface LineOutcome {
+  readonly number: number;
+  readonly kind: "stored" | "expired" | "lock" | "skipped" | "bad";
+  /** Of a bad line, why; of others, what was ignored. */
+  readonly remarks: readonly string[];
+}
+
+/**
+ * Yields the outcome of every line, in their order. Of several lines with one key the last is stored last.
+ *
+ * @throws {CacheError} when the cluster fails
+ */
+export function importEntries(
+  cache: Cache,
+  chunks: AsyncIterable<Buffer>,
+  { skip, ttlUnit, timeZone }: ImportPlan,
+): AsyncGenerator<LineOutcome> {
+  const store = inOrderOfKey((entry) => storeEntry(cache, entry));
+  const call = async (line: TextLine): Promise<LineOutcome> => {
+    const { number } = line;
+    if (number <= skip || ("text" in line && line.text.trim() === ""))
+      return { number, kind: "skipped", remarks: [] };
+    if ("problem" in line) return { number, kind: "bad", remarks: [line.problem] };
+    const remarks: string[] = [];
+    try {
+      const options = { ttlUnit, timeZone, onNote: (text: string) => remarks.push(text) };
+      return { number, kind: await store(parseLine(line.text, options)), remarks };
+    } catch (error) {
+      if (!isOfLine(error)) throw error;
+      return { number, kind: "bad", remarks: [error.message] };
+    }
+  };
+  return inOrder(textLines(chunks), { call, bytesOf: (line) => ("text" in line ? line.text.length : 0) });
+}
+
+type Store = (entry: LineEntry) => Promise<LineOutcome["kind"]>;
+
+/** Concurrent writes of one key have no order, so each waits for the one before it. */
+function inOrderOfKey(store: Store): Store {
+  const latest = new Map<string, Promise<unknown>>();
+  return async (entry) => {
+    const start = (): ReturnType<Store> => store(entry);
+    const stored = latest.get(entry.key)?.then(start, start) ?? start();
+    latest.set(entry.key, stored);
+    try {
+      return await stored;
+    } finally {
+      if (latest.get(entry.key) === stored) latest.delete(entry.key);
+    }
+  };
+}
+
+async function storeEntry(cache: Cache, entry: LineEntry): Promise<LineOutcome["kind"]> {
+  if (isLockEntry(entry)) return "lock";
+  const { key, value, expiresAt, tags, pinned } = entry;
+  const ttl = expiresAt === undefined ? undefined : Math.ceil(expiresAt - wallMs());
+  if (ttl !== undefined && ttl <= 0) return "expired";
+  await cache.set(key, value, {
+    timeout: WRITE_MS_MAX,
+    ...(ttl === undefined ? {} : { ttl }),
+    ...(tags === undefined ? {} : { tags }),
+    pinned,
+  });
+  return "stored";
+}
+
+/** Whether the line is to blame, and not the cluster. */
+function isOfLine(error: unknown): error is Error {
+  const { code } = error as { code?: string };
+  return code === undefined || code === "ERR_INVALID_ARGUMENT" || code === "ERR_TOO_LARGE";
+}

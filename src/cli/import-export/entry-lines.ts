@@ -1,0 +1,131 @@
+// Entries as lines of JSON, one a line, for people and for programs:
+//
+//   {"key":"user:1","value":{"name":"Ada"},"expiresAt":"2027-01-01T00:00:00.000Z","tags":["users"]}
+//
+// JSON cannot say all that a cache holds. Bytes stand as base64 in `bytes` instead of `value`, and what would
+// come back as something else (a Map, a Date, an integer beyond 2^53) in `packed`, which only Ringhold reads.
+//
+// `packed` has two formats. Format 1 is V8's serialization, which every release reads. It drops the
+// properties of errors, so a value that it would change is written in the cache's own msgpack encoding, and
+// its line says `"packedFormat":2`.
+
+import { isDeepStrictEqual } from "node:util";
+import { deserialize, serialize } from "node:v8";
+import { decodeValue, encodeValue } from "../../client/values/values.ts";
+import { VALUE_FORMAT } from "../../core/messages/values.ts";
+import { escapeControls } from "../output/terminal-text.ts";
+import { parseJson } from "../value-text.ts";
+import { type ExpiryOptions, expiryOf, isLifetimeField, shown } from "./entry-expiry.ts";
+
+/** A value with more characters of JSON, or more bytes in format 1, is written in format 2 to fit a line. */
+const READABLE_MAX = 32 * 1024 * 1024;
+const CONTENT_NAMES = ["value", "bytes", "packed"] as const;
+/** `found` and `version` are what `ringhold get --json` prints beside an entry. */
+const KNOWN_NAMES: ReadonlySet<string> = new Set([
+  ...CONTENT_NAMES,
+  ...["key", "packedFormat", "tags", "pinned", "found", "version"],
+]);
+
+/** What a line tells. */
+export interface LineEntry {
+  readonly key: string;
+  readonly value: unknown;
+  /** Milliseconds since 1970; `undefined` for never. */
+  readonly expiresAt?: number | undefined;
+  readonly tags?: readonly string[] | undefined;
+  readonly pinned?: boolean | undefined;
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** The entry as JSON, without a line end and without any character that a reader could take for one. */
+export function lineOf({ key, value, expiresAt, tags, pinned }: LineEntry): string {
+  const until = expiresAt === undefined ? undefined : new Date(expiresAt).toISOString();
+  return escapeControls(JSON.stringify({ key, ...contentOf(value), expiresAt: until, tags, pinned }));
+}
+
+function contentOf(value: unknown): object {
+  if (value instanceof Uint8Array) return { bytes: base64Of(value) };
+  if (isPlain(value)) return { value };
+  const own = encodedOf(value);
+  const packed = serialize(value);
+  const isFaithful =
+    packed.length <= READABLE_MAX && Buffer.compare(encodedOf(deserialize(packed)), own) === 0;
+  return isFaithful ? { packed: base64Of(packed) } : { packed: base64Of(own), packedFormat: 2 };
+}
+
+function isPlain(value: unknown): boolean {
+  try {
+    const json = JSON.stringify(value);
+    return json.length <= READABLE_MAX && isDeepStrictEqual(parseJson(json), value);
+  } catch {
+    // No JSON at all, as `undefined` or a bigint.
+    return false;
+  }
+}
+
+/** The cache's format byte, then its bytes of the value. */
+function encodedOf(value: unknown): Buffer {
+  const { format, bytes } = encodeValue(value, Number.POSITIVE_INFINITY);
+  return Buffer.concat([Uint8Array.of(format), bytes]);
+}
+
+function base64Of({ buffer, byteOffset, length }: Uint8Array): string {
+  return Buffer.from(buffer, byteOffset, length).toString("base64");
+}
+
+/** The entry on the line. @throws {Error} saying what is wrong with it */
+export function parseLine(line: string, options: ExpiryOptions = {}): LineEntry {
+  if (line.trimStart().startsWith("["))
+    throw new Error("it is no JSON object: jq -c '.[]' turns a list into one entry on each line");
+  const raw = parseJson(line, "it");
+  if (typeof raw !== "object" || raw === null) throw new Error("it is no JSON object");
+  const fields = raw as Fields;
+  const { key } = fields;
+  const tags = fields.tags ?? undefined;
+  const pinned = fields.pinned ?? undefined;
+  if (typeof key !== "string" || key === "") throw new Error('it has no "key" that is a text');
+  if (tags !== undefined && !(Array.isArray(tags) && tags.every((tag) => typeof tag === "string")))
+    throw new Error('"tags" is no list of texts');
+  if (pinned !== undefined && typeof pinned !== "boolean")
+    throw new Error('"pinned" is neither true nor false');
+  const value = valueIn(fields);
+  const others = Object.entries(fields).filter(([name]) => !KNOWN_NAMES.has(name));
+  const lifetimes = others.filter(([name]) => isLifetimeField(name));
+  const expiresAt = expiryOf(lifetimes, options);
+  for (const [name] of others) if (!isLifetimeField(name)) options.onNote?.(`${shown(name)} is ignored`);
+  return { key, value, expiresAt, tags: tags as string[] | undefined, pinned };
+}
+
+function valueIn(fields: Fields): unknown {
+  const [name, second] = CONTENT_NAMES.filter((each) => each in fields);
+  if (name === undefined || second !== undefined)
+    throw new Error('it needs one of "value", "bytes" and "packed"');
+  const content = fields[name];
+  if (name === "value") return content;
+  if (typeof content !== "string" || !isBase64(content)) throw new Error(`"${name}" is no base64`);
+  const bytes = Buffer.from(content, "base64");
+  return name === "bytes" ? new Uint8Array(bytes) : unpack(bytes, fields.packedFormat ?? 1);
+}
+
+/** With or without padding, in either alphabet. Node would decode whatever it can of any other text. */
+function isBase64(text: string): boolean {
+  const padding = text.endsWith("==") ? 2 : Number(text.endsWith("="));
+  const digits = text.slice(0, text.length - padding);
+  return !/[^\w+/-]/.test(digits) && digits.length % 4 !== 1;
+}
+
+function unpack(bytes: Buffer, packedFormat: unknown): unknown {
+  if (packedFormat !== 1 && packedFormat !== 2)
+    throw new Error(
+      `"packedFormat" ${shown(packedFormat)} is unknown: import it with the release that wrote it`,
+    );
+  try {
+    if (packedFormat === 1) return deserialize(bytes);
+    const format = Object.values(VALUE_FORMAT).find((each) => each === bytes[0]);
+    if (format === undefined) throw new RangeError(`Unknown value format ${bytes[0]}`);
+    return decodeValue(format, bytes.subarray(1));
+  } catch (cause) {
+    throw new Error('"packed" is damaged', { cause });
+  }
+}

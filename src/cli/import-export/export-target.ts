@@ -1,0 +1,77 @@
+// Where an export goes: stdout, a pipe or device, or a new file. A file is written under a temporary name and
+// gets its own once it is complete, so a file of that name is never a part of an export.
+
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { existsSync, linkSync, lstatSync, renameSync, rmSync, statSync } from "node:fs";
+import { type FileHandle, open } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { UsageError } from "../failure.ts";
+import { withCleanUp } from "../process/signals.ts";
+
+/** Resolves when the text was taken. Calls must not overlap. */
+export type Write = (text: string) => Promise<void>;
+
+/**
+ * Lets `produce` write to the file, or to stdout for `-`. A failure or a signal leaves no file behind.
+ *
+ * @throws {UsageError} when the file exists or cannot be written
+ */
+export async function writeExport(file: string, produce: (write: Write) => Promise<void>): Promise<void> {
+  if (file === "-") return produce(writeStdout);
+  const onError = (error: unknown): never => {
+    throw unwritable(file, error);
+  };
+  const writeTo = async (handle: FileHandle, isOnDisk: boolean): Promise<void> => {
+    try {
+      await produce((text) => handle.writeFile(text).catch(onError));
+      if (isOnDisk) await handle.sync().catch(onError);
+    } finally {
+      await handle.close().catch(onError);
+    }
+  };
+  if (isStream(file)) return writeTo(await open(file, "a").catch(onError), false);
+  const part = join(dirname(file), `.ringhold-export-${randomBytes(6).toString("hex")}.part`);
+  const removePart = (): void => rmSync(part, { force: true });
+  await withCleanUp(async () => {
+    await writeTo(await open(part, "wx", 0o600).catch(onError), true);
+    publish(part, file);
+  }, removePart);
+  removePart();
+}
+
+async function writeStdout(text: string): Promise<void> {
+  if (!process.stdout.write(text)) await once(process.stdout, "drain");
+}
+
+/** Whether the name is that of a pipe or a terminal. @throws {UsageError} when anything else has it */
+function isStream(file: string): boolean {
+  try {
+    if (lstatSync(file, { throwIfNoEntry: false }) === undefined) return false;
+    const found = statSync(file, { throwIfNoEntry: false });
+    if (found?.isFIFO() || found?.isCharacterDevice()) return true;
+  } catch (error) {
+    throw unwritable(file, error);
+  }
+  throw unwritable(file, { code: "EEXIST" });
+}
+
+/** A link fails where a file has appeared meanwhile. File systems without links get a rename. */
+function publish(part: string, file: string): void {
+  try {
+    linkSync(part, file);
+  } catch {
+    if (existsSync(file)) throw unwritable(file, { code: "EEXIST" });
+    try {
+      renameSync(part, file);
+    } catch (error) {
+      throw unwritable(file, error);
+    }
+  }
+}
+
+function unwritable(file: string, error: unknown): UsageError {
+  const { code } = error as NodeJS.ErrnoException;
+  const why = code === "EEXIST" ? "is there already: name another file" : `cannot be written (${code})`;
+  return new UsageError(`${file} ${why}`);
+}

@@ -1,0 +1,118 @@
+// Splits a stream of bytes into numbered lines of text, in the encodings that io/text-file.ts accepts.
+//
+// `readline` does not fit: it replaces bytes that are not UTF-8, holds a line of any length, and from Node 24
+// on also breaks lines at U+2028, which JSON allows inside a string.
+
+import { isUtf8 } from "node:buffer";
+import { formatBytes } from "../../base/units.ts";
+import { isWellFormed } from "../../client/values/check.ts";
+import { CTRL_Z, encodingOf } from "../../io/text-file.ts";
+
+/** Holds the base64 of the largest value that a cluster takes, 256 MiB. A longer line is read past. */
+export const LINE_BYTES_MAX = 350 * 1024 * 1024;
+
+const LF = 0x0a;
+const CR = 0x0d;
+
+/** A line without its line end, or why it cannot be read. Numbers start at 1. */
+export type TextLine =
+  | { readonly number: number; readonly text: string }
+  | { readonly number: number; readonly problem: string };
+
+type Encoding = ReturnType<typeof encodingOf>;
+
+/** The lines of UTF-8 or UTF-16 text, ended by LF, CRLF or CR, however the bytes are cut into chunks. */
+export async function* textLines(
+  chunks: AsyncIterable<Buffer>,
+  lineBytesMax = LINE_BYTES_MAX,
+): AsyncGenerator<TextLine> {
+  let splitter: LineSplitter | undefined;
+  /** A byte that waits for the next: two tell the encoding, and two make a code unit of UTF-16. */
+  let rest: Buffer = Buffer.alloc(0);
+  for await (const chunk of chunks) {
+    const bytes = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
+    if (bytes.length >= 2) splitter ??= new LineSplitter(encodingOf(bytes), lineBytesMax);
+    const whole = bytes.length - (bytes.length % (splitter?.unitBytes ?? 2));
+    rest = bytes.subarray(whole);
+    yield* splitter?.split(bytes.subarray(0, whole)) ?? [];
+  }
+  splitter ??= new LineSplitter("utf-8", lineBytesMax);
+  yield* splitter.finish(rest);
+}
+
+class LineSplitter {
+  /** Bytes of one code unit. */
+  readonly unitBytes: number;
+  readonly #encoding: Encoding;
+  readonly #bytesMax: number;
+  /** The current line so far; empty once it is too long. */
+  #parts: Buffer[] = [];
+  #bytes = 0;
+  #count = 0;
+  #isAfterReturn = false;
+
+  constructor(encoding: Encoding, bytesMax: number) {
+    this.unitBytes = encoding === "utf-8" ? 1 : 2;
+    this.#encoding = encoding;
+    this.#bytesMax = bytesMax;
+  }
+
+  /** The lines that end in these bytes, which hold whole code units. */
+  *split(bytes: Buffer): Generator<TextLine> {
+    const ordered = this.#encoding === "utf-16be" ? Buffer.from(bytes).swap16() : bytes;
+    // One character for each code unit, so that positions in the text are positions in the bytes.
+    const units = ordered.toString(this.unitBytes === 1 ? "latin1" : "utf16le");
+    let start = 0;
+    for (const { index } of units.matchAll(/[\n\r]/g)) {
+      this.#add(ordered.subarray(start * this.unitBytes, index * this.unitBytes));
+      start = index + 1;
+      const end = units.charCodeAt(index);
+      const isSecondHalf = end === LF && this.#isAfterReturn && this.#bytes === 0;
+      this.#isAfterReturn = end === CR;
+      if (!isSecondHalf) yield this.#take();
+    }
+    this.#add(ordered.subarray(start * this.unitBytes));
+  }
+
+  /** The last line, if it has no line end. */
+  *finish(rest: Buffer): Generator<TextLine> {
+    if (rest.toString("latin1") !== CTRL_Z) this.#add(rest);
+    if (this.#bytes === 0) return;
+    const line = this.#take();
+    yield "text" in line && line.text.endsWith(CTRL_Z) ? { ...line, text: line.text.slice(0, -1) } : line;
+  }
+
+  #add(part: Buffer): void {
+    this.#bytes += part.length;
+    if (this.#bytes > this.#bytesMax) this.#parts = [];
+    else this.#parts.push(part);
+  }
+
+  #take(): TextLine {
+    const number = ++this.#count;
+    const size = this.#bytes;
+    const bytes = Buffer.concat(this.#parts);
+    this.#parts = [];
+    this.#bytes = 0;
+    if (size > this.#bytesMax) {
+      const sizes = `${formatBytes(size)}, and a line may have ${formatBytes(this.#bytesMax)}`;
+      return { number, problem: `it has ${sizes}: write one entry on each line` };
+    }
+    const text = this.unitBytes === 1 ? utf8Text(bytes) : utf16Text(bytes);
+    if (text === undefined) return { number, problem: this.unitBytes === 1 ? NOT_UTF8 : NOT_UTF16 };
+    // Files that were joined have a byte order mark where each of them began.
+    return { number, text: text.startsWith("\ufeff") ? text.slice(1) : text };
+  }
+}
+
+const NOT_UTF8 = "it is not UTF-8: convert the file, for example with iconv -f WINDOWS-1252 -t UTF-8";
+const NOT_UTF16 = "it is not valid UTF-16, as the file's beginning is: the file is damaged or cut short";
+
+function utf8Text(bytes: Buffer): string | undefined {
+  return isUtf8(bytes) ? bytes.toString("utf8") : undefined;
+}
+
+function utf16Text(bytes: Buffer): string | undefined {
+  const text = bytes.toString("utf16le");
+  return bytes.length % 2 === 0 && isWellFormed(text) ? text : undefined;
+}

@@ -1,0 +1,116 @@
+// What a call costs the nodes on this machine: three of them are started, called as fast as they answer, and
+// asked how much processor time it took them.
+
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { CacheError } from "../../base/errors.ts";
+import { monotonicMs } from "../../io/clock.ts";
+import { sleep } from "../../io/timers.ts";
+import { LocalCluster } from "../../local/local-cluster.ts";
+import { askNode } from "../../local/node-http.ts";
+import type { CallCosts } from "./capacity.ts";
+
+const KEYS = 2_000;
+const CALLERS = 64;
+/** So many calls, or for so long. */
+const WARM_UP = { calls: 30_000, ms: 10_000 } as const;
+const MEASURED = { calls: 60_000, ms: 10_000 } as const;
+/** What calls end with where nodes come to nothing. */
+const BUSY: ReadonlySet<string> = new Set([
+  "ERR_OVERLOADED",
+  "ERR_TIMEOUT",
+  "ERR_NO_QUORUM",
+  "ERR_UNREACHABLE",
+]);
+/** After that. */
+const PAUSE_MS = 250;
+
+interface MeasureOptions {
+  readonly signal: AbortSignal;
+  readonly onProgress: (line: string) => void;
+}
+
+/** See the top of the file. Takes half a minute. */
+export async function measureCosts(valueBytes: number, options: MeasureOptions): Promise<CallCosts> {
+  const folder = await mkdtemp(join(tmpdir(), "ringhold-plan-"));
+  const stateDirectory = join(folder, "state");
+  // When that fails the folder stays: the error names a log in it.
+  const cluster = await LocalCluster.start({ stateDirectory, nodes: 3, basePort: 0, ...options });
+  try {
+    return await measureOn(cluster, valueBytes, options);
+  } finally {
+    await cluster.stop();
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+async function measureOn(
+  cluster: LocalCluster,
+  valueBytes: number,
+  { signal, onProgress }: MeasureOptions,
+): Promise<CallCosts> {
+  const { connect } = await import("../../index.ts");
+  const cache = await connect(cluster.url(), { timeout: 10_000 });
+  try {
+    const value = "x".repeat(valueBytes);
+    onProgress("measuring writes, then reads");
+    const write = (index: number) => cache.set(`plan:${index % KEYS}`, value, "1h");
+    const writeMicros = await costOf(cluster, write, signal);
+    const read = (index: number) => cache.get(`plan:${index % KEYS}`);
+    return { writeMicros, readMicros: await costOf(cluster, read, signal) };
+  } finally {
+    await cache.close();
+  }
+}
+
+async function costOf(
+  cluster: LocalCluster,
+  call: (index: number) => Promise<unknown>,
+  signal: AbortSignal,
+): Promise<number> {
+  await callFor(WARM_UP, call, signal);
+  const before = await processorSeconds(cluster);
+  const calls = await callFor(MEASURED, call, signal);
+  return (1e6 * ((await processorSeconds(cluster)) - before)) / calls;
+}
+
+/** Returns how many calls were answered. Those that a busy machine refuses are made again. */
+async function callFor(
+  limit: { readonly calls: number; readonly ms: number },
+  call: (index: number) => Promise<unknown>,
+  signal: AbortSignal,
+): Promise<number> {
+  const endMs = monotonicMs() + limit.ms;
+  let calls = 0;
+  const caller = async (): Promise<void> => {
+    while (calls < limit.calls && monotonicMs() < endMs) {
+      signal.throwIfAborted();
+      try {
+        await call(calls);
+        calls++;
+      } catch (error) {
+        if (!isBusy(error)) throw error;
+        await sleep(PAUSE_MS, signal);
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: CALLERS }, caller));
+  if (calls === 0) throw new Error("This machine is too busy to measure anything: try again later");
+  return calls;
+}
+
+function isBusy(error: unknown): boolean {
+  return error instanceof CacheError && BUSY.has(error.code);
+}
+
+/** Of all nodes together, since they started. */
+async function processorSeconds(cluster: LocalCluster): Promise<number> {
+  const pages = await Promise.all(
+    cluster
+      .nodes()
+      .map(({ address }) => askNode(address, "/metrics", { ...cluster.http(), timeoutMs: 5_000 })),
+  );
+  const seconds = pages.map(({ body }) => Number(/^process_cpu_seconds_total (\S+)$/m.exec(body)?.[1]));
+  return seconds.reduce((sum, each) => sum + each, 0);
+}

@@ -1,0 +1,76 @@
+// How commands react to SIGINT, SIGTERM and SIGHUP: they stop in order, or clean up and end at once.
+
+import { constants } from "node:os";
+import { monotonicMs } from "../../io/clock.ts";
+import { QuietExit } from "../failure.ts";
+
+const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+
+/**
+ * npm hands on the Ctrl-C that the terminal has sent to this process as well: what comes so soon is the same
+ * one. Nobody presses it twice in that time.
+ */
+const ECHO_MS_MAX = 500;
+
+/** The exit code that shells report for a process ended by this signal: 128 plus its number. */
+export function exitCodeOfSignal(name: NodeJS.Signals): number {
+  return 128 + constants.signals[name];
+}
+
+/**
+ * Runs `work` with a signal that aborts at the first SIGINT, SIGTERM or SIGHUP; its reason is a
+ * {@link QuietExit} with that signal's exit code. A second one, more than half a second later, calls
+ * `onSecond`. Resolves when `work` does.
+ */
+export async function untilInterrupted(
+  work: (signal: AbortSignal) => Promise<void>,
+  onSecond: (first: QuietExit) => void = () => process.exit(1),
+): Promise<void> {
+  const controller = new AbortController();
+  let firstMs = 0;
+  const stopListening = onSignals(STOP_SIGNALS, (name) => {
+    if (!controller.signal.aborted) {
+      firstMs = monotonicMs();
+      controller.abort(new QuietExit(exitCodeOfSignal(name)));
+    } else if (monotonicMs() - firstMs > ECHO_MS_MAX) {
+      onSecond(controller.signal.reason as QuietExit);
+    }
+  });
+  try {
+    await work(controller.signal);
+  } finally {
+    stopListening();
+  }
+}
+
+/**
+ * Runs `work`, and calls `cleanUp` if it fails or if SIGINT, SIGTERM or SIGHUP arrives. After a signal the
+ * process ends by that signal, without waiting for `work`, which may be blocked on a pipe.
+ */
+export async function withCleanUp<T>(work: () => Promise<T>, cleanUp: () => void): Promise<T> {
+  const stopListening = onSignals(STOP_SIGNALS, (name) => {
+    cleanUp();
+    stopListening();
+    process.kill(process.pid, name);
+  });
+  try {
+    return await work();
+  } catch (error) {
+    cleanUp();
+    throw error;
+  } finally {
+    stopListening();
+  }
+}
+
+/** Calls `listener` for each of these signals, until the returned function is called. */
+export function onSignals(
+  names: readonly NodeJS.Signals[],
+  listener: (name: NodeJS.Signals) => void,
+): () => void {
+  const listeners = names.map((name) => [name, () => listener(name)] as const);
+  for (const [name, each] of listeners) process.on(name, each);
+  return () => {
+    for (const [name, each] of listeners) process.off(name, each);
+  };
+}

@@ -1,0 +1,991 @@
+// The cache as applications use it. Every call checks its arguments, makes one or more calls through the
+// driver, and turns replies into values; everything that is hard (routing, failover, deadlines) is in
+// `client-core.ts`.
+
+import type { Applied } from "../../base/errors.ts";
+import { CacheError } from "../../base/errors.ts";
+import { slotOfKey } from "../../base/hash.ts";
+import { SLOT_COUNT } from "../../base/ids.ts";
+import { isInRing, type Liveness, type RingState } from "../../core/messages/members.ts";
+import type { GetReply } from "../../core/messages/replies.ts";
+import type { Want } from "../../core/messages/requests.ts";
+import type { Change, Outcome } from "../../core/messages/values.ts";
+import { freshUntil, hasMetadata, isPinned, tagsOf } from "../../core/metadata.ts";
+import { loadHashes } from "../../io/hashes.ts";
+import { unlessAborted } from "../../io/shared-signal.ts";
+import { nextTurn, sleep } from "../../io/timers.ts";
+import { RULES_MAX } from "../../wire/limits.ts";
+import type { ManyLimits } from "../bulk/bulk-window.ts";
+import { clearAll, readMany, writeMany } from "../bulk/many.ts";
+import { scanKeys, sweepSlots } from "../bulk/sweep.ts";
+import type { CallReply, CallRequest, GetOptions } from "../client-machine.ts";
+import type { Dial } from "../connections/connections.ts";
+import { type CallLimits, ClientDriver, closedError, withApplied } from "../driver.ts";
+import { counterMetadata, encodeKept } from "../load/encode.ts";
+import type { CacheStats } from "../load/load-stats.ts";
+import { checkTags, type KeepPlan, type LoadOptions, resolveKeep, resolveLoad } from "../load/options.ts";
+import type { LoadContext } from "../load/ports.ts";
+import { ReadThrough } from "../load/read-through.ts";
+import { Election } from "../locks/election.ts";
+import type { Lock } from "../locks/lock.ts";
+import { Locks } from "../locks/locks.ts";
+import { resolveCandidate, resolveLock } from "../locks/options.ts";
+import { type RunPorts, runTransaction } from "../transactions/run.ts";
+import type { Transaction } from "../transactions/transaction.ts";
+import {
+  decodedValue,
+  OutcomeWaiter,
+  outcomeIn,
+  SingleWaiter,
+  ValueWaiter,
+  type Waiter,
+} from "../waiters.ts";
+import { type Caller, checkMany, listablePrefixes } from "./access.ts";
+import {
+  atIndex,
+  type CallOptions,
+  checkCondition,
+  checkEntries,
+  checkIncrement,
+  checkKey,
+  checkKeys,
+  checkLifetime,
+  checkOptions,
+  checkPrefix,
+  checkTtlOptions,
+  type DeleteOptions,
+  type ElectionOptions,
+  type IncrementOptions,
+  invalidArgument,
+  KEEP_NAMES,
+  type KeepOptions,
+  type KeysOptions,
+  type LockOptions,
+  type ManyEntry,
+  OPTION_NAMES,
+  type ReadOptions,
+  type SetManyOptions,
+  type SetOptions,
+  type Ttl,
+  type WriteOptions,
+} from "./arguments.ts";
+import { tellOfCalls } from "./diagnostics.ts";
+import { invalidate } from "./invalidate.ts";
+import { KeyQueues } from "./key-queues.ts";
+import { type CacheOptions, type ConnectTarget, resolveClientOptions } from "./options.ts";
+import { deleteOf, type ReadThenWritePorts, setKeepingTtl, take } from "./read-then-write.ts";
+
+type SetChange = Extract<Change, { type: "set" }>;
+
+const NO_OPTIONS: SetOptions = Object.freeze({});
+const DELETE: Change = Object.freeze({ type: "delete" });
+const NOT_FOUND: GetReply = Object.freeze({
+  kind: "got",
+  id: 0,
+  found: false,
+  format: 0,
+  value: new Uint8Array(0),
+  version: 0,
+  expiresAt: 0,
+});
+
+/** What makes a cache a view of another one. */
+interface View {
+  readonly prefix: string;
+  readonly keep: KeepPlan;
+  readonly shared: Shared;
+}
+
+/** What a cache and its views have in common beside their driver. */
+interface Shared {
+  readonly source: ReadThrough;
+  readonly locks: Locks;
+  readonly transactions: KeyQueues;
+}
+
+/** A value with what the cluster knows of it. */
+export interface CacheEntry<T = unknown> {
+  readonly value: T;
+  /**
+   * For `set` with `ifVersion`. Changes with every write, and sometimes without one, when a call had to be
+   * repeated: then the entry is to be read again.
+   */
+  readonly version: number;
+  /** Until when the value is fresh, in milliseconds since 1970; left out when it does not expire. */
+  readonly expiresAt?: number;
+  /** Left out when there are none. */
+  readonly tags?: readonly string[];
+  /** Left out when the entry is not pinned. */
+  readonly pinned?: true;
+}
+
+/** Where a key lives. */
+export interface KeyLocation {
+  /** 0 to 16,383. */
+  readonly slot: number;
+  /** Ids of the nodes that keep it, its owner first. */
+  readonly replicas: readonly string[];
+}
+
+/** One node as the client was last told. */
+export interface ClusterMember {
+  readonly id: string;
+  /** `host:port`. */
+  readonly address: string;
+  readonly zone: string;
+  readonly weight: number;
+  /** Its part in the ring. */
+  readonly state: RingState;
+  readonly liveness: Liveness;
+  /** Slots it owns over all slots, 0 to 1. */
+  readonly share: number;
+  /** Whether this client can send it calls now. */
+  readonly isConnected: boolean;
+}
+
+/** The cluster as the client was last told. */
+export interface ClusterTopology {
+  /** Names the ring: the same id, the same table. */
+  readonly ringId: string;
+  /** Copies of each key. */
+  readonly replicas: number;
+  /** By id. */
+  readonly members: readonly ClusterMember[];
+}
+
+/** What {@link Cache.setMany} takes: pairs, objects, a Map, or an object of values by key. */
+export type ManyEntries =
+  | Iterable<readonly [string, unknown] | ManyEntry>
+  | Readonly<Record<string, unknown>>;
+
+/**
+ * Connects to a cluster and resolves to a ready cache. Nodes that are not named are learnt from those that
+ * are.
+ *
+ * @param target A URL (`ringhold://host:port,host:port`, `ringholds://` for TLS) or an object with `seeds`.
+ * @throws {CacheError} ERR_INVALID_OPTION for a bad URL or option; ERR_UNREACHABLE when no seed could be used
+ * within `connectTimeout`; ERR_UNAUTHORIZED when they refused the secret; ERR_PROTOCOL when they are no nodes
+ * of this cluster. Names each seed and why it failed.
+ * @example
+ * ```ts
+ * import { connect } from "ringhold";
+ * const cache = await connect("ringhold://127.0.0.1:7400,127.0.0.1:7401", { timeout: 1000 });
+ * await cache.set("greeting", "hello");
+ * ```
+ */
+export async function connect(target: string | ConnectTarget, options: CacheOptions = {}): Promise<Cache> {
+  return connectWith(target, options);
+}
+
+/** {@link connect} over links of another kind. For tests. */
+export async function connectWith(target: unknown, options: unknown = {}, dial?: Dial): Promise<Cache> {
+  const resolved = resolveClientOptions(target, options);
+  const driver = new ClientDriver(resolved, await loadHashes(), dial);
+  if (resolved.isLazy) driver.connectBehind();
+  if (resolved.isLazy || (await driver.ready(resolved.connectTimeoutMs))) return new Cache(driver);
+  const error = driver.connectError();
+  await driver.close();
+  throw error;
+}
+
+/** Calls that ask the cluster, each with one answer. */
+const TOLD = [
+  ...(["get", "getEntry", "getMany", "getOrSet", "has", "size", "take"] as const),
+  ...(["set", "setMany", "touch", "increment", "delete", "deleteMany", "clear", "invalidateTags"] as const),
+  "transaction",
+] satisfies (keyof Cache)[];
+
+/**
+ * A connection to a cluster. All calls may be made at any time and in any number at once; those of one turn
+ * of the event loop travel together. Each has one deadline (option `timeout`), by which it settles; until
+ * then it is repeated on other nodes as needed.
+ *
+ * Every call rejects with a {@link CacheError}: ERR_INVALID_ARGUMENT for bad arguments (nothing is sent),
+ * ERR_TIMEOUT or ERR_UNREACHABLE at its deadline, ERR_OVERLOADED when too much is asked at once, ERR_CLOSED
+ * after `close`. Writes also with ERR_NO_QUORUM (certainly not done). A call that is aborted rejects with its
+ * signal's reason.
+ */
+export class Cache {
+  static {
+    tellOfCalls(Cache.prototype, TOLD, (cache, key) =>
+      typeof key === "string" ? cache.#prefix + key : undefined,
+    );
+  }
+
+  readonly #driver: ClientDriver;
+  /** Of gets without options. */
+  readonly #plainGet: GetOptions;
+  /** The keys of a view begin with it; "" for all keys. */
+  readonly #prefix: string;
+  readonly #keep: KeepPlan;
+  readonly #source: ReadThrough;
+  readonly #shared: Shared;
+  /** The tags of the counters that it creates. */
+  readonly #counterMetadata: Uint8Array | undefined;
+
+  /** Use {@link connect}, or {@link Cache.view}. */
+  constructor(driver: ClientDriver, view?: View) {
+    this.#driver = driver;
+    this.#prefix = view?.prefix ?? "";
+    this.#keep = view?.keep ?? driver.options.keep;
+    this.#counterMetadata = counterMetadata(this.#keep, driver.hashes);
+    this.#shared = view?.shared ?? {
+      source: new ReadThrough(driver),
+      locks: new Locks(driver),
+      transactions: new KeyQueues(),
+    };
+    this.#source = this.#shared.source;
+    this.#plainGet = this.#getOptions("value", {});
+  }
+
+  /**
+   * The value under a key, `undefined` when there is none.
+   *
+   * @throws {CacheError} ERR_PROTOCOL when the stored bytes are no value that a client of this kind writes
+   * @example
+   * ```ts
+   * const user = await cache.get<{ name: string }>("user:1");
+   * ```
+   */
+  get<T = unknown>(key: string, options?: ReadOptions): Promise<T | undefined> {
+    if (options === undefined && this.#isNear(this.#plainGet, {})) {
+      const near = this.#near(key);
+      if (near !== undefined) return near as Promise<T>;
+    }
+    // No async function: it would be a second promise, and two turns of the queue, for every call.
+    return new Promise<T | undefined>((resolve, reject) => {
+      const waiter = new ValueWaiter(resolve as (value: unknown) => void, reject, this.#source);
+      this.#startRead(key, "value", options, waiter, reject);
+    });
+  }
+
+  /**
+   * The value under a key with its version and expiry, `undefined` when there is none.
+   *
+   * @example
+   * ```ts
+   * const entry = await cache.getEntry<number>("stock:7");
+   * if (entry) await cache.set("stock:7", entry.value - 1, { ifVersion: entry.version, keepTtl: true });
+   * ```
+   */
+  async getEntry<T = unknown>(key: string, options?: ReadOptions): Promise<CacheEntry<T> | undefined> {
+    const reply = await this.#read(key, "entry", options);
+    if (!reply.found) return undefined;
+    const value = this.#source.decode(reply.format, reply.value) as T;
+    const expiresAt = freshUntil(reply);
+    const tags = tagsIn(reply);
+    return {
+      value,
+      version: reply.version,
+      ...(expiresAt > 0 ? { expiresAt } : {}),
+      ...(tags.length > 0 ? { tags } : {}),
+      ...(isPinned(reply) ? { pinned: true } : {}),
+    };
+  }
+
+  /**
+   * Whether there is a value under a key. Cheaper than `get`: the value does not travel.
+   *
+   * @example
+   * ```ts
+   * if (!(await cache.has("user:1"))) console.log("not cached");
+   * ```
+   */
+  async has(key: string, options?: ReadOptions): Promise<boolean> {
+    const reply = await this.#read(key, "exists", options);
+    return reply.found;
+  }
+
+  /**
+   * Stores a value: anything that msgpack can carry, with Map, Set, Date, BigInt, typed arrays and
+   * `undefined` within objects. Texts and byte arrays come back as they were (a Buffer as a Uint8Array,
+   * unless option `buffers`), objects of classes as plain ones, errors with their own properties and without
+   * their stack. The value is copied at once.
+   *
+   * @param options Options, or just the ttl.
+   * @returns `true` if stored, `false` if the condition did not hold
+   * @throws {CacheError} ERR_TOO_LARGE beyond the cluster's limit; ERR_FULL when there is no room to pin it;
+   * ERR_INVALID_ARGUMENT for functions,
+   * symbols, cycles and `undefined` itself, naming the place
+   * @example
+   * ```ts
+   * await cache.set("user:1", { name: "Ada" }, { ttl: "5m" });
+   * await cache.set("user:1", { name: "Ada L." }, { keepTtl: true }); // expires when it would have
+   * const isFirst = await cache.set("lock:1", process.pid, { ttl: 30_000, ifAbsent: true });
+   * ```
+   */
+  set(key: string, value: unknown, options?: SetOptions | Ttl): Promise<boolean> {
+    return new Promise<boolean>((resolve, reject) => {
+      const name = this.#nameOf(key);
+      const given =
+        options === undefined ? NO_OPTIONS : checkTtlOptions<SetOptions>(options, OPTION_NAMES.set);
+      const change = this.#setChange(value, given);
+      if (given.keepTtl === true && change.condition !== "absent") {
+        resolve(setKeepingTtl(change, this.#readThenWrite(name, given)));
+      } else if (given.signal === undefined) {
+        // A set ends in true or false.
+        const waiter = new OutcomeWaiter(resolve as (outcome: Outcome) => void, reject);
+        const request = this.#writeRequest(name, change, given);
+        this.#driver.startWithin(request, this.#timeoutOf(given), waiter);
+      } else {
+        resolve(this.#write(name, change, given) as Promise<boolean>);
+      }
+    });
+  }
+
+  /**
+   * The value under a key, loaded and kept where the cache does not have it: once in the whole cluster,
+   * however many callers ask. Where the cache gives no answer the value is loaded all the same, and no error
+   * is thrown because of it. Each caller gets its own copy, as `get` would return it, also on a miss.
+   *
+   * What is not fresh any more is answered at once for as long as `staleFor` says, while one caller renews
+   * it. A value that was written, deleted or invalidated since the load began is never replaced by what was
+   * loaded.
+   *
+   * @param load Gets `{ key, signal, stale }` and returns the value, `undefined` for none. Its errors reach
+   * the callers as they are. {@link loaded} gives a value options of its own.
+   * @param options Options, or just the ttl.
+   * @example
+   * ```ts
+   * const keep = { ttl: "10m", staleFor: "1h", tags: ["users"] };
+   * const user = await cache.getOrSet("user:1", () => db.user(1), keep);
+   * ```
+   */
+  async getOrSet<T>(
+    key: string,
+    load: (context: LoadContext<T>) => T | Promise<T>,
+    options?: LoadOptions | Ttl,
+  ): Promise<T> {
+    const name = this.#nameOf(key);
+    if (typeof load !== "function") throw invalidArgument("load", "a function that returns the value", load);
+    const given = checkTtlOptions<LoadOptions>(options, OPTION_NAMES.getOrSet);
+    const plan = resolveLoad(given, this.#keep);
+    if (this.#driver.isClosed) await this.#refuse();
+    const run = async (context: LoadContext<unknown>) =>
+      plan.complete(await load({ ...context, key } as LoadContext<T>));
+    const { loadTimeoutMs } = plan;
+    const onError = (error: unknown): void => {
+      // There is no caller left to tell when the handler fails.
+      new Promise((resolve) => resolve(given.onError?.(error, { key }))).catch(() => undefined);
+    };
+    const asked = { key: name, timeoutMs: this.#timeoutOf(given), loadTimeoutMs, load: run, onError };
+    const limits = { signal: given.signal, isNear: given.near !== false };
+    return (await this.#source.get(asked, limits)) as T;
+  }
+
+  /**
+   * Ends every value that was stored with one of the tags: no later read by anybody returns one. Costs the
+   * same for one value and for a million.
+   *
+   * @example
+   * ```ts
+   * await cache.invalidateTags(["user:1", "prices"]);
+   * ```
+   */
+  async invalidateTags(tags: string | readonly string[], options?: CallOptions): Promise<void> {
+    const list = checkTags(tags);
+    const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
+    if (this.#driver.isClosed) await this.#refuse("no");
+    const hashes = list.map((tag) => this.#driver.hashes.hash32(tag));
+    const limits = this.#limits(given);
+    for (let at = 0; at < hashes.length; at += RULES_MAX)
+      await invalidate(this.#driver, { tags: hashes.slice(at, at + RULES_MAX), prefixes: [] }, limits);
+  }
+
+  /**
+   * The same calls on the keys below a prefix, with defaults of their own. `clear()` and `size()` are about
+   * those keys only, and `clear()` does not walk over them.
+   *
+   * @example
+   * ```ts
+   * const users = cache.view("user:", { ttl: "10m", tags: ["users"] });
+   * await users.set("1", { name: "Ada" });
+   * ```
+   */
+  view(prefix: string, defaults: KeepOptions = {}): Cache {
+    const name = this.#prefix + checkPrefix(prefix);
+    if (name === this.#prefix) throw invalidArgument("prefix", "at least one character", prefix);
+    const keep = resolveKeep(checkOptions<KeepOptions & CallOptions>(defaults, KEEP_NAMES), this.#keep);
+    return new Cache(this.#driver, { prefix: checkPrefix(name), keep, shared: this.#shared });
+  }
+
+  /**
+   * What this client has read and loaded since it connected, its views included.
+   *
+   * @example
+   * ```ts
+   * console.log(`${Math.round(100 * cache.stats().hitRatio)} % of the reads found something`);
+   * ```
+   */
+  stats(): CacheStats {
+    return this.#source.stats.snapshot(this.#driver.near?.stats);
+  }
+
+  /**
+   * Removes a key. Returns whether it existed, and with `ifVersion` whether it was still that version.
+   *
+   * @example
+   * ```ts
+   * await cache.delete("user:1");
+   * ```
+   */
+  async delete(key: string, options?: DeleteOptions): Promise<boolean> {
+    const name = this.#nameOf(key);
+    const given = checkOptions<DeleteOptions>(options, OPTION_NAMES.delete);
+    const { ifVersion } = checkCondition(given);
+    return (await this.#write(name, ifVersion === 0 ? DELETE : deleteOf(ifVersion), given)) === true;
+  }
+
+  /**
+   * Removes a key and returns its value, `undefined` for none: of all who take it at once, one gets it.
+   *
+   * @example
+   * ```ts
+   * const login = await cache.take("login-code:9f3c"); // works once
+   * ```
+   */
+  async take<T = unknown>(key: string, options?: WriteOptions): Promise<T | undefined> {
+    const name = this.#nameOf(key);
+    const given = checkOptions<WriteOptions>(options, OPTION_NAMES.write);
+    const taken = await take(this.#readThenWrite(name, given));
+    return taken && (decodedValue(taken, this.#source.decode) as T);
+  }
+
+  /**
+   * Gives a key a new ttl, counted from now; with `Infinity` it stays. Returns whether it existed.
+   *
+   * @example
+   * ```ts
+   * await cache.touch("session:9", "30m");
+   * ```
+   */
+  async touch(key: string, ttl: Ttl, options?: WriteOptions): Promise<boolean> {
+    const name = this.#nameOf(key);
+    const ttlMs = checkLifetime(ttl);
+    const given = checkOptions<WriteOptions>(options, OPTION_NAMES.write);
+    return (await this.#write(name, { type: "touch", ttlMs }, given)) === true;
+  }
+
+  /**
+   * Adds to a number, from 0 when the key is absent, and returns the new one. Applied once per call, however
+   * often it had to be repeated.
+   *
+   * @param by Any finite number. 1 unless given.
+   * @param options Options, or just the ttl.
+   * @throws {CacheError} ERR_NOT_A_NUMBER when the key holds something else
+   * @example
+   * ```ts
+   * const calls = await cache.increment("rate:ada", 1, "1m");
+   * ```
+   */
+  increment(key: string, by = 1, options?: IncrementOptions | Ttl): Promise<number> {
+    return new Promise<number>((resolve, reject) => {
+      const name = this.#nameOf(key);
+      const amount = checkIncrement(by);
+      const given = checkTtlOptions<IncrementOptions>(options, OPTION_NAMES.increment);
+      const change = this.#incrementChange(amount, given);
+      const orUntagged = (error: unknown): void => {
+        const { terms, ...untagged } = change;
+        // While a cluster is upgraded, it tags no counters.
+        const isUnsupported = error instanceof CacheError && error.code === "ERR_UNSUPPORTED";
+        if (terms !== undefined && isUnsupported)
+          resolve(this.#write(name, untagged, given) as Promise<number>);
+        else reject(error);
+      };
+      const done = (outcome: Outcome): void => resolve(Number(outcome));
+      if (given.signal !== undefined) {
+        this.#write(name, change, given).then(done, orUntagged);
+        return;
+      }
+      const request = this.#writeRequest(name, change, given);
+      this.#driver.gatherIncrement(request, this.#timeoutOf(given), new OutcomeWaiter(done, orUntagged));
+    });
+  }
+
+  /**
+   * Takes a lock that nobody else in the cluster has, and renews it until it is released. See
+   * `docs/locks.md`.
+   *
+   * @throws {CacheError} ERR_LOCKED when somebody else keeps it for longer than `wait`
+   * @example
+   * ```ts
+   * await using lock = await cache.lock("nightly-report", { wait: "5s" });
+   * await storage.write(report, { fence: lock.token, signal: lock.signal });
+   * ```
+   */
+  async lock(name: string, options?: LockOptions): Promise<Lock> {
+    const given = checkOptions<LockOptions>(options, OPTION_NAMES.lock);
+    const plan = { ...resolveLock(given), name, key: this.#lockKey(name), as: "", signal: given.signal };
+    if (this.#driver.isClosed) await this.#refuse("no");
+    return this.#shared.locks.take({ ...plan, timeoutMs: this.#timeoutOf(given) });
+  }
+
+  /**
+   * One leader among all who ask for it under the same name.
+   *
+   * @example
+   * ```ts
+   * const term = await cache.election("scheduler").campaign(); // resolves when this program leads
+   * while (!term.signal.aborted) await runNextJob({ signal: term.signal });
+   * ```
+   */
+  election(name: string, options?: ElectionOptions): Election {
+    const given = checkOptions<ElectionOptions & CallOptions>(options, OPTION_NAMES.election);
+    const plan = {
+      ...resolveLock({ lease: given.lease, wait: Number.POSITIVE_INFINITY }),
+      name,
+      key: this.#lockKey(name),
+      as: resolveCandidate(given.as),
+      timeoutMs: this.#driver.options.timeoutMs,
+    };
+    const { locks } = this.#shared;
+    const take = (signal: AbortSignal | undefined) => locks.take({ ...plan, signal });
+    return new Election({ ask: locks.askOf(plan), take, wallMs: this.#driver.wallMs });
+  }
+
+  /**
+   * Changes several keys, all or none of them: others see everything that `run` has done, or nothing. It is
+   * run again when somebody else has changed what it has read, so it should do nothing but use the
+   * transaction. See `docs/transactions.md`.
+   *
+   * @param run Gets the transaction: `get`, `set`, `delete` and `increment`, on at most 100 keys.
+   * @returns what `run` returns
+   * @throws {CacheError} ERR_CONFLICT when others were faster each time; ERR_UNSUPPORTED while a node is of
+   * an earlier build
+   * @example
+   * ```ts
+   * await cache.transaction(async (tx) => {
+   *   if ((await tx.increment("stock:7", -1)) < 0) throw new Error("sold out");
+   *   await tx.set("order:99", { item: 7 });
+   * });
+   * ```
+   */
+  async transaction<T>(run: (tx: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T> {
+    if (typeof run !== "function") throw invalidArgument("run", "a function that gets the transaction", run);
+    const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
+    if (this.#driver.isClosed) await this.#refuse("no");
+    const read = { want: "entry", read: "quorum", readFrom: "first" } as const;
+    const call = (request: CallRequest) =>
+      this.#driver.call(request, { ...this.#limits(given), isPart: true });
+    const ports: RunPorts = {
+      nameOf: (key) => this.#nameOf(key),
+      read: (key) => call({ kind: "get", key, ...read }) as Promise<GetReply>,
+      decode: this.#source.decode,
+      setChange: (value, keep) => this.#unconditional(value, resolveKeep(keep, this.#keep)),
+      incrementChange: (by, keep) => this.#incrementChange(by, keep),
+      wallMs: this.#driver.wallMs,
+      commit: async (record, items) =>
+        outcomeIn(await call(this.#writeRequest(record, { type: "commit", items }, { write: "quorum" }))) ===
+        true,
+      bytesMax: () => this.#driver.core.view.valueBytesMax,
+      queues: this.#shared.transactions,
+    };
+    return this.#driver.inFlight.track(runTransaction(ports, run, given.signal));
+  }
+
+  /**
+   * The values under many keys, in their order, `undefined` for misses. Rejects when any of them cannot be
+   * read. Where nobody has set a `timeout` they have a second for each further success; one that is set is
+   * for all of them together.
+   *
+   * @example
+   * ```ts
+   * const [ada, bob] = await cache.getMany(["user:1", "user:2"]);
+   * ```
+   */
+  async getMany<T = unknown>(keys: Iterable<string>, options?: ReadOptions): Promise<(T | undefined)[]> {
+    const list = this.#namesOf(keys);
+    const given = checkOptions<ReadOptions>(options, OPTION_NAMES.read);
+    if (this.#driver.isClosed) await this.#refuse();
+    if (this.#driver.firstAttempt !== undefined) await this.#awaitFirstAttempt(given);
+    checkMany(this.#caller(), "read", list);
+    if (this.#isUnconnected()) return list.map(() => undefined);
+    const get = this.#getOptions("value", given);
+    const near = this.#isNear(get, given) ? this.#driver.near : undefined;
+    const found = list.map((key) => near?.get(key));
+    const left = near === undefined ? list : list.filter((_, index) => found[index] === undefined);
+    const read = left.length === 0 ? [] : await readMany(this.#driver, left, get, this.#manyLimits(given));
+    let next = 0;
+    const replies = found.map((reply) => reply ?? read[next++]!);
+    const { stats } = this.#source;
+    for (const { found } of replies) stats.read(found);
+    return replies.map((reply) => decodedValue(reply, this.#source.decode) as T | undefined);
+  }
+
+  /**
+   * Stores many values; of a key that comes twice, the last. Not a transaction: when it rejects, with the
+   * first error, some may have been stored; `details` says how many have failed. `timeout` as for
+   * {@link Cache.getMany}.
+   *
+   * @example
+   * ```ts
+   * await cache.setMany([["a", 1], ["b", 2]], "1h");
+   * await cache.setMany([{ key: "c", value: 3, ttl: 5000 }]);
+   * ```
+   */
+  async setMany(entries: ManyEntries, options?: SetManyOptions | Ttl): Promise<void> {
+    const list = checkEntries(entries);
+    const given = checkTtlOptions<SetManyOptions>(options, OPTION_NAMES.setMany);
+    const keep = resolveKeep(given, this.#keep);
+    if (this.#driver.isClosed) await this.#refuse("no");
+    const names = this.#namesOf(list.map(({ key }) => key));
+    checkMany(this.#caller(), "write", names);
+    // Of a key that comes twice the last value is stored: the two writes might change places.
+    const requests = new Map<string, CallRequest>();
+    for (const [index, { value, ttl }] of list.entries()) {
+      const name = names[index]!;
+      try {
+        const change = this.#unconditional(value, resolveKeep({ ttl }, keep));
+        requests.set(name, this.#writeRequest(name, change, given));
+      } catch (error) {
+        throw error instanceof CacheError ? atIndex(error, "entries", index) : error;
+      }
+    }
+    await writeMany(this.#driver, [...requests.values()], this.#manyLimits(given));
+  }
+
+  /**
+   * Removes many keys. Returns how many existed. When it rejects, with the first error, some may have been
+   * removed. `timeout` as for {@link Cache.getMany}.
+   *
+   * @example
+   * ```ts
+   * await cache.deleteMany(["user:1", "user:2"]);
+   * ```
+   */
+  async deleteMany(keys: Iterable<string>, options?: WriteOptions): Promise<number> {
+    const list = this.#namesOf(keys);
+    const given = checkOptions<WriteOptions>(options, OPTION_NAMES.write);
+    if (this.#driver.isClosed) await this.#refuse("no");
+    checkMany(this.#caller(), "delete", list);
+    const requests = list.map((key) => this.#writeRequest(key, DELETE, given));
+    const replies = await writeMany(this.#driver, requests, this.#manyLimits(given));
+    return replies.filter((reply) => reply.kind === "written" && reply.outcome === true).length;
+  }
+
+  /**
+   * All keys, in no particular order, a page at a time. Keys that come or go meanwhile may or may not be
+   * among them; a key that stays comes once. `timeout` is for each page.
+   *
+   * @example
+   * ```ts
+   * for await (const key of cache.keys({ prefix: "user:" })) console.log(key);
+   * ```
+   */
+  async *keys(options?: KeysOptions): AsyncGenerator<string, void, undefined> {
+    const given = checkOptions<KeysOptions>(options, OPTION_NAMES.keys);
+    const prefix = this.#prefix + checkPrefix(given.prefix);
+    const { signal } = given;
+    signal?.throwIfAborted();
+    if (this.#driver.isClosed) await this.#refuse();
+    const timeoutMs = this.#timeoutOf(given);
+    for (const part of listablePrefixes(this.#caller(), prefix)) {
+      for await (const page of scanKeys(this.#driver, { prefix: part, timeoutMs, signal })) {
+        for (const key of page) {
+          yield key.slice(this.#prefix.length);
+          signal?.throwIfAborted();
+        }
+      }
+    }
+  }
+
+  /**
+   * Removes everything that was stored before the call. When it rejects, parts may have been removed.
+   * `timeout` as for {@link Cache.getMany}.
+   *
+   * @example
+   * ```ts
+   * await cache.clear();
+   * ```
+   */
+  async clear(options?: CallOptions): Promise<void> {
+    const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
+    given.signal?.throwIfAborted();
+    if (this.#driver.isClosed) await this.#refuse("no");
+    if (this.#prefix === "") {
+      await clearAll(this.#driver, this.#manyLimits(given));
+    } else {
+      await invalidate(this.#driver, { tags: [], prefixes: [this.#prefix] }, this.#limits(given));
+    }
+  }
+
+  /**
+   * About how many keys the cluster holds.
+   *
+   * @example
+   * ```ts
+   * console.log(`${await cache.size()} keys`);
+   * ```
+   */
+  async size(options?: CallOptions): Promise<number> {
+    const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
+    given.signal?.throwIfAborted();
+    if (this.#driver.isClosed) await this.#refuse();
+    const limits = { ...this.#limits(given), isPart: true };
+    let size = 0;
+    if (this.#prefix !== "") {
+      for await (const _ of this.keys(given)) size++;
+      return size;
+    }
+    await sweepSlots(this.#driver, limits, async ({ address, slots }) => {
+      const reply = await this.#driver.call({ kind: "count", target: address, slots }, limits);
+      if (reply.kind === "counted") size += reply.count;
+    });
+    return size;
+  }
+
+  /**
+   * Where a key lives: its slot, and the nodes that keep it, its owner first. From the client's own copy of
+   * the ring; nothing is sent.
+   *
+   * @throws {CacheError} ERR_INVALID_ARGUMENT, ERR_CLOSED
+   * @example
+   * ```ts
+   * const { slot, replicas } = cache.locate("user:1");
+   * ```
+   */
+  locate(key: string): KeyLocation {
+    const name = this.#nameOf(key);
+    this.#checkOpen();
+    const slot = slotOfKey(name);
+    return { slot, replicas: [...this.#driver.core.view.preferenceList(slot)] };
+  }
+
+  /**
+   * The nodes with their state, address, zone and share of the ring, as this client was last told; nothing is
+   * sent.
+   *
+   * @throws {CacheError} ERR_CLOSED
+   * @example
+   * ```ts
+   * for (const { id, state, share } of cache.topology().members) console.log(id, state, share);
+   * ```
+   */
+  topology(): ClusterTopology {
+    this.#checkOpen();
+    const { view } = this.#driver.core;
+    const members = view.members.map((member) => ({
+      id: member.id,
+      address: member.address,
+      zone: member.zone,
+      weight: member.weight,
+      state: member.ringState,
+      liveness: member.liveness,
+      share: isInRing(member.ringState) ? (view.ring?.slotsOwnedBy(member.id) ?? 0) / SLOT_COUNT : 0,
+      isConnected: this.#driver.core.isConnected(member.address),
+    }));
+    return { ringId: view.ringId, replicas: view.ring?.replicas ?? 0, members };
+  }
+
+  /**
+   * Releases its locks and lets the calls in flight end, then closes the connections. Loads, renewals and
+   * transactions get five seconds. New calls fail with ERR_CLOSED from now on. Idempotent: joins a close in
+   * progress. Of a view it closes nothing: the cache that it is a view of goes on.
+   *
+   * @example
+   * ```ts
+   * await cache.close();
+   * ```
+   */
+  async close(): Promise<void> {
+    if (this.#prefix === "") await this.#driver.close();
+  }
+
+  /** {@link Cache.close}, for `await using`. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  // ---- calls
+
+  #read(key: unknown, want: Want, options: unknown): Promise<GetReply> {
+    return new Promise<CallReply>((resolve, reject) => {
+      this.#startRead(key, want, options, new SingleWaiter(resolve, reject), reject);
+    }) as Promise<GetReply>;
+  }
+
+  /**
+   * With others of its task, in the order of the calls; by itself when it can be aborted. @throws
+   * {CacheError} ERR_INVALID_ARGUMENT
+   */
+  #startRead(
+    key: unknown,
+    want: Want,
+    options: unknown,
+    waiter: Waiter,
+    reject: (error: unknown) => void,
+  ): void {
+    const name = this.#nameOf(key);
+    const given = checkOptions<ReadOptions>(options, OPTION_NAMES.read);
+    if (this.#driver.firstAttempt !== undefined && !this.#driver.isClosed) {
+      const startMs = this.#driver.nowMs();
+      const read = (): void => {
+        const timeout = Math.max(1, this.#timeoutOf(given) - (this.#driver.nowMs() - startMs));
+        if (this.#driver.firstAttempt !== undefined) waiter.settle(NOT_FOUND);
+        else this.#startRead(key, want, { ...given, timeout }, waiter, reject);
+      };
+      this.#awaitFirstAttempt(given).then(read).catch(reject);
+      return;
+    }
+    const isPlain = options === undefined && want === "value";
+    const get = isPlain ? this.#plainGet : this.#getOptions(want, given);
+    const near = this.#isNear(get, given) ? this.#driver.near?.get(name) : undefined;
+    if (near !== undefined || this.#isUnconnected()) {
+      waiter.settle(near ?? NOT_FOUND);
+      return;
+    }
+    if (given.signal === undefined) {
+      this.#driver.gather(name, get, this.#timeoutOf(given), waiter);
+    } else {
+      const reply = this.#driver.call({ kind: "get", key: name, ...get }, this.#limits(given));
+      reply.then((got) => waiter.settle(got), reject);
+    }
+  }
+
+  async #write(key: string, change: Change, given: WriteOptions): Promise<Outcome> {
+    const reply = await this.#driver.call(this.#writeRequest(key, change, given), this.#limits(given));
+    return outcomeIn(reply);
+  }
+
+  #readThenWrite(key: string, given: WriteOptions): ReadThenWritePorts {
+    const limits = this.#limits(given);
+    return {
+      read: async (mode) => {
+        const get = this.#getOptions("entry", { read: mode });
+        return (await this.#driver.call({ kind: "get", key, ...get }, limits)) as GetReply;
+      },
+      write: async (step) =>
+        outcomeIn(await this.#driver.call(this.#writeRequest(key, step, given), limits)) === true,
+    };
+  }
+
+  #lockKey(name: unknown): string {
+    checkKey(name);
+    return this.#nameOf(`lock:${name}`);
+  }
+
+  /** The value that this process read a moment ago; `undefined` for none. */
+  #near(key: string): Promise<unknown> | undefined {
+    try {
+      const value = this.#driver.near?.value(this.#prefix + key, this.#source.decode);
+      if (value === undefined) return undefined;
+      this.#source.stats.read(true);
+      return Promise.resolve(value);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  /** Whether a value of a moment ago will do. */
+  #isNear({ read }: GetOptions, { near }: Pick<ReadOptions, "near">): boolean {
+    return this.#driver.near !== undefined && near !== false && read !== "quorum" && !this.#driver.isClosed;
+  }
+
+  #getOptions(wanted: Want, given: ReadOptions): GetOptions {
+    const { options } = this.#driver;
+    // What is kept near has to serve every kind of read.
+    const want = wanted === "value" && options.near !== undefined ? "entry" : wanted;
+    return { want, read: given.read ?? options.read, readFrom: given.readFrom ?? options.readFrom };
+  }
+
+  /** Waits for a lazy client's first attempt to connect, within the call's timeout. */
+  async #awaitFirstAttempt(given: CallOptions): Promise<void> {
+    const ended = new AbortController();
+    const timeout = sleep(this.#timeoutOf(given), ended.signal);
+    await unlessAborted(Promise.race([this.#driver.firstAttempt, timeout]), given.signal).finally(() =>
+      ended.abort(),
+    );
+  }
+
+  /**
+   * Whether a lazy client has not found its cluster yet.
+   *
+   * @throws {CacheError} ERR_UNAUTHORIZED when the nodes refuse it
+   */
+  #isUnconnected(applied?: Applied): boolean {
+    const { options, core, isClosed } = this.#driver;
+    if (!options.isLazy || core.view.ring !== undefined || isClosed) return false;
+    const refusal = this.#driver.refusal();
+    if (refusal !== undefined) throw withApplied(refusal, applied);
+    return true;
+  }
+
+  #writeRequest<C extends Change>(key: string, change: C, given: WriteOptions) {
+    if (this.#driver.firstAttempt === undefined && this.#isUnconnected("no")) {
+      const message = "No node of the cluster has been reached yet";
+      throw new CacheError("ERR_UNREACHABLE", message, { applied: "no" });
+    }
+    return { kind: "write", key, change, write: given.write ?? this.#driver.options.write } as const;
+  }
+
+  #setChange(value: unknown, given: SetOptions): SetChange {
+    if (given === NO_OPTIONS) return this.#unconditional(value, this.#keep);
+    const condition = checkCondition(given);
+    return { ...this.#unconditional(value, resolveKeep(given, this.#keep)), ...condition };
+  }
+
+  #incrementChange(by: number, { ttl, pinned }: IncrementOptions): Extract<Change, { type: "increment" }> {
+    const keep = resolveKeep({ ttl, pinned }, this.#keep);
+    const terms = this.#counterMetadata;
+    const change = { type: "increment", by, ttlMs: keep.ttlMs, ...(terms && { terms }) } as const;
+    return keep.isPinned ? { ...change, isPinned: true } : change;
+  }
+
+  #unconditional(value: unknown, keep: KeepPlan): SetChange {
+    const { core, hashes } = this.#driver;
+    const { format, bytes, ttlMs } = encodeKept(value, keep, { hashes, bytesMax: core.view.valueBytesMax });
+    return { type: "set", value: bytes, format, ttlMs, condition: "none", ifVersion: 0 };
+  }
+
+  /** The key as the cluster knows it. @throws {CacheError} ERR_INVALID_ARGUMENT */
+  #nameOf(key: unknown): string {
+    checkKey(key);
+    if (this.#prefix === "") return key;
+    const name = this.#prefix + key;
+    checkKey(name);
+    return name;
+  }
+
+  #namesOf(keys: unknown): readonly string[] {
+    const list = checkKeys(keys);
+    return this.#prefix === "" ? list : checkKeys(list.map((key) => this.#prefix + key));
+  }
+
+  #limits(given: CallOptions): CallLimits {
+    return { deadlineMs: this.#driver.nowMs() + this.#timeoutOf(given), signal: given.signal };
+  }
+
+  #manyLimits({ timeout, signal }: CallOptions): ManyLimits {
+    const { timeoutMs, isTimeoutGiven } = this.#driver.options;
+    return { timeoutMs: timeout ?? timeoutMs, isExact: timeout !== undefined || isTimeoutGiven, signal };
+  }
+
+  #timeoutOf({ timeout }: CallOptions): number {
+    return timeout ?? this.#driver.options.timeoutMs;
+  }
+
+  #caller(): Caller {
+    return { user: this.#driver.options.user, grants: this.#driver.grants };
+  }
+
+  #checkOpen(): void {
+    if (this.#driver.isClosed) throw closedError();
+  }
+
+  /**
+   * Rejects because the cache is closed, in the next turn of the event loop: a program that goes on calling
+   * must get to what ends it.
+   *
+   * @param applied What the error says of a write.
+   */
+  async #refuse(applied?: Applied): Promise<void> {
+    await nextTurn();
+    throw closedError(applied);
+  }
+}
+
+const decoder = new TextDecoder();
+
+function tagsIn({ format, value }: GetReply): readonly string[] {
+  return hasMetadata(format, value) ? tagsOf(value).map((tag) => decoder.decode(tag)) : [];
+}

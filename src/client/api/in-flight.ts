@@ -1,0 +1,38 @@
+// Work of several steps that closing a client waits for: loads, renewals and transactions. It runs the
+// application's own functions, which may hang, so the wait has a bound.
+
+import { clearTimeout, setTimeout } from "../../io/timers.ts";
+
+/** Long enough for a slow query, and well within the ten seconds that a container has to stop. */
+const DRAIN_MS_MAX = 5_000;
+
+export class InFlight {
+  #count = 0;
+  #onIdle: (() => void) | undefined;
+
+  /** Work begins. Call {@link InFlight.end} once when it is over. */
+  begin(): void {
+    this.#count++;
+  }
+
+  readonly end = (): void => {
+    if (--this.#count === 0) this.#onIdle?.();
+  };
+
+  /** Counts the promise as work until it settles. */
+  track<T>(work: Promise<T>): Promise<T> {
+    this.begin();
+    return work.finally(this.end);
+  }
+
+  /** Resolves when no work is left, or after five seconds. */
+  async drain(): Promise<void> {
+    if (this.#count === 0) return;
+    let timer: NodeJS.Timeout | undefined;
+    await new Promise<void>((resolve) => {
+      this.#onIdle = resolve;
+      timer = setTimeout(resolve, DRAIN_MS_MAX);
+    });
+    clearTimeout(timer);
+  }
+}

@@ -1,0 +1,126 @@
+// Increments of one key that a program asks for at one moment go as one write: the node adds their sum, and
+// each caller is told the number that it would have got in its turn. A thousand callers of one counter cost
+// the cluster little more than one.
+
+import type { CacheError } from "../../base/errors.ts";
+import { queueMicrotask } from "../../io/timers.ts";
+import type { CallRequest } from "../client-machine.ts";
+import type { CallResult, Waiter } from "../waiters.ts";
+
+type WriteRequest = Extract<CallRequest, { kind: "write" }>;
+
+/** One of those that can go with others. */
+export interface IncrementRequest extends WriteRequest {
+  readonly change: Extract<WriteRequest["change"], { type: "increment" }>;
+}
+
+/** Makes a call that ends after so long at the latest. */
+export type StartCall = (request: WriteRequest, timeoutMs: number, waiter: Waiter) => void;
+
+/** See the top of the file. */
+export class Increments {
+  readonly #start: StartCall;
+  /** What has been asked for since the last {@link flush}, by key. */
+  #groups = new Map<string, Group>();
+
+  constructor(start: StartCall) {
+    this.#start = start;
+  }
+
+  /**
+   * Goes with the next {@link flush}, at the end of this task at the latest.
+   *
+   * @param waiter Is told the number as of a write of its own.
+   */
+  add(request: IncrementRequest, timeoutMs: number, waiter: Waiter): void {
+    if (this.#groups.size === 0) queueMicrotask(() => this.flush());
+    const group = this.#groups.get(request.key);
+    if (group?.takes(request, timeoutMs) === true) {
+      group.add(request.change.by, waiter);
+      return;
+    }
+    if (group !== undefined) this.flush();
+    const next = new Group(this.#start, request, timeoutMs);
+    next.add(request.change.by, waiter);
+    this.#groups.set(request.key, next);
+  }
+
+  /** To be called before any other call is made: calls go in the order in which they were asked for. */
+  flush(): void {
+    if (this.#groups.size === 0) return;
+    const groups = this.#groups;
+    this.#groups = new Map();
+    for (const group of groups.values()) group.start();
+  }
+}
+
+class Group implements Waiter {
+  readonly #start: StartCall;
+  readonly #request: IncrementRequest;
+  readonly #timeoutMs: number;
+  readonly #parts: { readonly by: number; readonly waiter: Waiter }[] = [];
+  #sum = 0;
+
+  constructor(start: StartCall, request: IncrementRequest, timeoutMs: number) {
+    this.#start = start;
+    this.#request = request;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** Whether one write can stand for this one as well. */
+  takes({ change, write }: IncrementRequest, timeoutMs: number): boolean {
+    const { change: own, write: ownWrite } = this.#request;
+    const isAlike =
+      change.ttlMs === own.ttlMs &&
+      change.isPinned === own.isPinned &&
+      change.terms === own.terms &&
+      write === ownWrite &&
+      timeoutMs === this.#timeoutMs;
+    // Fractions are rounded with each step; and where all go one way, none of them goes further than their
+    // sum.
+    const isExact = Number.isSafeInteger(this.#sum) && Number.isSafeInteger(this.#sum + change.by);
+    return isAlike && isExact && this.#sum * change.by >= 0;
+  }
+
+  add(by: number, waiter: Waiter): void {
+    this.#parts.push({ by, waiter });
+    this.#sum += by;
+  }
+
+  start(): void {
+    const [first] = this.#parts;
+    if (this.#parts.length === 1) this.#startOne(first!.by, first!.waiter);
+    else this.#startOne(this.#sum, this);
+  }
+
+  #startOne(by: number, waiter: Waiter): void {
+    const { change } = this.#request;
+    this.#start({ ...this.#request, change: { ...change, by } }, this.#timeoutMs, waiter);
+  }
+
+  settle(result: CallResult): void {
+    if (result instanceof Error) {
+      this.#fail(result);
+      return;
+    }
+    const total = result.kind === "written" ? Number(result.outcome) : Number.NaN;
+    let later = this.#sum;
+    for (const { by, waiter } of this.#parts) {
+      later -= by;
+      waiter.settle({ kind: "written", id: 0, outcome: withoutNoise(total - later) });
+    }
+  }
+
+  /** Some of them may be possible where the sum is too much. */
+  #fail(error: CacheError): void {
+    for (const { by, waiter } of this.#parts) {
+      if (error.code === "ERR_NOT_A_NUMBER") this.#startOne(by, waiter);
+      else waiter.settle(error);
+    }
+  }
+}
+
+/** What subtracting leaves in the last digits of a fraction. */
+function withoutNoise(number: number): number {
+  return Number.isInteger(number) ? number : Number(number.toPrecision(15));
+}

@@ -1,0 +1,26 @@
+// Invalidates tags or prefixes in two requests: one for a version above all that is stored, and one that
+// ends the entries up to it. However late an attempt arrives, it ends nothing that was stored after the call.
+
+import { CacheError } from "../../base/errors.ts";
+import type { InvalidateRequest } from "../../core/messages/requests.ts";
+import type { CallLimits, ClientDriver } from "../driver.ts";
+import { outcomeIn } from "../waiters.ts";
+
+export async function invalidate(
+  driver: ClientDriver,
+  rules: Pick<InvalidateRequest, "tags" | "prefixes">,
+  callLimits: CallLimits,
+): Promise<void> {
+  const limits = { ...callLimits, isPart: true };
+  const upTo = (version: number) => driver.call({ kind: "invalidateUpTo", ...rules, version }, limits);
+  const release = driver.hold();
+  try {
+    await upTo(Number(outcomeIn(await upTo(0))));
+  } catch (error) {
+    if (!(error instanceof CacheError) || error.code !== "ERR_UNSUPPORTED") throw error;
+    // Released nodes do both steps in one request.
+    await driver.call({ kind: "invalidateAll", ...rules }, limits);
+  } finally {
+    release();
+  }
+}

@@ -1,0 +1,88 @@
+// Writes that need to know what is there: a `set` that leaves alone when its entry expires, and `take`. Nodes
+// have no such write: the entry is read first, and just that version replaced. If somebody else was faster it
+// begins anew. So it works with the nodes of every release, and costs a read more.
+
+import { CacheError } from "../../base/errors.ts";
+import type { GetReply } from "../../core/messages/replies.ts";
+import type { Change, ReadMode } from "../../core/messages/values.ts";
+import { freshUntil, hasMetadata, staleMsOf } from "../../core/metadata.ts";
+import { sleep } from "../../io/timers.ts";
+
+/**
+ * Rounds without a pause. After them somebody writes the key all the time, and others do the same as this
+ * call.
+ */
+const ROUNDS_AT_ONCE = 3;
+const PAUSE_MS_MAX = 50;
+
+type Put = Extract<Change, { type: "put" }>;
+type Set = Extract<Change, { type: "set" }>;
+
+const DELETE_IF_ABSENT: Put = Object.freeze({ ...deleteOf(0), condition: "absent" });
+
+/** The two calls that they are made of. Their deadline ends it. */
+export interface ReadThenWritePorts {
+  /** Reads the entry under the key. */
+  read(mode: ReadMode | undefined): Promise<GetReply>;
+  /** Returns whether the condition held. */
+  write(change: Set | Put): Promise<boolean>;
+}
+
+/**
+ * Stores a value that is fresh until the entry that is there would have been. `change.ttlMs` is for a key
+ * that is absent.
+ *
+ * @returns `false` when the condition of `change` did not hold
+ */
+export async function setKeepingTtl(change: Set, { read, write }: ReadThenWritePorts): Promise<boolean> {
+  const { condition, ifVersion } = change;
+  for (let round = 0; ; round++) {
+    // The first replica is quick, and may be behind: it does not decide that there is nothing to be done.
+    const isSure = round > 0;
+    const held = await read(isSure ? "quorum" : undefined).catch(nothingWritten);
+    const isMet = condition === "version" ? held.found && held.version === ifVersion : held.found;
+    if (isMet) {
+      if (await write(over(held, change))) return true;
+    } else if (condition === "none") {
+      if (await write({ ...change, condition: "absent" })) return true;
+    } else if (isSure) {
+      return false;
+    }
+    await pauseAfter(round);
+  }
+}
+
+/** Removes the entry, and returns it: nobody else is given the same one. `undefined` when there is none. */
+export async function take({ read, write }: ReadThenWritePorts): Promise<GetReply | undefined> {
+  for (let round = 0; ; round++) {
+    const held = await read(round === 0 ? undefined : "quorum").catch(nothingWritten);
+    // Deleting nothing cancels a running load of the key, and removes a stale value.
+    if (await write(held.found ? deleteOf(held.version) : DELETE_IF_ABSENT))
+      return held.found ? held : undefined;
+    await pauseAfter(round);
+  }
+}
+
+/** The write that deletes just that version. */
+export function deleteOf(ifVersion: number): Put {
+  return { type: "put", value: undefined, format: 0, expiresAt: 0, condition: "version", ifVersion };
+}
+
+async function pauseAfter(round: number): Promise<void> {
+  if (round >= ROUNDS_AT_ONCE) await sleep(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** round));
+}
+
+/** The write that replaces just what was read. */
+function over(held: GetReply, { value, format }: Set): Put {
+  const freshMs = freshUntil(held);
+  const staleMs = hasMetadata(format, value) ? staleMsOf(value) : 0;
+  const expiresAt = freshMs === 0 ? 0 : freshMs + staleMs;
+  return { type: "put", value, format, expiresAt, condition: "version", ifVersion: held.version };
+}
+
+/** The error of a read on the way to a write. */
+function nothingWritten(error: unknown): never {
+  if (!(error instanceof CacheError)) throw error;
+  const { code, message, details, cause } = error;
+  throw new CacheError(code, message, { details, cause, applied: "no" });
+}

@@ -1,0 +1,101 @@
+// Calls on many keys, as the cache offers them: what they ask of the driver, and what their errors say.
+
+import { type Applied, CacheError } from "../../base/errors.ts";
+import type { GetReply } from "../../core/messages/replies.ts";
+import type { CallReply, CallRequest, GetOptions } from "../client-machine.ts";
+import type { ClientDriver } from "../driver.ts";
+import type { CallResult } from "../waiters.ts";
+import { callMany, getMany, type ManyLimits } from "./bulk-window.ts";
+import { allSlots } from "./slot-walk.ts";
+
+/**
+ * Slots that one call clears, and such calls under way. Each is as much work as hundreds of writes: were
+ * there more at once, all would take long, and be repeated.
+ */
+const CLEARED_TOGETHER = 256;
+const CLEARS = 8;
+
+/** The replies in the order of the keys. @throws the first error, whatever becomes of the others */
+export async function readMany(
+  driver: ClientDriver,
+  keys: readonly string[],
+  get: GetOptions,
+  limits: ManyLimits,
+): Promise<readonly GetReply[]> {
+  try {
+    return (await getMany(driver, keys, get, limits)) as readonly GetReply[];
+  } catch (error) {
+    if (!isOutOfTime(error) || keys.length === 1) throw error;
+    const text = `Not all of ${keys.length} keys were read ${timeOf(limits)}; the first failure: ${error.message}`;
+    throw new CacheError(error.code, text, { details: error.details, cause: error.cause });
+  }
+}
+
+/**
+ * The replies in the order of the requests. @throws the first error once all have ended, with how many have
+ * failed
+ */
+export async function writeMany(
+  driver: ClientDriver,
+  requests: readonly CallRequest[],
+  limits: ManyLimits,
+): Promise<readonly CallReply[]> {
+  const results = await callMany(driver, requests, limits);
+  const errors = results.filter((result) => result instanceof CacheError);
+  const [first] = errors;
+  if (first === undefined) return results.filter(isReply);
+  const isCertain = errors.length === results.length && errors.every(({ applied }) => applied === "no");
+  const [failed, total] = [errors.length, results.length];
+  const problem = isOutOfTime(first) ? `were not acknowledged ${timeOf(limits)}` : "failed";
+  const message =
+    total === 1 ? first.message : `${failed} of ${total} writes ${problem}; the first: ${first.message}`;
+  throw withApplied(first, isCertain ? "no" : "maybe", { failed, total }, message);
+}
+
+/**
+ * Removes everything.
+ *
+ * @throws the first error once all parts have ended, with how many slots are empty for certain
+ */
+export async function clearAll(driver: ClientDriver, limits: ManyLimits): Promise<void> {
+  const slots = allSlots();
+  const requests: CallRequest[] = [];
+  for (let from = 0; from < slots.length; from += CLEARED_TOGETHER)
+    requests.push({ kind: "clear", slots: slots.slice(from, from + CLEARED_TOGETHER) });
+  const results = await callMany(driver, requests, limits, CLEARS);
+  const errors = results.filter((result) => result instanceof CacheError);
+  const [first] = errors;
+  if (first === undefined) return;
+  const slotsCleared = (results.length - errors.length) * CLEARED_TOGETHER;
+  const isCertain = slotsCleared === 0 && errors.every(({ applied }) => applied === "no");
+  throw withApplied(first, isCertain ? "no" : "maybe", { slotsCleared });
+}
+
+/** The same error with what is known of a whole call. */
+function withApplied(
+  error: CacheError,
+  applied: Applied,
+  details: Record<string, unknown>,
+  message = error.message,
+): CacheError {
+  return new CacheError(error.code, message, {
+    details: { ...error.details, ...details },
+    applied,
+    cause: error.cause,
+  });
+}
+
+/**
+ * The parts have less and less time, the later they begin: it is the time of the whole that its caller knows.
+ */
+function timeOf({ timeoutMs, isExact }: ManyLimits): string {
+  return isExact ? `within ${timeoutMs} ms` : `in time: none was for ${timeoutMs} ms`;
+}
+
+function isReply(result: CallResult): result is CallReply {
+  return !(result instanceof Error);
+}
+
+function isOutOfTime(error: unknown): error is CacheError {
+  return error instanceof CacheError && (error.code === "ERR_TIMEOUT" || error.code === "ERR_UNREACHABLE");
+}

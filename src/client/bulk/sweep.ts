@@ -1,0 +1,202 @@
+// Calls about all keys: they ask, for every slot, one of its replicas, grouped so that each node gets few
+// requests. What a node could not answer is asked of the slots' other replicas, until the deadline.
+
+import { CacheError } from "../../base/errors.ts";
+import type { Slot } from "../../base/ids.ts";
+import { sleep } from "../../io/timers.ts";
+import { SCAN_KEYS_MAX } from "../../wire/limits.ts";
+import type { CallLimits, ClientDriver } from "../driver.ts";
+import { storyOf } from "../requests/call.ts";
+import { allSlots, planSlots, type SlotBatch, type SlotQuestion, SlotWalk } from "./slot-walk.ts";
+
+/** Between two rounds over what has failed: long enough for a link to be noticed as broken or made again. */
+const ROUND_PAUSE_MS = 20;
+/**
+ * How long the next link may take of those that are being opened: in one machine room each takes a few
+ * milliseconds.
+ */
+const OPENING_MS_MAX = 500;
+const FIRST_SLOT = 0 as Slot;
+/** How often it is looked whether there are links, or a ring. */
+const LOOK_MS = 2;
+
+/**
+ * Asks about all slots, the nodes in parallel, and repeats what failed elsewhere until the deadline. Holds
+ * the driver open meanwhile.
+ *
+ * @param ask Makes one call about one batch, as a part (`isPart`), and keeps its result.
+ * @throws the last error when the deadline has passed, or the first that no other node can cure
+ */
+export async function sweepSlots(
+  driver: ClientDriver,
+  limits: CallLimits,
+  ask: (batch: SlotBatch) => Promise<void>,
+): Promise<void> {
+  const release = driver.hold();
+  try {
+    await sweepInRounds(driver, limits, ask);
+  } finally {
+    release();
+  }
+}
+
+async function sweepInRounds(...[driver, limits, ask]: Parameters<typeof sweepSlots>): Promise<void> {
+  await firstRing(driver, limits);
+  const avoided = new Set<string>();
+  let left: readonly Slot[] = allSlots();
+  for (;;) {
+    await reachAny(driver, limits);
+    await allLinks(driver, limits);
+    const failed: Slot[] = [];
+    let problem: unknown;
+    const tries = planSlots(driver.core, left, avoided).map(async (batch) => {
+      try {
+        checkConnected(driver, batch);
+        await ask(batch);
+      } catch (error) {
+        if (!isCurableElsewhere(error)) throw error;
+        problem = error;
+        avoided.add(batch.address);
+        failed.push(...batch.slots);
+      }
+    });
+    await allSettledOrFirstError(tries);
+    if (failed.length === 0) return;
+    if (driver.nowMs() + ROUND_PAUSE_MS >= limits.deadlineMs) throw withAllAddresses(driver, problem);
+    await sleep(ROUND_PAUSE_MS);
+    limits.signal?.throwIfAborted();
+    left = failed.sort((a, b) => a - b);
+  }
+}
+
+/**
+ * Waits for all, so that nothing is left running behind a rejection, then throws the first error if there was
+ * one.
+ */
+async function allSettledOrFirstError(tries: readonly Promise<void>[]): Promise<void> {
+  for (const result of await Promise.allSettled(tries)) {
+    if (result.status === "rejected") throw result.reason;
+  }
+}
+
+/** Whether the other replicas of the slots may do better. */
+function isCurableElsewhere(error: unknown): boolean {
+  if (!(error instanceof CacheError)) return false;
+  return error.code === "ERR_UNREACHABLE" || error.details.elsewhere === true;
+}
+
+/** Each question was for one node. Where none can be reached, the error is about all of them. */
+function withAllAddresses({ core }: ClientDriver, error: unknown): unknown {
+  const isUnreachable = error instanceof CacheError && error.code === "ERR_UNREACHABLE";
+  if (!isUnreachable || core.connected.length > 0) return error;
+  const { failures } = core;
+  const details = { ...error.details, failures };
+  return new CacheError("ERR_UNREACHABLE", `No node could be reached (${storyOf(failures)})`, { details });
+}
+
+/** How `scanKeys` asks. */
+export interface ScanOptions {
+  readonly prefix: string;
+  /** For each page of keys. */
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+/**
+ * All keys, a page at a time, in no particular order. A key that is there throughout is yielded once.
+ */
+export async function* scanKeys(
+  driver: ClientDriver,
+  options: ScanOptions,
+): AsyncGenerator<readonly string[]> {
+  const firstMs = driver.nowMs() + options.timeoutMs;
+  await firstRing(driver, { deadlineMs: firstMs, signal: options.signal });
+  await allLinks(driver, { deadlineMs: firstMs, signal: options.signal });
+  let deadlineMs = driver.nowMs() + options.timeoutMs;
+  const walk = new SlotWalk(driver.core);
+  for (let question = walk.question; question !== undefined; question = walk.question) {
+    await reachAny(driver, { deadlineMs, signal: options.signal });
+    try {
+      checkConnected(driver, question);
+      const page = await scanPage(driver, question, { deadlineMs, options });
+      const keys = walk.unseen(page);
+      walk.answered(page);
+      if (keys.length > 0) yield keys;
+      // Whoever reads the keys may take their time.
+      deadlineMs = driver.nowMs() + options.timeoutMs;
+    } catch (error) {
+      const isOutOfTime = driver.nowMs() + ROUND_PAUSE_MS >= deadlineMs;
+      if (!isCurableElsewhere(error) || isOutOfTime) throw withAllAddresses(driver, error);
+      await sleep(ROUND_PAUSE_MS);
+      walk.failed();
+    }
+  }
+}
+
+/**
+ * While no node is connected, waits for one as long as other calls do (outage.ts): any node may answer this
+ * one.
+ */
+async function reachAny(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
+  if (driver.core.connected.length > 0) return;
+  const request = { kind: "count", target: "", slots: [FIRST_SLOT] } as const;
+  await driver.call(request, { deadlineMs, signal, isPart: true });
+}
+
+/**
+ * A cache of a node that has just been opened anew does not know yet who has which slots, and whoever has
+ * none of them would count none.
+ */
+async function firstRing(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
+  if (driver.core.view.ring !== undefined) return;
+  // Nothing may have made it dial yet.
+  driver.feed({ kind: "tick" });
+  const isWaiting = () => driver.core.view.ring === undefined && driver.nowMs() < deadlineMs;
+  while (isWaiting() && signal?.aborted !== true) await sleep(LOOK_MS);
+}
+
+/**
+ * Only the first replica of a slot lists it alone, and only a replica counts it: all nodes are asked. A
+ * client that has just been made is connected to whoever answered first, and one of a large cluster to some:
+ * that moment is waited for.
+ */
+async function allLinks(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
+  const { core } = driver;
+  const isMissing = core.reachAll(driver.nowMs());
+  if (isMissing) driver.feed({ kind: "tick" });
+  let sinceMs = isMissing ? driver.nowMs() : driver.toldMs;
+  let count = core.connected.length;
+  while (core.isOpening && driver.nowMs() < Math.min(deadlineMs, sinceMs + OPENING_MS_MAX)) {
+    await sleep(LOOK_MS);
+    if (signal?.aborted === true) return;
+    if (core.connected.length > count) sinceMs = driver.nowMs();
+    count = core.connected.length;
+  }
+}
+
+/**
+ * A question for one node would wait for it until the deadline, and others may be asked. @throws {CacheError}
+ * ERR_UNREACHABLE
+ */
+function checkConnected({ core }: ClientDriver, { address }: SlotBatch): void {
+  if (!core.isConnected(address)) throw new CacheError("ERR_UNREACHABLE", `${address} is not connected`);
+}
+
+async function scanPage(
+  driver: ClientDriver,
+  { address, slots, after, isAlone }: SlotQuestion,
+  { deadlineMs, options }: { readonly deadlineMs: number; readonly options: ScanOptions },
+): Promise<{ readonly keys: readonly string[]; readonly slotsDone: number; readonly after: string }> {
+  const reply = await driver.call(
+    { kind: "scan", target: address, slots, after, isAlone, prefix: options.prefix, limit: SCAN_KEYS_MAX },
+    { deadlineMs, signal: options.signal },
+  );
+  const isProgress =
+    reply.kind === "scanned" &&
+    reply.slotsDone <= slots.length &&
+    (reply.slotsDone > 0 || reply.after > after);
+  if (reply.kind !== "scanned" || !isProgress) {
+    throw new CacheError("ERR_PROTOCOL", `${address} does not get on with a scan`);
+  }
+  return reply;
+}

@@ -1,0 +1,202 @@
+// The connections of a client: dials nodes, hands on what they say, and tells when a connection comes up,
+// fails or ends.
+//
+// Invariant: nothing is told of a connection that was dropped.
+
+import { randomInt } from "node:crypto";
+import { CacheError } from "../../base/errors.ts";
+import type { Grants } from "../../base/grants.ts";
+import type { Message } from "../../core/messages/message.ts";
+import type { ClientReply } from "../../core/messages/replies.ts";
+import type { ClientRequest } from "../../core/messages/requests.ts";
+import { clientIdentity, type DialOptions, type Link, type LinkHandlers } from "../../io/link.ts";
+import type { SecretRing } from "../../io/proofs.ts";
+import { clearTimeout, queueMicrotask, setTimeout } from "../../io/timers.ts";
+import { resolveLinkLimits, VALUE_BYTES_MAX_DEFAULT } from "../../wire/limits.ts";
+import type { ResolvedClientOptions } from "../api/options.ts";
+import type { ClientInput } from "../client-machine.ts";
+import { CLIENT_TIMING } from "../requests/timing.ts";
+
+/** Opens links; tests put another in its place. */
+export type Dial = (options: DialOptions) => Promise<Link>;
+
+/** Who is told what becomes of the connections. */
+export interface ConnectionsPorts {
+  feed(input: Extract<ClientInput, { kind: "link" | "message" }>): void;
+  /** What one frame held. */
+  receive(address: string, replies: readonly ClientReply[]): void;
+}
+
+/** A connection, or the attempt at one. */
+interface Connection {
+  readonly abort: AbortController;
+  link: Link | undefined;
+  isDropped: boolean;
+}
+
+/** An attempt ends so long before the core gives it up. */
+const DIAL_MARGIN_MS = 50;
+/** How long links may take to close; they cut themselves after a second. */
+const CLOSE_MS_MAX = 1_500;
+const CLIENT_ID_MAX = 2 ** 48 - 1;
+
+/** See the top of the file. */
+export class Connections {
+  readonly clientId = randomInt(1, CLIENT_ID_MAX);
+  readonly #options: ResolvedClientOptions;
+  readonly #dial: Dial;
+  readonly #ports: ConnectionsPorts;
+  readonly #connections = new Map<string, Connection>();
+  /** Closed, but not gone yet. */
+  readonly #leaving = new Set<Link>();
+  #onGone: (() => void) | undefined;
+  /** What links are made for. */
+  #valueBytesMax = VALUE_BYTES_MAX_DEFAULT;
+  #grants: Grants | undefined;
+
+  constructor(options: ResolvedClientOptions, dial: Dial, ports: ConnectionsPorts) {
+    this.#options = options;
+    this.#dial = dial;
+    this.#ports = ports;
+  }
+
+  /** As the node told that was connected last; `undefined` for everything, and while none was. */
+  get grants(): Grants | undefined {
+    return this.#grants;
+  }
+
+  open(address: string): void {
+    const connection: Connection = { abort: new AbortController(), link: undefined, isDropped: false };
+    this.#connections.set(address, connection);
+    const { user, tls, isUnref, cluster } = this.#options;
+    let secret: SecretRing;
+    try {
+      secret = this.#options.secrets();
+    } catch (error) {
+      // An application's function may throw. It is asked again at the next attempt.
+      queueMicrotask(() => this.#failed(address, connection, error));
+      return;
+    }
+    const dialled = this.#dial({
+      address,
+      path: "client",
+      identity: clientIdentity({
+        clusterName: cluster,
+        genesisId: this.#genesisId(),
+        clientId: this.clientId,
+      }),
+      secret: secret.length === 0 ? undefined : secret,
+      user,
+      tls,
+      timeoutMs: CLIENT_TIMING.dialMsMax - DIAL_MARGIN_MS,
+      signal: connection.abort.signal,
+      limits: resolveLinkLimits(this.#valueBytesMax),
+      unref: isUnref,
+      onLink: (link) => this.#opened(address, connection, link),
+    });
+    dialled.catch((error: unknown) => this.#failed(address, connection, error));
+  }
+
+  /** Does nothing where no connection is up. */
+  send(address: string, message: ClientRequest): void {
+    this.#connections.get(address)?.link?.send(message);
+  }
+
+  /** @param isPolite Whether to send first what may be queued; see {@link Connections.gone} */
+  drop(address: string, isPolite: boolean): void {
+    const connection = this.#connections.get(address);
+    if (connection === undefined) return;
+    connection.isDropped = true;
+    this.#connections.delete(address);
+    const { link } = connection;
+    if (link === undefined) connection.abort.abort();
+    else if (!isPolite || link.bufferedBytes === 0) link.terminate("dropped");
+    else {
+      this.#leaving.add(link);
+      link.close();
+    }
+  }
+
+  /** Waits until those that were dropped politely have closed, and cuts them when they take too long. */
+  async gone(): Promise<void> {
+    if (this.#leaving.size === 0) return;
+    let timer: NodeJS.Timeout | undefined;
+    await new Promise<void>((resolve) => {
+      this.#onGone = resolve;
+      timer = setTimeout(resolve, CLOSE_MS_MAX);
+    });
+    clearTimeout(timer);
+    for (const link of this.#leaving) link.terminate("closed");
+  }
+
+  /** A cluster with larger values than usual: links made before that was known are made anew. */
+  adoptLimits(valueBytesMax: number): void {
+    if (valueBytesMax <= this.#valueBytesMax) return;
+    this.#valueBytesMax = valueBytesMax;
+    for (const { link } of [...this.#connections.values()])
+      link?.terminate("the cluster takes larger values");
+  }
+
+  /**
+   * While any node is connected, only others of the same cluster are. When all were gone, a cluster begun
+   * anew is fine.
+   */
+  #genesisId(): string {
+    for (const { link } of this.#connections.values()) {
+      if (link?.isOpen === true) return link.remote.genesisId;
+    }
+    return "";
+  }
+
+  #opened(address: string, connection: Connection, link: Link): LinkHandlers {
+    connection.link = link;
+    this.#grants = link.remote.access.grants;
+    if (connection.isDropped) link.terminate("dropped");
+    else this.#ports.feed({ kind: "link", address, isUp: true, capabilities: link.remote.capabilities });
+    return {
+      onMessages: (messages) => {
+        // The wire lets only replies pass in this direction.
+        if (!connection.isDropped) this.#ports.receive(address, messages as readonly ClientReply[]);
+      },
+      onClose: (reason) => {
+        this.#lost(address, connection, { reason });
+        this.#leaving.delete(link);
+        if (this.#leaving.size === 0) this.#onGone?.();
+      },
+      onOversized: (message, reason) => this.#oversized(address, message, reason),
+    };
+  }
+
+  #failed(address: string, connection: Connection, error: unknown): void {
+    const known = error instanceof CacheError ? error : undefined;
+    // The bare reason, where there is one: whoever shows it names the address as well.
+    const bare = known?.details.reason;
+    this.#lost(address, connection, {
+      reason: typeof bare === "string" ? bare : error instanceof Error ? error.message : String(error),
+      code: known?.code ?? "ERR_UNREACHABLE",
+    });
+  }
+
+  #lost(
+    address: string,
+    connection: Connection,
+    why: Pick<Extract<ClientInput, { kind: "link" }>, "reason" | "code">,
+  ): void {
+    if (connection.isDropped) return;
+    connection.isDropped = true;
+    if (this.#connections.get(address) === connection) this.#connections.delete(address);
+    this.#ports.feed({ kind: "link", address, isUp: false, ...why });
+  }
+
+  /** What was too large for a frame never left: a certain "no". */
+  #oversized(address: string, message: Message, reason: string): void {
+    if (!("id" in message) || typeof message.id !== "number") return;
+    const failure = { kind: "failed", id: message.id, applied: "no", elsewhere: false } as const;
+    const text = `The request is larger than a frame may be (${reason})`;
+    this.#ports.feed({
+      kind: "message",
+      address,
+      message: { ...failure, code: "ERR_TOO_LARGE", message: text },
+    });
+  }
+}

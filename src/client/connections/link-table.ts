@@ -1,0 +1,429 @@
+// The connections of a client: which addresses it keeps links to, heartbeats on them, and dialling again.
+//
+// Wanted are the members of the view. The seeds are wanted as well while no member is up: at the start, when
+// everything was down, and for good where members advertise addresses that this client cannot reach.
+//
+// Up to `standingLinksMax` members all links stand: they are opened at once, dialled again when they are
+// lost, and have heartbeats. In a larger cluster so many of them do. The others are opened when a call would
+// like to go there (it goes by another node meanwhile), and closed when none did for a minute; and a link on
+// which nothing is under way rests: a heartbeat now and then.
+//
+// Invariants:
+// 1. A link is in `up`, sorted by address, exactly while its phase is `up`.
+// 2. A link that is up, does not rest, and is silent for `silenceMsMax` is dropped: TCP takes seconds to
+// notice.
+// 3. Only standing links are dialled without a call that needs them.
+
+import { compareIds } from "../../base/ids.ts";
+import { interned } from "../../base/interned.ts";
+import type { Prng } from "../../base/prng.ts";
+import type { Now } from "../../core/machine.ts";
+import type { Pong } from "../../core/messages/replies.ts";
+import type { ClientEffect } from "../client-machine.ts";
+import type { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
+import type { ClientTiming } from "../requests/timing.ts";
+import { type LinkFailure, NodeLink } from "./node-link.ts";
+
+/** Told when a link begins or ceases to carry calls. */
+export interface LinkObserver {
+  linkUp(link: NodeLink, now: Now, out: ClientEffect[]): void;
+  linkDown(link: NodeLink, now: Now, out: ClientEffect[]): void;
+}
+
+/** Addresses named in an error. */
+const FAILURES_MAX = 16;
+/** The reason given for an address whose first dial has not ended. */
+export const NO_ANSWER_YET = "not answered yet";
+/** Seeds that are dialled at a time. */
+const SEEDS_MAX = 64;
+/**
+ * A first heartbeat that took longer is followed by a second one before the link carries calls. A program
+ * that starts is busy. For as long as it lets the answer lie it takes the node's clock for behind, and the
+ * node would refuse its writes as late. Half of what an attempt has at least.
+ */
+const FIRST_ANSWER_MS_MAX = 60;
+
+/** An address that no call can be sent to, and why. */
+export interface AwayAddress extends LinkFailure {
+  readonly address: string;
+}
+
+export class LinkTable {
+  readonly #seeds: readonly string[];
+  readonly #timing: ClientTiming;
+  readonly #prng: Prng;
+  readonly #observer: LinkObserver;
+  readonly #links = new Map<string, NodeLink>();
+  readonly #up: NodeLink[] = [];
+  #members: ReadonlySet<string> = new Set();
+  #standing: readonly string[] = [];
+  #deadlineMs = Number.NEGATIVE_INFINITY;
+  #usualLatencyMs = Number.POSITIVE_INFINITY;
+  #awaySinceMs = Number.POSITIVE_INFINITY;
+
+  constructor(seeds: readonly string[], timing: ClientTiming, prng: Prng, observer: LinkObserver) {
+    this.#seeds = seeds.slice(0, SEEDS_MAX).map(interned);
+    this.#timing = timing;
+    this.#prng = prng;
+    this.#observer = observer;
+  }
+
+  /** Links that carry calls, by address. */
+  get up(): readonly NodeLink[] {
+    return this.#up;
+  }
+
+  get(address: string): NodeLink | undefined {
+    return this.#links.get(address);
+  }
+
+  /** The link that a call would like to take. One that is not in use is opened for those that follow. */
+  reach(address: string, nowMs: number): NodeLink | undefined {
+    const link = this.#links.get(address);
+    if (link?.phase === "unused") this.#open(link, nowMs);
+    return link;
+  }
+
+  /** Opens the links to all members. Returns whether any was missing. */
+  reachAll(nowMs: number): boolean {
+    let isMissing = false;
+    for (const link of this.#links.values())
+      if (link.phase === "unused" && this.#open(link, nowMs)) isMissing = true;
+    return isMissing;
+  }
+
+  /** Whether some link has neither come up nor failed yet. */
+  get isOpening(): boolean {
+    for (const { phase, failure } of this.#links.values())
+      if (phase !== "up" && phase !== "unused" && failure === undefined) return true;
+    return false;
+  }
+
+  /** Every link, in the order of their creation. */
+  all(): Iterable<NodeLink> {
+    return this.#links.values();
+  }
+
+  /** When {@link tick} is next due; may be early. */
+  get deadlineMs(): number {
+    return this.#deadlineMs;
+  }
+
+  /**
+   * The median of the slow latencies of the links that are up, some heartbeats old; of two the larger one.
+   */
+  get usualLatencyMs(): number {
+    return this.#usualLatencyMs;
+  }
+
+  /** Since when no link is up; `Infinity` while one is, and before the first dial. */
+  get awaySinceMs(): number {
+    return this.#awaySinceMs;
+  }
+
+  /** When the latest of the dials under way began; minus infinity for none. */
+  get lastDialMs(): number {
+    let latestMs = Number.NEGATIVE_INFINITY;
+    for (const { phase, dialledMs } of this.#links.values())
+      if (phase === "dialling" || phase === "greeting") latestMs = Math.max(latestMs, dialledMs);
+    return latestMs;
+  }
+
+  /** Why the addresses that are not connected are not, as far as known; the first 16 of them. */
+  get failures(): readonly AwayAddress[] {
+    const failures = [];
+    for (const link of this.#links.values()) {
+      if (link.phase === "up" || (link.phase === "unused" && link.failure === undefined)) continue;
+      if (failures.length === FAILURES_MAX) break;
+      const { reason, code } = link.failure ?? { reason: NO_ANSWER_YET, code: "ERR_UNREACHABLE" };
+      failures.push({ address: link.address, reason, code });
+    }
+    return failures;
+  }
+
+  /** When the next address is to be dialled; `Infinity` while all are. */
+  get nextDialMs(): number {
+    let soonestMs = Number.POSITIVE_INFINITY;
+    for (const { phase, nextMs } of this.#links.values())
+      if (phase === "waiting") soonestMs = Math.min(soonestMs, nextMs);
+    return soonestMs;
+  }
+
+  /**
+   * Whether others are to be asked before a node that is slow. A third of the nodes at most: slowness of more
+   * is that of the load, or of this process.
+   */
+  isEjected(link: NodeLink, nowMs: number): boolean {
+    const { circuitBreaker } = link;
+    if (!circuitBreaker.isMarked(nowMs)) return false;
+    const isWorse = (other: CircuitBreaker): boolean =>
+      other.isMarked(nowMs) && other.isWorseThan(circuitBreaker);
+    const worse = this.#up.filter((other) => other !== link && isWorse(other.circuitBreaker)).length;
+    return (worse + 1) * 3 <= this.#up.length;
+  }
+
+  /** Replaces the members' addresses. Of many, the first of them have standing links. */
+  setMembers(addresses: readonly string[], now: Now, out: ClientEffect[]): void {
+    this.#members = new Set(addresses);
+    this.#standing = addresses.slice(0, this.#timing.standingLinksMax);
+    this.reconcile(now, out);
+  }
+
+  /** Dials what is due, sends heartbeats, gives up the silent. */
+  tick(now: Now, out: ClientEffect[]): void {
+    if (now.monoMs < this.#deadlineMs) return;
+    for (const link of [...this.#links.values()]) {
+      // What came before may have removed it.
+      if (this.#links.get(link.address) !== link) continue;
+      if (link.phase === "waiting") this.#maybeDial(link, now, out);
+      else if (link.phase === "up") this.#beat(link, now, out);
+      else if (link.phase !== "unused" && link.nextMs <= now.monoMs)
+        this.#giveUp(link, `no answer within ${this.#timing.dialMsMax} ms`, now, out);
+    }
+    const latencies = this.#up.map((link) => link.latency.ms).sort((a, b) => a - b);
+    this.#usualLatencyMs = latencies[latencies.length >> 1] ?? Number.POSITIVE_INFINITY;
+    this.reconcile(now, out);
+  }
+
+  /** A dial succeeded. The first heartbeat leaves at once; its answer makes the link carry calls. */
+  opened(address: string, capabilities: NodeLink["capabilities"], now: Now, out: ClientEffect[]): void {
+    const link = this.#links.get(address);
+    if (link?.phase !== "dialling") {
+      // Given up meanwhile: nobody is to think that it is in use.
+      out.push({ kind: "drop", address });
+      return;
+    }
+    link.phase = "greeting";
+    link.capabilities = capabilities;
+    this.#greet(link, now, out);
+  }
+
+  #greet(link: NodeLink, now: Now, out: ClientEffect[]): void {
+    link.nextMs = now.monoMs + this.#timing.silenceMsMax;
+    link.lastHeardMs = now.monoMs;
+    this.#ping(link, now, out);
+    this.#dueAt(link.nextMs);
+  }
+
+  /** A dial failed, or a connection ended. Does nothing for one that was given up already. */
+  closed(address: string, failure: LinkFailure, now: Now, out: ClientEffect[]): void {
+    const link = this.#links.get(address);
+    if (link !== undefined && isConnecting(link)) this.#lost(link, failure, now, out);
+  }
+
+  heard(link: NodeLink, now: Now): void {
+    link.lastHeardMs = now.monoMs;
+    link.isResponsive = true;
+  }
+
+  pong(link: NodeLink, message: Pong, now: Now, out: ClientEffect[]): void {
+    const isRough = !link.clock.isKnown && now.monoMs - message.sentMs > FIRST_ANSWER_MS_MAX;
+    link.clock.sample(message.monoMs, { sentMs: message.sentMs, receivedMs: now.monoMs });
+    if (link.phase !== "greeting") return;
+    if (isRough) {
+      this.#greet(link, now, out);
+      return;
+    }
+    link.phase = "up";
+    link.backoffMs = this.#timing.redialMsMin;
+    link.failure = undefined;
+    link.nextMs = now.monoMs + this.#timing.pingIntervalMs;
+    this.#dueAt(link.nextMs);
+    this.#up.push(link);
+    this.#up.sort((a, b) => compareIds(a.address, b.address));
+    this.reconcile(now, out);
+    if (link.phase === "up") this.#observer.linkUp(link, now, out);
+  }
+
+  /**
+   * Connects anew: the node tells then all that it tells its clients. Does nothing while calls are on the
+   * link.
+   */
+  renew(link: NodeLink, now: Now, out: ClientEffect[]): void {
+    if (link.phase !== "up" || !isFree(link)) return;
+    this.#hangUp(link, "waiting", out);
+    link.nextMs = now.monoMs;
+    this.#maybeDial(link, now, out);
+    this.reconcile(now, out);
+  }
+
+  /**
+   * A call needs a link and none is up: dials everything now, though no address more often than every
+   * `redialMsMin`.
+   */
+  dialSoon(now: Now, out: ClientEffect[]): void {
+    for (const link of this.#links.values()) {
+      if (link.phase !== "waiting") continue;
+      link.nextMs = Math.min(link.nextMs, Math.max(now.monoMs, link.failedMs + this.#timing.redialMsMin));
+      this.#maybeDial(link, now, out);
+    }
+  }
+
+  /**
+   * This process stood still for `ms`: what the links said meanwhile may lie unread, so their silence does
+   * not count.
+   */
+  forgive(ms: number, now: Now): void {
+    for (const link of this.#up) link.lastHeardMs = Math.min(now.monoMs, link.lastHeardMs + ms);
+  }
+
+  /** Drops everything for good. */
+  close(out: ClientEffect[]): void {
+    for (const link of this.#links.values()) {
+      if (isConnecting(link)) out.push({ kind: "drop", address: link.address });
+    }
+    this.#links.clear();
+    this.#up.length = 0;
+    this.#deadlineMs = Number.POSITIVE_INFINITY;
+  }
+
+  /** Brings the links in line with what is wanted. */
+  reconcile(now: Now, out: ClientEffect[]): void {
+    this.#awaySinceMs =
+      this.#up.length > 0 ? Number.POSITIVE_INFINITY : Math.min(this.#awaySinceMs, now.monoMs);
+    const isMemberUp = this.#up.some(({ address }) => this.#members.has(address));
+    const standing = new Set(isMemberUp ? this.#standing : [...this.#standing, ...this.#seeds]);
+    for (const address of [...standing, ...this.#members])
+      if (!this.#links.has(address))
+        this.#links.set(address, new NodeLink(address, this.#timing, now.monoMs));
+    for (const link of [...this.#links.values()]) {
+      link.isStanding = standing.has(link.address);
+      const isWanted = link.isStanding || this.#members.has(link.address);
+      // What is on one that is not comes to its end first.
+      if (!isWanted && isFree(link)) this.#remove(link, out);
+      else if (link.isStanding && link.phase === "unused") {
+        link.phase = "waiting";
+        this.#maybeDial(link, now, out);
+      }
+    }
+    this.#recomputeDeadline();
+  }
+
+  /** Does nothing while the pause after a failure lasts. Returns whether it did something. */
+  #open(link: NodeLink, nowMs: number): boolean {
+    if (link.nextMs > nowMs) return false;
+    link.phase = "waiting";
+    link.nextMs = nowMs;
+    link.usedMs = nowMs;
+    this.#dueAt(nowMs);
+    return true;
+  }
+
+  #maybeDial(link: NodeLink, now: Now, out: ClientEffect[]): void {
+    if (link.nextMs <= now.monoMs) {
+      link.phase = "dialling";
+      link.dialledMs = now.monoMs;
+      link.nextMs = now.monoMs + this.#timing.dialMsMax;
+      out.push({ kind: "dial", address: link.address });
+    }
+    this.#dueAt(link.nextMs);
+  }
+
+  #beat(link: NodeLink, now: Now, out: ClientEffect[]): void {
+    if (link.nextMs <= now.monoMs && this.#mayRest(link, now.monoMs)) {
+      const isIdle = now.monoMs - link.usedMs >= this.#timing.linkIdleMsMax;
+      link.isResting = true;
+      link.nextMs = this.#nextLookMs(now.monoMs);
+      if (isIdle && !link.isStanding) this.#hangUp(link, "unused", out);
+      return;
+    }
+    if (link.isResting) {
+      if (link.nextMs > now.monoMs) return;
+      link.isResting = false;
+      link.lastHeardMs = now.monoMs;
+    }
+    // The same sum as in the deadline: a difference may round to the other side of it, and the tick would do
+    // nothing for ever.
+    if (now.monoMs >= link.lastHeardMs + this.#timing.silenceMsMax) {
+      this.#giveUp(link, `no answer to heartbeats for ${this.#timing.silenceMsMax} ms`, now, out);
+    } else if (link.nextMs <= now.monoMs) {
+      link.nextMs = this.#nextLookMs(now.monoMs);
+      this.#ping(link, now, out);
+    }
+  }
+
+  #isLarge(): boolean {
+    return this.#members.size > this.#timing.standingLinksMax;
+  }
+
+  /** When to look after a link again. In a large cluster after all of them together: most need nothing. */
+  #nextLookMs(nowMs: number): number {
+    const { pingIntervalMs } = this.#timing;
+    if (!this.#isLarge()) return nowMs + pingIntervalMs;
+    return (Math.floor(nowMs / pingIntervalMs) + 1) * pingIntervalMs;
+  }
+
+  /** Whether nobody would miss a heartbeat. A node takes the right to load from whoever says nothing. */
+  #mayRest(link: NodeLink, nowMs: number): boolean {
+    const { linkIdleMsMax, restMsMax } = this.#timing;
+    if (!this.#isLarge() || !isFree(link) || !link.isResponsive) return false;
+    if (nowMs - link.lentMs < linkIdleMsMax) return false;
+    return link.lastHeardMs > link.pingedMs && nowMs < link.pingedMs + restMsMax;
+  }
+
+  /** Ends the connection of a link that is up, and on which nothing is under way. */
+  #hangUp(link: NodeLink, phase: "unused" | "waiting", out: ClientEffect[]): void {
+    out.push({ kind: "drop", address: link.address });
+    this.#up.splice(this.#up.indexOf(link), 1);
+    link.phase = phase;
+    link.disconnected();
+  }
+
+  #ping(link: NodeLink, now: Now, out: ClientEffect[]): void {
+    link.pingedMs = now.monoMs;
+    out.push({
+      kind: "send",
+      address: link.address,
+      message: { kind: "ping", sentMs: Math.floor(now.monoMs) },
+    });
+  }
+
+  #giveUp(link: NodeLink, reason: string, now: Now, out: ClientEffect[]): void {
+    out.push({ kind: "drop", address: link.address });
+    this.#lost(link, { code: "ERR_UNREACHABLE", reason }, now, out);
+  }
+
+  #lost(link: NodeLink, failure: LinkFailure, now: Now, out: ClientEffect[]): void {
+    const wasUp = link.phase === "up";
+    if (wasUp) this.#up.splice(this.#up.indexOf(link), 1);
+    link.phase = link.isStanding ? "waiting" : "unused";
+    link.failure = failure;
+    link.failedMs = now.monoMs;
+    link.isResponsive = true;
+    link.disconnected();
+    // Half to the whole of the current pause: clients that lost the same node do not come back in step.
+    link.nextMs = now.monoMs + link.backoffMs * (0.5 + this.#prng.float() / 2);
+    link.backoffMs = Math.min(this.#timing.redialMsMax, link.backoffMs * 2);
+    if (wasUp) this.#observer.linkDown(link, now, out);
+    this.reconcile(now, out);
+  }
+
+  #remove(link: NodeLink, out: ClientEffect[]): void {
+    if (link.phase === "up") this.#up.splice(this.#up.indexOf(link), 1);
+    if (isConnecting(link)) out.push({ kind: "drop", address: link.address });
+    this.#links.delete(link.address);
+  }
+
+  #dueAt(ms: number): void {
+    if (ms < this.#deadlineMs) this.#deadlineMs = ms;
+  }
+
+  #recomputeDeadline(): void {
+    this.#deadlineMs = Number.POSITIVE_INFINITY;
+    for (const link of this.#links.values()) {
+      if (link.phase === "unused") continue;
+      const isExpected = link.phase === "up" && !link.isResting;
+      const silentMs = isExpected ? link.lastHeardMs + this.#timing.silenceMsMax : Number.POSITIVE_INFINITY;
+      this.#dueAt(Math.min(link.nextMs, silentMs));
+    }
+  }
+}
+
+/** Whether there is a connection, or an attempt at one. */
+function isConnecting({ phase }: NodeLink): boolean {
+  return phase !== "unused" && phase !== "waiting";
+}
+
+function isFree({ bytesInFlight, queue }: NodeLink): boolean {
+  return bytesInFlight === 0 && queue.size === 0;
+}

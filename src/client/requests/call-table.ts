@@ -1,0 +1,252 @@
+// The calls of a client that are open: what callers ask for, and take back. Where a call goes is for its
+// journey (retry-policy.ts).
+
+import { Alarms } from "../../base/alarms.ts";
+import { CacheError } from "../../base/errors.ts";
+import { slotOfKey } from "../../base/hash.ts";
+import { IdTable } from "../../base/id-table.ts";
+import { NumberMap } from "../../base/number-map.ts";
+import type { Prng } from "../../base/prng.ts";
+import type { Now } from "../../core/machine.ts";
+import type { ReadScope } from "../../core/messages/values.ts";
+import type { CallRequest, ClientEffect, ClientInput } from "../client-machine.ts";
+import type { LinkTable } from "../connections/link-table.ts";
+import type { TopologyView } from "../connections/topology-view.ts";
+import { LoadShedding } from "../flow-control/load-shedding.ts";
+import { HEDGES, RETRIES, RetryBudget } from "../flow-control/retry-budget.ts";
+import { Attempts, type ReadTimes } from "./attempts.ts";
+import { type Attempt, Call, scopeOf } from "./call.ts";
+import { type DirectSet, DirectSets, type Trouble } from "./direct-sets.ts";
+import { ReadGroup } from "./read-group.ts";
+import { RetryPolicy } from "./retry-policy.ts";
+import type { Router } from "./router.ts";
+import type { ClientTiming } from "./timing.ts";
+
+/** What calls are made with. */
+export interface CallsParts {
+  readonly clientId: number;
+  readonly timing: ClientTiming;
+  readonly view: TopologyView;
+  readonly links: LinkTable;
+  readonly router: Router;
+  readonly prng: Prng;
+}
+
+/** See the top of the file. */
+export class Calls {
+  /** What becomes of each of them. */
+  readonly retryPolicy: RetryPolicy;
+  /** Which are refused as they are made. */
+  readonly queues: LoadShedding;
+  /** Sets that go to all replicas at once, and are no calls unless they meet trouble. */
+  readonly direct: DirectSets;
+  readonly #timing: ClientTiming;
+  readonly #view: TopologyView;
+  readonly #router: Router;
+  readonly #budget: RetryBudget;
+  readonly #hedges: RetryBudget;
+  readonly #open = new NumberMap<Call>();
+  readonly #alarms = new Alarms<Call | ReadGroup>();
+  readonly #attempts: Attempts;
+  #opSeq = 0;
+  #isClosed = false;
+
+  constructor({ clientId, timing, view, links, router, prng }: CallsParts, now: Now) {
+    const alarms = this.#alarms;
+    this.#timing = timing;
+    this.#view = view;
+    this.#router = router;
+    const budget = new RetryBudget(RETRIES, now.monoMs);
+    const hedges = new RetryBudget(HEDGES, now.monoMs);
+    const queues = new LoadShedding(links, this);
+    const makeCall = (callId: number, request: CallRequest, times: ReadTimes) =>
+      this.#make(callId, request, times);
+    const table = new IdTable<Attempt | ReadGroup | DirectSet>();
+    const sendToAll = (call: Call, at: Now, out: ClientEffect[]) => this.#sendToAll(call, at, out);
+    const attempts = new Attempts({ clientId, view, links, router, alarms, table, makeCall, sendToAll });
+    const direct = new DirectSets({
+      ...{ clientId, view, links, table, bytesMax: timing.directBytesMax },
+      roomOn: (link, at, out) => attempts.roomOn(link, at, out),
+      missed: (link, sentMs, at, out) => this.retryPolicy.missed(link, { sentMs, isItsFault: true }, at, out),
+      handOver: (set, trouble, at, out) => this.#goOn(set, trouble, at, out),
+    });
+    const over = (call: Call) => this.#open.delete(call.id);
+    this.#budget = budget;
+    this.#hedges = hedges;
+    this.#attempts = attempts;
+    this.queues = queues;
+    this.direct = direct;
+    const parts = { timing, links, router, prng, alarms, attempts, direct, queues, budget, hedges, over };
+    this.retryPolicy = new RetryPolicy(parts, now);
+  }
+
+  /** Calls under way. */
+  get pending(): number {
+    return this.#open.size + this.#attempts.grouped + this.direct.pending;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  deadline(): number {
+    return Math.min(this.#alarms.deadline(), this.direct.deadline());
+  }
+
+  start(input: Extract<ClientInput, { kind: "call" }>, now: Now, out: ClientEffect[]): void {
+    const { callId, deadlineMs } = input;
+    const refusal = this.#refusal();
+    const opSeq = ++this.#opSeq;
+    if (refusal === undefined && this.direct.send(input, opSeq, now, out)) {
+      this.#deposit(undefined);
+      return;
+    }
+    const call = new Call(callId, input.request, opSeq, { startMs: now.monoMs, deadlineMs });
+    call.isPatient = input.isPatient === true;
+    if (refusal !== undefined) {
+      const applied = call.isWrite ? ({ applied: "no" } as const) : {};
+      out.push({ kind: "settle", callId, result: new CacheError(...refusal, applied) });
+      return;
+    }
+    this.#open.set(callId, call);
+    this.#deposit(this.#scopeOf(call));
+    this.retryPolicy.begin(call, now, out);
+  }
+
+  #make(callId: number, request: CallRequest, times: ReadTimes): Call {
+    const call = new Call(callId, request, ++this.#opSeq, times);
+    this.#open.set(callId, call);
+    return call;
+  }
+
+  /** What has waited for room goes the way that it would have gone at once. */
+  #sendToAll(call: Call, now: Now, out: ClientEffect[]): boolean {
+    if (call.attemptCount > 0) return false;
+    const { id: callId, request, deadlineMs, isPatient } = call;
+    const input = { kind: "call", callId, request, deadlineMs, isPatient } as const;
+    // Later numbers than its own have been given since, and they have to rise from set to set.
+    if (!this.direct.send(input, this.#opSeq + 1, now, out)) return false;
+    this.#opSeq++;
+    this.retryPolicy.finish(call, now, out);
+    return true;
+  }
+
+  /** A coordinator does what the replicas did not take from this client. */
+  #goOn(set: DirectSet, trouble: Trouble, now: Now, out: ClientEffect[]): void {
+    const { callId, request, isPatient } = set.input;
+    const call = new Call(callId, request, set.opSeq, { startMs: set.sentMs, deadlineMs: set.deadlineMs });
+    call.isPatient = isPatient === true;
+    call.attemptCount = 1;
+    for (const [link, outcome] of set.story()) {
+      call.note(link.address, outcome, outcome === "refused" ? "no" : "maybe");
+      if (outcome === "no answer") call.tried(link);
+    }
+    this.#open.set(callId, call);
+    this.retryPolicy.goOn(call, trouble, now, out);
+  }
+
+  #refusal(): ["ERR_CLOSED" | "ERR_OVERLOADED", string] | undefined {
+    if (this.#isClosed) return ["ERR_CLOSED", "The cache is closed"];
+    if (this.pending < this.#timing.pendingMax) return undefined;
+    return ["ERR_OVERLOADED", `More than ${this.#timing.pendingMax} calls are under way in this client`];
+  }
+
+  /** Reads, those for one node together. What takes more thought is made a call of its own at once. */
+  startReads(input: Extract<ClientInput, { kind: "gets" }>, now: Now, out: ClientEffect[]): void {
+    const { keys, get, deadlineMs, isPatient = false } = input;
+    const read = scopeOf(get, this.#view.defaultRead);
+    const isOpen = now.monoMs < deadlineMs && !this.#isClosed;
+    const common = { get, read, isPatient, sentMs: now.monoMs, deadlineMs };
+    for (const [index, key] of keys.entries()) {
+      const callId = input.callId + index;
+      const link = isOpen ? this.#router.first(slotOfKey(key), read, now.monoMs) : undefined;
+      const hasRoom = link?.hasRoom(link.answerWeight(get)) === true;
+      if (link === undefined || !hasRoom || this.pending >= this.#timing.pendingMax) {
+        const request = { kind: "get", key, ...get } as const;
+        this.start({ kind: "call", callId, request, deadlineMs, isPatient }, now, out);
+        continue;
+      }
+      this.#attempts.sendRead(link, { key, callId }, common, out);
+      this.#deposit(read);
+    }
+    this.#attempts.endGroups();
+  }
+
+  cancel(callIds: readonly number[], now: Now, out: ClientEffect[]): void {
+    const grouped = new Set<number>();
+    const calls: Call[] = [];
+    for (const callId of callIds) {
+      const call = this.#open.get(callId);
+      if (call === undefined) grouped.add(callId);
+      else calls.push(call);
+    }
+    // First, or what is cancelled next would take the room that what is cancelled now leaves.
+    for (const call of calls) this.retryPolicy.unqueue(call);
+    for (const call of calls) this.retryPolicy.finish(call, now, out);
+    if (grouped.size === 0) return;
+    this.#attempts.cancelReads(grouped, now, out);
+    this.direct.cancel(grouped);
+  }
+
+  /** Alarms that are set stay: they ring early, and find that there is more time. */
+  extend(callIds: readonly number[], deadlineMs: number): void {
+    const open = new Set(callIds);
+    this.#attempts.ungroup(open);
+    this.direct.extend(open, deadlineMs);
+    for (const callId of open) {
+      const call = this.#open.get(callId);
+      if (call !== undefined) call.deadlineMs = deadlineMs;
+    }
+  }
+
+  close(now: Now, out: ClientEffect[]): void {
+    this.#isClosed = true;
+    for (const callId of this.direct.close(now, out)) {
+      const result = new CacheError("ERR_CLOSED", "The cache was closed", { applied: "maybe" });
+      out.push({ kind: "settle", callId, result });
+    }
+    this.#attempts.ungroup();
+    for (const call of this.#open.values()) {
+      call.isSettled = true;
+      this.#alarms.clear(call);
+      const applied = call.applied === undefined ? {} : { applied: call.applied };
+      const result = new CacheError("ERR_CLOSED", "The cache was closed", applied);
+      out.push({ kind: "settle", callId: call.id, result });
+    }
+    this.#open.clear();
+    this.#attempts.clear();
+  }
+
+  tick(now: Now, out: ClientEffect[]): void {
+    this.direct.tick(now, out);
+    for (let due = this.#alarms.takeDue(now.monoMs); due.length > 0; due = this.#alarms.takeDue(now.monoMs)) {
+      for (const item of due) {
+        if (item instanceof ReadGroup) this.#dissolve(item, now, out);
+        else if (!item.isSettled && item.alarmMs === Number.POSITIVE_INFINITY) {
+          // What came before may have settled it, or set its alarm anew.
+          this.retryPolicy.wake(item, now, out);
+        }
+      }
+    }
+  }
+
+  /** The time of a group's first read has come, and perhaps that of others. */
+  #dissolve(group: ReadGroup, now: Now, out: ClientEffect[]): void {
+    for (const id of group.openIds()) {
+      const { call } = this.#attempts.single(group, id);
+      if (call.alarmMs > now.monoMs) continue;
+      this.#alarms.clear(call);
+      this.retryPolicy.wake(call, now, out);
+    }
+  }
+
+  /** Which replicas the call may be answered by; `undefined` unless it is a read. */
+  #scopeOf({ request }: Call): ReadScope | undefined {
+    return request.kind === "get" ? scopeOf(request, this.#view.defaultRead) : undefined;
+  }
+
+  #deposit(read: ReadScope | undefined): void {
+    this.#budget.deposit();
+    if (read === "any") this.#hedges.deposit();
+  }
+}

@@ -1,0 +1,288 @@
+// The look at a value before it is packed: msgpackr would drop functions in silence, follow a cycle until the
+// stack ends, and turn a forgotten `await` into an empty object. Walks without recursion, and names the place
+// of what cannot be stored.
+
+import { types } from "node:util";
+import { CacheError } from "../../base/errors.ts";
+import { partsOfError } from "./errors.ts";
+import { kindOf, type ObjectKind } from "./kinds.ts";
+import { viewNumber } from "./views.ts";
+
+/** Objects within objects. Deeper is a mistake, or a list that wants to be an array. */
+export const VALUE_DEPTH_MAX = 128;
+/**
+ * Objects, arrays, maps and sets in one value, shared ones counted each time: a decoder builds one of each.
+ */
+export const VALUE_CONTAINERS_MAX = 1_000_000;
+
+/** Objects that would come back as something else, of whichever realm, and the reason. */
+const REFUSED: readonly (readonly [isOne: (value: object) => boolean, what: string])[] = [
+  [types.isPromise, "a promise (is an await missing?)"],
+  [types.isWeakMap, "a WeakMap"],
+  [types.isWeakSet, "a WeakSet"],
+  [types.isSharedArrayBuffer, "a SharedArrayBuffer"],
+  [types.isNumberObject, "a Number object (store the number itself)"],
+  [types.isStringObject, "a String object (store the text itself)"],
+  [types.isBooleanObject, "a Boolean object (store true or false itself)"],
+];
+
+/** Message and cause of an error must be fit to be stored; the rest may be left out. */
+const ERROR_PARTS_REQUIRED = 2;
+const ALL_REQUIRED = 2 ** 30;
+
+/** Parts of an object with their names; an array has no names. */
+type Parts = readonly [parts: readonly unknown[], names?: readonly string[]];
+
+/** One object on the way down, and how far its parts have been looked at. */
+class Frame {
+  readonly container: object;
+  readonly parts: readonly unknown[];
+  readonly names: readonly string[] | undefined;
+  /** Of an error, so many of its parts have to be there. */
+  readonly required: number;
+  /** How many objects came before it. */
+  readonly before: number;
+  next = 0;
+
+  constructor(container: object, [parts, names]: Parts, required: number, before: number) {
+    this.container = container;
+    this.parts = parts;
+    this.names = names;
+    this.required = required;
+    this.before = before;
+  }
+}
+
+/** What the packer has to know of a value that it needs help with. */
+export interface ValueNeeds {
+  /** Whether this property of an error is to be left out. */
+  isLeftOut(error: object, name: string): boolean;
+}
+
+/**
+ * Checks that a value can be stored and comes back as it was. Returns what the packer needs to know when the
+ * value holds something that it needs help with (a Map, an error, a negative zero, a text with a byte order
+ * mark, an object with `toJSON` or of another realm); otherwise `undefined`.
+ *
+ * An error is stored with its own properties. Libraries hang requests, sockets and the like on their errors:
+ * such properties are left out.
+ *
+ * @throws {CacheError} ERR_INVALID_ARGUMENT naming the place within the value; ERR_TOO_LARGE for too many
+ * parts
+ */
+export function checkValue(value: unknown): ValueNeeds | undefined {
+  const check = new ValueCheck();
+  check.run(value);
+  return check.needsHelp ? check : undefined;
+}
+
+class ValueCheck implements ValueNeeds {
+  needsHelp = false;
+  readonly #frames: Frame[] = [];
+  #containers = 0;
+  readonly #leftOut = new Map<object, Set<string>>();
+
+  isLeftOut(error: object, name: string): boolean {
+    return this.#leftOut.get(error)?.has(name) === true;
+  }
+
+  run(value: unknown): void {
+    this.#look(value);
+    for (let frame = this.#frames.at(-1); frame !== undefined; frame = this.#frames.at(-1)) {
+      if (frame.next === frame.parts.length) {
+        this.#frames.pop();
+        continue;
+      }
+      const part = frame.parts[frame.next++];
+      try {
+        this.#look(part);
+      } catch (error) {
+        if (!this.#leaveOut()) throw error;
+      }
+    }
+  }
+
+  #look(part: unknown): void {
+    const frames = this.#frames;
+    const subject = jsonOf(part);
+    const isNothing = subject === undefined && part !== undefined && frames.length === 0;
+    const problem = isNothing ? "an object whose toJSON returns undefined" : problemOf(subject);
+    if (problem !== undefined) throw invalid(frames, problem);
+    if (typeof subject !== "object" || subject === null) {
+      this.needsHelp ||= subject !== part || isAwkward(subject);
+      return;
+    }
+    const kind = kindOf(subject);
+    this.needsHelp ||= subject !== part || needsStandIn(subject, kind);
+    if (LEAVES.has(kind)) return;
+    if (frames.some(({ container }) => container === subject)) {
+      throw invalid(frames, "a reference back to an object that contains it");
+    }
+    if (frames.length === VALUE_DEPTH_MAX) throw invalid(frames, `nested more than ${VALUE_DEPTH_MAX} deep`);
+    if (++this.#containers > VALUE_CONTAINERS_MAX) throw tooMany();
+    const required = kind === "error" ? ERROR_PARTS_REQUIRED : ALL_REQUIRED;
+    frames.push(new Frame(subject, partsOf(subject, kind, frames), required, this.#containers));
+  }
+
+  /**
+   * Goes on behind a part that an error can do without, if what cannot be stored is in one. Returns whether
+   * it is.
+   */
+  #leaveOut(): boolean {
+    const index = this.#frames.findLastIndex(({ next, required }) => next > required);
+    const frame = this.#frames[index];
+    if (frame === undefined) return false;
+    this.#frames.length = index + 1;
+    this.#containers = frame.before;
+    const names = this.#leftOut.get(frame.container) ?? new Set();
+    this.#leftOut.set(frame.container, names.add(frame.names?.[frame.next - 1] ?? ""));
+    return true;
+  }
+}
+
+/**
+ * What `toJSON` makes of an object that has one; the value itself otherwise. Dates and byte arrays have their
+ * own encodings.
+ */
+export function jsonOf(value: unknown): unknown {
+  if (typeof value !== "object" || value === null) return value;
+  const { toJSON } = value as { toJSON?: unknown };
+  if (typeof toJSON !== "function" || value instanceof Date || types.isDate(value)) return value;
+  return ArrayBuffer.isView(value) ? value : toJSON.call(value);
+}
+
+/** Whether UTF-8 can carry the text. */
+export function isWellFormed(text: string): boolean {
+  // Node 20 has it; the compiler's library for ES2023 does not.
+  return (text as string & { isWellFormed(): boolean }).isWellFormed();
+}
+
+/**
+ * Whether it is a negative zero, which would lose its sign, or a text with a byte order mark, which might be
+ * dropped.
+ */
+export function isAwkward(value: unknown): boolean {
+  return typeof value === "string" ? value.charCodeAt(0) === 0xfeff : Object.is(value, -0);
+}
+
+/**
+ * Whether the packer by itself would make something else of the object. It goes by classes, and knows those
+ * of one realm.
+ */
+function needsStandIn(value: object, kind: ObjectKind): boolean {
+  switch (kind) {
+    case "object":
+    case "array":
+      return false;
+    case "date":
+      return !(value instanceof Date);
+    case "pattern":
+      return !(value instanceof RegExp);
+    case "set":
+      return !(value instanceof Set);
+    case "view":
+      return value.constructor !== Uint8Array && !Buffer.isBuffer(value);
+    default:
+      return true;
+  }
+}
+
+/** Objects without parts to look at. */
+const LEAVES: ReadonlySet<ObjectKind> = new Set(["date", "pattern", "buffer", "view"]);
+
+function partsOf(container: object, kind: ObjectKind, frames: readonly Frame[]): Parts {
+  switch (kind) {
+    case "array":
+      return [container as readonly unknown[]];
+    case "map": {
+      const entries = [...(container as ReadonlyMap<unknown, unknown>)];
+      return [entries.flat(), entries.flatMap(([key]) => [".<key>", `.get(${showKey(key)})`])];
+    }
+    case "set": {
+      const parts = [...(container as ReadonlySet<unknown>)];
+      return [parts, parts.map(() => ".<element>")];
+    }
+    case "error": {
+      const { message, cause, errors, fields } = partsOfError(container as Error);
+      const names = ["message", "cause", "errors", ...Object.keys(fields)];
+      return [[message, cause, errors, ...Object.values(fields)], names];
+    }
+    default:
+      return propertiesOf(container, frames);
+  }
+}
+
+function propertiesOf(container: object, frames: readonly Frame[]): Parts {
+  const names = Object.keys(container);
+  for (const name of names) {
+    if (name === "__proto__") throw invalid(frames, "an object with a property named __proto__");
+    if (!isWellFormed(name))
+      throw invalid(frames, "an object with a property name that is not valid Unicode");
+  }
+  return [names.map((name) => (container as Record<string, unknown>)[name]), names];
+}
+
+/** Why this one value cannot be stored; `undefined` when it can, its parts aside. */
+function problemOf(value: unknown): string | undefined {
+  switch (typeof value) {
+    case "function":
+      return "a function";
+    case "symbol":
+      return "a symbol";
+    case "string":
+      return isWellFormed(value)
+        ? undefined
+        : "a text with half a surrogate pair, which is not valid Unicode";
+    case "object":
+      return value === null ? undefined : objectProblem(value);
+    default:
+      return undefined;
+  }
+}
+
+function objectProblem(value: object): string | undefined {
+  // The usual cases first: they need no look at any class.
+  const prototype: unknown = Object.getPrototypeOf(value);
+  if (prototype === Object.prototype || prototype === Array.prototype || prototype === null) return undefined;
+  const name = Object.prototype.toString.call(value).slice(8, -1);
+  if (name === "Object" || name === "Date") return undefined;
+  if (ArrayBuffer.isView(value)) return viewNumber(value) === undefined ? `a ${name}` : undefined;
+  const refused = REFUSED.find(([isOne]) => isOne(value));
+  if (refused !== undefined) return refused[1];
+  // Built-in objects that keep what they hold where no encoder sees it, such as URLSearchParams, a Blob or an
+  // iterator.
+  const isEmpty =
+    Symbol.toStringTag in value && Object.keys(value).length === 0 && kindOf(value) === "object";
+  return isEmpty ? `a ${name}, which would come back empty` : undefined;
+}
+
+function invalid(frames: readonly Frame[], problem: string): CacheError {
+  const place = frames.map(placeIn).join("");
+  return new CacheError("ERR_INVALID_ARGUMENT", `Value cannot be stored: value${place} is ${problem}`, {
+    details: { argument: "value", path: place },
+    applied: "no",
+  });
+}
+
+/** The place of the part that was looked at last. */
+function placeIn({ names, next }: Frame): string {
+  const index = next - 1;
+  const name = names?.[index];
+  if (next === 0) return "";
+  if (names === undefined) return `[${index}]`;
+  if (name === undefined) return "";
+  if (name.startsWith(".")) return name;
+  return /^[A-Za-z_$][\w$]*$/.test(name) ? `.${name}` : `[${JSON.stringify(name.slice(0, 100))}]`;
+}
+
+function showKey(key: unknown): string {
+  if (typeof key === "string") return JSON.stringify(key.slice(0, 100));
+  return typeof key === "object" || typeof key === "function" ? "..." : String(key);
+}
+
+function tooMany(): CacheError {
+  return new CacheError("ERR_TOO_LARGE", `Value has more than ${VALUE_CONTAINERS_MAX} objects and arrays`, {
+    details: { argument: "value" },
+    applied: "no",
+  });
+}

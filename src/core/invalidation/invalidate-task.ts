@@ -1,0 +1,172 @@
+// Invalidates tags and prefixes in the whole cluster, at a cost that does not grow with the entries.
+//
+//   ask everybody how new what they hold is --> one version above all that --> tell everybody --> answered
+//
+// The version has to be above every write that was acknowledged before: a majority of each slot's replicas
+// has said how new what it holds is, and one of them has the write. It has to be known to a majority of each
+// slot's replicas as well, so that any of their quorums includes one that knows. Beyond that everybody who
+// can be reached is waited for, since the first replica of a slot answers alone. Whoever cannot be reached
+// hears of it before it answers alone again (invalidation-sync.ts).
+//
+// Clients ask for the two steps one at a time (`invalidateUpTo`). Otherwise an attempt at a slow node could
+// choose its version after the call has returned through another node, and end newer values.
+
+import type { MemberId, Slot } from "../../base/ids.ts";
+import { SLOT_COUNT } from "../../base/ids.ts";
+import { majorityOf } from "../cluster/cluster-view.ts";
+import type { Now } from "../machine.ts";
+import type { Invalidated } from "../messages/replicas.ts";
+import type { ClearReply, WriteReply } from "../messages/replies.ts";
+import type { InvalidateRequest, InvalidateUpToRequest } from "../messages/requests.ts";
+import { ASK_AGAIN_MS } from "../quorum/read-round.ts";
+import type { Registration, Task, TaskContext } from "../quorum/tasks.ts";
+import type { Ring } from "../ring/ring.ts";
+import type { InvalidationRules } from "../store/invalidations.ts";
+
+const NO_RULES: InvalidationRules = Object.freeze({ tags: [], prefixes: [], taggedVersion: 0 });
+
+/** Calls `done` exactly once: true when the steps that were asked for are done. */
+export class InvalidateTask implements Task {
+  registration: Registration | undefined;
+
+  readonly #context: TaskContext;
+  readonly #request: InvalidateRequest | InvalidateUpToRequest;
+  readonly #deadlineMs: number;
+  readonly #done: (isKnown: boolean, now: Now) => void;
+  #rules: InvalidationRules = NO_RULES;
+  #newest = 0;
+  /** Up to which entries are invalidated; 0 until it is chosen. */
+  #version = 0;
+  /** Who has answered the question under way, and who is still to answer it. */
+  readonly #answered = new Set<MemberId>();
+  readonly #waiting = new Set<MemberId>();
+  #sentMs = 0;
+
+  constructor(
+    context: TaskContext,
+    request: InvalidateRequest | InvalidateUpToRequest,
+    deadlineMs: number,
+    done: (isKnown: boolean, now: Now) => void,
+  ) {
+    this.#context = context;
+    this.#request = request;
+    this.#deadlineMs = deadlineMs;
+    this.#done = done;
+  }
+
+  start(now: Now): void {
+    if (this.#request.kind === "invalidateUpTo" && this.#request.version > 0)
+      this.#tell(this.#request.version, now);
+    else this.#ask(now);
+  }
+
+  /** The answer to the request, once the task has succeeded. */
+  reply(): ClearReply | WriteReply {
+    const { kind, id } = this.#request;
+    return kind === "invalidateAll"
+      ? { kind: "cleared", id }
+      : { kind: "written", id, outcome: this.#version };
+  }
+
+  /** Puts the question, or tells the rules, to every member of the ring that has not answered yet. */
+  #ask(now: Now): void {
+    const { view, outbox, store } = this.#context;
+    const id = this.#context.register(this);
+    this.#sentMs = now.monoMs;
+    this.#waiting.clear();
+    for (const { id: member } of view.ring?.members ?? []) {
+      if (this.#answered.has(member)) continue;
+      if (member === view.self) {
+        this.#answered.add(member);
+        store.invalidate(this.#rules);
+        this.#newest = Math.max(this.#newest, newestOf(store));
+      } else if (view.isUsable(member)) {
+        this.#waiting.add(member);
+        outbox.peer(member, { kind: "invalidate", id, ...this.#rules });
+      }
+    }
+    this.#progress(now);
+  }
+
+  invalidated(from: MemberId, { newest }: Invalidated, now: Now): void {
+    if (!this.#waiting.delete(from)) return;
+    this.#answered.add(from);
+    this.#newest = Math.max(this.#newest, newest);
+    this.#progress(now);
+  }
+
+  #progress(now: Now): void {
+    const { view, clock } = this.#context;
+    if (this.#waiting.size > 0 || view.ring === undefined || !hasMajorities(view.ring, this.#answered)) {
+      this.#context.wake(this, Math.min(now.monoMs + ASK_AGAIN_MS, this.#deadlineMs));
+      return;
+    }
+    if (this.#rules !== NO_RULES) {
+      this.#end(true, now);
+      return;
+    }
+    clock.observe(this.#newest, now.wallMs);
+    this.#version = clock.next(now.wallMs, this.#newest);
+    if (this.#request.kind === "invalidateUpTo") this.#end(true, now);
+    else this.#tell(this.#version, now);
+  }
+
+  #tell(version: number, now: Now): void {
+    this.#version = version;
+    const { tags, prefixes } = this.#request;
+    this.#rules = {
+      tags: tags.map((hash) => [hash, version]),
+      prefixes: prefixes.map((prefix) => [prefix, version]),
+      taggedVersion: 0,
+    };
+    this.#answered.clear();
+    this.#ask(now);
+  }
+
+  timer(now: Now): void {
+    const isSilent = now.monoMs - this.#sentMs >= this.#context.options.replicaTimeoutMs;
+    if (now.monoMs >= this.#deadlineMs) this.#end(false, now);
+    else if (this.#waiting.size === 0 || isSilent) this.#ask(now);
+    else this.#progress(now);
+  }
+
+  memberLost(member: MemberId, now: Now): void {
+    if (this.#waiting.delete(member)) this.#progress(now);
+  }
+
+  /**
+   * It has forgotten what it was told, and hears of it again with what it copies. Nobody waits for it twice.
+   */
+  memberRestarted(member: MemberId): void {
+    this.#answered.delete(member);
+  }
+
+  ringChanged(now: Now): void {
+    this.#ask(now);
+  }
+
+  #end(isKnown: boolean, now: Now): void {
+    this.#context.forget(this);
+    this.#done(isKnown, now);
+  }
+}
+
+/** Whether a majority of every slot's replicas is among the members. */
+function hasMajorities(ring: Ring, members: ReadonlySet<MemberId>): boolean {
+  if (ring.members.every(({ id }) => members.has(id))) return true;
+  let last: readonly MemberId[] | undefined;
+  for (let slot = 0; slot < SLOT_COUNT; slot++) {
+    const list = ring.preferenceList(slot as Slot);
+    if (list === last) continue;
+    last = list;
+    if (list.filter((member) => members.has(member)).length < majorityOf(list.length)) return false;
+  }
+  return true;
+}
+
+/** At or above the version of all that the store holds. */
+export function newestOf(store: TaskContext["store"]): number {
+  let newest = 0;
+  for (let slot = 0; slot < SLOT_COUNT; slot++) newest = Math.max(newest, store.newest(slot as Slot));
+  return newest;
+}

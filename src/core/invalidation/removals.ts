@@ -1,0 +1,87 @@
+// Removes many entries at once: what whole slots hold, or what has a tag or a prefix.
+
+import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
+import type { Now } from "../machine.ts";
+import type { ClearRequest, InvalidateRequest, InvalidateUpToRequest } from "../messages/requests.ts";
+import { isFromAhead } from "../quorum/deadlines.ts";
+import type { ReplyTo } from "../quorum/replies.ts";
+import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
+import type { TaskContext } from "../quorum/tasks.ts";
+import { ClearTask } from "./clear-task.ts";
+import { InvalidateTask, newestOf } from "./invalidate-task.ts";
+
+/** See the top of the file. */
+export class Removals {
+  readonly #requestContext: RequestContext;
+  readonly #context: TaskContext;
+
+  constructor(requestContext: RequestContext) {
+    this.#requestContext = requestContext;
+    this.#context = requestContext.context;
+  }
+
+  clear(request: ClearRequest, replyTo: ReplyTo, now: Now): void {
+    const tooFew = "Not enough replicas cleared the slots in time";
+    if (isFromAhead(request.begunAt, now)) {
+      const message = "The clear came after its caller stopped waiting for it";
+      this.#requestContext.replies.fail(replyTo, "ERR_TIMEOUT", message, { elsewhere: true });
+      return;
+    }
+    this.#run(replyTo, now, tooFew, (...plan) => new ClearTask(this.#context, request, ...plan));
+  }
+
+  invalidate(request: InvalidateRequest | InvalidateUpToRequest, replyTo: ReplyTo, now: Now): void {
+    const older = this.#requestContext.olderMembers("invalidate");
+    if (older !== undefined) {
+      this.#requestContext.replies.fail(replyTo, older.code, older.message, older);
+      return;
+    }
+    if (request.kind === "invalidateUpTo" && !this.#isCredible(request.version, now)) {
+      // The client falls back to an invalidation in one step.
+      const message = "The version of the invalidation is ahead of this node's clock";
+      this.#requestContext.replies.fail(replyTo, "ERR_UNSUPPORTED", message, { elsewhere: false });
+      return;
+    }
+    const tooFew = "Not enough nodes heard in time what is invalidated";
+    this.#run(replyTo, now, tooFew, (...plan) => new InvalidateTask(this.#context, request, ...plan));
+  }
+
+  /** A version from the future would end values that are not written yet. */
+  #isCredible(version: number, { wallMs }: Now): boolean {
+    const { options, store } = this.#context;
+    const limits = { wallMs, skewMsMax: options.clockSkewMsMax };
+    if (!isTooFarAhead(version, { ...limits, held: 0 })) return true;
+    return !isTooFarAhead(version, { ...limits, held: newestOf(store) });
+  }
+
+  /** `tooFew`: what the caller hears when the task ends without a majority. */
+  #run(
+    replyTo: ReplyTo,
+    now: Now,
+    tooFew: string,
+    taskFor: (deadlineMs: number, done: (isDone: boolean, at: Now) => void) => ClearTask | InvalidateTask,
+  ): void {
+    const { state, replies } = this.#requestContext;
+    const { view, options } = this.#context;
+    const obstacle =
+      state.writeObstacle(now) ??
+      (state.hasLease(now) ? undefined : OUT_OF_TOUCH) ??
+      (view.ring === undefined ? NOT_IN_RING : undefined);
+    if (obstacle !== undefined) {
+      replies.fail(replyTo, "ERR_NO_QUORUM", obstacle, { elsewhere: true });
+      return;
+    }
+    if (this.#requestContext.isOverloaded(replyTo)) return;
+    this.#requestContext.pending++;
+    const task = taskFor(now.monoMs + options.requestMsMax, (isDone, at) => {
+      this.#requestContext.pending--;
+      if (isDone && state.hasLease(at))
+        replies.send(
+          replyTo,
+          task instanceof InvalidateTask ? task.reply() : { kind: "cleared", id: replyTo.id },
+        );
+      else replies.fail(replyTo, "ERR_TIMEOUT", tooFew, { elsewhere: true, applied: "maybe" });
+    });
+    task.start(now);
+  }
+}

@@ -1,0 +1,105 @@
+// Lock waiters of released clients, which keep their queue in the lock's entry: each is told as soon as the
+// entry has its tag. Today's clients use `lock-queues.ts`.
+//
+// It only saves them from asking all the time. What a client is told is what this node holds, so it decides
+// nothing by that alone; and it looks by itself every so often, for the node may fail, or hear of it late.
+
+import { slotOfKey } from "../../base/hash.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { ClientHandle, Now } from "../machine.ts";
+import type { AwaitRequest } from "../messages/requests.ts";
+import type { Entry } from "../messages/values.ts";
+import { bareValue, hasMetadata, tagHashesOf } from "../metadata.ts";
+import type { Store } from "../store/store.ts";
+
+/** Clients' waits. Past it one more is answered at once. */
+const WAITS_MAX = 50_000;
+/** The longest wait. */
+const WAIT_MS_MAX = 10_000;
+
+interface Wait {
+  readonly client: ClientHandle;
+  readonly request: AwaitRequest;
+  readonly untilMs: number;
+}
+
+/** See the top of the file. */
+export class LegacyLockWaiters {
+  readonly #store: Store;
+  readonly #outbox: Outbox;
+  /** By key, in the order in which they came. */
+  readonly #waits = new Map<string, Wait[]>();
+  #count = 0;
+
+  constructor(store: Store, outbox: Outbox) {
+    this.#store = store;
+    this.#outbox = outbox;
+  }
+
+  wait(client: ClientHandle, request: AwaitRequest, now: Now): void {
+    const { key, tag, waitMs } = request;
+    const entry = this.#store.peek(slotOfKey(key), key);
+    if (entry?.value === undefined || isTagged(entry, tag) || this.#count >= WAITS_MAX) {
+      this.#answer(client, request, entry);
+      return;
+    }
+    const untilMs = now.monoMs + Math.min(waitMs, WAIT_MS_MAX);
+    const waits = this.#waits.get(key);
+    if (waits === undefined) this.#waits.set(key, [{ client, request, untilMs }]);
+    else waits.push({ client, request, untilMs });
+    this.#count++;
+  }
+
+  /** A version of the key was stored here. Costs nothing for keys that nobody waits for. */
+  stored(entry: Entry): void {
+    if (this.#count === 0 || !this.#waits.has(entry.key)) return;
+    const isOver = ({ request }: Wait) => entry.value === undefined || isTagged(entry, request.tag);
+    for (const { client, request } of this.#end(entry.key, isOver)) this.#answer(client, request, entry);
+  }
+
+  /** The client's connection has ended. */
+  closed(client: ClientHandle): void {
+    for (const key of [...this.#waits.keys()]) this.#end(key, (wait) => wait.client === client);
+  }
+
+  /** Ends the waits that are over. To be called every so often. */
+  tick({ monoMs }: Now): void {
+    for (const key of [...this.#waits.keys()])
+      for (const { client, request } of this.#end(key, ({ untilMs }) => untilMs <= monoMs))
+        this.#answer(client, request, undefined);
+  }
+
+  /** Returns those that are over. */
+  #end(key: string, isOver: (wait: Wait) => boolean): readonly Wait[] {
+    const waits = this.#waits.get(key) ?? [];
+    const over = waits.filter(isOver);
+    if (over.length === 0) return over;
+    this.#count -= over.length;
+    if (over.length === waits.length) this.#waits.delete(key);
+    else
+      this.#waits.set(
+        key,
+        waits.filter((wait) => !isOver(wait)),
+      );
+    return over;
+  }
+
+  #answer(client: ClientHandle, { id, tag }: AwaitRequest, entry: Entry | undefined): void {
+    const isTurn = entry !== undefined && isTagged(entry, tag);
+    const { format, value } = isTurn ? bareValue(entry) : NOTHING;
+    this.#outbox.reply(client, {
+      kind: "awaited",
+      id,
+      isTurn,
+      format,
+      value: value ?? NOTHING.value,
+      version: isTurn ? entry.version : 0,
+    });
+  }
+}
+
+const NOTHING = Object.freeze({ format: 0, value: new Uint8Array(0) } as const);
+
+function isTagged({ format, value }: Entry, tag: number): boolean {
+  return hasMetadata(format, value) && tagHashesOf(value).includes(tag);
+}

@@ -1,0 +1,107 @@
+// Wait queues for locks, in this node's memory: when a lock is free, only the first waiter is told.
+//
+// The queue only gives order and saves polling. A waiter takes the lock by compare-and-set, so a wrong or
+// lost queue never gives a lock two holders. Waiters are sorted by the arrival time that they state, so they
+// form the same queue at another node when this one fails.
+
+import { slotOfKey } from "../../base/hash.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { ClientHandle, Now } from "../machine.ts";
+import type { QueueReply } from "../messages/replies.ts";
+import type { QueueRequest } from "../messages/requests.ts";
+import type { Store } from "../store/store.ts";
+
+/** Past it a further waiter is answered at once, and polls. */
+const WAITERS_MAX = 50_000;
+const WAIT_MS_MAX = 10_000;
+/** A waiter that was answered keeps its place for so long, to take the lock or to ask again. */
+const GRACE_MS = 1_000;
+
+interface Waiter {
+  readonly client: ClientHandle;
+  readonly tag: number;
+  readonly arrivedAt: number;
+  /** The request to answer; `undefined` once it is answered. */
+  requestId: number | undefined;
+  /** The end of the request's wait, or of the grace period after it. */
+  untilMs: number;
+  /** It was told that the lock is free. */
+  isOffered: boolean;
+}
+
+export class LockQueues {
+  readonly #store: Pick<Store, "peek">;
+  readonly #outbox: Outbox;
+  /** By key; never empty. A client has one waiter for a lock, and queues its other callers itself. */
+  readonly #queues = new Map<string, Waiter[]>();
+  #count = 0;
+
+  constructor(store: Pick<Store, "peek">, outbox: Outbox) {
+    this.#store = store;
+    this.#outbox = outbox;
+  }
+
+  request(client: ClientHandle, { id, key, tag, arrivedAt, waitMs }: QueueRequest, now: Now): void {
+    this.#remove(key, (waiter) => waiter.client === client && waiter.tag === tag);
+    if (waitMs === 0 || this.#count >= WAITERS_MAX) {
+      this.#outbox.reply(client, { kind: "queued", id, status: "behind" });
+    } else {
+      const untilMs = now.monoMs + Math.min(waitMs, WAIT_MS_MAX);
+      const queue = this.#queues.get(key) ?? [];
+      const index = queue.findLastIndex((waiter) => waiter.arrivedAt <= arrivedAt) + 1;
+      queue.splice(index, 0, { client, tag, arrivedAt, requestId: id, untilMs, isOffered: false });
+      this.#queues.set(key, queue);
+      this.#count++;
+    }
+    this.#maybeOffer(key, now);
+  }
+
+  /** A version of the key was stored here. Costs nothing while no lock is waited for. */
+  stored(key: string, now: Now): void {
+    if (this.#count === 0 || !this.#queues.has(key)) return;
+    // A waiter that lost the race for the lock asks again, and gets its place back.
+    this.#remove(key, ({ isOffered }) => isOffered);
+    this.#maybeOffer(key, now);
+  }
+
+  /** The client's connection has ended. The next tick tells its successors. */
+  closed(client: ClientHandle): void {
+    for (const key of this.#queues.keys()) this.#remove(key, (waiter) => waiter.client === client);
+  }
+
+  tick(now: Now): void {
+    for (const key of this.#queues.keys()) {
+      this.#remove(key, ({ requestId, untilMs }) => requestId === undefined && untilMs <= now.monoMs);
+      this.#maybeOffer(key, now);
+      for (const [index, waiter] of (this.#queues.get(key) ?? []).entries()) {
+        if (waiter.untilMs > now.monoMs) continue;
+        this.#answer(waiter, index === 0 ? "first" : "behind");
+        waiter.untilMs = now.monoMs + GRACE_MS;
+      }
+    }
+  }
+
+  #maybeOffer(key: string, now: Now): void {
+    const first = this.#queues.get(key)?.[0];
+    if (first?.requestId === undefined || this.#store.peek(slotOfKey(key), key)?.value !== undefined) return;
+    this.#answer(first, "free");
+    first.isOffered = true;
+    first.untilMs = now.monoMs + GRACE_MS;
+  }
+
+  #remove(key: string, isGone: (waiter: Waiter) => boolean): void {
+    const queue = this.#queues.get(key);
+    if (queue === undefined || !queue.some(isGone)) return;
+    for (const waiter of queue.filter(isGone)) this.#answer(waiter, "behind");
+    const rest = queue.filter((waiter) => !isGone(waiter));
+    this.#count -= queue.length - rest.length;
+    if (rest.length === 0) this.#queues.delete(key);
+    else this.#queues.set(key, rest);
+  }
+
+  #answer(waiter: Waiter, status: QueueReply["status"]): void {
+    if (waiter.requestId === undefined) return;
+    this.#outbox.reply(waiter.client, { kind: "queued", id: waiter.requestId, status });
+    waiter.requestId = undefined;
+  }
+}

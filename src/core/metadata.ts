@@ -1,0 +1,265 @@
+// Terms: what a value may carry in front of its own bytes, for those who cache with it: tags, for how long it
+// is served past its end, and what it took to load.
+//
+// They are part of the value, so stores, hints, copies and nodes of the first build hold them like any bytes.
+// To a msgpack decoder the whole is an extension of a type that no caller's value ever has. Nodes read what
+// they need at fixed places, and hand out the bare value to clients that know nothing of terms.
+//
+//   bytes 0 to 5    0xc9 (ext 32), the length from byte 6 on, 0x54
+//   6               layout: 1
+//   7               format of the value; 128 more where it stands for "there is none", and 64 more where it
+//                   only marks that the key is being loaded, 32 more for what is never evicted, and 16 more
+//                   where a caller pinned it
+//   8 to 13         staleMs
+//   14 to 17        loadMs
+//   18              number of tags
+//   19 and 20       length of the head, from byte 0 on
+//   21 to 28        of a loaded value: the version that was there when its load began, or 0
+//   29 on           a hash of 4 bytes for each tag; then each tag: its length, its UTF-8; then the value
+//
+// An entry's `expiresAt` is when it may not be served at all any more. It is fresh until `staleMs` before
+// that.
+
+import { type Entry, VALUE_FORMAT, type ValueFormat } from "./messages/values.ts";
+
+const EXTENSION_32 = 0xc9;
+const TYPE = 0x54;
+const LAYOUT = 1;
+const SINCE_AT = 21;
+const HASHES_AT = 29;
+/** Tags of one value: the head stays below what a segment of the store holds. */
+export const TAGS_MAX = 64;
+/** So many bytes at the beginning of a value tell everything about it but the texts of its tags. */
+export const METADATA_BYTES_MAX = HASHES_AT + 4 * TAGS_MAX;
+/** Bytes of a tag in UTF-8. */
+export const TAG_BYTES_MAX = 255;
+
+/** The value remembers that there is none: only whoever could load it is told. */
+const NOTHING = 128;
+/** There is none yet: somebody loads it. */
+const LOADING = 64;
+/** It stays when there is need of room: somebody relies on it, and it is small. */
+const BOUND = 32;
+/** A caller pinned it: it is bound, and is admitted only while there is room for pinned entries. */
+const PINNED = 16;
+
+/** A value as it is stored. */
+interface Encoded {
+  readonly format: ValueFormat;
+  readonly value: Uint8Array;
+}
+
+/** What is said about a value. */
+export interface Metadata {
+  /** How long the value may still be served after it was fresh, in ms; 0 for not at all. */
+  readonly staleMs: number;
+  /** How long it took to load, in ms; 0 for unknown. */
+  readonly loadMs: number;
+  /** At most {@link TAGS_MAX}: the hash by which nodes know the tag, and its UTF-8. */
+  readonly tags: readonly { readonly hash: number; readonly text: Uint8Array }[];
+  /**
+   * Of a loaded value: the version that it was to replace. It tells of the time when its load began, and so
+   * is over when anything later is invalidated. @default 0
+   */
+  readonly since?: number;
+  /** Whether the value stands for "there is none, do not look again". @default false */
+  readonly isNothing?: boolean;
+  /** Whether the value is never evicted. @default false */
+  readonly isBound?: boolean;
+  /** Whether a caller pinned the value. Implies `isBound`. @default false */
+  readonly isPinned?: boolean;
+}
+
+/** The bytes of a value as its terms go before it. */
+export function withMetadata(value: Uint8Array, format: ValueFormat, terms: Metadata): Uint8Array {
+  const { staleMs, loadMs, tags, since = 0, isNothing = false, isBound = false, isPinned = false } = terms;
+  const headBytes = tags.reduce((sum, { text }) => sum + 5 + text.length, HASHES_AT);
+  const bytes = new Uint8Array(headBytes + value.length);
+  const view = new DataView(bytes.buffer);
+  bytes[0] = EXTENSION_32;
+  view.setUint32(1, bytes.length - 6);
+  bytes[5] = TYPE;
+  bytes[6] = LAYOUT;
+  bytes[7] = format | (isNothing ? NOTHING : 0) | (isBound ? BOUND : 0) | (isPinned ? BOUND | PINNED : 0);
+  view.setUint16(8, Math.floor(staleMs / 2 ** 32));
+  view.setUint32(10, staleMs % 2 ** 32);
+  view.setUint32(14, Math.min(loadMs, 2 ** 32 - 1));
+  bytes[18] = tags.length;
+  view.setUint16(19, headBytes);
+  view.setFloat64(SINCE_AT, since);
+  let at = HASHES_AT + 4 * tags.length;
+  for (const [index, { hash, text }] of tags.entries()) {
+    view.setUint32(HASHES_AT + 4 * index, hash);
+    bytes[at] = text.length;
+    bytes.set(text, at + 1);
+    at += 1 + text.length;
+  }
+  bytes.set(value, headBytes);
+  return bytes;
+}
+
+/**
+ * What is held under a key while it is loaded, where nothing else is. To readers there is no value. But
+ * whatever is done to the key replaces it, a delete as well, and so shows that the load is out of date.
+ *
+ * @param name Tells it from other marks.
+ */
+export function loadPlaceholder(name: number): Uint8Array {
+  const bytes = new Uint8Array(8);
+  new DataView(bytes.buffer).setFloat64(0, name);
+  const mark = withMetadata(bytes, VALUE_FORMAT.bytes, { staleMs: 0, loadMs: 0, tags: [], isNothing: true });
+  mark[7]! |= LOADING;
+  return mark;
+}
+
+/** Whether the entry only marks that the key is being loaded. */
+export function isLoadPlaceholder({ format, value }: Pick<Entry, "format" | "value">): boolean {
+  return hasMetadata(format, value) && (value[7]! & LOADING) !== 0;
+}
+
+/** Whether the entry is never evicted. */
+export function isBound({ format, value }: Pick<Entry, "format" | "value">): boolean {
+  return hasMetadata(format, value) && (value[7]! & BOUND) !== 0;
+}
+
+/** Whether a caller pinned the entry. Locks are bound, but not pinned. */
+export function isPinned({ format, value }: Pick<Entry, "format" | "value">): boolean {
+  return hasMetadata(format, value) && (value[7]! & PINNED) !== 0;
+}
+
+/** Whether the packed value may be bound: a cheap test that is never wrong when it says no. */
+export function mayBeBound(view: DataView, valueAt: number, valueBytes: number): boolean {
+  return (
+    valueBytes >= HASHES_AT &&
+    view.getUint8(valueAt) === EXTENSION_32 &&
+    (view.getUint8(valueAt + 7) & BOUND) !== 0
+  );
+}
+
+/** The same value, pinned. */
+export function asPinned({ format, value }: Encoded): Encoded {
+  const bytes = hasMetadata(format, value)
+    ? Uint8Array.from(value)
+    : withMetadata(value, format, { staleMs: 0, loadMs: 0, tags: [] });
+  bytes[7]! |= BOUND | PINNED;
+  return { format: VALUE_FORMAT.msgpack, value: bytes };
+}
+
+/** Whether terms go before the value. */
+export function hasMetadata(format: ValueFormat, value: Uint8Array | undefined): value is Uint8Array {
+  return (
+    format === VALUE_FORMAT.msgpack &&
+    value?.[0] === EXTENSION_32 &&
+    value[5] === TYPE &&
+    value[6] === LAYOUT &&
+    value.length >= HASHES_AT
+  );
+}
+
+/** Whether the entry only remembers that there is no value. */
+export function standsForNothing({ format, value }: Pick<Entry, "format" | "value">): boolean {
+  return hasMetadata(format, value) && (value[7]! & NOTHING) !== 0;
+}
+
+/** For how long a value with terms may be served past the time that it is fresh. */
+export function staleMsOf(value: Uint8Array): number {
+  return uint16(value, 8) * 2 ** 32 + uint32(value, 10);
+}
+
+/** What a value with terms took to load. */
+export function loadMsOf(value: Uint8Array): number {
+  return uint32(value, 14);
+}
+
+/** The version of the time that the entry tells of: its own, or that when its load began. */
+export function madeAt({ format, value, version }: Pick<Entry, "format" | "value" | "version">): number {
+  const since = hasMetadata(format, value) ? sinceOf(value) : 0;
+  return since > 0 ? since : version;
+}
+
+/** Whether the value was loaded to replace a certain version. */
+export function isLoaded({ format, value }: Pick<Entry, "format" | "value">): boolean {
+  return hasMetadata(format, value) && sinceOf(value) > 0;
+}
+
+function sinceOf(value: Uint8Array): number {
+  if (uint32(value, SINCE_AT) === 0) return 0;
+  return new DataView(value.buffer, value.byteOffset).getFloat64(SINCE_AT);
+}
+
+/** The hashes of the tags of a value with terms. */
+export function tagHashesOf(value: Uint8Array): readonly number[] {
+  return Array.from({ length: value[18]! }, (_, index) => uint32(value, HASHES_AT + 4 * index));
+}
+
+/** The tags of a value with terms, as UTF-8. */
+export function tagsOf(value: Uint8Array): readonly Uint8Array[] {
+  const texts: Uint8Array[] = [];
+  let at = HASHES_AT + 4 * value[18]!;
+  for (let left = value[18]!; left > 0; left--) {
+    const end = at + 1 + value[at]!;
+    texts.push(value.subarray(at + 1, end));
+    at = end;
+  }
+  return texts;
+}
+
+/** The value itself: what its terms, if it has any, go before. Shares its memory. */
+export function bareValue<E extends Pick<Entry, "format" | "value">>(entry: E): E {
+  const { format, value } = entry;
+  if (!hasMetadata(format, value)) return entry;
+  return { ...entry, format: (value[7]! & 3) as ValueFormat, value: value.subarray(uint16(value, 19)) };
+}
+
+/**
+ * What is left of it where terms are not known: a plain value for as long as it is fresh. `undefined` for
+ * what must not be kept without them: tagged values, and "there is none".
+ */
+export function withoutMetadata<Kept extends Pick<Entry, "format"> & { value: Uint8Array; ttlMs: number }>(
+  kept: Kept,
+): Kept | undefined {
+  const { format, value, ttlMs } = kept;
+  if (!hasMetadata(format, value)) return kept;
+  if (tagHashesOf(value).length > 0 || standsForNothing(kept)) return undefined;
+  return { ...bareValue(kept), ttlMs: ttlMs === 0 ? 0 : ttlMs - staleMsOf(value) };
+}
+
+/**
+ * The entry as a node holds it that does not know terms. Such a node is no member while anything is
+ * invalidated; where "there is none" is remembered it has a deletion.
+ */
+export function asHeldWithoutMetadata(entry: Entry): Entry {
+  if (!hasMetadata(entry.format, entry.value)) return entry;
+  if (standsForNothing(entry))
+    return { ...entry, format: VALUE_FORMAT.msgpack, value: undefined, expiresAt: 0 };
+  return { ...bareValue(entry), expiresAt: freshUntil(entry) };
+}
+
+/** Another value under the terms of the one before, if that had any. */
+export function withMetadataOf(before: Pick<Entry, "format" | "value">, next: Encoded): Encoded {
+  if (!hasMetadata(before.format, before.value)) return next;
+  const headBytes = uint16(before.value, 19);
+  const value = new Uint8Array(headBytes + next.value.length);
+  value.set(before.value.subarray(0, headBytes));
+  value.set(next.value, headBytes);
+  value[7] = next.format | (before.value[7]! & (BOUND | PINNED));
+  new DataView(value.buffer).setUint32(1, value.length - 6);
+  return { format: VALUE_FORMAT.msgpack, value };
+}
+
+/** The instant from which the entry is not fresh any more, cluster wall time; 0 for never. */
+export function freshUntil({
+  expiresAt,
+  format,
+  value,
+}: Pick<Entry, "expiresAt" | "format" | "value">): number {
+  return expiresAt !== 0 && hasMetadata(format, value) ? expiresAt - staleMsOf(value) : expiresAt;
+}
+
+function uint16(bytes: Uint8Array, at: number): number {
+  return bytes[at]! * 256 + bytes[at + 1]!;
+}
+
+function uint32(bytes: Uint8Array, at: number): number {
+  return uint16(bytes, at) * 65_536 + uint16(bytes, at + 2);
+}

@@ -1,0 +1,285 @@
+// The clients' side of a node: who is connected, what they ask, what is refused under overload, and the
+// topology that they route by.
+//
+// Each request is handed to the coordinator with the address that its answer goes to. Whoever connects is
+// sent the topology at once, and what changes in it afterwards.
+
+import type { MemberId } from "../../base/ids.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { Coordinator } from "../coordinator/coordinator.ts";
+import type { UseReports } from "../eviction/use-reports.ts";
+import type { LoadLeases } from "../loading/load-leases.ts";
+import type { LegacyLockWaiters } from "../locks/legacy-lock-waiters.ts";
+import type { LockQueues } from "../locks/lock-queues.ts";
+import type { ClientHandle, Input, Now } from "../machine.ts";
+import { isInRing } from "../messages/members.ts";
+import type { FollowReply, Topology } from "../messages/replies.ts";
+import type { ClientRequest, FollowRequest } from "../messages/requests.ts";
+import { isLoaded } from "../metadata.ts";
+import type { NodeCoreOptions } from "../options.ts";
+import type { ChangeLog } from "../store/change-log.ts";
+import { updateOf } from "../topology-updates.ts";
+import { Admission } from "./admission.ts";
+import type { Cluster } from "./cluster.ts";
+import type { RingLifecycle } from "./ring-lifecycle.ts";
+
+/** Requests named in one refusal. */
+const REFUSED_IDS_MAX = 4_096;
+/** Copies give way to callers for so long after the last of their requests. */
+const SERVING_MS = 50;
+
+/** What requests are handed to. */
+export interface ClientsParts {
+  readonly options: NodeCoreOptions;
+  readonly cluster: Cluster;
+  readonly coordinator: Coordinator;
+  readonly ringLifecycle: RingLifecycle;
+  readonly outbox: Outbox;
+  readonly loads: LoadLeases;
+  readonly turns: LegacyLockWaiters;
+  readonly lockQueues: LockQueues;
+  readonly uses: UseReports;
+  readonly changes: ChangeLog | undefined;
+}
+
+const ALWAYS_TAKEN: ReadonlySet<ClientRequest["kind"]> = new Set([
+  ...(["command", "place", "snapshot"] as const),
+  ...(["follow", "release", "confirm", "use"] as const),
+]);
+
+/**
+ * What is never refused for overload, beside heartbeats: operators' commands, and what makes less to do.
+ * Others wait for a right to load until it is given back, and a loaded value that is not kept is loaded
+ * again.
+ */
+function isAlwaysTaken(request: ClientRequest): boolean {
+  return (
+    ALWAYS_TAKEN.has(request.kind) ||
+    (request.kind === "write" && request.change.type === "put" && isLoaded(request.change))
+  );
+}
+
+/** See the top of the file. */
+export class Clients {
+  readonly #parts: ClientsParts;
+  readonly #admission = new Admission();
+  /** What every client that is connected knows; `undefined` before the first. */
+  #told: Topology | undefined;
+  #isTopologyStale = false;
+  /** As told in the last event. */
+  #isOverloaded = false;
+  #servedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: ClientsParts) {
+    this.#parts = parts;
+  }
+
+  /** Whether frames had to wait lately: what nobody waits for should give way. */
+  isBusy(now: Now): boolean {
+    return this.#admission.isBusy(now.monoMs);
+  }
+
+  /** Whether a caller asked something of late, here or through another node. */
+  isServing(now: Now): boolean {
+    return now.monoMs - this.#servedMs < SERVING_MS;
+  }
+
+  noteServed(now: Now): void {
+    this.#servedMs = now.monoMs;
+  }
+
+  /** After a stall of this process, what waited did so because of it. */
+  stalled(): void {
+    this.#admission.stalled();
+  }
+
+  opened(client: ClientHandle): void {
+    this.#told ??= this.#topology();
+    this.#parts.outbox.reply(client, this.#told);
+  }
+
+  closed(client: ClientHandle, now: Now): void {
+    this.#parts.loads.closed(client, now);
+    this.#parts.turns.closed(client);
+    this.#parts.lockQueues.closed(client);
+    this.#parts.coordinator.direct.closed(client, now);
+  }
+
+  request(client: ClientHandle, request: ClientRequest, now: Now, realNow: Now): void {
+    const { coordinator, loads, outbox } = this.#parts;
+    loads.heard(client, now);
+    if (request.kind === "ping") {
+      const { monoMs, wallMs } = realNow;
+      outbox.reply(client, { kind: "pong", sentMs: request.sentMs, monoMs, wallMs });
+      return;
+    }
+    const replyTo = { type: "client", client, id: request.id } as const;
+    this.noteServed(now);
+    switch (request.kind) {
+      case "get":
+        coordinator.reads.get(request, replyTo, now);
+        return;
+      case "write":
+        coordinator.write(request, replyTo, false, now);
+        return;
+      case "replicate":
+        coordinator.direct.take(client, request, now);
+        return;
+      case "confirm":
+        coordinator.direct.confirm(client, request, now);
+        outbox.reply(client, { kind: "cleared", id: request.id });
+        return;
+      case "use":
+        this.#parts.uses.usedNear(request.keys);
+        outbox.reply(client, { kind: "cleared", id: request.id });
+        return;
+      case "scan":
+        coordinator.reads.scan(request, replyTo, now);
+        return;
+      case "count":
+        coordinator.reads.count(request, replyTo);
+        return;
+      case "clear":
+        coordinator.removals.clear(request, replyTo, now);
+        return;
+      case "invalidateAll":
+      case "invalidateUpTo":
+        coordinator.removals.invalidate(request, replyTo, now);
+        return;
+      case "claim":
+        loads.claim(client, request, now);
+        return;
+      case "release":
+        loads.release(client, request, now);
+        outbox.reply(client, { kind: "cleared", id: request.id });
+        return;
+      case "await":
+        this.#parts.turns.wait(client, request, now);
+        return;
+      case "queue":
+        this.#parts.lockQueues.request(client, request, now);
+        return;
+      case "follow":
+        outbox.reply(client, this.#followed(request, now));
+        return;
+      case "place":
+        this.#parts.cluster.membership.wish(request, realNow, outbox.effects);
+        outbox.reply(client, { kind: "commanded", id: request.id });
+        return;
+      case "snapshot":
+        // Where there are any, the process around the core writes them, and does not ask.
+        outbox.reply(client, {
+          kind: "failed",
+          id: request.id,
+          code: "ERR_UNSUPPORTED",
+          message: "This node has no folder for snapshots: start it with --data",
+          applied: "no",
+          elsewhere: false,
+        });
+        return;
+      case "command":
+        this.#command(request, realNow);
+        outbox.reply(client, { kind: "commanded", id: request.id });
+        return;
+    }
+  }
+
+  #followed(request: FollowRequest, now: Now): FollowReply {
+    const { changes, coordinator } = this.#parts;
+    if (changes !== undefined) return changes.answer(request, coordinator.reads.standing(now));
+    return { kind: "followed", id: request.id, term: 0, next: 0, status: "lost", ageMs: 0, changed: [] };
+  }
+
+  /**
+   * Asks another node on the client's behalf. Does nothing with what cannot be handed on: the driver asks for
+   * no such thing.
+   */
+  handOn({ client, request }: Extract<Input, { kind: "client" }>, to: MemberId, now: Now): void {
+    const { kind } = request;
+    if (kind !== "get" && kind !== "write" && kind !== "scan" && kind !== "count") return;
+    this.#parts.coordinator.ask(request, { type: "client", client, id: request.id }, to, now);
+  }
+
+  /**
+   * One look per frame: takes what it holds, or refuses all of it but heartbeats and commands of operators.
+   */
+  refuses(
+    { client, waitedMs }: Extract<Input, { kind: "client" | "clientBatch" }>,
+    requests: readonly ClientRequest[],
+    now: Now,
+    realNow: Now,
+  ): boolean {
+    if (waitedMs === undefined) return false;
+    const retryAfterMs = this.#admission.consider(waitedMs, now.monoMs, requests.length);
+    this.#noteOverload(waitedMs);
+    if (retryAfterMs === 0) return false;
+    const ids: number[] = [];
+    for (const request of requests) {
+      if (request.kind === "ping" || isAlwaysTaken(request)) this.request(client, request, now, realNow);
+      else ids.push(request.id);
+    }
+    for (let start = 0; start < ids.length; start += REFUSED_IDS_MAX) {
+      const some = ids.slice(start, start + REFUSED_IDS_MAX);
+      this.#parts.outbox.reply(client, { kind: "overloaded", ids: some, retryAfterMs });
+    }
+    return true;
+  }
+
+  /** Ends an overload that is over although no frame came. */
+  review(now: Now): void {
+    this.#admission.review(now.monoMs);
+    this.#parts.coordinator.direct.review(now);
+    this.#noteOverload(0);
+  }
+
+  /** It is to be looked at soon whether the topology is another. */
+  topologyChanged(): void {
+    this.#isTopologyStale = true;
+  }
+
+  publishIfStale(): void {
+    if (this.#isTopologyStale) this.publish();
+  }
+
+  /** Tells everybody connected what has changed in the topology. */
+  publish(): void {
+    this.#isTopologyStale = false;
+    if (this.#told === undefined) return;
+    const topology = this.#topology();
+    const news = updateOf(this.#told, topology);
+    if (news === undefined) return;
+    this.#told = topology;
+    this.#parts.outbox.effects.push({ kind: "publish", topology, news });
+  }
+
+  #command({ command, member }: Extract<ClientRequest, { kind: "command" }>, now: Now): void {
+    const { cluster, outbox, ringLifecycle } = this.#parts;
+    if (command === "leave") ringLifecycle.leave(now);
+    else cluster.membership.evict(member as MemberId, now, outbox.effects);
+  }
+
+  #noteOverload(waitedMs: number): void {
+    const isOverloaded = this.#admission.isRefusing;
+    if (isOverloaded === this.#isOverloaded) return;
+    this.#isOverloaded = isOverloaded;
+    this.#parts.outbox.event({ type: "overload", isOverloaded, waitedMs: Math.round(waitedMs) });
+  }
+
+  #topology(): Topology {
+    const { cluster, options } = this.#parts;
+    const { replicas, defaultWrite, defaultRead, valueBytesMax } = options;
+    const members = cluster.membership
+      .records()
+      .filter(({ ringState }) => isInRing(ringState))
+      .map(({ id, address, zone, weight, liveness, ringState }) => ({
+        id,
+        address,
+        zone,
+        weight,
+        liveness,
+        ringState,
+      }));
+    const { ringId } = cluster;
+    return { kind: "topology", ringId, replicas, defaultWrite, defaultRead, valueBytesMax, members };
+  }
+}

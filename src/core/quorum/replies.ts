@@ -1,0 +1,77 @@
+// Answers to requests, on the way they came: to a client of this node, or through the node that handed the
+// request on.
+
+import type { ErrorCode } from "../../base/errors.ts";
+import type { MemberId } from "../../base/ids.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { ClientHandle, Now } from "../machine.ts";
+import type { Forwarded } from "../messages/replicas.ts";
+import type { ClientReply } from "../messages/replies.ts";
+
+/** The pause asked of a client whose request is one too many. */
+const RETRY_AFTER_MS = 100;
+
+/** Where an answer goes. */
+export type ReplyTo =
+  | { readonly type: "client"; readonly client: ClientHandle; readonly id: number }
+  | { readonly type: "peer"; readonly member: MemberId; readonly forwardId: number; readonly id: number }
+  /** This node asked. */
+  | { readonly type: "own"; readonly id: 0; tell(reply: ClientReply, now: Now): void };
+
+/** See the top of the file. */
+export class Replies {
+  readonly #outbox: Outbox;
+  /** To be told at the end of the step. */
+  #own: ((now: Now) => void)[] = [];
+
+  constructor(outbox: Outbox) {
+    this.#outbox = outbox;
+  }
+
+  /** Tells this node's own answers. Returns whether there were any. */
+  flush(now: Now): boolean {
+    if (this.#own.length === 0) return false;
+    const own = this.#own;
+    this.#own = [];
+    for (const tell of own) tell(now);
+    return true;
+  }
+
+  send(replyTo: ReplyTo, reply: ClientReply): void {
+    if (replyTo.type === "client") {
+      this.#outbox.reply(replyTo.client, reply);
+    } else if (replyTo.type === "own") {
+      this.#own.push((now) => replyTo.tell(reply, now));
+    } else if (isForwardable(reply)) {
+      this.#outbox.peer(replyTo.member, { kind: "forwarded", id: replyTo.forwardId, reply });
+    }
+  }
+
+  fail(
+    replyTo: ReplyTo,
+    code: ErrorCode,
+    message: string,
+    more: { readonly elsewhere: boolean; readonly applied?: "no" | "maybe" },
+  ): void {
+    const { elsewhere, applied = "no" } = more;
+    this.send(replyTo, { kind: "failed", id: replyTo.id, code, message, applied, elsewhere });
+  }
+
+  /** One request too many. */
+  refuse(replyTo: ReplyTo, pending: number): void {
+    if (replyTo.type === "client") {
+      const { client, id } = replyTo;
+      this.#outbox.reply(client, { kind: "overloaded", ids: [id], retryAfterMs: RETRY_AFTER_MS });
+      return;
+    }
+    const message = `This node has ${pending} requests under way`;
+    this.fail(replyTo, "ERR_OVERLOADED", message, { elsewhere: false });
+  }
+}
+
+function isForwardable(reply: ClientReply): reply is Forwarded["reply"] {
+  const { kind } = reply;
+  return (
+    kind === "got" || kind === "written" || kind === "failed" || kind === "scanned" || kind === "counted"
+  );
+}

@@ -1,0 +1,318 @@
+// A read that one replica cannot answer alone: it gathers what the replicas hold. In mode `quorum` it also
+// writes the newest version back to those that lack it, before it answers. So a value that a read returned is
+// on a majority, and no later read can return an older one (Attiya, Bar-Noy and Dolev 1995).
+//
+// The same is done with what a clear has hidden. A replica that has not heard of the clear gets a tombstone
+// of its version, which goes when the clear comes.
+//
+// Four things can stand in the way of a write-back:
+// - `newer`: a write overtook the read. Gather again.
+// - A replica cannot take the version. If it has no room, the majority has to come from the others. If its
+//   floor refuses a value that is not stale (`quorum/checked-read.ts`), the value is stored again under a new
+//   version. Members without a purge log cannot tell: there a value below floors is given up.
+// - `ring`, again and again: replicas have promised something newer. They have to agree
+//   (`quorum/prepare-round.ts`).
+// - `fenced`: the newest version is dead. An abandoned attempt wrote it, and the operation completed under
+//   another version. What the dead version hides is written again above it, so that the dead one loses
+//   everywhere.
+
+import type { MemberId, Slot } from "../../base/ids.ts";
+import { EXACT, PURGES } from "../capabilities.ts";
+import { majorityOf } from "../cluster/cluster-view.ts";
+import type { Now } from "../machine.ts";
+import type { ReplicateReply } from "../messages/replicas.ts";
+import type { Entry } from "../messages/values.ts";
+import { CheckedRead } from "../quorum/checked-read.ts";
+import { attemptAbove, newestAlive } from "../quorum/dead-versions.ts";
+import { PrepareRound } from "../quorum/prepare-round.ts";
+import type { Answer, ReadRoundResult } from "../quorum/read-round.ts";
+import type { Registration, Task, TaskContext } from "../quorum/tasks.ts";
+import { NO_OPERATION } from "../replica/operations.ts";
+import { compareVersions, isOfSeveral } from "../store/entry.ts";
+
+/** Gathers again at most this often before it gives up. Each round was lost to a concurrent write. */
+const ROUNDS_MAX = 8;
+
+export interface ReadRequest {
+  readonly key: string;
+  readonly slot: Slot;
+  readonly mode: "quorum" | "degraded";
+  readonly deadlineMs: number;
+  /**
+   * Milliseconds for which the last replicas are waited for although a majority has answered. @default none
+   */
+  readonly patienceMs?: number;
+}
+
+/** `entry` is `undefined` where nothing is there. It may also be a tombstone, or expired. */
+export type ReadResult =
+  | { readonly status: "ok"; readonly entry: Entry | undefined }
+  | { readonly status: "noQuorum" };
+
+/** Runs until `done` is called, exactly once. */
+export class ReadTask implements Task {
+  registration: Registration | undefined;
+  readonly #context: TaskContext;
+  readonly #request: ReadRequest;
+  readonly #done: (result: ReadResult, now: Now) => void;
+  /** Dead versions that were met, each with its entry. */
+  readonly #dead = new Map<number, Entry>();
+  /** Who held nothing, and called the newest version old all the same. */
+  readonly #refusedEmpty = new Set<MemberId>();
+  /** Replicas that cannot take the newest version, and whether a floor was the reason of any. */
+  readonly #refusing = new Set<MemberId>();
+  #isBelowFloor = false;
+  #rounds = 0;
+  #newest: Entry | undefined;
+  /** Whether the newest version is one that this read has written again, above a dead one. */
+  #isWrittenAgain = false;
+  #answers: readonly Answer[] = [];
+  #holders = 0;
+  readonly #waiting = new Set<MemberId>();
+  #isOver = false;
+
+  constructor(context: TaskContext, request: ReadRequest, done: (result: ReadResult, now: Now) => void) {
+    this.#context = context;
+    this.#request = request;
+    this.#done = done;
+  }
+
+  start(now: Now): void {
+    this.#rounds++;
+    this.#waiting.clear();
+    const { key, slot, mode, deadlineMs, patienceMs } = this.#request;
+    const except = this.#refusing;
+    const request = {
+      key,
+      slot,
+      mode,
+      deadlineMs,
+      ...NO_OPERATION,
+      except,
+      ...(patienceMs === undefined ? {} : { wantsAll: true, patienceMs }),
+    } as const;
+    const plan = { request, dead: this.#dead, isRepair: patienceMs !== undefined };
+    new CheckedRead(this.#context, plan, (result, needsNewVersion, at) => {
+      if (needsNewVersion && mode === "quorum") this.#agree(at);
+      else this.#gathered(result, at);
+    }).start(now);
+  }
+
+  #gathered(result: ReadRoundResult, now: Now): void {
+    if (result.status !== "ok") {
+      this.#finish({ status: "noQuorum" }, now);
+      return;
+    }
+    this.#answers = result.answers;
+    const { newest } = result;
+    const isDead = newest !== undefined && this.#dead.has(newest.version);
+    const hidden = isDead ? newestAlive(result.answers, this.#dead) : undefined;
+    if (!isDead) {
+      this.#settle(newest, now);
+    } else if (hidden === undefined) {
+      this.#settle(undefined, now);
+    } else if (this.#context.view.canAll(EXACT)) {
+      // A majority may have gone on meanwhile: then it is told, and nothing is written over that.
+      this.#agree(now);
+    } else {
+      const { origin, clock } = this.#context;
+      const version = clock.next(now.wallMs, Math.max(...this.#dead.keys()));
+      const opAttempt = attemptAbove(hidden, this.#dead);
+      // Only over what it was when it was hidden. A write since then must not be undone.
+      this.#settle({ ...hidden, version, origin, opAttempt }, now, hidden.version);
+    }
+  }
+
+  #settle(newest: Entry | undefined, now: Now, over?: number): void {
+    if (this.#request.mode === "degraded") this.#finish({ status: "ok", entry: newest }, now);
+    else this.#writeBack(newest, over, now);
+  }
+
+  /**
+   * @param over The version that a write of this read's own is to replace. Without it, what is there already
+   * is spread.
+   */
+  #writeBack(newest: Entry | undefined, over: number | undefined, now: Now): void {
+    const { view, outbox, replica } = this.#context;
+    const ring = view.ring;
+    const list = ring?.preferenceList(this.#request.slot) ?? [];
+    const spread = newest ?? clearedAs(this.#request.key, this.#answers);
+    this.#newest = spread;
+    this.#isWrittenAgain = over !== undefined;
+    const counted = this.#answers.filter(({ member, reply }) => reply.counts && !this.#refusing.has(member));
+    const lacking = spread === undefined ? [] : counted.filter((answer) => lacks(answer, spread));
+    this.#holders = counted.length - lacking.length;
+    if (spread === undefined || ring === undefined || this.#holders >= majorityOf(list.length)) {
+      this.#finish({ status: "ok", entry: newest }, now);
+      return;
+    }
+    if (isOfSeveral(spread) && view.canAll(EXACT)) {
+      this.#agree(now);
+      return;
+    }
+    const id = this.#context.register(this);
+    this.#context.wake(
+      this,
+      Math.min(now.monoMs + this.#context.options.replicaTimeoutMs, this.#request.deadlineMs),
+    );
+    const message = {
+      kind: "replicate",
+      id,
+      ringId: ring.id,
+      purpose: over === undefined ? "repair" : "client",
+      entry: spread,
+      over: over ?? spread.version - 1,
+      notAfter: 0,
+    } as const;
+    outbox.event({ type: "readRepaired", replicas: lacking.length });
+    for (const { member } of lacking) {
+      this.#waiting.add(member);
+      if (member !== view.self) outbox.peer(member, message);
+    }
+    if (this.#waiting.has(view.self)) {
+      this.replicated(view.self, replica.replicate(message, view.self, now), now);
+    }
+  }
+
+  replicated(from: MemberId, reply: ReplicateReply, now: Now): void {
+    if (this.#isOver || !this.#waiting.delete(from)) return;
+    switch (reply.status) {
+      case "stored":
+        if (reply.counts) this.#holders++;
+        break;
+      case "fenced":
+        // What this read has written again is refused while somebody asks about its operation. That does not
+        // make it dead.
+        if (this.#newest !== undefined && !this.#isWrittenAgain) {
+          this.#dead.set(this.#newest.version, this.#newest);
+          this.#context.clock.observe(this.#newest.version, now.wallMs);
+        }
+        this.#again(now);
+        return;
+      case "newer":
+        this.#newer(from, reply.heldVersion, now);
+        return;
+      case "full":
+        this.#refusing.add(from);
+        this.#again(now);
+        return;
+      case "ring":
+        if (this.#rounds > 1 && this.#context.view.canAll(EXACT)) this.#agree(now);
+        else this.#again(now);
+        return;
+      default:
+        this.#again(now);
+        return;
+    }
+    const list = this.#context.view.ring?.preferenceList(this.#request.slot) ?? [];
+    if (this.#holders >= majorityOf(list.length)) this.#finish({ status: "ok", entry: this.#newest }, now);
+  }
+
+  /**
+   * Where a change is being decided, or was when its node died, replicas take nothing older. And a version
+   * that stands for several operations goes with their list.
+   */
+  #agree(now: Now): void {
+    const { key, slot, deadlineMs } = this.#request;
+    this.#context.forget(this);
+    const dead = this.#dead.size > 0 ? { dead: this.#dead } : {};
+    const plan = {
+      key,
+      slot,
+      deadlineMs,
+      asked: undefined,
+      isRepair: this.#request.patienceMs !== undefined,
+      ...dead,
+    };
+    const above = Math.max(this.#newest?.version ?? 0, ...this.#dead.keys());
+    new PrepareRound(this.#context, plan, above, (agreed, at) => {
+      if (agreed.status === "ok") this.#finish({ status: "ok", entry: agreed.entry }, at);
+      else this.#finish({ status: "noQuorum" }, at);
+    }).start(now);
+  }
+
+  /**
+   * A replica that holds nothing and refuses as if it did has a floor above the version. Or it has stored
+   * something since it was asked: then that is found in the next round.
+   */
+  #newer(from: MemberId, heldVersion: number, now: Now): void {
+    this.#context.clock.observe(heldVersion, now.wallMs);
+    const answer = this.#answers.find(({ member }) => member === from);
+    if (answer !== undefined && answer.reply.entry === undefined && !this.#context.view.canAll(PURGES)) {
+      if (this.#refusedEmpty.has(from)) {
+        this.#refusing.add(from);
+        this.#isBelowFloor = true;
+      }
+      this.#refusedEmpty.add(from);
+    }
+    this.#again(now);
+  }
+
+  #again(now: Now): void {
+    if (this.#rounds >= ROUNDS_MAX || now.monoMs >= this.#request.deadlineMs) {
+      this.#finish({ status: "noQuorum" }, now);
+      return;
+    }
+    if (this.#refusing.size > 0 && !this.#canOthersHold()) {
+      this.#finish(this.#isBelowFloor ? { status: "ok", entry: undefined } : { status: "noQuorum" }, now);
+      return;
+    }
+    this.#context.forget(this);
+    this.start(now);
+  }
+
+  /** Whether the replicas that can be reached and do not refuse are a majority. */
+  #canOthersHold(): boolean {
+    const { view } = this.#context;
+    const list = view.ring?.preferenceList(this.#request.slot) ?? [];
+    const able = list.filter((member) => !this.#refusing.has(member) && view.isUsable(member));
+    return able.length >= majorityOf(list.length);
+  }
+
+  memberLost(member: MemberId, now: Now): void {
+    if (this.#waiting.delete(member)) this.#again(now);
+  }
+
+  ringChanged(now: Now): void {
+    this.#again(now);
+  }
+
+  timer(now: Now): void {
+    this.#again(now);
+  }
+
+  #finish(result: ReadResult, now: Now): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#context.forget(this);
+    this.#done(result, now);
+  }
+}
+
+/**
+ * Whether a read found nothing, or only that a clear has left nothing. A replica that was not asked may still
+ * hold something newer.
+ */
+export function isNothing(entry: Entry | undefined): boolean {
+  return entry === undefined || (entry.value === undefined && entry.opClient === 0);
+}
+
+/**
+ * What a clear that has reached one of the answers leaves of the key: as good as a tombstone, of no
+ * operation.
+ */
+function clearedAs(key: string, answers: readonly Answer[]): Entry | undefined {
+  const version = answers.reduce((most, { reply }) => Math.max(most, reply.clearedVersion), 0);
+  if (version === 0) return undefined;
+  const tombstone = { key, version, origin: 0, expiresAt: 0, format: 0, value: undefined } as const;
+  return { ...tombstone, opClient: 0, opSeq: 0, opAttempt: 0 };
+}
+
+/**
+ * Whether an answer needs `newest` written to it. Holding nothing is not as good as holding the tombstone:
+ * another replica may still hold what was deleted, and the two of them would bring it back.
+ */
+function lacks({ reply }: Answer, newest: Entry): boolean {
+  if (reply.entry === undefined) return reply.clearedVersion < newest.version;
+  return compareVersions(newest, reply.entry) > 0;
+}

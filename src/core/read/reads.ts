@@ -1,0 +1,319 @@
+// Runs clients' reads, and their questions about whole slots.
+//
+// A read of mode `one` is answered from this node's copy alone only where that keeps the promise: this node
+// is first in the key's preference list, counts for the slot, which is not in doubt, and is not behind. One
+// of scope `any` is answered by every replica that counts and is not behind, as it has it. Everything else
+// gathers.
+
+import { slotOfKey } from "../../base/hash.ts";
+import type { Slot } from "../../base/ids.ts";
+import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
+import type { Now } from "../machine.ts";
+import type { GetReply } from "../messages/replies.ts";
+import type { CountRequest, GetRequest, ScanRequest } from "../messages/requests.ts";
+import type { Entry, ReadScope } from "../messages/values.ts";
+import { isLoadPlaceholder } from "../metadata.ts";
+import { SuspectKeys } from "../purge/suspect-keys.ts";
+import { isTooLate } from "../quorum/deadlines.ts";
+import type { ReplyTo } from "../quorum/replies.ts";
+import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
+import type { TaskContext } from "../quorum/tasks.ts";
+import type { Standing } from "../store/change-log.ts";
+import { isKept, isLive, isPrepared } from "../store/entry.ts";
+import { type ReadResult, ReadTask } from "./read-task.ts";
+import { countSlots, scanSlots } from "./slot-queries.ts";
+
+/** How long a repair waits for the last replica. */
+const REPAIR_PATIENCE_MS = 1_000;
+/** Keys repaired at one time. */
+const REPAIRS_MAX = 256;
+
+/** The result of {@link Reads.find}. */
+export interface Found {
+  readonly entry: Entry | undefined;
+}
+
+/** See the top of the file. */
+export class Reads {
+  readonly #requestContext: RequestContext;
+  readonly #context: TaskContext;
+  readonly #repairs = new Set<string>();
+  readonly suspects = new SuspectKeys((key, now, then) => this.#repairSuspect(key, now, then));
+
+  constructor(requestContext: RequestContext) {
+    this.#requestContext = requestContext;
+    this.#context = requestContext.context;
+  }
+
+  get(request: GetRequest, replyTo: ReplyTo, now: Now): void {
+    const { store } = this.#context;
+    const slot = slotOfKey(request.key);
+    if (isTooLate(request.notAfter, now)) {
+      this.#requestContext.replies.fail(
+        replyTo,
+        "ERR_TIMEOUT",
+        "The read came to its turn after its caller stopped waiting for it",
+        {
+          elsewhere: true,
+        },
+      );
+      return;
+    }
+    const obstacle = this.#obstacle(now);
+    if (obstacle !== undefined) {
+      this.#requestContext.replies.fail(replyTo, "ERR_NO_QUORUM", obstacle, { elsewhere: true });
+      return;
+    }
+    if (request.read === "quorum" && !this.#requestContext.state.hasLease(now)) {
+      this.#context.outbox.event({ type: "noQuorum", write: false });
+      this.#requestContext.replies.fail(replyTo, "ERR_NO_QUORUM", OUT_OF_TOUCH, { elsewhere: true });
+      return;
+    }
+    if (this.#mayAnswerAlone(slot, request.read) && !this.suspects.has(request.key)) {
+      const entry = liveOf(store.get(slot, request.key, now.wallMs), now);
+      if (entry !== undefined || !this.#isFloorAhead(slot, now)) {
+        this.#found(replyTo, request, entry, now);
+        return;
+      }
+    }
+    if (this.#requestContext.isOverloaded(replyTo)) return;
+    this.#requestContext.pending++;
+    const read = {
+      key: request.key,
+      slot,
+      mode: request.read === "quorum" ? "quorum" : "degraded",
+      // Nobody waits for it after that.
+      deadlineMs: Math.min(
+        now.monoMs + this.#context.options.requestMsMax,
+        request.notAfter || Number.POSITIVE_INFINITY,
+      ),
+    } as const;
+    new ReadTask(this.#context, read, (result, at) => {
+      this.#requestContext.pending--;
+      if (result.status === "ok" && (request.read !== "quorum" || this.#requestContext.state.hasLease(at))) {
+        this.#found(replyTo, request, liveOf(result.entry, at), at);
+      } else {
+        this.#failRead(replyTo);
+      }
+    }).start(now);
+  }
+
+  /** Of what is prepared for a transaction a reader gets what was there, or the outcome. */
+  #found(replyTo: ReplyTo, request: GetRequest, entry: Entry | undefined, now: Now): void {
+    if (entry === undefined || !isPrepared(entry)) {
+      this.#got(replyTo, request, entry);
+      return;
+    }
+    this.#requestContext.pending++;
+    this.#context.transactions.read(entry, now, (found, at) => {
+      this.#requestContext.pending--;
+      if (found === undefined) this.#failRead(replyTo);
+      else this.#got(replyTo, request, liveOf(found.entry, at));
+    });
+  }
+
+  #failRead(replyTo: ReplyTo): void {
+    this.#context.outbox.event({ type: "noQuorum", write: false });
+    this.#requestContext.replies.fail(
+      replyTo,
+      "ERR_NO_QUORUM",
+      "Not enough replicas of the key can be reached",
+      {
+        elsewhere: true,
+      },
+    );
+  }
+
+  /**
+   * The live entry, or `undefined` for none, when this node may say so by itself; {@link NOT_ALONE} when
+   * others have to be asked.
+   */
+  getAlone(key: string, read: ReadScope, now: Now): Entry | undefined | typeof NOT_ALONE {
+    const slot = slotOfKey(key);
+    if (this.#obstacle(now) !== undefined || !this.#mayAnswerAlone(slot, read) || this.suspects.has(key))
+      return NOT_ALONE;
+    if (read === "quorum" && !this.#requestContext.state.hasLease(now)) return NOT_ALONE;
+    const entry = liveOf(this.#context.store.get(slot, key, now.wallMs), now);
+    if (entry !== undefined) return isPrepared(entry) ? NOT_ALONE : entry;
+    return this.#isFloorAhead(slot, now) ? NOT_ALONE : undefined;
+  }
+
+  /**
+   * Finds what a read of mode `one` would, and what is stale as well; `undefined` when that cannot be told
+   * now.
+   */
+  find(key: string, now: Now, then: (found: Found | undefined, now: Now) => void): void {
+    const { store, options, transactions } = this.#context;
+    const slot = slotOfKey(key);
+    const found = (held: Entry | undefined, at: Now) => {
+      if (held === undefined || !isPrepared(held)) then({ entry: keptOf(held, at) }, at);
+      else
+        transactions.read(held, at, (seen, later) =>
+          then(seen && { entry: keptOf(seen.entry, later) }, later),
+        );
+    };
+    if (this.#obstacle(now) !== undefined) {
+      then(undefined, now);
+      return;
+    }
+    if (this.#mayAnswerAlone(slot, "one") && !this.suspects.has(key)) {
+      const entry = store.get(slot, key, now.wallMs);
+      if (keptOf(entry, now) !== undefined || !this.#isFloorAhead(slot, now)) {
+        found(entry, now);
+        return;
+      }
+    }
+    this.#requestContext.pending++;
+    const read = { key, slot, mode: "degraded", deadlineMs: now.monoMs + options.requestMsMax } as const;
+    new ReadTask(this.#context, read, (result, at) => {
+      this.#requestContext.pending--;
+      if (result.status === "ok") found(result.entry, at);
+      else then(undefined, at);
+    }).start(now);
+  }
+
+  /**
+   * What this node may say of the slots of which it is the first replica. Others may acknowledge a write
+   * without it while it cannot be reached. Then it finds out as soon as they answer again: what they sent it
+   * comes before that answer, and for what they could not send it is told to be behind.
+   */
+  standing(now: Now): Standing {
+    const { view, slots, transactions } = this.#context;
+    const isWhole = slots.repairCount === 0 && slots.warmingCount === 0 && this.suspects.size === 0;
+    const { state } = this.#requestContext;
+    // Without the lease the others may have evicted this node, and changed everything since.
+    const isFit = this.#obstacle(now) === undefined && !state.isBehind() && state.hasLease(now);
+    return {
+      ringId: view.ring?.id ?? "",
+      ageMs: isWhole && isFit ? state.silenceMs(now) : Number.POSITIVE_INFINITY,
+      isFirst: (slot) => view.ring?.ownerOf(slot) === view.self,
+      unsettled: transactions.unsettled(),
+    };
+  }
+
+  /** The one guard of all reads: why this node must not answer any now; `undefined` when it may. */
+  #obstacle(now: Now): string | undefined {
+    return this.#context.view.ring === undefined ? NOT_IN_RING : this.#requestContext.state.readObstacle(now);
+  }
+
+  #mayAnswerAlone(slot: Slot, read: ReadScope): boolean {
+    const { view, slots } = this.#context;
+    const { ring } = view;
+    if (read === "any" && slots.counts(slot)) return !this.#requestContext.state.isBehind();
+    return (
+      ring?.ownerOf(slot) === view.self &&
+      slots.isTrusted(slot) &&
+      !this.#requestContext.state.isBehind() &&
+      (read !== "quorum" || ring.preferenceList(slot).length === 1)
+    );
+  }
+
+  /**
+   * Whether a clock that was ahead has left a floor below which new writes lie: those of keys that this node
+   * does not hold are refused here.
+   */
+  #isFloorAhead(slot: Slot, { wallMs }: Now): boolean {
+    const { store, options } = this.#context;
+    return isTooFarAhead(store.floor(slot), { wallMs, skewMsMax: options.clockSkewMsMax, held: 0 });
+  }
+
+  #got(replyTo: ReplyTo, request: GetRequest, entry: Entry | undefined): void {
+    const wantsBytes = entry?.value !== undefined && request.want !== "exists";
+    const isEntry = entry !== undefined && request.want === "entry";
+    const reply: GetReply = {
+      kind: "got",
+      id: replyTo.id,
+      found: entry !== undefined,
+      format: entry?.format ?? 0,
+      value: wantsBytes ? entry.value! : NO_BYTES,
+      version: isEntry ? entry.version : 0,
+      expiresAt: isEntry ? entry.expiresAt : 0,
+    };
+    this.#requestContext.replies.send(replyTo, reply);
+  }
+
+  scan(request: ScanRequest, replyTo: ReplyTo, now: Now): void {
+    const { slots, store } = this.#context;
+    const isFit = this.#obstacle(now) === undefined;
+    const mayAnswer = (slot: Slot) =>
+      isFit && (request.isAlone ? this.#mayListAlone(slot, now) : slots.counts(slot));
+    const found = scanSlots(request, { store, wallMs: now.wallMs }, mayAnswer);
+    if (found !== undefined)
+      this.#requestContext.replies.send(replyTo, { kind: "scanned", id: replyTo.id, ...found });
+    else
+      this.#requestContext.replies.fail(replyTo, "ERR_NO_QUORUM", "This node cannot answer for the slot", {
+        elsewhere: true,
+      });
+  }
+
+  /**
+   * As for a read of mode `one`, and in touch with all who might have acknowledged something without this
+   * node.
+   */
+  #mayListAlone(slot: Slot, now: Now): boolean {
+    const { view } = this.#context;
+    const list = view.ring?.preferenceList(slot) ?? [];
+    if (this.#isFloorAhead(slot, now) || this.suspects.size > 0) return false;
+    return this.#mayAnswerAlone(slot, "one") && list.every((member) => view.answers(member));
+  }
+
+  count(request: CountRequest, replyTo: ReplyTo): void {
+    const count = countSlots(request, this.#context.store);
+    this.#requestContext.replies.send(replyTo, { kind: "counted", id: replyTo.id, count });
+  }
+
+  /**
+   * Makes the replicas of a key agree, in the background. Past the bound the slot is marked for a comparison
+   * instead.
+   */
+  repair(key: string, now: Now): void {
+    const slot = slotOfKey(key);
+    if (this.#repairs.has(key)) return;
+    if (this.#repairs.size >= REPAIRS_MAX) {
+      this.#context.slots.flagForRepair(slot);
+      return;
+    }
+    this.#repairs.add(key);
+    this.#readAll(key, now, () => this.#repairs.delete(key));
+  }
+
+  /** This node's value of the key may be stale: see {@link SuspectKeys}. */
+  suspect(key: string): void {
+    const { slots } = this.#context;
+    const slot = slotOfKey(key);
+    if (slots.counts(slot) && !this.suspects.add(key)) slots.flagForRepair(slot);
+  }
+
+  #repairSuspect(key: string, now: Now, then: (isRepaired: boolean, now: Now) => void): void {
+    if (this.#context.slots.counts(slotOfKey(key)))
+      this.#readAll(key, now, ({ status }, at) => then(status === "ok", at));
+    else then(true, now);
+  }
+
+  #readAll(key: string, now: Now, then: (result: ReadResult, now: Now) => void): void {
+    const deadlineMs = now.monoMs + this.#context.options.requestMsMax;
+    // The majority may agree already: what is to be mended may be on the one that is slow to answer.
+    const request = {
+      key,
+      slot: slotOfKey(key),
+      mode: "quorum",
+      deadlineMs,
+      patienceMs: REPAIR_PATIENCE_MS,
+    } as const;
+    new ReadTask(this.#context, request, then).start(now);
+  }
+}
+
+function liveOf(entry: Entry | undefined, { wallMs }: Now): Entry | undefined {
+  return entry !== undefined && isLive(entry, wallMs) ? entry : undefined;
+}
+
+/** What there is for whoever could load it, be it stale. */
+function keptOf(entry: Entry | undefined, { wallMs }: Now): Entry | undefined {
+  return entry !== undefined && isKept(entry, wallMs) && !isLoadPlaceholder(entry) ? entry : undefined;
+}
+
+const NO_BYTES = new Uint8Array(0);
+
+/** Told from "nothing is there". */
+export const NOT_ALONE = Symbol("not alone");

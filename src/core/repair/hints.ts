@@ -1,0 +1,465 @@
+// Hinted handoff: what a replica that could not be reached has missed, kept until it is back.
+//
+// A hint is the name of a key and no value. This node is a replica of the key as well, so it looks the newest
+// version up in its store when it replays the hint. That keeps hints small, makes one of any number of writes
+// of a key, and never replays an old version.
+//
+// Hints never count towards a quorum, and never slow or fail a write. Past a bound, or after their time, the
+// slot is marked instead, and the target pulls it. The same happens when the key is no longer held here at
+// replay: its tombstone may have been dropped early, and the target would go on answering with what was
+// deleted.
+//
+// Clears are kept as slots with a version. Any node may coordinate a clear, also of slots that are not its
+// own:
+// - Such a coordinator may be gone before it has told a replica, and nobody would doubt the slots, since it
+//   shared none of them. So every replica to which a clear is news tells the others.
+// - A later attempt may have shut this one out. So what a coordinator keeps names the attempt.
+// - A coordinator may have cleared nothing itself, because nobody told it in time that they had. It does once
+//   the hint has been taken.
+//
+// Replay is paced by a window of unanswered messages, so a node that returns is fed no faster than it
+// answers. The window is small while callers have to wait here: they come first.
+
+import { compareIds, type MemberId, type RingId, type Slot } from "../../base/ids.ts";
+import { EXACT } from "../capabilities.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { Now } from "../machine.ts";
+import type {
+  ClearReplica,
+  ClearReplicaReply,
+  Decide,
+  Replicate,
+  ReplicateReply,
+} from "../messages/replicas.ts";
+import type { Entry } from "../messages/values.ts";
+import type { ReplicationOptions } from "../options.ts";
+import type { Acceptor } from "../replica/acceptor.ts";
+import { NO_OPERATION } from "../replica/operations.ts";
+import { isOfSeveral } from "../store/entry.ts";
+import type { Store } from "../store/store.ts";
+
+/**
+ * Accounted bytes of a hint beside its key: its entry in the map, its object, its numbers. Measured, with the
+ * map's room to grow.
+ */
+const HINT_OVERHEAD_BYTES = 320;
+/** An unanswered hint is sent again after this. */
+const REPLAY_TIMEOUT_MS = 1_000;
+const CLEAR_SLOTS_MAX = 1_024;
+/**
+ * Unanswered hints for one target while callers have to wait. Hints go on, and are no load worth speaking of.
+ */
+const BUSY_IN_FLIGHT_MAX = 4;
+/** How often a target hears at most that it must pull slots: while there is news, and otherwise. */
+const TELL_NEWS_MS = 1_000;
+const TELL_AGAIN_MS = 10_000;
+
+interface Hint {
+  readonly key: string;
+  readonly slot: Slot;
+  readonly storedMs: number;
+  /** When the hint was last sent; -Infinity when it is not under way. */
+  sentMs: number;
+}
+
+/** A clear and the attempt that it is of. All zeros where a replica tells of a clear that it holds. */
+export type ClearHint = Pick<ClearReplica, "version" | "opClient" | "opSeq" | "attempt">;
+
+interface Target {
+  readonly hints: Map<string, Hint>;
+  bytes: number;
+  /**
+   * Slots whose hints overflowed, grew too old or lost their entry. The target must pull them, and is told so
+   * for as long as a hint would live.
+   */
+  readonly slotsToSync: Set<Slot>;
+  overflowMs: number;
+  toldMs: number;
+  /** Slots that were cleared while the target was away. */
+  readonly cleared: Map<Slot, ClearHint>;
+  /** Clears under way, by the id of their message. */
+  readonly clearsInFlight: Map<number, { readonly message: ClearReplica; readonly sentMs: number }>;
+  readonly inFlight: Map<number, { readonly key: string; readonly version: number; readonly sentMs: number }>;
+  replayed: number;
+}
+
+/** The hints this node keeps for others. */
+export class Hints {
+  readonly #targets = new Map<MemberId, Target>();
+  readonly #store: Store;
+  readonly #view: ClusterView;
+  readonly #outbox: Outbox;
+  readonly #options: ReplicationOptions;
+  readonly #nextId: () => number;
+  readonly #givesWay: (now: Now) => boolean;
+  readonly #repair: (key: string, now: Now) => void;
+  readonly #clearOwn: (message: ClearReplica, now: Now) => void;
+  readonly #acceptor: Pick<Acceptor, "operationsOf">;
+  #bytes = 0;
+
+  constructor(parts: {
+    readonly store: Store;
+    readonly view: ClusterView;
+    readonly outbox: Outbox;
+    readonly options: ReplicationOptions;
+    readonly nextId: () => number;
+    /** Whether callers have to wait on this node now. Then fewer hints are on their way. */
+    givesWay(now: Now): boolean;
+    /** Makes the replicas of a key agree. */
+    repair(key: string, now: Now): void;
+    /** Clears this node's own copies. */
+    clearOwn(message: ClearReplica, now: Now): void;
+    readonly acceptor: Pick<Acceptor, "operationsOf">;
+  }) {
+    this.#store = parts.store;
+    this.#view = parts.view;
+    this.#outbox = parts.outbox;
+    this.#options = parts.options;
+    this.#nextId = parts.nextId;
+    this.#givesWay = parts.givesWay;
+    this.#repair = parts.repair;
+    this.#clearOwn = parts.clearOwn;
+    this.#acceptor = parts.acceptor;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get count(): number {
+    let count = 0;
+    for (const target of this.#targets.values()) count += target.hints.size + target.cleared.size;
+    return count;
+  }
+
+  /** Remembers that `member` lacks the version of `key`. Past the bounds the whole slot is marked instead. */
+  add(member: MemberId, hint: { readonly key: string; readonly slot: Slot }, now: Now): void {
+    const target = this.#target(member);
+    if (target.slotsToSync.has(hint.slot)) {
+      // What the target was told of the slot before does not include this.
+      target.overflowMs = now.monoMs;
+      return;
+    }
+    if (target.hints.has(hint.key)) return;
+    const bytes = bytesOf(hint.key);
+    const { hintsPerTargetMax, hintBytesPerTargetMax } = this.#options;
+    const isFull = target.hints.size >= hintsPerTargetMax || target.bytes + bytes > hintBytesPerTargetMax;
+    const isOver = this.#bytes + bytes > 4 * hintBytesPerTargetMax;
+    // Hints share the budget of entries, and may not push out more than a part of them.
+    if (isFull || isOver || !this.#store.reserve(this.#bytes + bytes)) {
+      this.#overflow(member, target, hint.slot, "overflow", now);
+      return;
+    }
+    target.hints.set(hint.key, { storedMs: now.monoMs, sentMs: Number.NEGATIVE_INFINITY, ...hint });
+    target.bytes += bytes;
+    this.#bytes += bytes;
+    this.#outbox.event({ type: "hintStored", target: member });
+  }
+
+  /** Remembers that `member` lacks something of the slot that this node does not hold either. */
+  addSlot(member: MemberId, slot: Slot, now: Now): void {
+    this.#markForSync(this.#target(member), slot, now);
+  }
+
+  /** Whether some member still has to be sent the key. */
+  has(key: string): boolean {
+    for (const { hints } of this.#targets.values()) if (hints.has(key)) return true;
+    return false;
+  }
+
+  /** The member is pulling these slots from their first key on: it need not be told to any more. */
+  pulling(member: MemberId, slots: readonly Slot[]): void {
+    const slotsToSync = this.#targets.get(member)?.slotsToSync;
+    for (const slot of slots) slotsToSync?.delete(slot);
+  }
+
+  /** Remembers that `member` has not heard that the slot was cleared. One clear is kept for each slot. */
+  addClear(member: MemberId, slot: Slot, clear: ClearHint): void {
+    const { cleared } = this.#target(member);
+    if (clear.version >= (cleared.get(slot)?.version ?? 0)) cleared.set(slot, clear);
+  }
+
+  /**
+   * This node has just cleared these slots because `from` said so. Tells the other replicas of those slots
+   * that `from` does not replicate: it may have missed them, and be gone before they answer.
+   */
+  keepClears(from: MemberId, slots: readonly Slot[], version: number): void {
+    const { ring, self } = this.#view;
+    for (const slot of slots) {
+      const list = ring?.preferenceList(slot) ?? [];
+      if (list.includes(from) || !list.includes(self)) continue;
+      for (const member of list)
+        if (member !== self) this.addClear(member, slot, { version, ...NO_OPERATION });
+    }
+  }
+
+  /** Whether nothing is left for the member, and which slots it must pull itself. */
+  drain(member: MemberId): { readonly isDrained: boolean; readonly slots: readonly Slot[] } {
+    const target = this.#targets.get(member);
+    if (target === undefined) return { isDrained: true, slots: [] };
+    const slots = [...target.slotsToSync].sort((a, b) => a - b);
+    return { isDrained: target.hints.size === 0 && target.cleared.size === 0, slots };
+  }
+
+  /** Whether the member has all that this node kept for it, and has heard of all that it must pull. */
+  isHandedOver(member: MemberId): boolean {
+    const target = this.#targets.get(member);
+    return target === undefined || (this.drain(member).isDrained && !hasNews(target));
+  }
+
+  /**
+   * Sends as many hints as the window allows to every target that can be reached. Drops those for members
+   * that are gone.
+   */
+  replay(now: Now): void {
+    for (const [member, target] of this.#targets) {
+      if (!this.#view.isMember(member)) {
+        this.#forget(member, target);
+        continue;
+      }
+      this.#expire(member, target, now);
+      if (!this.#view.isUsable(member)) continue;
+      this.#tellSlots(member, target, now);
+      this.#replayTo(member, target, now);
+    }
+  }
+
+  /**
+   * Tells the target which slots it must pull. It may not know that it missed anything, so it does not ask.
+   */
+  #tellSlots(member: MemberId, target: Target, now: Now): void {
+    const spacingMs = hasNews(target) ? TELL_NEWS_MS : TELL_AGAIN_MS;
+    if (target.slotsToSync.size === 0 || now.monoMs - target.toldMs < spacingMs) return;
+    target.toldMs = now.monoMs;
+    const { isDrained, slots } = this.drain(member);
+    this.#outbox.peer(member, { kind: "catchUpReply", id: 0, isDrained, slots });
+  }
+
+  #replayTo(member: MemberId, target: Target, now: Now): void {
+    const ring = this.#view.ring;
+    if (ring === undefined) return;
+    for (const [id, sent] of target.inFlight) {
+      if (now.monoMs - sent.sentMs > REPLAY_TIMEOUT_MS) target.inFlight.delete(id);
+    }
+    if (target.cleared.size > 0) this.#replayClears(member, target, ring.id, now);
+    const { hintsInFlightMax } = this.#options;
+    const inFlightMax = this.#givesWay(now)
+      ? Math.min(BUSY_IN_FLIGHT_MAX, hintsInFlightMax)
+      : hintsInFlightMax;
+    for (const hint of target.hints.values()) {
+      if (target.inFlight.size >= inFlightMax) break;
+      if (now.monoMs - hint.sentMs <= REPLAY_TIMEOUT_MS) continue;
+      const entry = this.#store.peek(hint.slot, hint.key);
+      if (entry === undefined || !ring.isReplica(hint.slot, member)) {
+        this.#remove(target, hint.key);
+        if (ring.isReplica(hint.slot, member)) this.#markForSync(target, hint.slot, now);
+        continue;
+      }
+      hint.sentMs = now.monoMs;
+      const id = this.#nextId();
+      target.inFlight.set(id, { key: hint.key, version: entry.version, sentMs: now.monoMs });
+      this.#outbox.peer(member, this.#messageWith(entry, { id, ringId: ring.id }));
+    }
+    this.#maybeForget(member, target);
+  }
+
+  #messageWith(entry: Entry, ids: Pick<Replicate, "id" | "ringId">): Replicate | Decide {
+    const { version } = entry;
+    return (
+      this.#explained(entry, ids) ??
+      ({ kind: "replicate", purpose: "hint", entry, over: version - 1, notAfter: 0, ...ids } as const)
+    );
+  }
+
+  /**
+   * Before the member copies the entry from here: which operations made it, where they were several. Whoever
+   * holds it without their list cannot tell those who repeat one of them whether it is done.
+   */
+  explain(member: MemberId, entry: Entry): void {
+    const ringId = this.#view.ring?.id;
+    const message = ringId && isOfSeveral(entry) && this.#explained(entry, { id: this.#nextId(), ringId });
+    if (message) this.#outbox.peer(member, message);
+  }
+
+  /** The entry with the list; `undefined` where it came of one operation, or nobody has told this node. */
+  #explained(entry: Entry, ids: Pick<Replicate, "id" | "ringId">): Decide | undefined {
+    const operations = this.#view.canAll(EXACT) ? this.#acceptor.operationsOf(entry) : [];
+    if (operations.length === 0) return undefined;
+    const { version: baseVersion, origin: baseOrigin, value } = entry;
+    const base = { baseVersion, baseOrigin, hadValue: value !== undefined };
+    return { kind: "decide", basis: "again", entry, operations, notAfter: 0, ...base, ...ids };
+  }
+
+  /** Sends one message for each version and at most 1,024 slots, again until it is acknowledged. */
+  #replayClears(member: MemberId, target: Target, ringId: RingId, now: Now): void {
+    for (const [id, sent] of target.clearsInFlight) {
+      if (now.monoMs - sent.sentMs > REPLAY_TIMEOUT_MS) target.clearsInFlight.delete(id);
+    }
+    if (target.clearsInFlight.size > 0) return;
+    const byVersion = new Map<number, { readonly clear: ClearHint; readonly slots: Slot[] }>();
+    for (const [slot, clear] of target.cleared) {
+      const group = byVersion.get(clear.version) ?? { clear, slots: [] };
+      // The clear of another attempt goes with the next round.
+      if (group.slots.length < CLEAR_SLOTS_MAX && isSameClear(group.clear, clear)) group.slots.push(slot);
+      byVersion.set(clear.version, group);
+    }
+    for (const { clear, slots } of byVersion.values()) {
+      slots.sort((a, b) => a - b);
+      const id = this.#nextId();
+      const { version, opClient, opSeq, attempt } = clear;
+      const operation = { opClient, opSeq, attempt, begunAt: 0 };
+      const message = { kind: "clearReplica", id, ringId, slots, version, ...operation } as const;
+      target.clearsInFlight.set(id, { message, sentMs: now.monoMs });
+      this.#outbox.peer(member, message);
+    }
+  }
+
+  /** Takes an answer to a replayed clear. Returns false when the message was not one of ours. */
+  clearReplied(from: MemberId, reply: ClearReplicaReply, now: Now): boolean {
+    const target = this.#targets.get(from);
+    const message = target?.clearsInFlight.get(reply.id)?.message;
+    if (target === undefined || message === undefined) return false;
+    target.clearsInFlight.delete(reply.id);
+    if (reply.status !== "ring") {
+      for (const slot of message.slots) {
+        const clear = target.cleared.get(slot);
+        if (clear !== undefined && isSameClear(clear, message)) target.cleared.delete(slot);
+      }
+    }
+    if (reply.status === "fenced") this.#tellOwn(from, message);
+    else if (reply.status === "ok") this.#followClear(message, now);
+    this.#maybeForget(from, target);
+    return true;
+  }
+
+  /**
+   * A later attempt has shut this clear out. It may have come in place of an earlier one, which this node has
+   * cleared by.
+   */
+  #tellOwn(member: MemberId, { slots, version }: ClearReplica): void {
+    for (const slot of slots) {
+      const own = this.#store.clearedVersion(slot);
+      if (own > 0 && own < version) this.addClear(member, slot, { version: own, ...NO_OPERATION });
+    }
+  }
+
+  /** Clears this node's own copy as well, where it had not because nobody else had. */
+  #followClear(message: ClearReplica, now: Now): void {
+    const { ring, self } = this.#view;
+    const slots = message.slots.filter(
+      (slot) => ring?.isReplica(slot, self) === true && message.version > this.#store.clearedVersion(slot),
+    );
+    if (slots.length > 0) this.#clearOwn({ ...message, slots }, now);
+  }
+
+  /** Takes an answer to a replayed hint. Returns false when the message was not one of ours. */
+  replicated(from: MemberId, reply: ReplicateReply, now: Now): boolean {
+    const target = this.#targets.get(from);
+    const sent = target?.inFlight.get(reply.id);
+    if (target === undefined || sent === undefined) return false;
+    target.inFlight.delete(reply.id);
+    const hint = target.hints.get(sent.key);
+    if (hint !== undefined) {
+      hint.sentMs = Number.NEGATIVE_INFINITY;
+      // The target holds something that this node has never seen, though it kept the hint.
+      if (reply.status === "newer" && reply.heldVersion > sent.version) this.#repair(sent.key, now);
+      const isDone = reply.status !== "clock" && reply.status !== "late" && reply.status !== "ring";
+      const held = this.#store.head(hint.slot, hint.key);
+      if (isDone && (held === undefined || held.version <= sent.version)) {
+        this.#remove(target, sent.key);
+        target.replayed++;
+      } else {
+        // When the key was written again meanwhile, or refused for now, it goes out with the next window.
+        hint.sentMs = isDone ? Number.NEGATIVE_INFINITY : now.monoMs;
+      }
+    }
+    this.#replayTo(from, target, now);
+    return true;
+  }
+
+  #expire(member: MemberId, target: Target, now: Now): void {
+    // What the target was told may have been lost with its link.
+    const isTold = !hasNews(target) && this.#view.isUsable(member);
+    if (isTold && now.monoMs - target.overflowMs > this.#options.hintWindowMs) target.slotsToSync.clear();
+    // Hints are in the order of their age, so the first young one ends the search.
+    for (const hint of target.hints.values()) {
+      if (now.monoMs - hint.storedMs <= this.#options.hintWindowMs) return;
+      this.#remove(target, hint.key);
+      this.#overflow(member, target, hint.slot, "expired", now);
+    }
+  }
+
+  #overflow(member: MemberId, target: Target, slot: Slot, reason: "overflow" | "expired", now: Now): void {
+    this.#markForSync(target, slot, now);
+    this.#outbox.event({ type: "hintsDropped", target: member, count: 1, reason });
+  }
+
+  #markForSync(target: Target, slot: Slot, now: Now): void {
+    target.slotsToSync.add(slot);
+    target.overflowMs = now.monoMs;
+  }
+
+  #forget(member: MemberId, target: Target): void {
+    this.#giveBack(target.bytes);
+    this.#targets.delete(member);
+    if (target.hints.size === 0) return;
+    this.#outbox.event({ type: "hintsDropped", target: member, count: target.hints.size, reason: "gone" });
+  }
+
+  #maybeForget(member: MemberId, target: Target): void {
+    if (target.hints.size > 0 || target.cleared.size > 0 || target.slotsToSync.size > 0) return;
+    if (target.replayed > 0)
+      this.#outbox.event({ type: "hintsReplayed", target: member, count: target.replayed });
+    this.#targets.delete(member);
+  }
+
+  #remove(target: Target, key: string): void {
+    if (!target.hints.delete(key)) return;
+    target.bytes -= bytesOf(key);
+    this.#giveBack(bytesOf(key));
+  }
+
+  #giveBack(bytes: number): void {
+    this.#bytes -= bytes;
+    this.#store.reserve(this.#bytes);
+  }
+
+  #target(member: MemberId): Target {
+    let target = this.#targets.get(member);
+    if (target === undefined) {
+      target = {
+        hints: new Map(),
+        bytes: 0,
+        slotsToSync: new Set(),
+        overflowMs: 0,
+        toldMs: Number.NEGATIVE_INFINITY,
+        cleared: new Map(),
+        clearsInFlight: new Map(),
+        inFlight: new Map(),
+        replayed: 0,
+      };
+      this.#targets.set(member, target);
+    }
+    return target;
+  }
+
+  /** Members with something left for them, sorted. For status pages. */
+  targets(): readonly MemberId[] {
+    return [...this.#targets.keys()].sort(compareIds);
+  }
+}
+
+/** Whether the target has missed more in slots that it must pull since it was told of them. */
+function hasNews({ slotsToSync, toldMs, overflowMs }: Target): boolean {
+  return slotsToSync.size > 0 && toldMs <= overflowMs;
+}
+
+function bytesOf(key: string): number {
+  return key.length * 2 + HINT_OVERHEAD_BYTES;
+}
+
+function isSameClear(a: ClearHint, b: ClearHint): boolean {
+  const isSameOperation = a.opClient === b.opClient && a.opSeq === b.opSeq && a.attempt === b.attempt;
+  return isSameOperation && a.version === b.version;
+}

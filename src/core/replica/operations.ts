@@ -1,0 +1,216 @@
+// What a replica remembers of recent operations, so that a retried write is recognised and an abandoned
+// attempt is shut out.
+//
+// A client numbers its writes (client, seq) and each try of one write (attempt). Two things are kept for an
+// operation:
+// - the version under which it was stored here, and by which attempt;
+// - the fence: once a later attempt asked about the operation, earlier attempts are refused. This closes the
+//   race between "nobody knows this write" and the first attempt's messages that are still on their way.
+// The table is bounded; the oldest operations are forgotten first. An operation matters only while its caller
+// still waits, so the bound needs to cover the writes of a call's longest timeout.
+//
+// Every write passes here on every replica, mostly to find nothing and to leave one record: so records lie in
+// typed arrays, in a circle from the oldest on. Those of one hash are chained from the newest to the
+// oldest, as deflate chains its window (RFC 1951, section 4), so forgetting the oldest moves nothing.
+//
+// Invariants:
+// 1. The index names the newest record of each hash, and each record the one of its hash before it.
+// 2. A chain ends where it leads to a record that is not older: that place has been taken again.
+
+import { mix32 } from "../../base/hash.ts";
+
+/** One remembered operation. */
+export interface KnownOperation {
+  /** Attempts below this are refused. */
+  readonly fence: number;
+  /** The version stored here, 0 when only the fence is known; and the latest attempt that wrote it. */
+  readonly version: number;
+  readonly attempt: number;
+  /** What its repeats are answered with (`rememberedOf` in decide.ts). */
+  readonly number: number;
+  /**
+   * Whether this replica counted for the slot when it stored the version: then nothing acknowledged before
+   * was newer, as far as it goes.
+   */
+  readonly isCounted: boolean;
+}
+
+const NOTHING: KnownOperation = Object.freeze({
+  fence: 0,
+  version: 0,
+  attempt: 0,
+  number: 0,
+  isCounted: false,
+});
+
+// How a version came here, as bits. They tell whether one plain write has replaced another
+// (`quorum/retry-outcome.ts`).
+/** As a caller's value that depends on nothing, and not as a copy of one. */
+export const PLAIN = 1;
+/** From a node that gave it above all that it held. A client does not know what is held. */
+export const ABOVE_HELD = 2;
+
+/** In a message about no operation at all. */
+export const NO_OPERATION = Object.freeze({ opClient: 0, opSeq: 0, attempt: 0, begunAt: 0 });
+
+/** Records are numbered from 1, so that memory which was never written names none. */
+const NONE = 0;
+
+// The fields of a record, side by side: those that need a double, and those that have 32 bits.
+const DOUBLES = 4;
+const CLIENT = 0;
+const SEQ = 1;
+/** Negative where this replica did not count. */
+const VERSION = 2;
+const NUMBER = 3;
+const WORDS = 3;
+const FENCE = 0;
+const ATTEMPT = 1;
+const BEFORE = 2;
+
+/** Bounded memory of operations. Clients are numbered above 0. */
+export class OperationTable {
+  readonly #countMax: number;
+  // Whole from the start: the system gives memory as it is written to, and growing would be a pause.
+  readonly #doubles: Float64Array;
+  readonly #words: Uint32Array;
+  readonly #marks: Uint8Array;
+  readonly #index: Uint32Array;
+  #size = 0;
+  #newest = NONE;
+
+  /** @param countMax Operations kept; the oldest are forgotten first. */
+  constructor(countMax: number) {
+    this.#countMax = countMax;
+    this.#doubles = new Float64Array((1 + countMax) * DOUBLES);
+    this.#words = new Uint32Array((1 + countMax) * WORDS);
+    this.#marks = new Uint8Array(1 + countMax);
+    this.#index = new Uint32Array(2 ** Math.ceil(Math.log2(countMax)));
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  /** What is known of an operation: all zeros when nothing is. */
+  find(client: number, seq: number): KnownOperation {
+    const record = this.#find(client, seq);
+    if (record === NONE) return NOTHING;
+    const version = this.#doubles[record * DOUBLES + VERSION]!;
+    return {
+      fence: this.#words[record * WORDS + FENCE]!,
+      version: Math.abs(version),
+      attempt: this.#words[record * WORDS + ATTEMPT]!,
+      number: this.#doubles[record * DOUBLES + NUMBER]!,
+      isCounted: version > 0,
+    };
+  }
+
+  /** How the operation came here under that version; 0 when it is known by another, or not at all. */
+  marksOf(client: number, seq: number, version: number): number {
+    const record = this.#find(client, seq);
+    return this.#isStoredAs(record, version) ? this.#marks[record]! : 0;
+  }
+
+  /** Refuses attempts below `attempt` from now on. */
+  fence(client: number, seq: number, attempt: number): void {
+    if (attempt === 0) return;
+    this.#raise(this.#findOrAdd(client, seq) * WORDS + FENCE, attempt);
+  }
+
+  /**
+   * Remembers that `attempt` of the operation is stored here as `version`. Of one version it remembers the
+   * latest attempt: replicas that had it before a later attempt completed it go on telling of it as the first
+   * one's.
+   */
+  record(client: number, seq: number, stored: Omit<KnownOperation, "fence">, marks = 0): void {
+    if (client === 0) return;
+    const record = this.#findOrAdd(client, seq);
+    if (!this.#isStoredAs(record, stored.version)) this.#unstore(record);
+    this.#raise(record * WORDS + FENCE, stored.attempt);
+    this.#raise(record * WORDS + ATTEMPT, stored.attempt);
+    this.#doubles[record * DOUBLES + VERSION] = stored.isCounted ? stored.version : -stored.version;
+    this.#marks[record]! |= marks;
+    // What has expired meanwhile comes without its number.
+    if (stored.number !== 0) this.#doubles[record * DOUBLES + NUMBER] = stored.number;
+  }
+
+  /**
+   * The version turned out to be in no history: the operation is not known by it any more. Its fence stays.
+   */
+  retract(client: number, seq: number, version: number): void {
+    const record = this.#find(client, seq);
+    if (record !== NONE && this.#isStoredAs(record, version)) this.#unstore(record);
+  }
+
+  #isStoredAs(record: number, version: number): boolean {
+    return Math.abs(this.#doubles[record * DOUBLES + VERSION]!) === version;
+  }
+
+  #unstore(record: number): void {
+    this.#doubles[record * DOUBLES + VERSION] = 0;
+    this.#doubles[record * DOUBLES + NUMBER] = 0;
+    this.#words[record * WORDS + ATTEMPT] = 0;
+    this.#marks[record] = 0;
+  }
+
+  #raise(word: number, attempt: number): void {
+    if (attempt > this.#words[word]!) this.#words[word] = attempt;
+  }
+
+  /** The number of the record. */
+  #find(client: number, seq: number): number {
+    let record = this.#index[this.#homeOf(client, seq)]!;
+    while (record !== NONE) {
+      const at = record * DOUBLES;
+      if (this.#doubles[at + SEQ] === seq && this.#doubles[at + CLIENT] === client) break;
+      const before = this.#words[record * WORDS + BEFORE]!;
+      record = this.#ageOf(before) > this.#ageOf(record) ? before : NONE;
+    }
+    return record;
+  }
+
+  /** 0 for the newest. */
+  #ageOf(record: number): number {
+    return this.#newest - record + (record > this.#newest ? this.#countMax : 0);
+  }
+
+  #findOrAdd(client: number, seq: number): number {
+    const known = this.#find(client, seq);
+    if (known !== NONE) return known;
+    const record = this.#newest === this.#countMax ? 1 : this.#newest + 1;
+    if (this.#size === this.#countMax) this.#forget(record);
+    const home = this.#homeOf(client, seq);
+    this.#doubles[record * DOUBLES + CLIENT] = client;
+    this.#doubles[record * DOUBLES + SEQ] = seq;
+    this.#words[record * WORDS + BEFORE] = this.#index[home]!;
+    this.#index[home] = record;
+    this.#newest = record;
+    this.#size++;
+    return record;
+  }
+
+  /** The oldest of all is the last of its chain. */
+  #forget(record: number): void {
+    const at = record * DOUBLES;
+    const home = this.#homeOf(this.#doubles[at + CLIENT]!, this.#doubles[at + SEQ]!);
+    if (this.#index[home] === record) this.#index[home] = NONE;
+    this.#unstore(record);
+    this.#words[record * WORDS + FENCE] = 0;
+    this.#size--;
+  }
+
+  #homeOf(client: number, seq: number): number {
+    return hashOf(client, seq) & (this.#index.length - 1);
+  }
+}
+
+/**
+ * Sequence numbers of one client follow each other, and so do the messages about them: 256 of them lie side
+ * by side in the index, so that memory is read in order. The rest is mixed, or clients at the same numbers
+ * would get in each other's way.
+ */
+function hashOf(client: number, seq: number): number {
+  const group = (seq >>> 8) ^ Math.imul(client >>> 0, 0x9e3779b1) ^ Math.floor(client / 0x1_0000_0000);
+  return (mix32(group) + (seq & 0xff)) | 0;
+}

@@ -1,0 +1,439 @@
+// A replica: keeps versions of keys, refuses what is not newer, and says what it holds.
+//
+// Invariants:
+// 1. A version is stored only over something older. Two majorities share a replica, so an acknowledged write
+//    is newer than every write that was acknowledged before it began, whatever the clocks say.
+// 2. A client's write is stored only under this node's ring, so no quorum is collected across two rings.
+// 3. An operation takes effect under one version:
+//    a. The fence: once a later attempt has asked about the operation here, earlier attempts are refused.
+//    b. Dead versions: once a later attempt has completed under another version, the version that an earlier
+//       attempt wrote is dead.
+//    c. Where the operation is stored, or was until something newer came, it is not stored under another
+//       version. A reader may have brought the first one to a majority and shown it.
+//    d. A reader may write what is held again, above a dead version that it names. That is no attempt.
+// 4. "I do not know this operation" means something only if the slot has counted here since before the
+//    operation began. What was copied into the slot before are entries, and not the writes that they
+//    replaced. A newcomer says that it is one. A replica that lost the slot with the present ring can still
+//    speak for the ring before, because it stores nothing under that one any more.
+// 5. A new write is refused if its version is from a clock too far ahead, unless it follows what is held
+//    here, and if the instant is past that its sender set. What other replicas hold already is taken however
+//    far ahead it is: otherwise the copies could never agree.
+// 6. A write that is refused for another reason than its version (the ring, the clock, the instant) may still
+//    be acknowledged by the others. So its slot is in doubt until it has been compared: the node that keeps
+//    the hint for this one may be gone before it hands it over.
+
+import { slotOfKey } from "../../base/hash.ts";
+import type { MemberId, Slot } from "../../base/ids.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import { type HybridClock, isTooFarAhead, stampOf } from "../cluster/hybrid-clock.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
+import type { Now } from "../machine.ts";
+import type { AbsenceCause } from "../messages/purges.ts";
+import type {
+  ClearReplica,
+  ClearReplicaReply,
+  ReadReplica,
+  ReadReplicaReply,
+  Replicate,
+  ReplicateReply,
+  ReplicateStatus,
+} from "../messages/replicas.ts";
+import type { Entry } from "../messages/values.ts";
+import type { AbsenceQuestion, PurgeHistory } from "../purge/purge-history.ts";
+import { compareVersions, isOf, isOfSeveral } from "../store/entry.ts";
+import type { EntryHead, Store } from "../store/store.ts";
+import { rememberedOf } from "./decide.ts";
+import { ABOVE_HELD, type KnownOperation, type OperationTable, PLAIN } from "./operations.ts";
+import type { PreparedValues } from "./prepared-values.ts";
+import type { Promises } from "./promises.ts";
+
+/** What a replica works with. */
+export interface ReplicaParts {
+  readonly store: Store;
+  readonly clock: HybridClock;
+  readonly operations: OperationTable;
+  readonly slots: SlotStates;
+  readonly promises: Promises;
+  readonly purges: PurgeHistory;
+  readonly view: ClusterView;
+  readonly outbox: Outbox;
+  readonly clockSkewMsMax: number;
+  /** Whether this node may go by its clock. It may not in the first moments after a start. */
+  isTimeKnown(now: Now): boolean;
+  readonly transactions: Pick<PreparedValues, "keeps">;
+  /** The entry was stored, now or before. */
+  onStored(entry: Entry, now: Now): void;
+}
+
+/** Named as the sender of what a client sends. */
+export const NO_MEMBER = "" as MemberId;
+
+/** For so long a write may be repeated. */
+const REPEATED_MS_MAX = 60_000;
+
+/** This node's copies, as coordinators see them, this node's own included. */
+export class Replica {
+  readonly #parts: ReplicaParts;
+
+  constructor(parts: ReplicaParts) {
+    this.#parts = parts;
+  }
+
+  read(request: ReadReplica): ReadReplicaReply {
+    const { store, operations, slots, view } = this.#parts;
+    const slot = slotOfKey(request.key);
+    const { id } = request;
+    const reply = {
+      kind: "readReply",
+      id,
+      status: "ring",
+      counts: false,
+      isNewcomer: false,
+      entry: undefined,
+      clearedVersion: 0,
+      known: undefined,
+    } as const;
+    const isFormer = request.opClient > 0 && request.ringId === view.previousRing?.id;
+    if (view.ring === undefined || (request.ringId !== view.ring.id && !isFormer)) return reply;
+    if (!isFormer && !view.ring.isReplica(slot, view.self)) return { ...reply, status: "notReplica" };
+    const known = operations.find(request.opClient, request.opSeq);
+    if (request.opClient > 0) operations.fence(request.opClient, request.opSeq, request.attempt);
+    const entry = store.peek(slot, request.key);
+    // Every replica is asked, so the use needs no report.
+    if (entry?.value !== undefined) store.countUse(slot, store.hashOf(request.key));
+    const knowledge = known.version > 0 ? { version: known.version, outcome: known.number } : undefined;
+    if (isFormer) {
+      const counts = slots.countedUntilLost(slot, request.begunAt);
+      return { ...reply, status: "notReplica", counts, entry, known: knowledge };
+    }
+    const isKnown = request.opClient === 0 || known.isCounted || isOf(entry, request);
+    const canTell = isKnown || slots.countsSince(slot, request.begunAt);
+    const isNewcomer = !canTell && slots.isNewcomer(slot);
+    const counts = canTell ? slots.counts(slot) : isNewcomer;
+    const clearedVersion = store.clearedVersion(slot);
+    return {
+      kind: "readReply",
+      id,
+      status: "ok",
+      counts,
+      isNewcomer: isNewcomer || slots.isRefillingSince(slot, request.begunAt),
+      entry,
+      clearedVersion,
+      known: knowledge,
+    };
+  }
+
+  /**
+   * Why this replica lacks a version that others hold. One that it has missed, it fetches by anti-entropy.
+   */
+  explainAbsence(question: AbsenceQuestion): AbsenceCause {
+    const slot = slotOfKey(question.key);
+    const cause = this.#parts.purges.causeOf(slot, question);
+    if (cause === "missed") this.#parts.slots.flagForRepair(slot);
+    return cause;
+  }
+
+  /** Whether this replica has ever stored the operation, whatever came later. */
+  knows(opClient: number, opSeq: number): boolean {
+    return this.#parts.operations.find(opClient, opSeq).version > 0;
+  }
+
+  /** What this replica remembers of the operation's outcome, to answer repeated attempts with. */
+  remembered(opClient: number, opSeq: number): number {
+    return this.#parts.operations.find(opClient, opSeq).number;
+  }
+
+  /** Whether the entry's version is dead, as far as this replica knows (invariant 3b). */
+  isDead(entry: Entry): boolean {
+    return isDead(entry, this.#parts.operations.find(entry.opClient, entry.opSeq));
+  }
+
+  /**
+   * The entry came with a copy of its slot. From then on a majority may hold it with this replica. Once it is
+   * overwritten nothing here tells of its write, and whoever repeats that would be told that it was never
+   * done.
+   */
+  copied(entry: Entry, slot: Slot, now: Now): void {
+    const { operations, slots } = this.#parts;
+    const { version, opClient, opSeq, opAttempt: attempt } = entry;
+    if (!mayBeRepeated(version, now) || opClient === 0 || !slots.counts(slot)) return;
+    // Which operations these were, the entry does not say.
+    if (isOfSeveral(entry)) slots.countAnew(slot, now.monoMs);
+    else if (operations.find(opClient, opSeq).version === 0)
+      operations.record(opClient, opSeq, { version, attempt, number: rememberedOf(entry), isCounted: false });
+  }
+
+  /** @param now With cluster wall time. @param slot of the entry's key */
+  replicate(
+    request: Replicate,
+    from: MemberId,
+    now: Now,
+    slot = slotOfKey(request.entry.key),
+  ): ReplicateReply {
+    const reply = this.judge(request, { from, slot }, now);
+    const { store, operations, clock, slots, promises, purges } = this.#parts;
+    const { entry } = request;
+    // Another replica may store what is refused here as older or by a fence. What this node writes from now
+    // on has to be above it.
+    if (mayBeHeld(reply.status)) clock.observe(entry.version, now.wallMs);
+    // The others may acknowledge it without this node.
+    else if (request.purpose === "client") slots.flagForRepair(slot);
+    if (reply.status !== "stored") return reply;
+    const merged = store.merge(slot, entry, now.wallMs, request.purpose === "client" ? HOT : COLD);
+    const isHeldAsFloor = merged.status === "newer" && this.#isHeldAsFloor(request, merged.heldVersion);
+    if (merged.status === "full") return { ...reply, status: "full" };
+    const { version, opClient, opSeq, opAttempt: attempt } = entry;
+    if (merged.status === "newer" && !isHeldAsFloor) {
+      // The floor may have refused a write that the others acknowledge: anti-entropy can tell.
+      if (store.head(slot, entry.key) === undefined && version > store.clearedVersion(slot))
+        slots.flagForRepair(slot);
+      // A repair asks whether something newer is here: "stored" would say that nothing is.
+      const known = operations.find(opClient, opSeq);
+      const isKept = request.purpose === "client" && wasStored(entry, known, slots.counts(slot));
+      if (!isKept) return { ...reply, status: "newer", heldVersion: merged.heldVersion };
+      operations.record(opClient, opSeq, { ...known, attempt });
+      this.#parts.onStored(entry, now);
+      return reply;
+    }
+    if (isHeldAsFloor) purges.purged({ slot, hash: store.hashOf(entry.key), version, origin: entry.origin });
+    promises.stored(entry.key, version);
+    const isCounted = slots.counts(slot);
+    const stored = { version, attempt, number: rememberedOf(entry), isCounted };
+    operations.record(opClient, opSeq, stored, marksOf(request, from));
+    if (request.purpose !== "client") this.copied(entry, slot, now);
+    this.#parts.onStored(entry, now);
+    return reply;
+  }
+
+  /**
+   * What {@link replicate} would answer before it touches the store. There `stored` may still turn into
+   * `newer` or `full`.
+   */
+  judge(
+    request: Replicate,
+    { from, slot }: { readonly from: MemberId; readonly slot: Slot },
+    now: Now,
+  ): ReplicateReply {
+    const { store, slots, view, operations, promises, transactions } = this.#parts;
+    const { entry, purpose, id } = request;
+    // A repair is stored under any ring. It counts for the sender's majority only under the same one
+    // (invariant 2).
+    const counts = slots.counts(slot) && request.ringId === view.ring?.id;
+    const reply = { kind: "replicated", id, status: "stored", counts, heldVersion: entry.version } as const;
+    const known = operations.find(entry.opClient, entry.opSeq);
+    const held = store.head(slot, entry.key);
+    const isAgain = isWrittenAgain(request, held, known);
+    const isSuperseded = purpose === "client" ? !isAgain && isFenced(entry, known) : isDead(entry, known);
+    const refusal = this.refusalOf(request, { from, slot }, now) ?? (isSuperseded ? "fenced" : undefined);
+    if (refusal !== undefined) return { ...reply, status: refusal };
+    const otherVersion = purpose === "client" && !isAgain ? otherVersionOf(request, held, known) : 0;
+    if (otherVersion > 0)
+      return { ...reply, status: "newer", heldVersion: Math.max(otherVersion, held?.version ?? 0) };
+    // A write that was decided on nothing (0) is not outdated by a later clear: there is still nothing.
+    const heldVersion = held?.version ?? (request.over > 0 ? store.clearedVersion(slot) : 0);
+    const isSame = held !== undefined && (isSameWrite(held, entry) || isEarlierIssue(held, entry));
+    const isKept = wasStored(entry, known, slots.counts(slot)) && !isHidden(entry, held);
+    if (!isSame && !isKept && purpose === "client") {
+      if (heldVersion > request.over) return { ...reply, status: "newer", heldVersion };
+      // A write that comes after an invalidation is above it, although its coordinator may not have heard of
+      // that.
+      const invalidated = store.invalidations.versionFor(entry.key, entry.format, entry.value);
+      if (invalidated >= entry.version) return { ...reply, status: "newer", heldVersion: invalidated };
+    }
+    if (!isKept && (!this.#mayStore(slot, entry, held) || transactions.keeps(held, entry, now))) {
+      // Whoever brings what is held elsewhere comes again: by then the change is stored, or has to be decided
+      // by somebody else.
+      if (purpose !== "client") return { ...reply, status: "ring" };
+      const promised = promises.of(slot, entry.key);
+      return { ...reply, status: "newer", heldVersion: Math.max(promised, held?.version ?? 0) };
+    }
+    return reply;
+  }
+
+  /** Whether no promise forbids it. What is held already is held. */
+  #mayStore(slot: Slot, entry: Entry, held: EntryHead | undefined): boolean {
+    if (held !== undefined && compareVersions(held, entry) === 0) return true;
+    return this.#parts.promises.mayStore(slot, entry.key, entry);
+  }
+
+  /**
+   * A tombstone that was dropped for space has left its version as the slot's floor, so the delete is still
+   * held. The same is true under any higher floor. But a client's delete must also be newer than what was
+   * acknowledged before it.
+   */
+  #isHeldAsFloor({ entry, purpose }: Replicate, heldVersion: number): boolean {
+    if (entry.value !== undefined) return false;
+    if (heldVersion === entry.version) return true;
+    return purpose !== "client" && this.#parts.store.head(slotOfKey(entry.key), entry.key) === undefined;
+  }
+
+  /** Why the version is not stored whatever is held; `undefined` for no such reason. */
+  refusalOf(
+    request: Pick<Replicate, "ringId" | "purpose" | "entry" | "notAfter">,
+    { from, slot }: { readonly from: MemberId; readonly slot: Slot },
+    now: Now,
+  ): ReplicateStatus | undefined {
+    const { view, outbox, isTimeKnown } = this.#parts;
+    const { entry, purpose } = request;
+    // "Not now": by a clock that is far ahead the value would have expired.
+    if (view.ring === undefined || !isTimeKnown(now)) return "ring";
+    if (purpose === "client" && request.ringId !== view.ring.id) return "ring";
+    if (!view.ring.isReplica(slot, view.self)) return "notReplica";
+    if (request.notAfter > 0 && now.monoMs > request.notAfter) return "late";
+    // This node's own writes are excepted. They follow what the others accepted, and then it is this node's
+    // wall clock that is slow.
+    if (from !== view.self && purpose === "client" && this.#isTooFarAhead(slot, entry, now)) {
+      const aheadMs = Math.round((entry.version - stampOf(now.wallMs)) / 4096);
+      outbox.event({ type: "versionRefused", member: from, aheadMs });
+      return "clock";
+    }
+    return undefined;
+  }
+
+  /** Invariant 5. */
+  #isTooFarAhead(slot: Slot, { key, version }: Entry, { wallMs }: Now): boolean {
+    const { store, clockSkewMsMax: skewMsMax } = this.#parts;
+    if (!isTooFarAhead(version, { wallMs, skewMsMax, held: 0 })) return false;
+    const held = store.head(slot, key)?.version ?? Math.max(store.floor(slot), store.clearedVersion(slot));
+    return isTooFarAhead(version, { wallMs, skewMsMax, held });
+  }
+
+  /** A version from a clock too far ahead is answered with `ring` as well, which means "not now". */
+  clear(request: ClearReplica, now: Now): ClearReplicaReply {
+    const { store, view, clock, clockSkewMsMax: skewMsMax, operations, slots: states } = this.#parts;
+    const { slots, version, opClient, opSeq, attempt } = request;
+    const refusal = { kind: "clearReplicaReply", id: request.id, counts: slots.map(() => false) } as const;
+    const isOtherRing = view.ring === undefined || request.ringId !== view.ring.id;
+    const newest = slots.reduce((most, slot) => Math.max(most, store.newest(slot)), 0);
+    if (isOtherRing || isTooFarAhead(version, { wallMs: now.wallMs, skewMsMax, held: newest })) {
+      if (version > 0) for (const slot of slots) states.flagForRepair(slot);
+      return { ...refusal, status: "ring", newest: 0, known: 0 };
+    }
+    const { fence, version: known } = operations.find(opClient, opSeq);
+    // Also of a clear that is refused: another replica may have cleared under this version.
+    if (version > 0) clock.observe(version, now.wallMs);
+    if (version > 0 && attempt < fence) return { ...refusal, status: "fenced", newest: 0, known };
+    const counts = this.#countsForClear(request, known);
+    if (version === 0) {
+      if (opClient > 0) operations.fence(opClient, opSeq, attempt);
+    } else {
+      // A clear that comes again costs no walk over the slot.
+      for (const slot of slots) if (version > store.clearedVersion(slot)) store.clear(slot, version);
+      operations.record(opClient, opSeq, { version, attempt, number: 0, isCounted: true });
+    }
+    return { kind: "clearReplicaReply", id: request.id, status: "ok", counts, newest, known };
+  }
+
+  /**
+   * Invariant 4. It matters to a first attempt only where a change of the ring has brought this node the
+   * slot: a later attempt may be known to those who had it before.
+   */
+  #countsForClear({ slots, version, attempt, begunAt }: ClearReplica, known: number): boolean[] {
+    const { slots: states } = this.#parts;
+    const isTold = version > 0 || known > 0;
+    return slots.map((slot) => {
+      const canTell = isTold || (attempt <= 1 && !states.isNewcomer(slot));
+      return canTell ? states.counts(slot) : states.countsSince(slot, begunAt);
+    });
+  }
+}
+
+/** Whether somebody may still repeat what gave the version. */
+export function mayBeRepeated(version: number, { wallMs }: Now): boolean {
+  return version >= stampOf(wallMs - REPEATED_MS_MAX);
+}
+
+/** Only what a caller waits for has an end: what a reader writes again has none. */
+function marksOf({ purpose, entry, over, notAfter }: Replicate, from: MemberId): number {
+  if (purpose !== "client" || notAfter === 0 || over !== entry.version - 1) return 0;
+  return (entry.value === undefined ? 0 : PLAIN) | (from === NO_MEMBER ? 0 : ABOVE_HELD);
+}
+
+// What follows looks at what is known of an entry's operation. Of no operation (client 0) nothing is known:
+// all zeros.
+
+/** A later attempt has asked about the operation here, so this one is not to be stored (invariant 3a). */
+function isFenced({ opAttempt }: Entry, known: KnownOperation): boolean {
+  return opAttempt < known.fence;
+}
+
+/**
+ * Whether a reader writes again, above a dead version, what the operation is stored as here (invariant 3d).
+ * Every attempt that asked about the operation was told of it, so none goes on as if it were unknown.
+ */
+function isWrittenAgain(
+  { entry, over }: Replicate,
+  held: EntryHead | undefined,
+  known: KnownOperation,
+): boolean {
+  return known.version > 0 && known.version === over && held?.version === over && entry.version > over;
+}
+
+/** A later attempt completed under another version (invariant 3b). */
+export function isDead(
+  { version, opAttempt }: Pick<Entry, "version" | "opAttempt">,
+  known: KnownOperation,
+): boolean {
+  return known.version > 0 && known.version !== version && opAttempt < known.attempt;
+}
+
+/**
+ * The other version under which the operation is stored here, if it may not be replaced; 0 for none
+ * (invariant 3c).
+ *
+ * A majority told the coordinator that they do not know the write. Since then a reader may have brought it to
+ * a majority and shown it. An earlier issue of the same attempt may be replaced while nothing came after it,
+ * neither here nor where the new issue was decided.
+ */
+function otherVersionOf(
+  { entry, over }: Replicate,
+  held: EntryHead | undefined,
+  known: KnownOperation,
+): number {
+  if (entry.opClient === 0) return 0;
+  if (held !== undefined && isEarlierIssue(held, entry)) return over <= held.version ? 0 : held.version;
+  return known.version !== entry.version && known.attempt <= entry.opAttempt ? known.version : 0;
+}
+
+/**
+ * Stored before, and overwritten since. Its answer was lost, and "newer" would have it written once more on
+ * top. But what was stored here while this replica was being filled may be older than what it has been
+ * filled with, and others may refuse it for that.
+ */
+export function wasStored({ version }: Entry, known: KnownOperation, countsNow: boolean): boolean {
+  return known.version === version && (known.isCounted || !countsNow);
+}
+
+/**
+ * Whether another version of the same operation lies over the entry, as may happen with a copy. Once this
+ * entry is acknowledged that version is dead, and what it hides is not kept here.
+ */
+function isHidden(entry: Entry, held: EntryHead | undefined): boolean {
+  return held !== undefined && isOf(held, entry) && held.version > entry.version;
+}
+
+/** Whether some replica may hold the version, after this answer. */
+function mayBeHeld(status: ReplicateStatus): boolean {
+  return status === "stored" || status === "newer" || status === "fenced";
+}
+
+const HOT = Object.freeze({ cold: false });
+const COLD = Object.freeze({ cold: true });
+
+/**
+ * The version alone does not tell: a node that starts again after its clock was set back may give one twice.
+ */
+function isSameWrite(held: EntryHead, entry: Entry): boolean {
+  return isOf(held, entry) && compareVersions(held, entry) === 0;
+}
+
+/**
+ * The same attempt of the same operation under a lower version. It replaced nothing that the present one may
+ * not replace.
+ */
+function isEarlierIssue(held: EntryHead, entry: Entry): boolean {
+  const { opClient, opSeq, opAttempt } = held;
+  if (opClient === 0 || opClient !== entry.opClient || opSeq !== entry.opSeq) return false;
+  return opAttempt === entry.opAttempt && held.version < entry.version;
+}

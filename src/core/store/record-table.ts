@@ -1,0 +1,476 @@
+// Everything the off-heap store holds: the log of records, the index over it and the ledger of the slots,
+// kept in agreement. Here are the changes that touch all three: put, remove, move. What is to be put, removed
+// or moved, others decide.
+//
+// Invariants:
+// 1. A live record of its slot's present generation is in the index and in the ledger, once; no other is.
+// 2. A live chunk belongs to exactly one live entry, which refers to it, and is in the same queue or on its
+//    way there.
+
+import { assert } from "../../base/assert.ts";
+import type { Entry } from "../messages/values.ts";
+import { METADATA_BYTES_MAX } from "../metadata.ts";
+import {
+  tombstoneOf as asTombstone,
+  compareVersions,
+  type EntryVersion,
+  isPrepared,
+  isSameVersion,
+} from "./entry.ts";
+import type { KeyBuffer } from "./key-buffer.ts";
+import { copyWords, Lender } from "./lender.ts";
+import { FIRST_OFFSET, Log, MAIN, type Queue } from "./log.ts";
+import { copyValue, type PackedEntry } from "./packed-entry.ts";
+import {
+  assertHeader,
+  CHUNK,
+  CHUNK_HEADER_BYTES,
+  chunkCountAt,
+  chunkLengthAt,
+  chunkNumberAt,
+  chunkReferencesAt,
+  chunkSize,
+  DEAD,
+  dueAt,
+  entrySize,
+  formatAt,
+  generationAt,
+  hashAt,
+  INLINE_BYTES_MAX,
+  inlineBytesAt,
+  isLiveEntryOf,
+  isOwnAt,
+  KEY_BYTES_MAX,
+  keyAt,
+  keyBytesAt,
+  LARGE,
+  originAt,
+  type RecordParts,
+  readEntry,
+  readHead,
+  readPacked,
+  sizeAt,
+  slotAt,
+  TOMBSTONE,
+  valueAt,
+  valueLengthAt,
+  versionAt,
+  writeChunkHeader,
+  writeHeader,
+} from "./record.ts";
+import type { SegmentPool } from "./segment-pool.ts";
+import { SlotIndex } from "./slot-index.ts";
+import { SlotLedger } from "./slot-ledger.ts";
+import type { EntryHead, HashedVersion } from "./store.ts";
+import { readUtf8 } from "./utf8.ts";
+
+/**
+ * Records longer than this part of a segment are cut: what a segment's end cannot take is lost until the
+ * segment goes.
+ */
+const INLINE_SHARE = 1 / 16;
+
+const NO_CHUNKS: readonly number[] = [];
+
+/** An entry to put, and where. */
+export interface Put {
+  readonly slot: number;
+  readonly hash: number;
+  /** Holds the entry's key. */
+  readonly key: KeyBuffer;
+  /** With the bytes as given; they are copied. */
+  readonly entry: Entry;
+  readonly queue: Queue;
+  readonly uses: number;
+  /** When a value expires or a tombstone goes, wall ms; 0 for never. */
+  readonly dueMs: number;
+  /** The record held under the key; 0 for none. */
+  readonly replaced: number;
+}
+
+/** See the top of the file. */
+export class RecordTable {
+  readonly log: Log;
+  readonly index: SlotIndex;
+  readonly ledger = new SlotLedger();
+  readonly #pool: SegmentPool;
+  readonly lender = new Lender();
+  readonly #inlineBytesMax: number;
+  readonly #chunkBytesMax: number;
+  /** Of the entry that {@link putPacked} is about: one object for all of them. */
+  readonly #place = {
+    ...{ slot: 0, generation: 0, hash: 0, keyBytes: 0, uses: 0, dueMs: 0, inlineBytes: 0 },
+    ...{ valueBytes: 0, chunkCount: 0 },
+  };
+
+  constructor(pool: SegmentPool) {
+    this.#pool = pool;
+    this.log = new Log(pool);
+    this.index = new SlotIndex(pool);
+    const inlineMax = Math.floor(pool.segmentBytes * INLINE_SHARE);
+    this.#inlineBytesMax = Math.min(inlineMax, INLINE_BYTES_MAX);
+    this.#chunkBytesMax = pool.segmentBytes - FIRST_OFFSET - CHUNK_HEADER_BYTES;
+  }
+
+  /** The record held under the key, 0 for none. */
+  find(slot: number, hash: number, key: KeyBuffer): number {
+    const { log, index } = this;
+    const generation = this.ledger.generation(slot);
+    for (let ref = index.seek(slot, hash); ref !== 0; ref = index.next()) {
+      const words = log.wordsOf(ref);
+      const at = log.wordOf(ref);
+      assertHeader(words, at, this.#pool.segmentBytes);
+      assert(
+        isLiveEntryOf(words, at, slot, generation),
+        "a live entry of the slot's generation in the index",
+      );
+      assert(hashAt(words, at) === hash, "an entry of the hash");
+      if (key.isAt(words, keyAt(words, at), keyBytesAt(words, at))) return ref;
+    }
+    return 0;
+  }
+
+  /** Of the records under the hash: the one with that version, or else the oldest. 0 for none. */
+  findVersion(wanted: HashedVersion): number {
+    const { index } = this;
+    let oldest = 0;
+    for (let ref = index.seek(wanted.slot, wanted.hash); ref !== 0; ref = index.next()) {
+      const version = this.versionOf(ref);
+      if (isSameVersion(version, wanted)) return ref;
+      if (oldest === 0 || compareVersions(version, this.versionOf(oldest)) < 0) oldest = ref;
+    }
+    return oldest;
+  }
+
+  isTombstone(ref: number): boolean {
+    return (this.log.wordsOf(ref)[this.log.wordOf(ref)]! & TOMBSTONE) !== 0;
+  }
+
+  /** When a value expires or a tombstone goes; 0 for never. */
+  dueOf(ref: number): number {
+    return dueAt(this.log.wordsOf(ref), this.log.wordOf(ref));
+  }
+
+  versionOf(ref: number): EntryVersion {
+    const words = this.log.wordsOf(ref);
+    const at = this.log.wordOf(ref);
+    return { version: versionAt(words, at), origin: originAt(words, at) };
+  }
+
+  keyOf(ref: number): string {
+    const words = this.log.wordsOf(ref);
+    const at = this.log.wordOf(ref);
+    return readUtf8(words, keyAt(words, at), keyBytesAt(words, at));
+  }
+
+  /** The entry with a copy of its value, which stays as it is for good. */
+  entryOf(ref: number, key: string): Entry {
+    const words = this.log.wordsOf(ref);
+    const at = this.log.wordOf(ref);
+    const flags = words[at]!;
+    if ((flags & TOMBSTONE) !== 0) return readEntry(words, at, key, undefined);
+    const value =
+      (flags & LARGE) !== 0
+        ? this.#assemble(words, at)
+        : this.lender.copy(words, valueAt(words, at), inlineBytesAt(words, at));
+    return readEntry(words, at, key, value);
+  }
+
+  /**
+   * The format, and the first bytes of the value, {@link METADATA_BYTES_MAX} at least where it has so many:
+   * good until the next change. Not for tombstones.
+   */
+  beginningOf(ref: number): Pick<Entry, "format" | "value"> {
+    const words = this.log.wordsOf(ref);
+    const at = this.log.wordOf(ref);
+    const format = formatAt(words, at);
+    if ((words[at]! & LARGE) !== 0) return { format, value: this.#beginningOfChunks(words, at) };
+    const start = valueAt(words, at) * 4;
+    return { format, value: this.log.bytesOf(ref).subarray(start, start + inlineBytesAt(words, at)) };
+  }
+
+  #beginningOfChunks(words: Int32Array, at: number): Uint8Array {
+    const first = chunkReferencesAt(words, at);
+    let value = this.#bytesOfChunk(words[first]!);
+    // The first ones may be what was left of their segments.
+    for (let number = 1; value.length < METADATA_BYTES_MAX && number < chunkCountAt(words, at); number++) {
+      const next = this.#bytesOfChunk(words[first + number]!);
+      const both = new Uint8Array(value.length + next.length);
+      both.set(value);
+      both.set(next, value.length);
+      value = both;
+    }
+    return value;
+  }
+
+  #bytesOfChunk(chunk: number): Uint8Array {
+    const at = this.log.wordOf(chunk);
+    const start = at * 4 + CHUNK_HEADER_BYTES;
+    return this.log.bytesOf(chunk).subarray(start, start + chunkLengthAt(this.log.wordsOf(chunk), at));
+  }
+
+  /**
+   * Shows where the entry lies, until the next change. Returns false where that is not one place, or not all
+   * that there is to know: for large values, and for what transactions are about.
+   */
+  showPacked(ref: number, entry: PackedEntry): boolean {
+    const words = this.log.wordsOf(ref);
+    const at = this.log.wordOf(ref);
+    if ((words[at]! & LARGE) !== 0 || isOwnAt(words, at)) return false;
+    readPacked(words, at, entry);
+    entry.view = this.#pool.viewAt(ref);
+    return !isPrepared(entry);
+  }
+
+  /** The entry without its bytes, which are not touched. */
+  headOf(ref: number, key: string): EntryHead {
+    const words = this.log.wordsOf(ref);
+    const at = this.log.wordOf(ref);
+    const isLarge = (words[at]! & LARGE) !== 0;
+    const isTombstone = (words[at]! & TOMBSTONE) !== 0;
+    const size = isLarge ? valueLengthAt(words, at) : inlineBytesAt(words, at);
+    return readHead(words, at, key, isTombstone ? undefined : size);
+  }
+
+  /** What the value would be as a tombstone: its bytes are not touched. */
+  tombstoneOf(ref: number): Entry {
+    const entry = readEntry(this.log.wordsOf(ref), this.log.wordOf(ref), this.keyOf(ref), undefined);
+    return { ...asTombstone(entry), format: 0 };
+  }
+
+  #assemble(words: Int32Array, at: number): Uint8Array {
+    const value = this.lender.room(valueLengthAt(words, at));
+    const first = chunkReferencesAt(words, at);
+    const count = chunkCountAt(words, at);
+    let offset = 0;
+    for (let number = 0; number < count; number++) {
+      const ref = words[first + number]!;
+      const chunkWords = this.log.wordsOf(ref);
+      const chunkAt = this.log.wordOf(ref);
+      assertHeader(chunkWords, chunkAt, this.#pool.segmentBytes);
+      assert((chunkWords[chunkAt]! & (CHUNK | DEAD)) === CHUNK, "a live chunk");
+      assert(chunkNumberAt(chunkWords, chunkAt) === number, "the value's next chunk");
+      assert(hashAt(chunkWords, chunkAt) === hashAt(words, at), "a chunk of the value's key");
+      const start = chunkAt * 4 + CHUNK_HEADER_BYTES;
+      const length = chunkLengthAt(chunkWords, chunkAt);
+      value.set(this.log.bytesOf(ref).subarray(start, start + length), offset);
+      offset += length;
+    }
+    assert(offset === value.length, "chunks of the value's length");
+    return value;
+  }
+
+  /**
+   * At least what an entry takes: its record or records and its bucket in the index. `Infinity` when no
+   * segment can hold its header.
+   */
+  bytesFor(
+    entry: Omit<Entry, "key" | "value">,
+    { keyBytes, valueBytes: length, dueMs }: Pick<RecordParts, "keyBytes" | "dueMs"> & { valueBytes: number },
+  ): number {
+    const isLarge = this.isLarge(length);
+    const chunkCount = isLarge ? this.#chunkCountMax(length) : 0;
+    const place = { dueMs, chunkCount, keyBytes, inlineBytes: isLarge ? 0 : length };
+    const size = entrySize(entry, place);
+    if (keyBytes > KEY_BYTES_MAX || size > this.#pool.segmentBytes / 2) return Number.POSITIVE_INFINITY;
+    return size + (isLarge ? length + chunkCount * chunkSize(0) : 0);
+  }
+
+  /** Whether a value of so many bytes is cut into chunks. */
+  isLarge(valueBytes: number): boolean {
+    return valueBytes > this.#inlineBytesMax;
+  }
+
+  #chunkCountMax(length: number): number {
+    return Math.ceil(length / this.#chunkBytesMax) + 1;
+  }
+
+  /** The most segments that {@link put} may take for a value of so many bytes, the index included. */
+  segmentsFor(valueBytes: number): number {
+    return 3 + (this.isLarge(valueBytes) ? this.#chunkCountMax(valueBytes) : 0);
+  }
+
+  /**
+   * Stores an entry in the place of `replaced`. There must be room: {@link bytesFor}, {@link segmentsFor},
+   * {@link SlotIndex.hasRoom}.
+   */
+  put(put: Put): void {
+    const { slot, hash, key, entry, replaced } = put;
+    const { value } = entry;
+    const isLarge = value !== undefined && this.isLarge(value.length);
+    const chunks = isLarge ? this.#putChunks(put, value) : NO_CHUNKS;
+    const place = {
+      slot,
+      hash,
+      generation: this.ledger.generation(slot),
+      keyBytes: key.length,
+      uses: put.uses,
+      dueMs: put.dueMs,
+      inlineBytes: isLarge ? 0 : (value?.length ?? 0),
+      valueBytes: value?.length,
+      chunkCount: chunks.length,
+    };
+    const size = entrySize(entry, place);
+    if (replaced !== 0) this.#forget(replaced);
+    const isInPlace = replaced !== 0 && !isLarge && this.#canOverwrite(replaced, put.queue, size);
+    const ref = isInPlace ? replaced : this.log.append(put.queue, size);
+    const words = this.log.wordsOf(ref);
+    const keyWord = writeHeader(words, this.log.wordOf(ref), entry, place);
+
+    for (let number = 0; number < chunks.length; number++) {
+      words[keyWord - chunks.length + number] = chunks[number]!;
+    }
+    key.copyTo(words, keyWord);
+    if (!isLarge && value !== undefined)
+      this.log.bytesOf(ref).set(value, (keyWord + ((key.length + 3) >> 2)) * 4);
+    if (put.dueMs !== 0) this.log.noteDue(this.log.segmentOf(ref), put.dueMs);
+    this.ledger.add(slot, hash, entry, value !== undefined && !isOwnAt(words, this.log.wordOf(ref)));
+    if (replaced === 0) this.index.insert(slot, hash, ref);
+    else if (!isInPlace) {
+      this.index.replace(slot, hash, replaced, ref);
+      this.#bury(replaced);
+    }
+  }
+
+  /**
+   * Stores a value that is not large and whose key is not held, in the main queue. There must be
+   * room, as for {@link put}.
+   */
+  putPacked(slot: number, key: KeyBuffer, entry: PackedEntry): void {
+    const { hash } = key;
+    const valueBytes = entry.valueBytes ?? 0;
+    const place = this.#place;
+    place.slot = slot;
+    place.generation = this.ledger.generation(slot);
+    place.hash = hash;
+    place.keyBytes = key.length;
+    place.dueMs = entry.expiresAt;
+    place.inlineBytes = valueBytes;
+    place.valueBytes = valueBytes;
+    const ref = this.log.append(MAIN, entrySize(entry, place));
+    const words = this.log.wordsOf(ref);
+    const at = this.log.wordOf(ref);
+    const keyWord = writeHeader(words, at, entry, place);
+    key.copyTo(words, keyWord);
+    copyValue(entry, this.#pool.viewAt(ref), (keyWord + ((key.length + 3) >> 2)) * 4);
+    if (place.dueMs !== 0) this.log.noteDue(this.log.segmentOf(ref), place.dueMs);
+    this.ledger.add(slot, hash, entry, !isOwnAt(words, at));
+    this.index.insert(slot, hash, ref);
+  }
+
+  /**
+   * Nobody reads a record but through a copy, so one of the same size can take its place: no garbage, no
+   * cleaning.
+   */
+  #canOverwrite(ref: number, queue: Queue, size: number): boolean {
+    const words = this.log.wordsOf(ref);
+    const at = this.log.wordOf(ref);
+    return this.log.queueOf(ref) === queue && (words[at]! & LARGE) === 0 && sizeAt(words, at) === size;
+  }
+
+  #putChunks({ slot, hash, queue }: Put, value: Uint8Array): number[] {
+    const refs: number[] = [];
+    const generation = this.ledger.generation(slot);
+    for (let offset = 0; offset < value.length; ) {
+      // The rest of the open segment, if it is worth a header.
+      const room = this.log.roomIn(queue) - CHUNK_HEADER_BYTES;
+      const isWorthIt = room > this.#inlineBytesMax || room >= value.length - offset + 8;
+      const length = Math.min(
+        value.length - offset,
+        isWorthIt && refs.length === 0 ? room : this.#chunkBytesMax,
+      );
+      const ref = this.log.append(queue, chunkSize(length));
+      const at = this.log.wordOf(ref);
+      const chunk = { slot, hash, generation, number: refs.length, length };
+      writeChunkHeader(this.log.wordsOf(ref), at, chunk);
+      this.log.bytesOf(ref).set(value.subarray(offset, offset + length), at * 4 + CHUNK_HEADER_BYTES);
+      refs.push(ref);
+      offset += length;
+    }
+    return refs;
+  }
+
+  /** Removes an entry and its chunks. */
+  remove(ref: number): void {
+    const words = this.log.wordsOf(ref);
+    const at = this.log.wordOf(ref);
+    assertHeader(words, at, this.#pool.segmentBytes);
+    const [slot, hash] = [slotAt(words, at), hashAt(words, at)];
+    this.#forget(ref);
+    this.index.remove(slot, hash, ref);
+    this.#bury(ref);
+  }
+
+  /** Takes an entry out of the ledger. */
+  #forget(ref: number): void {
+    const words = this.log.wordsOf(ref);
+    const at = this.log.wordOf(ref);
+    const version = { version: versionAt(words, at), origin: originAt(words, at) };
+    const isValue = (words[at]! & TOMBSTONE) === 0 && !isOwnAt(words, at);
+    this.ledger.subtract(slotAt(words, at), hashAt(words, at), version, isValue);
+  }
+
+  /** Marks an entry and its chunks dead. */
+  #bury(ref: number): void {
+    const words = this.log.wordsOf(ref);
+    const at = this.log.wordOf(ref);
+    const count = chunkCountAt(words, at);
+    const first = chunkReferencesAt(words, at);
+    for (let number = 0; number < count; number++) this.log.kill(words[first + number]!);
+    this.log.kill(ref);
+  }
+
+  /** Whether the record is of a generation that its slot has left behind. */
+  isForeign(words: Int32Array, at: number): boolean {
+    return generationAt(words, at) !== this.ledger.generation(slotAt(words, at));
+  }
+
+  /** The entry that a live chunk of the present generation belongs to. */
+  ownerOf(chunk: number): number {
+    const words = this.log.wordsOf(chunk);
+    const at = this.log.wordOf(chunk);
+    const number = chunkNumberAt(words, at);
+    const { index } = this;
+    for (let ref = index.seek(slotAt(words, at), hashAt(words, at)); ref !== 0; ref = index.next()) {
+      const ownerWords = this.log.wordsOf(ref);
+      const ownerAt = this.log.wordOf(ref);
+      if (number >= chunkCountAt(ownerWords, ownerAt)) continue;
+      if (ownerWords[chunkReferencesAt(ownerWords, ownerAt) + number] === chunk) return ref;
+    }
+    assert(false, "the owner of a chunk");
+    return 0;
+  }
+
+  /**
+   * Moves a record, whatever its kind: to the young end of `queue`, or with `beside` next to that segment.
+   */
+  move(ref: number, queue: Queue, beside: number | undefined): number {
+    const words = this.log.wordsOf(ref);
+    const at = this.log.wordOf(ref);
+    assertHeader(words, at, this.#pool.segmentBytes);
+    const size = sizeAt(words, at);
+    const moved = beside === undefined ? this.log.append(queue, size) : this.log.appendBeside(beside, size);
+    const target = { words: this.log.wordsOf(moved), at: this.log.wordOf(moved) };
+    copyWords({ words, at }, target, size >> 2);
+    if ((words[at]! & CHUNK) !== 0) {
+      const owner = this.ownerOf(ref);
+      const ownerWords = this.log.wordsOf(owner);
+      const first = chunkReferencesAt(ownerWords, this.log.wordOf(owner));
+      ownerWords[first + chunkNumberAt(words, at)] = moved;
+    } else {
+      this.index.replace(slotAt(words, at), hashAt(words, at), ref, moved);
+      const dueMs = dueAt(words, at);
+      if (dueMs !== 0) this.log.noteDue(this.log.segmentOf(moved), dueMs);
+    }
+    this.log.kill(ref);
+    return moved;
+  }
+
+  /** Makes everything of the slot foreign; the records are buried later. Whether it could. */
+  maybeDisown(slot: number): boolean {
+    if (!this.ledger.canDisown(slot)) return false;
+    this.ledger.disown(slot);
+    this.index.dropSlot(slot);
+    return true;
+  }
+}

@@ -1,0 +1,531 @@
+// Changes whose outcome depends on what is there: increments, conditions, deletes, touches. All that wait for
+// a key are decided together, on one version, and stored as one.
+//
+//   on what is held here --> stored by a majority --> answered
+//          | refused                 | refused
+//          v                         v
+//   agreement (`prepare-round.ts`) --> on what was agreed, under the promised version --> stored by a
+//   majority --> answered
+//
+// Why no change is lost and none applied twice, with N replicas and W a majority of them:
+// 1. Of two versions that a majority stored, the newer was decided on the older or on one since. What is
+//    decided after an agreement knows of every older one: the majority that promised either told of it or
+//    refuses it.
+// 2. So it is without an agreement, for up to three copies. Whoever decides promises the version to itself,
+//    and stores its own copy only after another replica did. A majority that stored something older meanwhile
+//    had either this node in it, which refuses what is older than its promise, or all the others, one of
+//    which would have had to hold both. With more copies two replicas may be outside that majority: there an
+//    agreement comes first.
+// 3. A replica stores such a version only over just the one that it was decided on. So that one is on a
+//    majority, too, whoever wrote it.
+// 4. What was refused or not answered is not tried again by itself: an agreement finds out whether it is
+//    done, and shuts it out if it is not.
+// 5. "Nothing is to be written" is an answer only on what a majority holds, and where an earlier try may have
+//    been left somewhere, only once something newer is stored.
+
+import { assert } from "../../base/assert.ts";
+import type { ErrorCode } from "../../base/errors.ts";
+import type { RingId, Slot } from "../../base/ids.ts";
+import type { Now } from "../machine.ts";
+import type { Decide } from "../messages/replicas.ts";
+import type { WriteRequest } from "../messages/requests.ts";
+import type { Entry, WriteMode } from "../messages/values.ts";
+import { isLoaded } from "../metadata.ts";
+import { isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
+import {
+  type Asked,
+  baseOf,
+  type PrepareResult,
+  PrepareRound,
+  type PrepareSuccess,
+} from "../quorum/prepare-round.ts";
+import { EVERYBODY_MS, ReadRound, type ReadRoundResult } from "../quorum/read-round.ts";
+import type { RetryOutcome } from "../quorum/retry-outcome.ts";
+import type { TaskContext } from "../quorum/tasks.ts";
+import { type WriteBasis, WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
+import { ReadTask } from "../read/read-task.ts";
+import { needsCurrent, outcomeOf } from "../replica/decide.ts";
+import { NO_OPERATION } from "../replica/operations.ts";
+import { PROMISE_MS } from "../replica/promises.ts";
+import { isOfSeveral, isPrepared } from "../store/entry.ts";
+import { type ChangeOutcome, type DecidedTogether, decideTogether } from "./decide-together.ts";
+import type { WriteResult } from "./write-task.ts";
+
+/** With more copies than this, no version is decided without an agreement (2.). */
+const COPIES_WITHOUT_PREPARE_MAX = 3;
+
+type Outcomes = ReadonlyMap<Change, ChangeOutcome>;
+type Groups = readonly (readonly Change[])[];
+
+/** A change that waits for its answer. */
+export interface Change {
+  readonly request: WriteRequest;
+  /** Whether some replica may hold it already. */
+  readonly wasSent: boolean;
+  /** From then on no version is given to it any more; 0 for never. */
+  readonly notAfter: number;
+  /** Called once. */
+  answer(result: WriteResult, now: Now): void;
+}
+
+export interface ProposerPlan {
+  readonly key: string;
+  readonly slot: Slot;
+  readonly write: WriteMode;
+  readonly deadlineMs: number;
+  /**
+   * Whether this node is the one that usually decides: others begin with an agreement, or the two would get
+   * in each other's way.
+   */
+  readonly isUsual: boolean;
+}
+
+/** See the top of the file. */
+export class Proposer implements WriteRoundOwner {
+  readonly #context: TaskContext;
+  readonly #plan: ProposerPlan;
+  /** Those that are not answered. */
+  #changes: readonly Change[];
+  /** Called when all are answered but those that are to be decided `again`, group by group. */
+  readonly #done: (again: Groups, now: Now) => void;
+  /** What was sent last, until enough replicas have it. */
+  #issue: WriteRound | undefined;
+  /** What the changes answer once the version that was sent last is stored. */
+  #outcomes: Outcomes = new Map();
+  /**
+   * What they answer by each version of several operations that was sent; its place is the attempt of {@link
+   * #own}.
+   */
+  readonly #sent: Outcomes[] = [];
+  /** The operation that versions of several changes name. */
+  #own: { readonly opClient: number; readonly opSeq: number } | undefined;
+  /** The ring under which {@link #own} was first sent. */
+  #ringId: RingId | undefined;
+  /** Some replica may hold a version with these changes. */
+  #mayBeStored = false;
+  /** The newest version that any replica was found to hold or to have promised. */
+  #newest = 0;
+  /** Until when the promises for the version that is being decided may be used. */
+  #untilMs = 0;
+  #marksDeletes = false;
+  /** A later attempt of one of them took over. */
+  #isFenced = false;
+  #isOver = false;
+  /** To be decided by themselves. */
+  readonly #alone: (readonly Change[])[] = [];
+
+  constructor(
+    context: TaskContext,
+    plan: ProposerPlan,
+    changes: readonly Change[],
+    done: (again: Groups, now: Now) => void,
+  ) {
+    this.#context = context;
+    this.#plan = plan;
+    this.#changes = changes;
+    this.#mayBeStored = changes.some(({ wasSent }) => wasSent);
+    this.#done = done;
+  }
+
+  start(now: Now): void {
+    const { view } = this.#context;
+    const copies = view.ring?.preferenceList(this.#plan.slot).length ?? 0;
+    const isQuick = this.#plan.isUsual && copies <= COPIES_WITHOUT_PREPARE_MAX;
+    if (now.monoMs >= this.#plan.deadlineMs) this.#failAll("ERR_TIMEOUT", TOO_LATE, now);
+    else if (isQuick && !this.#isRepeat()) this.#decideOnHeld(now);
+    else this.#agree(now);
+  }
+
+  /** Whether it is about changes that may be done already: they are never decided with others. */
+  #isRepeat(): boolean {
+    return this.#changes.some((change) => mayBeDone(this.#context, change));
+  }
+
+  // ---- on what is held here
+
+  #decideOnHeld(now: Now): void {
+    const { key, slot } = this.#plan;
+    const held = this.#context.transactions.seen(this.#context.store.peek(slot, key));
+    const decided = this.#decide(held, now);
+    if (decided === undefined) return;
+    if (decided.content === undefined) {
+      this.#confirm(now);
+      return;
+    }
+    const { acceptor } = this.#context;
+    this.#newest = Math.max(this.#newest, held?.version ?? 0, acceptor.promisedOf(slot, key));
+    const version = this.#nextVersion(now);
+    this.#untilMs = now.monoMs + PROMISE_MS;
+    acceptor.promiseSelf(slot, key, { version, origin: this.#context.origin }, now);
+    this.#store(decided, version, "held", held, now);
+  }
+
+  /**
+   * Too late are left out, and told so. `undefined` when nobody is left, or the changes have to wait for a
+   * transaction.
+   */
+  #decide(held: Entry | undefined, now: Now): DecidedTogether | undefined {
+    const late = this.#changes.filter(({ notAfter }) => isTooLate(notAfter, now));
+    if (late.length > 0) {
+      this.#changes = this.#changes.filter((change) => !late.includes(change));
+      for (const change of late) change.answer(this.#failure("ERR_TIMEOUT", TOO_LATE), now);
+    }
+    if (this.#changes.length === 0) {
+      this.#finish([], now);
+      return undefined;
+    }
+    if (held !== undefined && isPrepared(held)) {
+      this.#meetPrepared(held, now);
+      return undefined;
+    }
+    const requests = this.#changes.map(({ request }) => request);
+    return decideTogether(requests, held, {
+      wallMs: now.wallMs,
+      marksDeletes: this.#marksDeletes,
+      isInvalidated: (change) => {
+        if (change.type !== "put" || change.condition !== "version" || !isLoaded(change)) return false;
+        const { invalidations } = this.#context.store;
+        return invalidations.versionFor(this.#plan.key, change.format, change.value) >= change.ifVersion;
+      },
+    });
+  }
+
+  /** Another transaction might wait for this one as well: it begins anew. */
+  #meetPrepared(held: Entry, now: Now): void {
+    const [first] = this.#changes;
+    if (first !== undefined && isPreparing(first)) {
+      this.#answerAll(new Map([[first, { status: "ok", outcome: false }]]), now);
+      return;
+    }
+    const settled = (at: Now) => (this.#mayBeStored ? this.#agreeInTime(at) : this.start(at));
+    this.#context.transactions.whenSettled(held, this.#plan.deadlineMs, settled, now);
+  }
+
+  /** Nothing would be written on what this node holds: a majority has to say the same. */
+  #confirm(now: Now): void {
+    const { key, slot, deadlineMs } = this.#plan;
+    if (this.#changes.some(({ request }) => request.change.type === "delete")) {
+      this.#lookForAny(now);
+      return;
+    }
+    new ReadTask(this.#context, { key, slot, mode: "quorum", deadlineMs }, (result, at) => {
+      if (result.status === "noQuorum") this.#failAll("ERR_NO_QUORUM", NO_MAJORITY, at);
+      else this.#answerOrAgree(result.entry, at);
+    }).start(now);
+  }
+
+  #answerOrAgree(entry: Entry | undefined, now: Now): void {
+    const decided = this.#decide(this.#context.transactions.seen(entry), now);
+    if (decided === undefined) return;
+    if (decided.content === undefined) this.#answerAll(this.#outcomesOf(decided), now);
+    else this.#agree(now);
+  }
+
+  /**
+   * A delete of nothing needs no tombstone only when nobody holds anything: the majority may have evicted the
+   * newest value, and another replica may have missed it and hold the one before.
+   */
+  #lookForAny(now: Now): void {
+    const { key, slot, deadlineMs } = this.#plan;
+    const request = { key, slot, mode: "quorum", ...NO_OPERATION, deadlineMs, wantsAll: true } as const;
+    const heard = (result: ReadRoundResult, at: Now) => {
+      const isTold = result.status === "ok" && result.isComplete;
+      const isNothing = isTold && result.answers.every(({ reply }) => reply.entry === undefined);
+      this.#marksDeletes = !isNothing;
+      if (isNothing) this.#answerOrAgree(undefined, at);
+      else this.#agree(at);
+    };
+    new ReadRound(this.#context, { patienceMs: EVERYBODY_MS, ...request }, heard).start(now);
+  }
+
+  // ---- on what was agreed
+
+  #agree(now: Now): void {
+    const { key, slot, deadlineMs } = this.#plan;
+    const asked = this.#asked(now);
+    new PrepareRound(this.#context, { key, slot, deadlineMs, asked }, this.#newest, (agreed, at) => {
+      // The ring has changed meanwhile (`Coordinator.ringChanged`).
+      if (agreed.status === "ok" && asked === undefined && this.#isRepeat()) this.#agreeInTime(at);
+      else this.#agreed(agreed, at);
+    }).start(now);
+  }
+
+  /** What may be done: the operation of versions that were sent, or those of repeated changes. */
+  #asked(now: Now): Asked | undefined {
+    const begunAts = this.#changes.map(({ request }) => knownBegunAt(request.begunAt, now));
+    const begunAt = Math.min(now.monoMs, ...begunAts);
+    if (this.#own !== undefined)
+      return { operations: [{ attempt: 1, ...this.#own }], begunAt, isPlain: false };
+    if (!this.#mayBeStored && !this.#isRepeat()) return undefined;
+    const operations = this.#changes.map(({ request: { opClient, opSeq, attempt } }) => ({
+      opClient,
+      opSeq,
+      attempt,
+    }));
+    return { operations, begunAt, isPlain: this.#changes.slice(0, 1).every(isPlain) };
+  }
+
+  #agreed(agreed: PrepareResult, now: Now): void {
+    if (agreed.status === "noQuorum") {
+      this.#failAll("ERR_NO_QUORUM", NO_MAJORITY, now);
+      return;
+    }
+    if (this.#own === undefined) this.#settleFound(agreed.retryOutcomes, now);
+    else this.#settleSent(agreed.retryOutcomes[0], now);
+    if (this.#changes.length === 0) {
+      this.#finish([], now);
+    } else if (this.#own !== undefined && this.#ringId !== this.#context.view.ring?.id) {
+      // Not done here; but one of them may be done elsewhere, and the replicas that refused it for that gone.
+      this.#own = undefined;
+      this.#sent.length = 0;
+      this.#isFenced = false;
+      this.#agreeInTime(now);
+    } else if (this.#isFenced && this.#changes.length > 1) {
+      // One of them is repeated by somebody else, and nobody has said which one.
+      const half = this.#changes.length >> 1;
+      this.#finish([this.#changes.slice(0, half), this.#changes.slice(half)], now);
+    } else if (this.#isFenced) {
+      this.#failAll("ERR_TIMEOUT", "Another attempt of this write took over", now);
+    } else {
+      this.#decideOnAgreed(agreed, now);
+    }
+  }
+
+  /** Answers the changes that were found to be done, each by what is remembered of it. */
+  #settleFound(retryOutcomes: readonly RetryOutcome[], now: Now): void {
+    const asked = this.#changes;
+    const left: Change[] = [];
+    for (const [index, change] of asked.entries()) {
+      const finding = retryOutcomes[index];
+      if (finding === undefined) left.push(change);
+      else if (finding !== "cannotTell") this.#answerDone(change, finding, now);
+      // With newcomers to the slot only those who held it before can tell, and they are asked about one.
+      else if (asked.length > 1) this.#alone.push([change]);
+      else change.answer(CANNOT_TELL, now);
+    }
+    this.#changes = left;
+  }
+
+  #answerDone(change: Change, remembered: readonly number[], now: Now): void {
+    this.#context.outbox.event({ type: "writeDeduplicated" });
+    change.answer({ status: "ok", outcome: outcomeOf(change.request.change, remembered) }, now);
+  }
+
+  /** Answers all changes if a version that stands for them was found to be stored. */
+  #settleSent(finding: RetryOutcome, now: Now): void {
+    if (finding === undefined) return;
+    const changes = this.#changes;
+    this.#changes = [];
+    if (finding === "cannotTell") {
+      for (const change of changes) change.answer(CANNOT_TELL, now);
+      return;
+    }
+    const tried = finding.find((number) => number > 0) ?? this.#sent.length;
+    const outcomes = this.#sent[tried - 1]!; // nobody else gives versions to it
+    for (const change of changes) change.answer(resultOf(outcomes.get(change)!), now);
+  }
+
+  #decideOnAgreed(agreed: PrepareSuccess, now: Now): void {
+    const { version, untilMs } = agreed;
+    const entry = this.#context.transactions.seen(agreed.entry);
+    if (version === 0) {
+      // It went to storing again what was there: the next one follows that.
+      this.start(now);
+      return;
+    }
+    this.#newest = Math.max(this.#newest, version);
+    this.#untilMs = untilMs;
+    this.#marksDeletes = true;
+    const decided = this.#decide(entry, now);
+    if (decided === undefined) return;
+    if (decided.content !== undefined) this.#store(decided, version, "promised", entry, now);
+    else if (this.#mayBeLeft()) this.#seal({ ...agreed, entry }, decided, now);
+    else this.#answerAll(this.#outcomesOf(decided), now);
+  }
+
+  /** Whether an earlier try may have left a version with a replica that has not been heard. */
+  #mayBeLeft(): boolean {
+    return this.#mayBeStored || this.#changes.some(({ request }) => request.attempt > 1);
+  }
+
+  /**
+   * Nothing is to be written; what is there is stored once more, above whatever may have been left somewhere
+   * (5.).
+   */
+  #seal({ entry, operations, version }: PrepareSuccess, decided: DecidedTogether, now: Now): void {
+    const { key } = this.#plan;
+    const { origin } = this.#context;
+    const sealed = entry ?? { key, expiresAt: 0, format: 0, value: undefined, ...NO_WRITER };
+    const terms = { basis: "again", ...baseOf(entry, now), operations } as const;
+    this.#send({ ...sealed, version, origin }, this.#outcomesOf(decided), terms, now);
+  }
+
+  // ---- storing
+
+  #nextVersion(now: Now): number {
+    return this.#context.clock.next(now.wallMs, this.#newest);
+  }
+
+  #store(
+    decided: DecidedTogether,
+    version: number,
+    basis: Decide["basis"],
+    held: Entry | undefined,
+    now: Now,
+  ): void {
+    const outcomes = this.#toldVersion(version) ?? this.#outcomesOf(decided);
+    const { opClient, opSeq, opAttempt } = this.#writer(outcomes);
+    const { key, expiresAt, format, value } = decided.content!; // the caller has looked
+    const { origin } = this.#context;
+    const entry = { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt };
+    const operations = isOfSeveral(entry) ? decided.operations : [];
+    const { baseVersion, baseOrigin, hadValue } = baseOf(held, now);
+    const terms = { basis, baseVersion, baseOrigin, hadValue, operations };
+    this.#mayBeStored = true;
+    this.#send(entry, outcomes, terms, now);
+  }
+
+  /**
+   * Who wrote the version: its only operation; or one that stands for several, of which this is another
+   * attempt.
+   */
+  #writer(outcomes: Outcomes): Pick<Entry, "opClient" | "opSeq" | "opAttempt"> {
+    const [change] = this.#changes;
+    if (this.#own === undefined && change !== undefined && this.#changes.length === 1) {
+      const { opClient, opSeq, attempt: opAttempt } = change.request;
+      return { opClient, opSeq, opAttempt };
+    }
+    if (this.#own === undefined) {
+      this.#own = this.#context.nextOperation();
+      this.#ringId = this.#context.view.ring?.id;
+    }
+    this.#sent.push(outcomes);
+    return { opAttempt: this.#sent.length, ...this.#own };
+  }
+
+  #outcomesOf({ outcomes }: DecidedTogether): Outcomes {
+    return new Map(this.#changes.map((change, index) => [change, outcomes[index]!]));
+  }
+
+  /** What a single change answers that wants to know its version. With others it does not learn it. */
+  #toldVersion(version: number): Outcomes | undefined {
+    const [only] = this.#changes;
+    if (only === undefined || this.#changes.length > 1) return undefined;
+    const { change } = only.request;
+    if (change.type !== "set" || !change.wantsVersion) return undefined;
+    return new Map([[only, { status: "ok", outcome: version }]]);
+  }
+
+  #send(entry: Entry, outcomes: Outcomes, terms: WriteBasis, now: Now): void {
+    const { slot, write } = this.#plan;
+    const deadlineMs = Math.min(this.#plan.deadlineMs, this.#untilMs);
+    this.#outcomes = outcomes;
+    this.#issue = new WriteRound(this.#context, { slot, deadlineMs, write }, this);
+    this.#issue.begin(entry, terms, now);
+  }
+
+  acknowledged(now: Now): void {
+    this.#issue = undefined;
+    this.#answerAll(this.#outcomes, now);
+  }
+
+  overtaken(heldVersion: number): void {
+    this.#newest = Math.max(this.#newest, heldVersion);
+  }
+
+  outdated(now: Now): void {
+    this.#context.outbox.event({ type: "writeReissued" });
+    this.#issue?.abandon();
+    this.#agreeInTime(now);
+  }
+
+  fenced(now: Now): void {
+    this.#isFenced = true;
+    this.outdated(now);
+  }
+
+  /** The promises for it are over, or the time of the call is. */
+  late(now: Now): void {
+    this.#issue?.abandon();
+    this.#agreeInTime(now);
+  }
+
+  #agreeInTime(now: Now): void {
+    if (now.monoMs < this.#plan.deadlineMs) this.#agree(now);
+    else this.#failAll("ERR_TIMEOUT", "Not enough replicas acknowledged the write in time", now);
+  }
+
+  // ---- answers
+
+  #answerAll(outcomes: Outcomes, now: Now): void {
+    const changes = this.#changes;
+    this.#changes = [];
+    for (const change of changes) {
+      const outcome = outcomes.get(change);
+      assert(outcome !== undefined, "an outcome for each change");
+      change.answer(resultOf(outcome), now);
+    }
+    this.#finish([], now);
+  }
+
+  #failAll(code: ErrorCode, message: string, now: Now): void {
+    const changes = this.#changes;
+    this.#changes = [];
+    for (const change of changes) change.answer(this.#failure(code, message), now);
+    this.#finish([], now);
+  }
+
+  #failure(code: ErrorCode, message: string): WriteResult {
+    const applied = this.#mayBeStored ? "maybe" : "no";
+    return {
+      status: "failed",
+      code: applied === "maybe" ? "ERR_TIMEOUT" : code,
+      message,
+      applied,
+      elsewhere: true,
+    };
+  }
+
+  #finish(again: Groups, now: Now): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#issue?.end(now);
+    this.#done([...this.#alone, ...again], now);
+  }
+}
+
+/** Whether the change prepares its key for a transaction. */
+export function isPreparing({ request: { change } }: Pick<Change, "request">): boolean {
+  return change.type === "put" && isPrepared(change);
+}
+
+function isPlain({ request: { change } }: Change): boolean {
+  return !needsCurrent(change) && !(change.type === "set" && change.wantsVersion);
+}
+
+/**
+ * Whether the change may be stored already. A first attempt that is known is a message that arrived twice.
+ */
+export function mayBeDone(
+  { replica }: TaskContext,
+  { request: { attempt, opClient, opSeq }, wasSent }: Pick<Change, "request" | "wasSent">,
+): boolean {
+  return wasSent || attempt > 1 || replica.knows(opClient, opSeq);
+}
+
+const TOO_LATE = "The caller stopped waiting before the write could be decided";
+const CANNOT_TELL: WriteResult = Object.freeze({
+  status: "failed",
+  code: "ERR_TIMEOUT",
+  message: "Some replicas know this write and the others cannot be asked",
+  applied: "maybe",
+  elsewhere: true,
+});
+const NO_MAJORITY = "No majority of the key's replicas can be reached";
+const NO_WRITER = Object.freeze({ opClient: 0, opSeq: 0, opAttempt: 0 });
+
+function resultOf(outcome: ChangeOutcome): WriteResult {
+  if (outcome.status === "ok") return outcome;
+  const { code, message } = outcome;
+  return { status: "failed", code, message, applied: "no", elsewhere: false };
+}

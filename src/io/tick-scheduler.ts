@@ -1,0 +1,115 @@
+// Keeps time for a machine that a driver steps: one timer for its deadline, and how long turns of the event
+// loop take.
+//
+// After a stall the answers that a machine waits for lie unread in the sockets, while its timeouts are
+// overdue, and Node runs expired timers before it polls. So ticks are held back for two turns of the event
+// loop. One is not enough when the stall is noticed during a poll phase: that phase may have asked the kernel
+// before the stall ended.
+
+import { TurnWatch } from "../base/turn-watch.ts";
+import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
+
+/** The longest delay Node's timers hold. */
+const DELAY_MS_MAX = 2 ** 31 - 1;
+
+export interface TickSchedulerPorts {
+  /** Reads the monotonic clock. */
+  nowMs(): number;
+  /** When the machine wants its next tick. */
+  deadline(): number;
+  /** The machine is to have a tick. @param lateMs how long ago it was due; 0 after a hold */
+  tick(lateMs: number): void;
+}
+
+/** See the top of the file. */
+export class TickScheduler {
+  readonly #ports: TickSchedulerPorts;
+  readonly #turns = new TurnWatch();
+  #timer: NodeJS.Timeout | undefined;
+  /** The deadline that the timer is set for; `Infinity` when it is not. */
+  #armedForMs = Number.POSITIVE_INFINITY;
+  /** Ticks wait for two turns of the loop after the latest. */
+  #holds = 0;
+  #isHolding = false;
+  #keepsAlive = true;
+  #isOver = false;
+
+  constructor(ports: TickSchedulerPorts) {
+    this.#ports = ports;
+  }
+
+  /** Whether ticks are held back. The end of the hold brings one. */
+  get isHolding(): boolean {
+    return this.#isHolding;
+  }
+
+  /** This process has just stood still: holds ticks back. */
+  hold(): void {
+    this.#isHolding = true;
+    const hold = ++this.#holds;
+    setImmediate(() => setImmediate(() => this.#release(hold)));
+  }
+
+  #release(hold: number): void {
+    if (this.#isOver || hold !== this.#holds) return;
+    this.#isHolding = false;
+    // An early tick is harmless, and after a stall one is most likely due.
+    this.#ports.tick(0);
+  }
+
+  /**
+   * To be called after each step. Sets the timer when the machine's deadline is before the one that it is set
+   * for; later deadlines wait for the early tick.
+   */
+  arm(nowMs: number): void {
+    if (this.#isOver || this.#isHolding) return;
+    const deadlineMs = this.#ports.deadline();
+    if (deadlineMs >= this.#armedForMs) return;
+    clearTimeout(this.#timer);
+    this.#armedForMs = deadlineMs;
+    const delayMs = Math.min(DELAY_MS_MAX, Math.max(0, deadlineMs - nowMs));
+    this.#timer = setTimeout(this.#onTimer, delayMs);
+    if (!this.#keepsAlive) this.#timer.unref();
+  }
+
+  readonly #onTimer = (): void => {
+    const lateMs = this.#ports.nowMs() - this.#armedForMs;
+    this.#armedForMs = Number.POSITIVE_INFINITY;
+    this.#ports.tick(lateMs);
+  };
+
+  /** Whether the process is to stay alive for the timer. @default true */
+  keepAlive(isWanted: boolean): void {
+    if (isWanted === this.#keepsAlive) return;
+    this.#keepsAlive = isWanted;
+    if (isWanted) this.#timer?.ref();
+    else this.#timer?.unref();
+  }
+
+  /** Ends for good: no tick follows. */
+  stop(): void {
+    this.#isOver = true;
+    clearTimeout(this.#timer);
+  }
+
+  // ---- turns of the event loop (base/turn-watch.ts)
+
+  /** To be called with all that enters. */
+  enterTurn(nowMs: number): void {
+    if (this.#turns.enter(nowMs)) setImmediate(this.#onTurnEnd);
+  }
+
+  readonly #onTurnEnd = (): void => this.#turns.end(this.#ports.nowMs());
+
+  /** How long what enters now has waited already. */
+  waitedMs(nowMs: number): number {
+    this.enterTurn(nowMs);
+    return this.#turns.waitedMs(nowMs);
+  }
+
+  /** How much of a round trip that ends now may have been this process's own. */
+  ownMs(nowMs: number): number {
+    this.enterTurn(nowMs);
+    return this.#turns.ownMs(nowMs);
+  }
+}

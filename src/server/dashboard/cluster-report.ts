@@ -1,0 +1,256 @@
+// The whole cluster for the page in the browser: this node asks the others how they are, over the links that
+// it has with them. One round serves all pages that are open, and nobody is asked when none is. What was
+// heard is kept while pages ask, so that each gets only what it has not seen. A page that has seen all waits
+// for its answer until there is more: to answer costs more than to look.
+
+import type { MemberId, Slot } from "../../base/ids.ts";
+import { SLOT_COUNT } from "../../base/ids.ts";
+import type { ClusterView } from "../../core/cluster/cluster-view.ts";
+import type { ReportMessage } from "../../core/messages/nodes.ts";
+import type { NodeStatus } from "../../core/status.ts";
+import {
+  type ClusterReport,
+  JOURNAL_MAX,
+  type JournalEntry,
+  type Move,
+  type NodeReport,
+  packReport,
+  parseReport,
+  SAMPLES_MAX,
+  type Sample,
+} from "../../dashboard/report.ts";
+import { clearTimeout, setTimeout, sleep } from "../../io/timers.ts";
+
+/** A round is good for so long. */
+const FRESH_MS = 800;
+/** A page waits so long at most for something new, and is told then that there is nothing. */
+const HOLD_MS = 2_500;
+/** For so long a round waits for those who do not answer. */
+const PATIENCE_MS = 300;
+/** What a node said so many rounds ago is shown until it says more: it may only be busy. */
+const RECENT_ROUNDS = 3;
+/** When no page has asked for so long, what was heard is forgotten. */
+const IDLE_MS = 60_000;
+/** Of larger clusters the charts begin when the page is opened, and the page asks less often. */
+const MEMBERS_WITH_HISTORY = 64;
+/** Further ones are made anew for each page. */
+const ANSWERS_MAX = 4;
+/** More pairs of who copies from whom nobody reads. */
+const MOVES_MAX = 100;
+
+export interface ClusterReportPorts {
+  status(): NodeStatus;
+  readonly view: ClusterView;
+  own(sinceMs: number): NodeReport;
+  nowMs(): number;
+  /** Says it to another member; false when nothing can be said to it. */
+  tell(member: MemberId, message: ReportMessage): boolean;
+}
+
+/** What was heard of a node, each with the round that it came in. */
+interface Heard {
+  last: NodeReport;
+  round: number;
+  readonly samples: (readonly [round: number, sample: Sample])[];
+  readonly journal: (readonly [round: number, entry: JournalEntry])[];
+}
+
+/** See the top of the file. */
+export class ClusterReports {
+  readonly #ports: ClusterReportPorts;
+  readonly #heard = new Map<string, Heard>();
+  /** Whom this node has asked since they answered last. */
+  readonly #asked = new Set<MemberId>();
+  /** Of this round, by what is asked for: pages that are open for longer all ask for the same. */
+  readonly #answers = new Map<number, string>();
+  #round = 0;
+  /** The first one that is remembered. */
+  #firstRound = 1;
+  /** The last one that brought something new, and how things stood then. */
+  #newsRound = 0;
+  #standing = "";
+  #endedMs = 0;
+  #inFlight: Promise<void> | undefined;
+  #end: () => void = () => {};
+  #idle: NodeJS.Timeout | undefined;
+
+  constructor(ports: ClusterReportPorts) {
+    this.#ports = ports;
+  }
+
+  /** What is new since the round that a page has seen, 0 for none: a {@link ClusterReport} as JSON. */
+  async since(round: number): Promise<string> {
+    const untilMs = this.#ports.nowMs() + HOLD_MS;
+    await this.#look();
+    while (this.#hasSeenAll(round) && this.#ports.nowMs() < untilMs) {
+      await sleep(FRESH_MS);
+      await this.#look();
+    }
+    const known = this.#answers.get(round);
+    if (known !== undefined) return known;
+    const answer = JSON.stringify(this.#reportSince(round));
+    if (this.#answers.size < ANSWERS_MAX) this.#answers.set(round, answer);
+    return answer;
+  }
+
+  #hasSeenAll(round: number): boolean {
+    return !this.#isUnknown(round) && round >= this.#newsRound;
+  }
+
+  /** Whether the page has seen nothing that is remembered. */
+  #isUnknown(round: number): boolean {
+    return round < this.#firstRound || round > this.#round;
+  }
+
+  #reportSince(round: number): ClusterReport {
+    const isWhole = this.#isUnknown(round);
+    const status = this.#ports.status();
+    const nodes = [...this.#heard.values()]
+      .filter((heard) => this.#round - heard.round < RECENT_ROUNDS)
+      .map((heard) => newIn(heard, isWhole ? 0 : round));
+    return {
+      round: this.#round,
+      isWhole,
+      nowMs: this.#ports.nowMs(),
+      nextMs: status.members.length > MEMBERS_WITH_HISTORY ? 5_000 : 1_000,
+      self: status.id,
+      clusterName: status.clusterName,
+      replicas: status.replicas,
+      isSecured: status.secrets !== undefined,
+      members: status.members,
+      lacking: status.isSafe ? {} : lackingByOwner(this.#ports.view, status),
+      phase: status.change.phase,
+      moves: status.change.phase === "none" ? [] : movesOf(this.#ports.view),
+      nodes,
+    };
+  }
+
+  /** Takes what another node says: a question about this one, or an answer. */
+  hear(from: MemberId, message: ReportMessage): void {
+    if (message.kind === "askReport") {
+      const text = Buffer.from(packReport(this.#ports.own(message.sinceMs)));
+      this.#ports.tell(from, { kind: "report", text });
+      return;
+    }
+    // The answer may be to an earlier question. Then what it lacks comes with the next one.
+    if (!this.#asked.delete(from)) return;
+    const report = parseReport(Buffer.from(message.text).toString());
+    // Whatever it calls itself: it is who it proved to be.
+    if (report !== undefined) this.#keep({ ...report, id: from });
+    if (this.#asked.size === 0) this.#end();
+  }
+
+  #look(): Promise<void> {
+    clearTimeout(this.#idle);
+    this.#idle = setTimeout(() => this.#forget(), IDLE_MS);
+    this.#idle.unref();
+    if (this.#inFlight === undefined && this.#ports.nowMs() - this.#endedMs < FRESH_MS)
+      return Promise.resolve();
+    this.#inFlight ??= this.#ask().finally(() => {
+      this.#inFlight = undefined;
+      this.#noteNews();
+      this.#endedMs = this.#ports.nowMs();
+    });
+    return this.#inFlight;
+  }
+
+  /** What changes all the time, as uptimes do, is no news. */
+  #noteNews(): void {
+    const { members, change } = this.#ports.status();
+    const nodes = [...this.#heard.values()].map(({ last, round }) => [
+      ...[last.id, last.isSafe, last.verdict, last.slotsDone],
+      this.#round - round < RECENT_ROUNDS,
+    ]);
+    const standing = JSON.stringify([members, change.phase, nodes]);
+    const hasMore = [...this.#heard.values()].some(({ samples, journal }) =>
+      [samples.at(-1), journal.at(-1)].some((last) => last?.[0] === this.#round),
+    );
+    if (standing !== this.#standing || hasMore) this.#newsRound = this.#round;
+    this.#standing = standing;
+  }
+
+  async #ask(): Promise<void> {
+    this.#round++;
+    this.#answers.clear();
+    const { id: self, members } = this.#ports.status();
+    this.#keep(this.#ports.own(this.#heard.get(self)?.last.untilMs ?? 0));
+    const known = new Set<string>(members.map((member) => member.id));
+    for (const member of this.#heard.keys()) if (!known.has(member)) this.#heard.delete(member);
+    const hasHistory = members.length <= MEMBERS_WITH_HISTORY;
+    this.#asked.clear();
+    for (const { id: member, liveness } of members) {
+      if (member === self || liveness === "dead") continue;
+      const sinceMs = this.#heard.get(member)?.last.untilMs ?? (hasHistory ? 0 : this.#ports.nowMs() - 5_000);
+      if (this.#ports.tell(member, { kind: "askReport", sinceMs })) this.#asked.add(member);
+    }
+    if (this.#asked.size === 0) return;
+    await new Promise<void>((resolve) => {
+      const late = setTimeout(resolve, PATIENCE_MS);
+      this.#end = () => {
+        clearTimeout(late);
+        resolve();
+      };
+    });
+  }
+
+  #keep(report: NodeReport): void {
+    const heard = this.#heard.get(report.id) ?? { last: report, round: 0, samples: [], journal: [] };
+    this.#heard.set(report.id, heard);
+    heard.round = this.#round;
+    heard.last = { ...report, samples: [], journal: [] };
+    for (const sample of report.samples) heard.samples.push([this.#round, sample]);
+    for (const entry of report.journal) heard.journal.push([this.#round, entry]);
+    heard.samples.splice(0, heard.samples.length - SAMPLES_MAX);
+    heard.journal.splice(0, heard.journal.length - JOURNAL_MAX);
+  }
+
+  #forget(): void {
+    this.#heard.clear();
+    this.#asked.clear();
+    this.#answers.clear();
+    this.#firstRound = this.#round + 1;
+  }
+}
+
+function newIn({ last, samples, journal }: Heard, since: number): NodeReport {
+  const isNew = ([round]: readonly [number, unknown]) => round > since;
+  return {
+    ...last,
+    samples: samples.filter(isNew).map(([, sample]) => sample),
+    journal: journal.filter(isNew).map(([, entry]) => entry),
+  };
+}
+
+/** Slots with a replica that is dead or has not filled its slots, by owner. */
+function lackingByOwner({ ring }: ClusterView, { members }: NodeStatus): Readonly<Record<string, number>> {
+  const counts: Record<string, number> = {};
+  if (ring === undefined) return counts;
+  const lacking = new Set(
+    members.filter(({ liveness, isSettled }) => liveness !== "alive" || !isSettled).map(({ id }) => id),
+  );
+  for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++) {
+    const list = ring.preferenceList(slot);
+    if (list.some((id) => lacking.has(id))) counts[list[0]!] = (counts[list[0]!] ?? 0) + 1;
+  }
+  return counts;
+}
+
+/** Who copies slots from whom for the change of the ring that is under way. */
+function movesOf(view: ClusterView): readonly Move[] {
+  const { ring, previousRing } = view;
+  const counts = new Map<string, { to: MemberId; from: MemberId; slots: number }>();
+  if (ring === undefined) return [];
+  for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++) {
+    const list = ring.preferenceList(slot);
+    const before = previousRing?.preferenceList(slot) ?? list;
+    const coming = view.isSettled ? view.newcomers(slot) : list.filter((id) => !before.includes(id));
+    const from = (view.isSettled ? list : before).find((id) => view.isUsable(id));
+    if (from === undefined) continue;
+    for (const to of coming) {
+      const move = counts.get(`${to} ${from}`) ?? { to, from, slots: 0 };
+      move.slots++;
+      counts.set(`${to} ${from}`, move);
+    }
+  }
+  return [...counts.values()].sort((a, b) => b.slots - a.slots).slice(0, MOVES_MAX);
+}

@@ -1,0 +1,97 @@
+// Looks a key up for the page in the browser: one more client of the core, whose requests do not leave the
+// process.
+
+import { slotOfKey } from "../../base/hash.ts";
+import type { ClusterView } from "../../core/cluster/cluster-view.ts";
+import type { Input } from "../../core/machine.ts";
+import type { ClientReply, GetReply } from "../../core/messages/replies.ts";
+import { VALUE_FORMAT } from "../../core/messages/values.ts";
+import { bareValue, freshUntil, hasMetadata, tagsOf } from "../../core/metadata.ts";
+import type { KeyReport } from "../../dashboard/report.ts";
+import { clearTimeout, setTimeout } from "../../io/timers.ts";
+
+/** The page's name among the node's clients: the links' handles begin at 1, and the Redis door's is 0. */
+export const PAGE_HANDLE = -1;
+
+const LOOKUP_MS_MAX = 2_000;
+/** Further ones fail at once. */
+const LOOKUPS_MAX = 64;
+/** Longer values are not shown. */
+const SHOWN_BYTES_MAX = 64 * 1024;
+
+const FORMATS = Object.fromEntries(
+  Object.entries(VALUE_FORMAT).map(([name, number]) => [number, name]),
+) as Readonly<Record<number, KeyReport["format"]>>;
+
+type Found = Omit<KeyReport, "key" | "slot" | "replicas">;
+
+export interface KeyLookupPorts {
+  feed(input: Input): void;
+  readonly view: ClusterView;
+  monoMs(): number;
+  wallMs(): number;
+}
+
+/** See the top of the file. */
+export class KeyLookup {
+  readonly #ports: KeyLookupPorts;
+  readonly #waiting = new Map<number, (found: Found) => void>();
+  #lastId = 0;
+
+  constructor(ports: KeyLookupPorts) {
+    this.#ports = ports;
+  }
+
+  async find(key: string): Promise<KeyReport> {
+    const { feed, view, monoMs } = this.#ports;
+    const slot = slotOfKey(key);
+    const place = { key, slot, replicas: view.ring?.preferenceList(slot) ?? [] };
+    if (this.#waiting.size >= LOOKUPS_MAX)
+      return { ...place, outcome: "failed", reason: "Too many keys are looked up at once" };
+    this.#lastId = (this.#lastId + 1) % 2 ** 32;
+    const id = this.#lastId;
+    const found = await new Promise<Found>((resolve) => {
+      const late = setTimeout(
+        () => resolve({ outcome: "failed", reason: "No answer within 2 s" }),
+        LOOKUP_MS_MAX,
+      );
+      this.#waiting.set(id, (answer) => {
+        clearTimeout(late);
+        resolve(answer);
+      });
+      const notAfter = monoMs() + LOOKUP_MS_MAX;
+      const request = { kind: "get", id, key, read: "quorum", want: "entry", notAfter } as const;
+      feed({ kind: "client", client: PAGE_HANDLE, request });
+    });
+    this.#waiting.delete(id);
+    return { ...place, ...found };
+  }
+
+  /** Takes an answer of the core for {@link PAGE_HANDLE}. Its bytes are valid during the call. */
+  reply(message: ClientReply): void {
+    if (message.kind === "got") this.#waiting.get(message.id)?.(this.#reportOf(message));
+    if (message.kind === "failed")
+      this.#waiting.get(message.id)?.({ outcome: "failed", reason: message.message });
+    if (message.kind !== "overloaded") return;
+    for (const id of message.ids)
+      this.#waiting.get(id)?.({ outcome: "failed", reason: "This node is overloaded" });
+  }
+
+  #reportOf(reply: GetReply): Found {
+    if (!reply.found) return { outcome: "absent" };
+    const expiresAt = freshUntil(reply);
+    const { format, value } = bareValue(reply);
+    const isShown = value.length <= SHOWN_BYTES_MAX;
+    return {
+      outcome: "found",
+      version: reply.version,
+      ttlMs: expiresAt === 0 ? 0 : Math.max(1, expiresAt - this.#ports.wallMs()),
+      tags: hasMetadata(reply.format, reply.value)
+        ? tagsOf(reply.value).map((tag) => Buffer.from(tag).toString())
+        : [],
+      format: FORMATS[format],
+      bytes: value.length,
+      ...(isShown ? { value: Buffer.from(value).toString("base64") } : {}),
+    };
+  }
+}

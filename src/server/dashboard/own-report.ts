@@ -1,0 +1,113 @@
+// What this node says of itself, for the page of whichever node is asked: samples and journal since a moment,
+// and how it is now. It costs a sample each few seconds; all else is made when somebody asks.
+
+import type { Slot } from "../../base/ids.ts";
+import { SLOT_COUNT } from "../../base/ids.ts";
+import type { NodeEvent } from "../../core/events.ts";
+import type { Ring } from "../../core/ring/ring.ts";
+import type { NodeStatus, TrafficStatus } from "../../core/status.ts";
+import type { Store } from "../../core/store/store.ts";
+import type { NodeReport } from "../../dashboard/report.ts";
+import { readNow } from "../../io/clock.ts";
+import { BUCKETS_MS, type RequestMetrics } from "../observability/request-metrics.ts";
+import { type Census, takeCensus } from "./census.ts";
+import { Journal } from "./journal.ts";
+import { Samples } from "./samples.ts";
+
+/** How long a census is good for. */
+const CENSUS_MS = 10_000;
+
+export interface OwnReportPorts {
+  status(): NodeStatus;
+  ring(): Ring | undefined;
+  /** `undefined` with a test's core. */
+  store(): Store | undefined;
+  clients(): number;
+  readonly metrics: RequestMetrics;
+}
+
+/** See the top of the file. */
+export class OwnReport {
+  readonly #ports: OwnReportPorts;
+  readonly #journal = new Journal();
+  readonly #samples = new Samples();
+  readonly #begun = readNow();
+  #lateMs = 0;
+  #safe = { isSafe: false, sinceMs: this.#begun.wallMs };
+  #census: { readonly atMs: number; readonly of: Census } | undefined;
+
+  constructor(ports: OwnReportPorts) {
+    this.#ports = ports;
+    this.say("started", "news");
+  }
+
+  /** The wall clock as it was at the start, and from then on a time that only goes forward. */
+  get nowMs(): number {
+    return this.#begun.wallMs + readNow().monoMs - this.#begun.monoMs;
+  }
+
+  /** Calls of clients lately. */
+  get traffic(): TrafficStatus {
+    return this.#samples.traffic;
+  }
+
+  note(event: NodeEvent): void {
+    this.#journal.note(event, this.nowMs);
+  }
+
+  /** Something that no event tells of. */
+  say(what: string, degree: "good" | "news" | "bad"): void {
+    this.#journal.say(what, degree, this.nowMs);
+  }
+
+  /** On each beat of the event loop. */
+  beat(lateMs: number): void {
+    this.#lateMs = Math.max(this.#lateMs, lateMs);
+    const atMs = this.nowMs;
+    if (!this.#samples.isDue(atMs)) return;
+    const status = this.#ports.status();
+    this.#noteSafety(status, atMs);
+    const { evictionsTotal, bytes, bytesMax } = status.store;
+    this.#samples.add(atMs, {
+      ...{ evictionsTotal, bytes, bytesMax, lateMs: this.#lateMs },
+      totals: this.#ports.metrics.totals,
+      clients: this.#ports.clients(),
+    });
+    this.#lateMs = 0;
+  }
+
+  /** What is to be said, with what happened after `sinceMs`. */
+  make(sinceMs: number): NodeReport {
+    const untilMs = this.nowMs;
+    const status = this.#ports.status();
+    this.#noteSafety(status, untilMs);
+    const { slotsDone, slotsTotal, elapsedMs } = status.change;
+    return {
+      id: status.id,
+      ...{ untilMs, uptimeMs: status.uptimeMs },
+      ...{ isSafe: status.isSafe, verdict: status.verdict, safeSinceMs: this.#safe.sinceMs },
+      keys: status.store.entries,
+      ...{ slotsDone, slotsTotal, copyingMs: elapsedMs },
+      boundsMs: BUCKETS_MS,
+      samples: this.#samples.since(sinceMs),
+      journal: this.#journal.since(sinceMs),
+      busiest: this.#ports.metrics.hotKeys.top(),
+      ...this.#censusAt(untilMs, status.id),
+    };
+  }
+
+  #noteSafety({ isSafe }: NodeStatus, atMs: number): void {
+    if (isSafe !== this.#safe.isSafe) this.#safe = { isSafe, sinceMs: atMs };
+  }
+
+  #censusAt(atMs: number, self: string): Census {
+    if (this.#census !== undefined && atMs - this.#census.atMs < CENSUS_MS) return this.#census.of;
+    const [ring, store] = [this.#ports.ring(), this.#ports.store()];
+    if (ring === undefined || store === undefined) return { prefixes: [], largest: [] };
+    const owned: Slot[] = [];
+    for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++) if (ring.ownerOf(slot) === self) owned.push(slot);
+    const of = takeCensus(owned, store, Math.random);
+    this.#census = { atMs, of };
+    return of;
+  }
+}

@@ -1,0 +1,71 @@
+// What a browser gets from a node: the page at `/`, and what the page asks for under `/page/`. All of it is
+// read and nothing is done, so that no other page can do anything through a browser that is logged in here.
+
+import type { IncomingHttpHeaders } from "node:http";
+import { mayUseKey } from "../../base/grants.ts";
+import type { KeyReport } from "../../dashboard/report.ts";
+import type { Access } from "../../io/link.ts";
+import { KEY_BYTES_MAX } from "../../wire/limits.ts";
+import type { Answer } from "../observability/http.ts";
+
+/** What the routes are answered from. */
+export interface PageSources {
+  /** A `ClusterReport` as JSON. */
+  cluster(sinceRound: number): Promise<string>;
+  key(key: string): Promise<KeyReport>;
+}
+
+const TEXT = "text/plain; charset=utf-8";
+
+/** See the top of the file. Answers nothing that is not the page's. */
+export async function pageAnswer(
+  { path, query, headers, access }: PageRequest,
+  sources: PageSources,
+): Promise<Answer | undefined> {
+  if (path === "/") {
+    const { page } = await import("../../dashboard/page.ts");
+    const { html, policy } = await page();
+    return {
+      status: 200,
+      type: "text/html; charset=utf-8",
+      body: html,
+      headers: {
+        "content-security-policy": policy,
+        "referrer-policy": "no-referrer",
+        "x-frame-options": "DENY",
+        "cross-origin-opener-policy": "same-origin",
+      },
+    };
+  }
+  if (path !== "/page/cluster" && path !== "/page/key") return undefined;
+  // A browser says whose page asks.
+  const { "sec-fetch-site": site = "none" } = headers;
+  if (site !== "same-origin" && site !== "none")
+    return { status: 403, type: TEXT, body: "Only for the page of this node\n" };
+  const asked = new URLSearchParams(query);
+  if (path === "/page/cluster") return json(await sources.cluster(Number(asked.get("since")) || 0));
+  const key = asked.get("key") ?? "";
+  if (key === "" || Buffer.byteLength(key) > KEY_BYTES_MAX)
+    return { status: 400, type: TEXT, body: `Say which key: ?key=... of 1 to ${KEY_BYTES_MAX} bytes\n` };
+  if (!mayUseKey(access.grants, "read", key))
+    return json(JSON.stringify({ key, slot: 0, replicas: [], outcome: "forbidden" } satisfies KeyReport));
+  return json(JSON.stringify(await sources.key(key)));
+}
+
+/** A request of somebody who may see how the cluster is. */
+export interface PageRequest {
+  readonly path: string;
+  /** Without the question mark. */
+  readonly query: string;
+  readonly headers: IncomingHttpHeaders;
+  readonly access: Access;
+}
+
+function json(body: string): Answer {
+  return {
+    status: 200,
+    type: "application/json",
+    body: `${body}\n`,
+    headers: { "cross-origin-resource-policy": "same-origin" },
+  };
+}

@@ -1,0 +1,38 @@
+// Looking names up: all addresses that the system knows for one, and a sentence for each way to fail.
+
+import { type LookupAddress, lookup as systemLookup } from "node:dns";
+import { CacheError } from "../../base/errors.ts";
+import { clearTimeout, setTimeout } from "../../io/timers.ts";
+
+/** A name server that takes longer is not waited for. */
+const LOOKUP_MS_MAX = 2_000;
+/** Addresses that one name may have. */
+const NAME_ADDRESSES_MAX = 256;
+
+const PROBLEMS: Readonly<Record<string, string>> = {
+  ENOTFOUND: "no address is known for that name yet",
+  EAI_AGAIN: "the name could not be looked up",
+};
+
+/**
+ * @throws {CacheError} ERR_UNREACHABLE when the name has no address, or more than {@link NAME_ADDRESSES_MAX},
+ * or nobody says in time
+ */
+export function lookUp(host: string): Promise<readonly string[]> {
+  return new Promise((resolve, reject) => {
+    const fail = (problem: string) => reject(new CacheError("ERR_UNREACHABLE", `${host}: ${problem}`));
+    const timer = setTimeout(
+      () => fail(`nobody looked the name up within ${LOOKUP_MS_MAX} ms`),
+      LOOKUP_MS_MAX,
+    );
+    const onEnd = (error: NodeJS.ErrnoException | null, found: readonly LookupAddress[]): void => {
+      clearTimeout(timer);
+      if (error !== null) {
+        const code = error.code ?? error.message;
+        fail(`${PROBLEMS[code] ?? "the name could not be looked up"} (${code})`);
+      } else if (found.length > NAME_ADDRESSES_MAX) fail(`it has more than ${NAME_ADDRESSES_MAX} addresses`);
+      else resolve([...new Set(found.map(({ address }) => address))]);
+    };
+    systemLookup(host, { all: true, verbatim: true }, onEnd);
+  });
+}

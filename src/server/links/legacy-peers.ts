@@ -1,0 +1,58 @@
+// What is said to a node or a client of an earlier build, in words that it knows: plain values instead of
+// those with terms. A program of that build would take the terms for a part of the value.
+
+import { LOADS } from "../../core/capabilities.ts";
+import type { Message } from "../../core/messages/message.ts";
+import type { GetReply } from "../../core/messages/replies.ts";
+import type { Entry } from "../../core/messages/values.ts";
+import { asHeldWithoutMetadata, bareValue, freshUntil, hasMetadata } from "../../core/metadata.ts";
+import type { Link } from "../../io/link.ts";
+
+/** The message as it goes to the other side; the same one wherever it can be. */
+export function asKnownTo<M extends Message>({ remote }: Link, message: M): M {
+  if (!knowsMetadata(message) || remote.capabilities.includes(LOADS)) return message;
+  return inPlainWords(message) as M;
+}
+
+function knowsMetadata(message: Message): boolean {
+  switch (message.kind) {
+    case "got":
+      return hasMetadata(message.format, message.value);
+    case "forwarded":
+      return knowsMetadata(message.reply);
+    case "replicate":
+    case "readReply":
+      return message.entry !== undefined && entryHasMetadata(message.entry);
+    case "pulled":
+      return message.entries.some(entryHasMetadata);
+    default:
+      return false;
+  }
+}
+
+function inPlainWords(message: Message): Message {
+  switch (message.kind) {
+    case "got":
+      return inPlainValue(message);
+    case "forwarded":
+      return { ...message, reply: inPlainWords(message.reply) as typeof message.reply };
+    case "replicate":
+      return { ...message, entry: asHeldWithoutMetadata(message.entry) };
+    case "readReply":
+      return { ...message, entry: message.entry && asHeldWithoutMetadata(message.entry) };
+    case "pulled":
+      return { ...message, entries: message.entries.map(asHeldWithoutMetadata) };
+    default:
+      return message;
+  }
+}
+
+/** What a read found, for who knows no terms. It is fresh, so there is a value in it. */
+export function inPlainValue(reply: GetReply): GetReply {
+  if (!hasMetadata(reply.format, reply.value)) return reply;
+  return { ...bareValue(reply), expiresAt: reply.expiresAt === 0 ? 0 : freshUntil(reply) };
+}
+
+function entryHasMetadata({ format, value }: Entry): boolean {
+  return hasMetadata(format, value);
+}

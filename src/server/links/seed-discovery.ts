@@ -1,0 +1,172 @@
+// Calls whoever is at the addresses that the core wants looked at, and tells it who was there: `--join` as
+// the world has it.
+//
+// A name may stand for several nodes, so it is looked up each time, and every address that it has is called.
+// Where it has addresses of both kinds, IPv4 and IPv6, one kind that answers as a whole is enough: nodes
+// often listen on one only. Members that this node is in touch with are not called again. This node itself is
+// recognised whatever it is called: by its address, by the name of its machine, or by who answers.
+
+import { hostname, networkInterfaces } from "node:os";
+import {
+  type Address,
+  formatAddress,
+  isIpAddress,
+  isLoopbackHost,
+  parseAddress,
+} from "../../base/address.ts";
+import { CacheError } from "../../base/errors.ts";
+import type { Input, Introduction, Sight } from "../../core/machine.ts";
+import { lookUp } from "./dns.ts";
+
+/** Calls under way at a time. */
+const CALLS_MAX = 32;
+
+/** What a lookout needs. */
+export interface SeedDiscoveryPorts {
+  /** `host:port` that others reach this node at. */
+  readonly ownAddress: string;
+  /** Whether this node knows its cluster. */
+  hasCluster(): boolean;
+  /** By `host:port`: the members that are alive. */
+  liveMembers(): ReadonlyMap<string, Introduction>;
+  /**
+   * Calls one of the addresses that `at` stands for. Resolves to who answered, or to `undefined` for this
+   * node itself.
+   *
+   * @throws {CacheError} when nobody answers, or somebody who does not belong here
+   */
+  meet(at: string, ip: string): Promise<Introduction | undefined>;
+  feed(input: Input): void;
+  /** All addresses of a name. @default the system's */
+  readonly lookUp?: (host: string) => Promise<readonly string[]>;
+}
+
+/** What is known of one address of those that a name has; `undefined`: it is this node. */
+interface Answer {
+  readonly ip: string;
+  readonly who: Introduction | Error | undefined;
+}
+
+/** One look under way. */
+interface Look {
+  readonly live: ReadonlyMap<string, Introduction>;
+  readonly hadCluster: boolean;
+  /** Several names may have one address, which is called once. */
+  readonly calls: Map<string, Promise<Answer>>;
+}
+
+/** What came of it at one address. */
+interface Finding extends Sight {
+  readonly problem: Error | undefined;
+}
+
+/** See the top of the file. */
+export class SeedDiscovery {
+  readonly #ports: SeedDiscoveryPorts;
+  readonly #lookUp: (host: string) => Promise<readonly string[]>;
+  readonly #waiting: (() => void)[] = [];
+  #calling = 0;
+  #problems: ReadonlyMap<string, Error> = new Map();
+
+  constructor(ports: SeedDiscoveryPorts) {
+    this.#ports = ports;
+    this.#lookUp = ports.lookUp ?? lookUp;
+  }
+
+  /** By address of the last look: why it led to no cluster. This node's own has no problem. */
+  get problems(): ReadonlyMap<string, Error> {
+    return this.#problems;
+  }
+
+  /** Why this node is refused, if everybody refused it: only a change of somebody's options helps. */
+  get refusal(): CacheError | undefined {
+    const refusals = [...this.#problems.values()].filter(isRefusal);
+    return refusals.length === this.#problems.size ? refusals[0] : undefined;
+  }
+
+  /** Ends with one `looked`, within seconds. */
+  async look(at: readonly string[]): Promise<void> {
+    const look: Look = {
+      live: this.#ports.liveMembers(),
+      hadCluster: this.#ports.hasCluster(),
+      calls: new Map(),
+    };
+    const findings = await Promise.all(at.map((each) => this.#lookAt(each, look)));
+    this.#problems = new Map(
+      findings.flatMap(({ at: each, problem }) => (problem === undefined ? [] : [[each, problem]])),
+    );
+    this.#ports.feed({ kind: "looked", sights: findings });
+  }
+
+  async #lookAt(at: string, look: Look): Promise<Finding> {
+    const answers = await this.#answersAt(at, look).catch((error: Error): Answer[] => [
+      { ip: "", who: error },
+    ]);
+    const met = answers.flatMap(({ who }) => (who === undefined || who instanceof Error ? [] : [who]));
+    const hasSelf = answers.some(({ who }) => who === undefined);
+    const failure = answers.map(({ who }) => who).find((who) => who instanceof Error);
+    const isWhole = [true, false].some((isIpv6) => {
+      const ofKind = answers.filter(({ ip }) => ip.includes(":") === isIpv6);
+      return ofKind.length > 0 && ofKind.every(({ who }) => !(who instanceof Error));
+    });
+    const isClusterless = met.length > 0 && met.every(({ genesisId }) => genesisId === "");
+    const problem = isWhole ? (isClusterless ? clusterless(at, met) : undefined) : failure;
+    return { at, met, hasSelf, isWhole, problem };
+  }
+
+  /** @throws {CacheError} when the name is not known */
+  async #answersAt(at: string, look: Look): Promise<readonly Answer[]> {
+    const address = parseAddress(at);
+    if (address === undefined || at === this.#ports.ownAddress) return [{ ip: "", who: undefined }];
+    const { host, port } = address;
+    const ips = isIpAddress(host) ? [host] : await this.#lookUp(host);
+    if (this.#isOwnName(address, ips)) return [{ ip: "", who: undefined }];
+    return Promise.all(
+      ips.map((ip) => {
+        const key = formatAddress({ host: ip, port });
+        const known = look.live.get(key);
+        if (known !== undefined) return { ip, who: known };
+        const call = look.calls.get(key) ?? this.#call(at, ip, look);
+        look.calls.set(key, call);
+        return call;
+      }),
+    );
+  }
+
+  async #call(at: string, ip: string, look: Look): Promise<Answer> {
+    if (this.#calling >= CALLS_MAX) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    this.#calling++;
+    try {
+      // One member of a cluster is enough: it tells of the others.
+      if (!look.hadCluster && this.#ports.hasCluster()) return { ip, who: new Error("was not called") };
+      return { ip, who: await this.#ports.meet(at, ip) };
+    } catch (error) {
+      return { ip, who: error as Error };
+    } finally {
+      this.#calling--;
+      this.#waiting.shift()?.();
+    }
+  }
+
+  /** Machines often know their own name by an address of their own, which the node does not listen on. */
+  #isOwnName({ host, port }: Address, ips: readonly string[]): boolean {
+    const own = hostname().toLowerCase();
+    const name = host.toLowerCase();
+    const isNamed = name === own || name.startsWith(`${own}.`);
+    return isNamed && port === parseAddress(this.#ports.ownAddress)?.port && ips.every(isOfThisMachine);
+  }
+}
+
+function isOfThisMachine(ip: string): boolean {
+  if (isLoopbackHost(ip)) return true;
+  return Object.values(networkInterfaces()).some((list) => list?.some(({ address }) => address === ip));
+}
+
+function isRefusal(error: Error): error is CacheError {
+  return error instanceof CacheError && (error.code === "ERR_UNAUTHORIZED" || error.code === "ERR_PROTOCOL");
+}
+
+function clusterless(at: string, met: readonly Introduction[]): CacheError {
+  const names = met.map(({ id }) => id).join(", ");
+  return new CacheError("ERR_UNREACHABLE", `${at} (${names}) knows no cluster yet`);
+}

@@ -1,0 +1,93 @@
+import { describe, expect, test } from "vitest";
+import { slotOfKey } from "../../../src/base/hash.ts";
+import { amount } from "../../../src/cli/options.ts";
+import { type Demand, planCapacity, roomIn } from "../../../src/cli/planning/capacity.ts";
+import { VALUE_FORMAT } from "../../../src/core/messages/values.ts";
+import { SegmentStore } from "../../../src/core/store/segment-store.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
+
+const GIB = 1024 ** 3;
+const DEMAND: Demand = {
+  ...{ keys: 1_000, keyBytes: 24, valueBytes: 100, readsPerSecond: 0, writesPerSecond: 0 },
+  ...{ survive: 1, memoryBytesMax: 16 * GIB, costs: { readMicros: 10, writeMicros: 100 } },
+};
+
+test("roomIn says how many more keys like those that are there a running cluster holds", () => {
+  const node = { entries: 1_000, bytes: 250_000, bytesMax: 1_000_000 };
+
+  expect(roomIn([node, node, node], 3)).toEqual({ usedShare: 0.25, keys: 1_000, moreKeys: 3_000 });
+  expect(roomIn([node], 3)).toMatchObject({ keys: 1_000, moreKeys: 3_000 });
+  expect(roomIn([{ ...node, bytes: 1_100_000 }], 1)?.moreKeys).toBe(0);
+  expect(roomIn([{ ...node, entries: 0 }], 1)).toBeUndefined();
+});
+
+describe("planCapacity", () => {
+  test("takes as many nodes as there have to be copies", () => {
+    expect(planCapacity(DEMAND)).toMatchObject({ nodes: 3, replicas: 3, because: "copies" });
+    expect(planCapacity({ ...DEMAND, survive: 0 })).toMatchObject({ nodes: 1, replicas: 1 });
+    expect(planCapacity({ ...DEMAND, survive: 2 })).toMatchObject({ nodes: 5, replicas: 5 });
+  });
+
+  test("keeps all copies in the nodes that are left", () => {
+    const { nodes, memoryBytes, entryBytes, because } = planCapacity({ ...DEMAND, keys: 500e6 })!;
+
+    expect(because).toBe("memory");
+    expect(memoryBytes).toBeLessThanOrEqual(16 * GIB);
+    expect((nodes - 1) * memoryBytes).toBeGreaterThan(3 * 500e6 * entryBytes);
+    expect((nodes - 2) * 16 * GIB).toBeLessThan(1.2 * 3 * 500e6 * entryBytes);
+  });
+
+  test("does all calls with the nodes that are left, and has room for peaks", () => {
+    const plan = planCapacity({ ...DEMAND, readsPerSecond: 200_000, writesPerSecond: 20_000 })!;
+
+    // 2 s of reads and 2 s of writes in each second.
+    expect(plan).toMatchObject({ nodes: 8, because: "calls" });
+    expect(plan.coreShare).toBeCloseTo(4 / 7);
+    // Values to readers, and each write to two more replicas.
+    expect(plan.outBytesPerSecond * 7).toBeGreaterThan(200_000 * 100 + 40_000 * 124);
+    expect(plan.inBytesPerSecond * 7).toBeGreaterThan(200_000 * 24 + 60_000 * 124);
+  });
+
+  test("says so when no ring is large enough", () => {
+    expect(planCapacity({ ...DEMAND, keys: 1e12 })).toBeUndefined();
+  });
+
+  test("knows what the store takes for an entry", async () => {
+    const store = new SegmentStore({ bytesMax: 512 * 1024 ** 2 }, await loadHashes());
+    const [keys, value] = [100_000, new Uint8Array(100)];
+    for (let index = 0; index < keys; index++) {
+      const key = `key:${String(index).padStart(20, "0")}`;
+      const entry = {
+        key,
+        version: index + 1,
+        origin: 1,
+        expiresAt: 2e12,
+        format: VALUE_FORMAT.bytes,
+        value,
+      };
+      store.merge(slotOfKey(key), { ...entry, opClient: 1, opSeq: index, opAttempt: 1 }, 1e12);
+    }
+
+    const ratio = store.stats().bytes / keys / planCapacity(DEMAND)!.entryBytes;
+
+    expect(ratio).toBeGreaterThan(0.9);
+    expect(ratio).toBeLessThan(1.15);
+  });
+});
+
+describe("amount", () => {
+  test.each([
+    ["50m", 50e6],
+    ["200K", 200e3],
+    ["1.5 b", 1.5e9],
+    ["1_500", 1_500],
+    ["20,000", 20_000],
+    ["0", 0],
+  ])("reads %s", (text, count) => {
+    expect(amount(text)).toBe(count);
+  });
+
+  test.each(["", "m", "many", "-5", "5x", "1.2.3", "1e99"])("refuses %j", (text) => {
+    expect(() => amount(text)).toThrow("such as");
+  });
+});

@@ -1,0 +1,372 @@
+// Sets that the client sends to all replicas of their key itself.
+
+import { describe, expect, test } from "vitest";
+import type { RingId } from "../../../src/base/ids.ts";
+import type { Replicate, ReplicateReply } from "../../../src/core/messages/replicas.ts";
+import type { WriteRequest } from "../../../src/core/messages/requests.ts";
+import { failure, Harness, type ScriptedNode } from "../core-harness.ts";
+
+const connected = (options: ConstructorParameters<typeof Harness>[0] = {}): Harness =>
+  Harness.connected({ ...options, timing: { directBytesMax: 1_000, ...options.timing } });
+
+/** What the node was sent of one kind. */
+function requestsTo<K extends "replicate" | "write" | "confirm">(node: ScriptedNode, kind: K) {
+  const requests = node.requests.map(({ request }) => request).filter((request) => request.kind === kind);
+  return requests as Extract<(typeof requests)[number], { kind: K }>[];
+}
+
+/** The writes that coordinators were sent. */
+function writesIn(harness: Harness): readonly WriteRequest[] {
+  return harness.nodes.flatMap((node) => requestsTo(node, "write"));
+}
+
+const refuse = (status: "newer" | "ring" | "late") => (request: { readonly id: number }) =>
+  ({ kind: "replicated", id: request.id, status, counts: true, heldVersion: 0 }) as const;
+const late = refuse("late");
+
+/** A key that the node answers for. */
+function keyWithFirst(harness: Harness, node: ScriptedNode): string {
+  for (let index = 0; ; index++) if (harness.replicasOf(`key${index}`)[0] === node) return `key${index}`;
+}
+
+describe("ClientCore with sets of its own", () => {
+  test("sends a set to all replicas at once, and is done when the first and one more have it", () => {
+    const harness = connected();
+    const [first, second, third] = harness.replicasOf("k") as [ScriptedNode, ScriptedNode, ScriptedNode];
+    third.answer = () => 30;
+    const startMs = harness.nowMs;
+
+    const callId = harness.set("k");
+    harness.advance(50);
+
+    expect(harness.settled.get(callId)).toMatchObject({
+      atMs: startMs + 2,
+      result: { kind: "written", outcome: true },
+    });
+    const sent = [first, second, third].map((node) => requestsTo(node, "replicate")[0]!);
+    expect(new Set(sent.map(({ entry }) => entry.version)).size).toBe(1);
+    expect(writesIn(harness)).toEqual([]);
+  });
+
+  test("is not done before the key's first replica has it", () => {
+    const harness = connected();
+    const [first] = harness.replicasOf("k");
+    first!.answer = () => 30;
+    const startMs = harness.nowMs;
+
+    const callId = harness.set("k");
+    harness.advance(100);
+
+    expect(harness.settled.get(callId)?.atMs).toBe(startMs + 32);
+  });
+
+  test.each([
+    ["the first replica refuses it", [0]],
+    ["too few are left", [1, 2]],
+  ])("has a coordinator go on with the same operation when %s", (_, refusing) => {
+    const harness = connected();
+    const replicas = harness.replicasOf("k");
+    for (const index of refusing) {
+      const { answer } = replicas[index]!;
+      replicas[index]!.answer = (request, node) =>
+        request.kind === "replicate" ? refuse("newer")(request) : answer(request, node);
+    }
+
+    const callId = harness.set("k");
+    harness.advance(50);
+
+    const [direct] = requestsTo(replicas[0]!, "replicate") as [Replicate];
+    expect(harness.result(callId)).toMatchObject({ kind: "written" });
+    const { opClient, opSeq } = direct.entry;
+    expect(writesIn(harness)).toEqual([expect.objectContaining({ opClient, opSeq, attempt: 2 })]);
+  });
+
+  test("asks another node when the first replica is silent", () => {
+    const harness = connected();
+    const [first, second] = harness.replicasOf("k");
+    first!.answer = () => undefined;
+
+    const callId = harness.set("k");
+    harness.advance(400);
+
+    expect(harness.result(callId)).toMatchObject({ kind: "written" });
+    expect(requestsTo(second!, "write")).toEqual([expect.objectContaining({ attempt: 2 })]);
+  });
+
+  test("goes on at once when the link to the first replica breaks", () => {
+    const harness = connected();
+    const [first] = harness.replicasOf("k");
+    first!.answer = () => undefined;
+    const callId = harness.set("k");
+    harness.advance(5);
+
+    harness.kill(first!);
+    harness.advance(5);
+
+    expect(harness.result(callId)).toMatchObject({ kind: "written" });
+  });
+
+  test("says that a set may have been applied when somebody may have it", () => {
+    const harness = connected();
+    for (const node of harness.nodes) node.answer = () => undefined;
+
+    const callId = harness.set("k", 100);
+    harness.advance(200);
+
+    expect(harness.error(callId)).toMatchObject({ code: "ERR_TIMEOUT", applied: "maybe" });
+  });
+
+  test("says that a set was not applied which its user may not make", () => {
+    const harness = connected();
+    for (const node of harness.nodes)
+      node.answer = (request) => failure(request, "ERR_FORBIDDEN", { elsewhere: false });
+
+    const callId = harness.set("k");
+    harness.advance(50);
+
+    expect(harness.error(callId)).toMatchObject({ code: "ERR_FORBIDDEN", applied: "no" });
+  });
+
+  test("leaves a key to coordinators for a while that others write as well", () => {
+    const harness = connected();
+    const [first] = harness.replicasOf("k");
+    first!.answer = (request) => (request.kind === "replicate" ? refuse("newer")(request) : 0);
+    harness.set("k");
+    harness.advance(20);
+
+    harness.set("k");
+    harness.advance(20);
+    const together = requestsTo(first!, "replicate").length;
+    harness.advance(2_000);
+    harness.set("k");
+    harness.advance(20);
+
+    expect(together).toBe(1);
+    expect(requestsTo(first!, "replicate")).toHaveLength(2);
+  });
+
+  test("leaves everything to coordinators for a while when a replica says that it is no time for this", () => {
+    const harness = connected();
+    for (const node of harness.nodes)
+      node.answer = (request) => (request.kind === "replicate" ? refuse("ring")(request) : 0);
+    harness.set("k");
+    harness.advance(20);
+    const before = harness.nodes.flatMap((node) => requestsTo(node, "replicate")).length;
+
+    for (let index = 0; index < 10; index++) harness.set(`k${index}`);
+    harness.advance(20);
+
+    expect(harness.nodes.flatMap((node) => requestsTo(node, "replicate"))).toHaveLength(before);
+  });
+
+  test.each<[string, (harness: Harness) => void]>([
+    ["a value that is large", (harness) => harness.set("k", 1_000, { value: new Uint8Array(1_001) })],
+    [
+      "a condition",
+      (harness) => {
+        const change = { type: "set", value: new Uint8Array(1), format: 2, ttlMs: 0, ifVersion: 0 } as const;
+        harness.call({ kind: "write", key: "k", change: { ...change, condition: "absent" } });
+      },
+    ],
+    [
+      "a version that is to be told",
+      (harness) => {
+        const change = { type: "set", value: new Uint8Array(1), format: 2, ttlMs: 0, ifVersion: 0 } as const;
+        harness.call({
+          kind: "write",
+          key: "k",
+          change: { ...change, condition: "none", wantsVersion: true },
+        });
+      },
+    ],
+    [
+      "another mode",
+      (harness) => {
+        const change = { type: "set", value: new Uint8Array(1), format: 2, ttlMs: 0, ifVersion: 0 } as const;
+        harness.call({ kind: "write", key: "k", write: "all", change: { ...change, condition: "none" } });
+      },
+    ],
+    [
+      "a replica that is away",
+      (harness) => {
+        harness.kill(harness.replicasOf("k")[2]!);
+        harness.set("k");
+      },
+    ],
+  ])("sends a set with %s to a coordinator", (_, set) => {
+    const harness = connected();
+
+    set(harness);
+    harness.advance(20);
+
+    expect(writesIn(harness)).toEqual([expect.objectContaining({ attempt: 1 })]);
+    expect(harness.nodes.flatMap((node) => requestsTo(node, "replicate"))).toEqual([]);
+  });
+
+  test("sends sets that had to wait for room to all replicas as well", () => {
+    const harness = connected();
+    const [first] = harness.replicasOf("{k}");
+
+    const callIds = Array.from({ length: 1_500 }, (_, index) => harness.set(`{k}${index}`));
+    const together = requestsTo(first!, "replicate").length;
+    harness.advance(1);
+    const atOnce = requestsTo(first!, "replicate").length;
+    harness.advance(50);
+
+    expect([together, atOnce]).toEqual([0, 32]);
+    expect(requestsTo(first!, "replicate")).toHaveLength(callIds.length);
+    expect(writesIn(harness)).toEqual([]);
+    for (const callId of callIds) expect(harness.result(callId)).toMatchObject({ kind: "written" });
+    const numbers = requestsTo(first!, "replicate").map(({ entry }) => entry.opSeq);
+    expect(numbers).toEqual([...numbers].sort((a, b) => a - b));
+  });
+
+  test.each<[string, number, (request: { readonly id: number }) => ReplicateReply | number]>([
+    ["another replica takes long", 2, () => 450],
+    ["another replica has too much to do", 2, late],
+    ["the first replica has too much to do", 0, late],
+  ])("sends further sets to all replicas when %s", (_, index, answer) => {
+    const harness = connected({ nodes: 3 });
+    const node = harness.replicasOf("k")[index]!;
+    node.answer = (request) => (request.kind === "replicate" ? answer(request) : 0);
+    const callId = harness.set("k");
+    harness.advance(500);
+    node.answer = () => 0;
+    const before = writesIn(harness).length;
+
+    // One whose first replica is another: that one has not kept anybody waiting.
+    const other = keyWithFirst(harness, harness.replicasOf("k")[1]!);
+    const next = harness.set(other);
+    harness.advance(50);
+
+    expect(harness.result(callId)).toMatchObject({ kind: "written" });
+    expect(harness.result(next)).toMatchObject({ kind: "written" });
+    expect(writesIn(harness)).toHaveLength(before);
+  });
+
+  test.each([
+    ["all replicas", "answered soon", 1, 0],
+    ["a coordinator", "long under way, so that the time is not known well", 30, 1],
+  ])("sends a value with a time to live to %s when heartbeats were %s", (_, __, delayMs, writes) => {
+    const harness = new Harness({ timing: { directBytesMax: 1_000 } });
+    for (const node of harness.nodes) node.delayMs = delayMs;
+    harness.start();
+    harness.advance(200);
+    const change = { type: "set", value: new Uint8Array(1), format: 2, ttlMs: 1_000, ifVersion: 0 } as const;
+
+    harness.call({ kind: "write", key: "k", change: { ...change, condition: "none" } });
+    harness.set("for ever");
+    harness.advance(100);
+
+    expect(writesIn(harness).map(({ key }) => key)).toEqual(["k"].slice(0, writes));
+  });
+
+  test("sends sets to all replicas again when the trouble is over", () => {
+    const harness = connected();
+    for (const node of harness.nodes)
+      node.answer = (request) => (request.kind === "replicate" ? refuse("ring")(request) : 0);
+    harness.set("k");
+    harness.advance(20);
+    for (const node of harness.nodes) node.answer = () => 0;
+    harness.advance(2_000);
+    const before = writesIn(harness).length;
+
+    for (let index = 0; index < 10; index++) {
+      harness.set(`k${index}`);
+      harness.advance(20);
+    }
+
+    expect(writesIn(harness)).toHaveLength(before);
+  });
+
+  test("numbers all writes in one sequence", () => {
+    const harness = connected();
+    harness.set("k");
+    harness.call({ kind: "write", key: "k", change: { type: "increment", by: 1, ttlMs: 0 } });
+    harness.set("k");
+    harness.advance(20);
+
+    const [first] = harness.replicasOf("k");
+    const numbers = requestsTo(first!, "replicate").map(({ entry }) => entry.opSeq);
+    const all = [...numbers, ...writesIn(harness).map(({ opSeq }) => opSeq)];
+    expect(new Set(all).size).toBe(3);
+  });
+
+  test("tells the replicas what all of them have, and has the first one see to what another may lack", () => {
+    const harness = connected({ nodes: 3 });
+    const [first, second, third] = harness.replicasOf("k") as [ScriptedNode, ScriptedNode, ScriptedNode];
+    harness.set("k");
+    harness.advance(10);
+    third.answer = () => undefined;
+    harness.set("k");
+    harness.advance(1_000);
+
+    const [done, lacking] = requestsTo(first, "replicate").map(({ entry }) => entry.opSeq) as [
+      number,
+      number,
+    ];
+    expect(done).toBeLessThan(lacking);
+    const confirms = requestsTo(first, "confirm");
+    expect(confirms.at(-1)?.upTo).toBeGreaterThanOrEqual(lacking);
+    expect(confirms.flatMap((confirm) => confirm.lacking)).toEqual([lacking]);
+    expect(requestsTo(second, "confirm").flatMap((confirm) => confirm.lacking)).toEqual([]);
+  });
+
+  test("says with each confirmation how many sets it has named to that node before", () => {
+    const harness = connected({ nodes: 3 });
+    const [first, second, third] = harness.replicasOf("k") as [ScriptedNode, ScriptedNode, ScriptedNode];
+    const { answer } = third;
+    third.answer = () => undefined;
+    harness.set("k");
+    harness.advance(600);
+    third.answer = answer;
+    harness.advance(10_000);
+
+    harness.set("k");
+    harness.advance(1_000);
+
+    expect(requestsTo(first, "confirm").at(-1)).toMatchObject({ lacking: [], namedBefore: 1 });
+    expect(requestsTo(second, "confirm").at(-1)).toMatchObject({ lacking: [], namedBefore: 0 });
+  });
+
+  test("counts those names from nothing on a connection that it has made anew", () => {
+    const harness = connected({ nodes: 3 });
+    const [first, , third] = harness.replicasOf("k") as [ScriptedNode, ScriptedNode, ScriptedNode];
+    const { answer } = third;
+    third.answer = () => undefined;
+    harness.set("k");
+    harness.advance(600);
+    third.answer = answer;
+    const puzzling = { kind: "topologyNews", members: [], gone: [], suspect: [], dead: [] } as const;
+    const message = { ...puzzling, ringId: "0123456789abcdef" as RingId };
+    harness.feed({ kind: "message", address: first.address, message });
+    harness.advance(10_000);
+
+    harness.set("k");
+    harness.advance(1_000);
+
+    const confirms = requestsTo(first, "confirm");
+    expect(confirms.flatMap(({ lacking }) => lacking)).toHaveLength(1);
+    expect(confirms.at(-1)).toMatchObject({ namedBefore: 0 });
+  });
+
+  test("is quiet when everything is confirmed", () => {
+    const harness = connected({ nodes: 3 });
+    harness.set("k");
+    harness.advance(1_000);
+    const before = harness.nodes.flatMap((node) => requestsTo(node, "confirm")).length;
+    harness.advance(5_000);
+
+    expect(before).toBe(3);
+    expect(harness.nodes.flatMap((node) => requestsTo(node, "confirm"))).toHaveLength(3);
+  });
+
+  test("settles what is under way when it is closed", () => {
+    const harness = connected();
+    const callId = harness.set("k");
+
+    harness.feed({ kind: "close" });
+
+    expect(harness.error(callId)).toMatchObject({ code: "ERR_CLOSED", applied: "maybe" });
+  });
+});

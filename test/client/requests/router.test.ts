@@ -1,0 +1,54 @@
+import { describe, expect, test } from "vitest";
+import type { MemberId, Slot } from "../../../src/base/ids.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import type { LinkTable } from "../../../src/client/connections/link-table.ts";
+import type { NodeLink } from "../../../src/client/connections/node-link.ts";
+import type { TopologyView } from "../../../src/client/connections/topology-view.ts";
+import { Router } from "../../../src/client/requests/router.ts";
+
+const SLOT = 0 as Slot;
+const WELL = { phase: "up", isResponsive: true, isEjected: false, isWell: true };
+
+/** A router for one slot with three replicas, the first of which is as told. */
+function routerWith(first: Partial<typeof WELL>): { readonly router: Router; readonly links: object[] } {
+  const states = [{ ...WELL, ...first }, WELL, WELL];
+  const links = states.map(({ phase, isResponsive }) => ({
+    phase,
+    isResponsive,
+    meanLatency: { ms: 1 },
+    inFlight: 0,
+  }));
+  const ids = links.map((_, index) => `${index}` as MemberId);
+  const view = {
+    preferenceList: () => ids,
+    member: (id: MemberId) => ({ address: id }),
+    isWell: (id: MemberId) => states[Number(id)]!.isWell,
+  };
+  const table = {
+    reach: (address: string) => links[Number(address)],
+    isEjected: (link: NodeLink) => states[links.indexOf(link as never)]!.isEjected,
+  };
+  const router = new Router(view as unknown as TopologyView, table as unknown as LinkTable, new Prng(1));
+  return { router, links };
+}
+
+/** Which replicas 200 reads go to that any may answer. */
+function askedBy({ router, links }: ReturnType<typeof routerWith>): number[] {
+  const asked = Array.from({ length: 200 }, () => links.indexOf(router.first(SLOT, "any", 0)!));
+  return [...new Set(asked)].sort();
+}
+
+describe("Router", () => {
+  test("lets any replica answer a read that any may answer", () => {
+    expect(askedBy(routerWith({}))).toEqual([0, 1, 2]);
+  });
+
+  test.each<[string, Partial<typeof WELL>]>([
+    ["not connected", { phase: "waiting" }],
+    ["silent", { isResponsive: false }],
+    ["slow", { isEjected: true }],
+    ["said to be unwell", { isWell: false }],
+  ])("sends it to none that is %s", (_, first) => {
+    expect(askedBy(routerWith(first))).toEqual([1, 2]);
+  });
+});

@@ -1,0 +1,197 @@
+// One node's replication parts with a hand-made view of the cluster: three members, all slots counted,
+// effects collected.
+
+import type { Hashes } from "../../src/base/hash.ts";
+import type { MemberId } from "../../src/base/ids.ts";
+import { PURGES } from "../../src/core/capabilities.ts";
+import type { ClusterView } from "../../src/core/cluster/cluster-view.ts";
+import { HybridClock, stampOf } from "../../src/core/cluster/hybrid-clock.ts";
+import { Outbox } from "../../src/core/cluster/outbox.ts";
+import { SlotStates } from "../../src/core/cluster/slot-states.ts";
+import { PinnedQuota } from "../../src/core/eviction/pinned-quota.ts";
+import type { Effect, Now } from "../../src/core/machine.ts";
+import type { PeerMessage } from "../../src/core/messages/message.ts";
+import type { Replicate } from "../../src/core/messages/replicas.ts";
+import type { Entry } from "../../src/core/messages/values.ts";
+import { REPLICATION_DEFAULTS } from "../../src/core/options.ts";
+import { PurgeHistory } from "../../src/core/purge/purge-history.ts";
+import { PurgeLog } from "../../src/core/purge/purge-log.ts";
+import { SlotPeers } from "../../src/core/purge/slot-peers.ts";
+import { noCopies } from "../../src/core/repair/copy.ts";
+import { Hints } from "../../src/core/repair/hints.ts";
+import { Acceptor } from "../../src/core/replica/acceptor.ts";
+import { OperationTable } from "../../src/core/replica/operations.ts";
+import { Promises } from "../../src/core/replica/promises.ts";
+import { Replica } from "../../src/core/replica/replica.ts";
+import { Ring, ringParameters } from "../../src/core/ring/ring.ts";
+import { isPrepared } from "../../src/core/store/entry.ts";
+import { SegmentStore } from "../../src/core/store/segment-store.ts";
+import { Transactions, type TransactionsParts } from "../../src/core/transactions/transactions.ts";
+
+export const WALL_MS = 1_800_000_000_000;
+export const SELF = "a" as MemberId;
+
+export function at(monoMs: number): Now {
+  return { monoMs, wallMs: WALL_MS + monoMs };
+}
+
+/** Version `n` ms after the fixture's epoch. */
+export function version(n: number): number {
+  return stampOf(WALL_MS + n);
+}
+
+export function entry(over: Partial<Entry> = {}): Entry {
+  const value = new Uint8Array([1]);
+  return {
+    key: "k",
+    version: version(0),
+    origin: 9,
+    expiresAt: 0,
+    format: 2,
+    value,
+    opClient: 0,
+    opSeq: 0,
+    opAttempt: 1,
+    ...over,
+  };
+}
+
+export function makeFixture(
+  hashes: Hashes,
+  members: readonly string[] = ["a", "b", "c"],
+  { self = SELF, replicas = 3 }: { readonly self?: MemberId; readonly replicas?: number } = {},
+) {
+  const ringMembers = members.map((id) => ({ id: id as MemberId, weight: 1, zone: "" }));
+  const ring = Ring.build(ringMembers, ringParameters(replicas), hashes);
+  const usable = new Set<string>(members);
+  const gone = new Set<string>();
+  const left = new Set<string>();
+  const change = {
+    isSettled: true,
+    isTimeKnown: true,
+    /** When all nodes restarted from snapshots. */
+    restartedMs: undefined as number | undefined,
+    /** Whether all members can take part in decisions. */
+    isExact: false,
+    /** Whether all members keep a purge log. */
+    hasPurgeLogs: false,
+    /** Who has not said that it can take part. */
+    lacking: [] as readonly MemberId[],
+    newcomers: [] as readonly MemberId[],
+    previousRing: undefined as Ring | undefined,
+    /** What the others' monotonic clocks are ahead of this node's; by default it does not know. */
+    peersAheadMs: undefined as number | undefined,
+  };
+  const view: ClusterView = {
+    self,
+    ring,
+    isUsable: (member) => usable.has(member),
+    answers: (member) => usable.has(member),
+    mayCount: () => true,
+    get previousRing() {
+      return change.previousRing;
+    },
+    get isSettled() {
+      return change.isSettled;
+    },
+    newcomers: () => change.newcomers,
+    isMember: (member) => !gone.has(member),
+    isCondemned: () => false,
+    hasLeft: (member) => left.has(member),
+    lacking: () => change.lacking,
+    canAll: (capability) => (capability === PURGES ? change.hasPurgeLogs : change.isExact),
+    toPeerMono: (_member, monoMs) => (change.peersAheadMs === undefined ? 0 : monoMs + change.peersAheadMs),
+  };
+  const store = new SegmentStore({ bytesMax: 64 * 1024 * 1024 }, hashes);
+  const outbox = new Outbox((member) => `${member}:1`);
+  const slots = new SlotStates();
+  slots.adopt(ring, self, true);
+  const operations = new OperationTable(1_000);
+  const clock = new HybridClock(500);
+  let lastId = 0;
+  const nextId = () => ++lastId;
+  const options = { ...REPLICATION_DEFAULTS, hintsPerTargetMax: 5 };
+  const repaired: string[] = [];
+  const busy = { isBusy: false };
+  const log = new PurgeLog();
+  const purges = new PurgeHistory({ log, store, slots, peers: new SlotPeers(view) }, false);
+  store.listen({ purged: (purged) => purges.purged(purged), used: () => {}, idle: () => {} });
+  const suspects: string[] = [];
+  const askedToCompare: string[] = [];
+  const promises = new Promises();
+  /** What a whole node would do with its own requests. */
+  const own: { call: TransactionsParts["call"] } = { call: () => {} };
+  const onStored = (stored: Entry, now: Now) => {
+    if (isPrepared(stored)) transactions.prepared(stored, now);
+  };
+  const transactions = new Transactions({
+    ...{ store, view, outbox, requestMsMax: options.requestMsMax },
+    call: (...request) => own.call(...request),
+    onSettled: onStored,
+    restartedMs: () => change.restartedMs,
+    repair: (key) => repaired.push(key),
+  });
+  const copies = {
+    ...{ store, clock, operations, slots, promises, transactions, view, outbox, clockSkewMsMax: 500 },
+    onStored,
+    purges,
+    isTimeKnown: () => change.isTimeKnown,
+  };
+  const replica = new Replica(copies);
+  const acceptor = new Acceptor(copies, replica);
+  const hints = new Hints({
+    ...{ store, view, outbox, options, nextId },
+    givesWay: () => busy.isBusy,
+    repair: (key) => repaired.push(key),
+    clearOwn: (message, now) => replica.clear(message, now),
+    acceptor,
+  });
+  const replicate = (over: Partial<Replicate> = {}): Replicate => {
+    const written = over.entry ?? entry();
+    const base = { kind: "replicate", id: 1, ringId: ring.id, purpose: "client", notAfter: 0 } as const;
+    return { ...base, over: written.version - 1, ...over, entry: written };
+  };
+  return {
+    nextId,
+    isTimeKnown: () => change.isTimeKnown,
+    received: noCopies(),
+    options,
+    ring,
+    view,
+    usable,
+    gone,
+    left,
+    change,
+    store,
+    outbox,
+    slots,
+    operations,
+    clock,
+    hints,
+    busy,
+    promises,
+    transactions,
+    own,
+    replica,
+    acceptor,
+    replicate,
+    repaired,
+    log,
+    purges,
+    suspects,
+    askedToCompare,
+    quota: new PinnedQuota({ store, view, outbox }),
+    suspect: (key: string) => void suspects.push(key),
+    mayBeStale: (member: MemberId) => void askedToCompare.push(member),
+    hasHint: (key: string) => hints.has(key),
+  };
+}
+
+/** The peer messages among effects, as [to, message]. */
+export function sent(effects: readonly Effect[]): [string, PeerMessage][] {
+  const messages: [string, PeerMessage][] = [];
+  for (const effect of effects) {
+    if (effect.kind === "send" && effect.path === "peer") messages.push([effect.to, effect.message]);
+  }
+  return messages;
+}

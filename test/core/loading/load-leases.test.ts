@@ -1,0 +1,199 @@
+import { beforeEach, describe, expect, test } from "vitest";
+import { Outbox } from "../../../src/core/cluster/outbox.ts";
+import { LoadLeases } from "../../../src/core/loading/load-leases.ts";
+import type { Now } from "../../../src/core/machine.ts";
+import type { ClaimReply } from "../../../src/core/messages/replies.ts";
+import type { ClaimRequest } from "../../../src/core/messages/requests.ts";
+import type { Entry } from "../../../src/core/messages/values.ts";
+import { withMetadata } from "../../../src/core/metadata.ts";
+import { value } from "../../contract/store-contract.ts";
+
+const T0 = 1_700_000_000_000;
+const at = (ms: number): Now => ({ monoMs: ms, wallMs: T0 + ms });
+
+/** Fresh for 100 ms, and good to be served for 900 more. */
+const STALE_LATER = value("k", 5, {
+  format: 0,
+  value: withMetadata(new Uint8Array([1]), 2, { staleMs: 900, loadMs: 0, tags: [] }),
+  expiresAt: T0 + 1_000,
+});
+
+describe("LoadLeases", () => {
+  let held: Entry | undefined;
+  let isKnown: boolean;
+  let loads: LoadLeases;
+  let outbox: Outbox;
+  let version: number;
+  const replies = (): [client: number, status: string, found: boolean][] =>
+    outbox.take().flatMap((effect) => {
+      if (effect.kind !== "reply" || effect.message.kind !== "claimed") return [];
+      const { status, found } = effect.message as ClaimReply;
+      return [[effect.client, status, found]];
+    });
+  const claim = (client: number, ms: number, over: Partial<ClaimRequest> = {}) =>
+    loads.claim(
+      client,
+      { kind: "claim", id: client, key: "k", isEarly: false, waitMs: 1_000, notAfter: 0, ...over },
+      at(ms),
+    );
+
+  beforeEach(() => {
+    held = undefined;
+    isKnown = true;
+    version = 100;
+    outbox = new Outbox(() => undefined);
+    loads = new LoadLeases({
+      outbox,
+      mark: (_key, now, then) => then(++version, now),
+      find: (_key, now, then) => then(isKnown ? { entry: held } : undefined, now),
+    });
+  });
+
+  test.each([
+    ["all waiters after a load that failed", 500, [2, 3], 101],
+    ["the next waiter after a load that was abandoned", 1, [2], 101],
+    ["the next waiter, with a new placeholder, after a store that failed", 0, [2], 102],
+  ])("gives the right to %s", (_, restMs, clients, placeholder) => {
+    for (const client of [1, 2, 3]) claim(client, 0);
+    replies();
+
+    loads.release(1, { kind: "release", id: 0, key: "k", version: 101, restMs }, at(10));
+
+    expect(replies()).toEqual(clients.map((client) => [client, "yours", false]));
+    expect(version).toBe(placeholder);
+  });
+
+  test("lets a client take over a load without a new placeholder", () => {
+    claim(1, 0);
+
+    claim(2, 10, { isEarly: true, waitMs: 1 });
+
+    expect([replies()[1], version]).toEqual([[2, "yours", false], 101]);
+  });
+
+  test("leaves the right to a silent client while no other wants it", () => {
+    claim(1, 0);
+    loads.tick(at(5_000));
+
+    claim(1, 5_000, { waitMs: 0 });
+
+    expect(replies()[1]).toEqual([1, "taken", false]);
+  });
+
+  test("gives the right to one client, and the value to the others as soon as it is stored", () => {
+    for (const client of [1, 2, 3]) claim(client, 0);
+    const before = replies();
+    held = value("k", 102);
+    loads.stored("k", 102, at(50));
+
+    expect(before).toEqual([[1, "yours", false]]);
+    expect(replies()).toEqual([
+      [2, "fresh", true],
+      [3, "fresh", true],
+    ]);
+  });
+
+  test("serves what is stale at once, and has one client renew it", () => {
+    held = STALE_LATER;
+
+    claim(1, 50);
+    claim(1, 200);
+    claim(2, 200);
+
+    expect(replies()).toEqual([
+      [1, "fresh", true],
+      [1, "yours", true],
+      [2, "taken", true],
+    ]);
+  });
+
+  test("lets one client renew early what is still fresh", () => {
+    held = STALE_LATER;
+
+    claim(1, 50, { isEarly: true });
+    claim(2, 50, { isEarly: true });
+
+    expect(replies()).toEqual([
+      [1, "yours", true],
+      [2, "fresh", true],
+    ]);
+  });
+
+  test.each([
+    [
+      "gives it back",
+      () => loads.release(1, { kind: "release", id: 0, key: "k", version: 101, restMs: 0 }, at(10)),
+    ],
+    ["is gone", () => loads.closed(1, at(10))],
+    ["is too late, for something newer was stored", () => loads.stored("k", 105, at(10))],
+  ])("gives the right to the next one that waits when its holder %s", (_, end) => {
+    for (const client of [1, 2, 3]) claim(client, 0);
+    outbox.take();
+
+    end();
+
+    expect(replies()).toEqual([[2, "yours", false]]);
+  });
+
+  test("takes the right from a client that is silent for more than a second, and not from one that is heard", () => {
+    claim(1, 0);
+    claim(2, 0, { waitMs: 9_000 });
+    outbox.take();
+
+    for (let ms = 250; ms <= 2_000; ms += 250) {
+      loads.heard(1, at(ms));
+      loads.tick(at(ms));
+    }
+    const whileHeard = replies();
+    loads.heard(2, at(2_900));
+    loads.tick(at(3_001));
+
+    expect([whileHeard, replies()]).toEqual([[], [[2, "yours", false]]]);
+  });
+
+  test("tells those who have waited for long enough that another client loads", () => {
+    claim(1, 0);
+    claim(2, 0, { waitMs: 40 });
+    claim(3, 0, { waitMs: 0 });
+    loads.heard(1, at(50));
+    loads.tick(at(50));
+
+    expect(replies()).toEqual([
+      [1, "yours", false],
+      [3, "taken", false],
+      [2, "taken", false],
+    ]);
+  });
+
+  test("rests after a load that failed while something stale can be served, and not without", () => {
+    held = STALE_LATER;
+    claim(1, 200);
+    loads.release(1, { kind: "release", id: 0, key: "k", version: 5, restMs: 300 }, at(210));
+    claim(2, 220);
+    held = undefined;
+    claim(2, 230);
+
+    expect(replies()).toEqual([
+      [1, "yours", true],
+      [2, "taken", true],
+      [2, "yours", false],
+    ]);
+  });
+
+  test("gives no right where it cannot tell what is there", () => {
+    isKnown = false;
+
+    claim(1, 0);
+
+    expect(replies()).toEqual([[1, "taken", false]]);
+    expect(loads.count).toBe(0);
+  });
+
+  test("forgets a key when nobody loads it any more", () => {
+    claim(1, 0);
+    held = value("k", 102);
+    loads.stored("k", 102, at(5));
+
+    expect(loads.count).toBe(0);
+  });
+});

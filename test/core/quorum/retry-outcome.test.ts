@@ -1,0 +1,146 @@
+// A plain set loses its race with another write while the third replica is gone: `b` has stored it, `a` has
+// not, and nobody can ask `c`.
+
+import { beforeAll, describe, expect, test } from "vitest";
+import { type Hashes, slotOfKey } from "../../../src/base/hash.ts";
+import type { MemberId } from "../../../src/base/ids.ts";
+import type { Decide } from "../../../src/core/messages/replicas.ts";
+import type { Entry } from "../../../src/core/messages/values.ts";
+import { NO_MEMBER } from "../../../src/core/replica/replica.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
+import { entry, version } from "../fixture.ts";
+import { setTo, Trio, textOf } from "../trio.ts";
+
+let hashes: Hashes;
+
+beforeAll(async () => {
+  hashes = await loadHashes();
+});
+
+const NODE = "c" as MemberId;
+const SET = { opClient: 7, opSeq: 900 } as const;
+const LOSER = entry({ version: version(1), ...SET });
+const WINNER = entry({ version: version(2), value: new TextEncoder().encode("won"), opClient: 8, opSeq: 1 });
+const MAYBE = { kind: "failed", code: "ERR_TIMEOUT", applied: "maybe" };
+
+/** As the plain write of a caller. */
+function write(trio: Trio, member: string, written: Entry, from = NODE): void {
+  const { replica, ring } = trio.node(member);
+  const terms = { purpose: "client", over: written.version - 1, notAfter: trio.now.monoMs + 500 } as const;
+  replica.replicate({ kind: "replicate", id: 1, ringId: ring.id, entry: written, ...terms }, from, trio.now);
+}
+
+/** @param from Who gave the set its version */
+function lostRace(from = NODE, members = ["a", "b", "c"]): Trio {
+  const trio = new Trio(hashes, members, { isExact: true, replicas: members.length });
+  write(trio, "b", LOSER, from);
+  trio.lose("c");
+  return trio;
+}
+
+function repeat(trio: Trio, change = setTo("lost"), attempt = 2) {
+  const id = trio.write("k", change, { ...SET, attempt });
+  trio.run(2_500);
+  return trio.reply(id);
+}
+
+describe("a plain set that another plain write has replaced", () => {
+  test.each([[["a", "b"]], [["a"]], [["b"]]])("is done, and the other stays, which %j had", (holders) => {
+    const trio = lostRace();
+    for (const member of holders) write(trio, member, WINNER);
+
+    expect(repeat(trio)).toMatchObject({ kind: "written", outcome: true });
+    expect(textOf(trio.reply(trio.get("k")))).toBe("won");
+  });
+
+  test("is done where the two have one version, and their origins decide", () => {
+    const trio = lostRace();
+    write(trio, "a", { ...WINNER, version: LOSER.version, origin: LOSER.origin + 1 });
+
+    expect(repeat(trio)).toMatchObject({ kind: "written", outcome: true });
+    expect(textOf(trio.reply(trio.get("k")))).toBe("won");
+  });
+
+  test("is not written by a later attempt that asks those who never stored it", () => {
+    const trio = lostRace();
+    for (const member of ["a", "b", "c"]) write(trio, member, WINNER);
+    repeat(trio);
+
+    trio.a.usable.add("c");
+    trio.lose("b");
+    repeat(trio, setTo("lost"), 3);
+
+    expect(textOf(trio.reply(trio.get("k")))).toBe("won");
+  });
+
+  test("is not taken for done by a replica that has denied it since a reader brought the version", () => {
+    const trio = lostRace();
+    for (const member of ["a", "b"]) write(trio, member, WINNER);
+    repeat(trio);
+    const naming = trio.sent.map(({ message }) => message).find(({ kind }) => kind === "decide") as Decide;
+    const { acceptor, promises, replica } = trio.node("c");
+    trio.put("c", naming.entry);
+    promises.make(slotOfKey("k"), "k", { version: naming.entry.version + 1, origin: 99 }, trio.now.monoMs);
+
+    const reply = acceptor.decide({ ...naming, notAfter: trio.now.monoMs + 1 }, NODE, trio.now);
+
+    expect(reply.status).toBe("newer");
+    expect(replica.knows(SET.opClient, SET.opSeq)).toBe(false);
+  });
+});
+
+describe("a conditional set that lost its race while the third replica was refilling", () => {
+  test.each([
+    ["is decided anew when that replica was refilling before the call began", -10, -10, { outcome: false }],
+    ["is undecided when that replica restarted after the call began", 10, -10, MAYBE],
+    ["is undecided when the ring settled after the call began", -10, 10, MAYBE],
+  ])("%s", (_, adoptedAfterMs, settledAfterMs, expected) => {
+    const trio = new Trio(hashes, ["a", "b", "c"], { isExact: true });
+    trio.run(100);
+    const begunAt = trio.now.monoMs - 20;
+    write(trio, "b", LOSER);
+    for (const member of ["a", "b"]) write(trio, member, WINNER);
+    const { slots, ring, view } = trio.node("c");
+    slots.reset();
+    slots.adopt(ring, view.self, false);
+    slots.adoptedMs = begunAt + adoptedAfterMs;
+    trio.a.slots.settledMs = begunAt + settledAfterMs;
+    trio.a.change.peersAheadMs = 0;
+
+    const id = trio.write("k", setTo("lost", { condition: "absent" }), { ...SET, attempt: 2, begunAt });
+    trio.run(2_500);
+
+    expect(trio.reply(id)).toMatchObject(expected);
+  });
+});
+
+describe("nobody can tell what became of a set that lost its race", () => {
+  test("when what replaced it may have been built on an older value", () => {
+    const trio = lostRace();
+    for (const member of ["a", "b"]) trio.put(member, WINNER);
+
+    expect(repeat(trio)).toMatchObject(MAYBE);
+  });
+
+  test("when its client gave it its version: the other write may have been over before it began", () => {
+    const trio = lostRace(NO_MEMBER);
+    for (const member of ["a", "b"]) write(trio, member, WINNER);
+
+    expect(repeat(trio)).toMatchObject(MAYBE);
+  });
+
+  test("when it has a condition", () => {
+    const trio = lostRace();
+    for (const member of ["a", "b"]) write(trio, member, WINNER);
+
+    expect(repeat(trio, setTo("lost", { condition: "absent" }))).toMatchObject(MAYBE);
+  });
+
+  test("with five copies, of which three may have had the other write before it began", () => {
+    const trio = lostRace(NODE, ["a", "b", "c", "d", "e"]);
+    trio.lose("d");
+    for (const member of ["a", "b", "e"]) write(trio, member, WINNER);
+
+    expect(repeat(trio)).toMatchObject(MAYBE);
+  });
+});

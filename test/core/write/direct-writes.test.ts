@@ -1,0 +1,192 @@
+// What a replica makes of a write that a client sends it itself.
+
+import { beforeAll, describe, expect, test } from "vitest";
+import type { Hashes } from "../../../src/base/hash.ts";
+import { slotOfKey } from "../../../src/base/hash.ts";
+import type { MemberId } from "../../../src/base/ids.ts";
+import type { Replicate } from "../../../src/core/messages/replicas.ts";
+import type { Entry } from "../../../src/core/messages/values.ts";
+import { PREPARED_UNTIL, SEVERAL_FROM } from "../../../src/core/store/entry.ts";
+import { originOfClient } from "../../../src/core/write/direct-writes.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
+import { entry, version } from "../fixture.ts";
+import { setTo, Trio } from "../trio.ts";
+
+const CLIENT = 7;
+const LINK = 1;
+let hashes: Hashes;
+
+beforeAll(async () => {
+  hashes = await loadHashes();
+});
+
+/** As a client stamps it. */
+function directWrite(trio: Trio, over: Partial<Entry> = {}, more: Partial<Replicate> = {}): Replicate {
+  const stamped = {
+    ...entry({ key: trio.keyOf("a"), version: version(1_000), opClient: CLIENT, opSeq: 1 }),
+    ...{ origin: originOfClient(CLIENT) },
+    ...over,
+  };
+  return { ...trio.a.replicate({ entry: stamped, id: 1_000 + stamped.opSeq }), ...more };
+}
+
+function take(trio: Trio, request: Replicate) {
+  trio.coordinator.direct.take(LINK, request, trio.now);
+  trio.deliver();
+  return trio.reply(request.id);
+}
+
+function confirm(trio: Trio, upTo: number, lacking: readonly number[] = [], namedBefore = 0): void {
+  trio.coordinator.direct.confirm(LINK, { kind: "confirm", id: 0, upTo, lacking, namedBefore }, trio.now);
+}
+
+describe("DirectWrites.take", () => {
+  test("stores the version as the client gave it", () => {
+    const trio = new Trio(hashes, undefined, { isExact: true });
+    const request = directWrite(trio);
+
+    expect(take(trio, request)).toMatchObject({ kind: "replicated", status: "stored", counts: true });
+    expect(trio.entryIn("a", request.entry.key)).toEqual(request.entry);
+  });
+
+  test.each<[string, (trio: Trio) => void]>([
+    ["is out of touch with half of the ring", (trio) => Object.assign(trio, { hasLease: false })],
+    ["has members that do not know this way", (trio) => Object.assign(trio.a.change, { isExact: false })],
+    [
+      "has a change of the ring before it",
+      (trio) => Object.assign(trio.a.change, { newcomers: ["d" as MemberId] }),
+    ],
+    ["does not know the time", (trio) => Object.assign(trio.a.change, { isTimeKnown: false })],
+  ])("takes nothing while the node %s", (_, disturb) => {
+    const trio = new Trio(hashes, undefined, { isExact: true });
+    const request = directWrite(trio);
+    disturb(trio);
+
+    expect(take(trio, request)).toMatchObject({ kind: "replicated", status: "ring" });
+    expect(trio.entryIn("a", request.entry.key)).toBeUndefined();
+  });
+
+  test("doubts its copy after a refusal unless it is the first replica, without which nothing is acknowledged", () => {
+    const trio = new Trio(hashes, undefined, { isExact: true });
+    trio.hasLease = false;
+    const [own, other] = [trio.keyOf("a"), trio.keyOf("b")];
+
+    take(trio, directWrite(trio, { key: own }));
+    take(trio, directWrite(trio, { key: other }));
+
+    expect(trio.a.slots.needsRepair(slotOfKey(own))).toBe(false);
+    expect(trio.a.slots.needsRepair(slotOfKey(other))).toBe(true);
+  });
+
+  test("leaves a key alone whose changes are being decided here", () => {
+    const trio = new Trio(hashes, undefined, { isExact: true });
+    const request = directWrite(trio);
+    trio.held.add("b").add("c");
+    trio.write(request.entry.key, { type: "increment", by: 1, ttlMs: 0 });
+
+    expect(take(trio, request)).toMatchObject({ kind: "replicated", status: "newer" });
+  });
+
+  test.each<[string, Partial<Entry>, Partial<Replicate>]>([
+    ["in the name of a node", { origin: 1 }, {}],
+    ["of no client", { opClient: 0, origin: originOfClient(0) }, {}],
+    ["that stands for several", { opSeq: SEVERAL_FROM }, {}],
+    ["of a later attempt", { opAttempt: 2 }, {}],
+    ["that is prepared for a transaction", { expiresAt: PREPARED_UNTIL }, {}],
+    ["without a value", { value: undefined }, {}],
+    ["that passes for a repair", {}, { purpose: "repair" }],
+    ["over what it cannot know", {}, { over: 0 }],
+    ["that is too large", { value: new Uint8Array(1_000_001) }, {}],
+  ])("refuses a write %s", (_, over, more) => {
+    const trio = new Trio(hashes, undefined, { isExact: true });
+    const request = directWrite(trio, over, more);
+
+    expect(take(trio, request)).toMatchObject({ kind: "failed", code: "ERR_PROTOCOL", applied: "no" });
+    expect(trio.entryIn("a", request.entry.key)).toBeUndefined();
+  });
+
+  test.each([
+    { version: version(-1), expiresAt: 1, status: "ring" },
+    { version: version(0), expiresAt: 1, status: "stored" },
+    { version: version(-1), expiresAt: 0, status: "stored" },
+  ])(
+    "leaves what expires by a clock that is a second behind to a coordinator: $status",
+    ({ status, ...over }) => {
+      const trio = new Trio(hashes, undefined, { isExact: true });
+
+      expect(take(trio, directWrite(trio, over))).toMatchObject({ kind: "replicated", status });
+    },
+  );
+
+  test("refuses a version that is ahead of the cluster's time, whatever is held", () => {
+    const trio = new Trio(hashes, undefined, { isExact: true });
+    const key = trio.keyOf("a");
+    trio.put("a", entry({ key, version: version(3_600_000) }));
+
+    const reply = take(trio, directWrite(trio, { key, version: version(3_600_001) }));
+
+    expect(reply).toMatchObject({ kind: "replicated", status: "ring" });
+  });
+
+  test("is told from a repeat by a coordinator, which completes it under its version", () => {
+    const trio = new Trio(hashes, undefined, { isExact: true });
+    const { entry: stamped } = directWrite(trio);
+    take(trio, directWrite(trio));
+
+    const id = trio.write(stamped.key, setTo("v"), { opClient: CLIENT, opSeq: 1, attempt: 2 });
+    trio.run(100);
+
+    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
+    for (const member of ["a", "b", "c"])
+      expect(trio.entryIn(member, stamped.key)?.value).toEqual(stamped.value);
+  });
+});
+
+describe("DirectWrites, for a client that is gone or slow", () => {
+  const held = (trio: Trio) => trio.a.hints.targets();
+
+  test("keeps nothing for writes that the client has confirmed", () => {
+    const trio = new Trio(hashes, undefined, { isExact: true });
+    for (const opSeq of [1, 2, 3]) take(trio, directWrite(trio, { opSeq, key: trio.keyOf("a") + opSeq }));
+
+    confirm(trio, 3);
+    trio.coordinator.direct.closed(LINK, trio.now);
+
+    expect(held(trio)).toEqual([]);
+  });
+
+  test("keeps nothing for writes that are confirmed after all names have arrived", () => {
+    const trio = new Trio(hashes, undefined, { isExact: true });
+    take(trio, directWrite(trio, { opSeq: 3 }));
+
+    confirm(trio, 0, [1, 2]);
+    confirm(trio, 3, [], 2);
+
+    expect(held(trio)).toEqual([]);
+  });
+
+  test.each<[string, (trio: Trio) => void]>([
+    ["its link is gone", (trio) => trio.coordinator.direct.closed(LINK, trio.now)],
+    ["it names the write", (trio) => confirm(trio, 1, [1])],
+    ["it names the write before it confirms it", (trio) => confirm(trio, 0, [1])],
+    ["it confirms the write, and a message with a name was lost before", (trio) => confirm(trio, 1, [], 1)],
+    [
+      "it has not confirmed the write for a second",
+      (trio) => {
+        trio.run(1_100);
+        trio.coordinator.direct.review(trio.now);
+      },
+    ],
+  ])("sees to it that the others get what they may lack when %s", (_, end) => {
+    const trio = new Trio(hashes, undefined, { isExact: true });
+    const request = directWrite(trio);
+    take(trio, request);
+
+    end(trio);
+    trio.a.hints.replay(trio.now);
+    trio.deliver();
+
+    for (const member of ["b", "c"])
+      expect(trio.entryIn(member, request.entry.key)?.version).toBe(request.entry.version);
+  });
+});

@@ -1,0 +1,539 @@
+// Changes that the replicas agree on, with messages lost and held back at will. What luck makes of it is the
+// simulator's.
+
+import { beforeAll, describe, expect, test } from "vitest";
+import type { Hashes } from "../../../src/base/hash.ts";
+import { slotOfKey } from "../../../src/base/hash.ts";
+import type { MemberId } from "../../../src/base/ids.ts";
+import type { ClientReply } from "../../../src/core/messages/replies.ts";
+import type { Entry } from "../../../src/core/messages/values.ts";
+import { withMetadata } from "../../../src/core/metadata.ts";
+import { PROMISE_MS } from "../../../src/core/replica/promises.ts";
+import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
+import { SEVERAL_FROM } from "../../../src/core/store/entry.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
+import { entry, version } from "../fixture.ts";
+import { setTo, Trio } from "../trio.ts";
+
+let hashes: Hashes;
+
+beforeAll(async () => {
+  hashes = await loadHashes();
+});
+
+const increment = { type: "increment", by: 1, ttlMs: 0 } as const;
+const bytes = (text: string) => new TextEncoder().encode(text);
+const textIn = (held: Entry | undefined) => held?.value && new TextDecoder().decode(held.value);
+const number = (text: string, n: number, over: Partial<Entry> = {}) =>
+  entry({ value: bytes(text), format: 3, version: version(n), ...over });
+
+function exactTrio(members: readonly string[] = ["a", "b", "c"], replicas = 3): Trio {
+  return new Trio(hashes, members, { isExact: true, replicas });
+}
+
+function outcomeOf(reply: ClientReply | undefined): unknown {
+  return reply?.kind === "written" ? reply.outcome : reply;
+}
+
+/** Kinds of what was sent, without repeats in a row. */
+function rounds(trio: Trio): string[] {
+  const kinds = trio.sent.map(({ message }) => message.kind);
+  return kinds.filter((kind, index) => kind !== kinds[index - 1]);
+}
+
+/** The member has promised the version to somebody else. */
+function promised(trio: Trio, member: string, key: string, n: number): void {
+  trio.node(member).promises.make(slotOfKey(key), key, { version: version(n), origin: 99 }, trio.now.monoMs);
+}
+
+describe("a change that depends on what is there", () => {
+  test("takes one round trip where all is well, whoever wrote what is there", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    for (const member of ["a", "b", "c"]) trio.put(member, number("4", 1, { key, origin: 5 }));
+
+    const id = trio.write(key, increment);
+
+    expect(outcomeOf(trio.reply(id))).toBe(5);
+    expect(rounds(trio)).toEqual(["decide"]);
+    expect(["a", "b", "c"].map((member) => textIn(trio.entryIn(member, key)))).toEqual(["5", "5", "5"]);
+  });
+
+  test("goes with all others that came with it, in one version, and each gets its own answer", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    trio.isGathering = true;
+
+    const ids = Array.from({ length: 50 }, () => trio.write(key, increment));
+    trio.deliver();
+
+    expect(ids.map((id) => outcomeOf(trio.reply(id)))).toEqual(ids.map((_, index) => index + 1));
+    expect(trio.sent).toHaveLength(2);
+  });
+
+  test("tells the version that it was stored as to a set that asks, unless others went with it", () => {
+    const trio = exactTrio();
+    const [key, other] = [trio.keyOf("a", "b"), trio.keyOf("a", "c")];
+    const set = setTo("1", { condition: "absent", wantsVersion: true });
+
+    const alone = trio.write(key, set);
+    const late = trio.write(key, set);
+    trio.isGathering = true;
+    const together = [trio.write(other, set), trio.write(other, increment)];
+    trio.deliver();
+
+    expect(outcomeOf(trio.reply(alone))).toBe(trio.entryIn("b", key)?.version);
+    expect(outcomeOf(trio.reply(late))).toBe(false);
+    expect(outcomeOf(trio.reply(together[0]!))).toBe(true);
+  });
+
+  test("is not built on a copy that the others have gone beyond", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    trio.put("a", number("4", 1, { key }));
+    for (const member of ["b", "c"]) trio.put(member, number("7", 2, { key }));
+
+    const id = trio.write(key, increment);
+    trio.run(50);
+
+    expect(outcomeOf(trio.reply(id))).toBe(8);
+  });
+
+  describe("after a tag was invalidated", () => {
+    const value = withMetadata(bytes("5"), 3, {
+      staleMs: 0,
+      loadMs: 0,
+      tags: [{ hash: 7, text: bytes("tag") }],
+    });
+    const rules = { tags: [[7, version(2)]], prefixes: [], taggedVersion: 0 } as const;
+
+    test.each([
+      setTo("", { value, format: 0, condition: "present" }),
+      { type: "put", value, format: 0, expiresAt: 0, condition: "version", ifVersion: version(1) } as const,
+    ])("gives it to an older value that did not have it, by a $type", (change) => {
+      const trio = exactTrio();
+      const key = trio.keyOf("a");
+      for (const member of ["a", "b", "c"]) trio.put(member, number("4", 1, { key }));
+      for (const member of ["a", "b", "c"]) trio.node(member).store.invalidate(rules);
+
+      const id = trio.write(key, change);
+
+      expect(outcomeOf(trio.reply(id))).toBe(true);
+      expect(trio.entryIn("b", key)?.value).toEqual(value);
+    });
+
+    test("does not bring back a value that had it, although the node that decides has not heard", () => {
+      const trio = exactTrio();
+      const key = trio.keyOf("a");
+      for (const member of ["a", "b", "c"]) trio.put(member, number("", 1, { key, value, format: 0 }));
+      for (const member of ["b", "c"]) trio.node(member).store.invalidate(rules);
+
+      const id = trio.write(key, { type: "touch", ttlMs: 0 });
+      trio.run(50);
+
+      expect(outcomeOf(trio.reply(id))).toBe(false);
+      expect(trio.entryIn("b", key)?.value).toBeUndefined();
+    });
+  });
+
+  test("does not bring back what a majority refused", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    for (const member of ["a", "b", "c"]) trio.put(member, number("4", 1, { key }));
+    // Another node has the promise of both others; its change is on its way.
+    for (const member of ["b", "c"]) promised(trio, member, key, 1_200);
+
+    const id = trio.write(key, increment);
+    trio.run(50);
+
+    expect(outcomeOf(trio.reply(id))).toBe(5);
+    const held = trio.entryIn("b", key);
+    expect(held!.version).toBeGreaterThan(version(1_200));
+  });
+
+  test("leaves nothing here that no other replica took", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    for (const member of ["a", "b", "c"]) trio.put(member, number("4", 1, { key }));
+    trio.isLost = (_to, message) => message.kind === "decide";
+
+    trio.write(key, increment);
+    trio.run(500);
+
+    expect(textIn(trio.entryIn("a", key))).toBe("4");
+  });
+
+  test("is applied once when its answers were lost and it is repeated", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    const operation = { opClient: 7, opSeq: 900 } as const;
+    trio.write(key, increment, operation);
+    trio.write(key, increment);
+
+    const id = trio.write(key, increment, { ...operation, attempt: 2 });
+    trio.run(50);
+
+    expect(outcomeOf(trio.reply(id))).toBe(1);
+    expect(textIn(trio.entryIn("a", key))).toBe("2");
+  });
+
+  test("is brought to the first replica when it is repeated and only the others have it", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    const operation = { opClient: 7, opSeq: 900 } as const;
+    for (const member of ["b", "c"]) trio.put(member, entry({ key, value: bytes("x"), ...operation }));
+
+    const id = trio.write(key, setTo("x"), { ...operation, attempt: 2 });
+    trio.run(50);
+
+    expect(outcomeOf(trio.reply(id))).toBe(true);
+    expect(textIn(trio.entryIn("a", key))).toBe("x");
+  });
+
+  test("that went with others is applied once when another node repeats it", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    trio.isGathering = true;
+    const operations = [901, 902, 903].map((opSeq) => ({ opClient: 7, opSeq }));
+    for (const operation of operations) trio.write(key, increment, operation);
+    trio.deliver();
+    trio.isGathering = false;
+
+    const ids = operations.map((operation) => trio.write(key, increment, { ...operation, attempt: 2 }));
+    trio.run(100);
+
+    expect(ids.map((id) => outcomeOf(trio.reply(id)))).toEqual([1, 2, 3]);
+    expect(textIn(trio.entryIn("b", key))).toBe("3");
+  });
+
+  test("that writes nothing keeps the list of what went into the version that it stores again", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    const operations = [901, 902].map((opSeq) => ({ opClient: 7, opSeq, attempt: 1, number: 0 }));
+    const several = number("2", 2, { key, opClient: 5, opSeq: SEVERAL_FROM });
+    const base = { basis: "again", baseVersion: 0, baseOrigin: 0, hadValue: false, notAfter: 0 } as const;
+    for (const member of ["b", "c"]) {
+      const { acceptor, view } = trio.node(member);
+      const decide = {
+        kind: "decide",
+        id: 1,
+        ringId: view.ring!.id,
+        ...base,
+        entry: several,
+        operations,
+      } as const;
+      acceptor.decide(decide, "c" as MemberId, trio.now);
+    }
+
+    const id = trio.write(key, setTo("3", { condition: "absent" }), { attempt: 2 });
+    trio.run(50);
+
+    expect(outcomeOf(trio.reply(id))).toBe(false);
+    const held = trio.entryIn("b", key)!;
+    expect(held.version).toBeGreaterThan(several.version);
+    expect(trio.node("b").acceptor.operationsOf(held)).toEqual(operations);
+  });
+
+  test("that is repeated goes with other repeats, and only what was not done is applied", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    const operations = [901, 902, 903, 904].map((opSeq) => ({ opClient: 7, opSeq }));
+    for (const operation of operations.slice(0, 2)) trio.write(key, increment, operation);
+    trio.sent.length = 0;
+    trio.isGathering = true;
+
+    const ids = operations.map((operation) => trio.write(key, increment, { ...operation, attempt: 2 }));
+    trio.deliver();
+
+    expect(ids.map((id) => outcomeOf(trio.reply(id)))).toEqual([1, 2, 3, 4]);
+    expect(rounds(trio)).toEqual(["promise", "decide"]);
+  });
+
+  test("finds a majority's newest version, and stores again what only one replica holds", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    for (const member of ["a", "c"]) trio.put(member, number("4", 1, { key }));
+    trio.put("b", number("5", 2, { key, opClient: 9, opSeq: 1 }));
+    trio.lose("c");
+
+    const id = trio.write(key, increment, { isDecidedHere: true });
+    trio.run(50);
+
+    expect(outcomeOf(trio.reply(id))).toBe(6);
+    expect(trio.node("a").operations.find(9, 1).version).toBeGreaterThan(0);
+  });
+
+  test("that is to write nothing answers by what a majority holds", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    trio.put("a", number("old", 1, { key }));
+    for (const member of ["b", "c"])
+      trio.put(member, entry({ key, value: undefined, version: version(2), opClient: 9, opSeq: 3 }));
+
+    const id = trio.write(key, setTo("new", { condition: "absent" }));
+    trio.run(50);
+
+    expect(outcomeOf(trio.reply(id))).toBe(true);
+    expect(textIn(trio.entryIn("a", key))).toBe("new");
+  });
+
+  test("follows a delete that only its own node has heard of, and that is not done again when repeated", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    const removal = { opClient: 4, opSeq: 2 };
+    trio.put("a", entry({ key, value: undefined, version: version(1), ...removal }));
+
+    const id = trio.write(key, increment);
+    trio.run(50);
+    const repeated = trio.write(key, { type: "delete" }, { ...removal, attempt: 2 });
+    trio.run(50);
+
+    expect([outcomeOf(trio.reply(id)), outcomeOf(trio.reply(repeated))]).toEqual([1, true]);
+    expect(textIn(trio.entryIn("a", key))).toBe("1");
+  });
+
+  test("answers a repeat by what it did last, not by what an earlier try had found", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    const removal = { opClient: 4, opSeq: 2 };
+    const foundNothing = entry({ key, value: undefined, version: version(1), format: 1, ...removal });
+    trio.put("c", foundNothing);
+    for (const member of ["a", "b"]) trio.put(member, { ...foundNothing, version: version(3), format: 0 });
+
+    const id = trio.write(key, { type: "delete" }, { ...removal, attempt: 2 });
+    trio.run(50);
+
+    expect(outcomeOf(trio.reply(id))).toBe(true);
+  });
+
+  test("is not built on what an attempt has left whose operation completed under another version", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    const operation = { opClient: 4, opSeq: 2 };
+    for (const member of ["a", "b"]) {
+      const { replica, replicate } = trio.node(member);
+      const from = "b" as MemberId;
+      const done = number("1", 2, { key, ...operation, opAttempt: 2 });
+      replica.replicate(replicate({ entry: done }), from, trio.now);
+      replica.replicate(replicate({ entry: number("7", 5, { key }) }), from, trio.now);
+    }
+    trio.put("c", number("1", 9, { key, ...operation, opAttempt: 1 }));
+    trio.lost.add("b");
+
+    const id = trio.write(key, increment);
+    trio.run(1_000);
+
+    expect(outcomeOf(trio.reply(id))).toBe(8);
+    expect(textIn(trio.entryIn("c", key))).toBe("8");
+  });
+
+  test("is asked about first where a key has more than three copies", () => {
+    const trio = exactTrio(["a", "b", "c", "d", "e"], 5);
+    const key = trio.keyOf("a");
+
+    const id = trio.write(key, increment);
+
+    expect(outcomeOf(trio.reply(id))).toBe(1);
+    expect(rounds(trio)).toEqual(["promise", "decide"]);
+  });
+
+  test("makes plain writes of its key wait for their turn with it", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    trio.isGathering = true;
+
+    const ids = [trio.write(key, increment), trio.write(key, setTo("10")), trio.write(key, increment)];
+    trio.deliver();
+
+    expect(ids.map((id) => outcomeOf(trio.reply(id)))).toEqual([1, true, 11]);
+  });
+
+  test("is done the old way while a member of an earlier build is in the ring", () => {
+    const trio = exactTrio();
+    trio.a.change.isExact = false;
+    const key = trio.keyOf("a");
+
+    const id = trio.write(key, increment);
+
+    expect(outcomeOf(trio.reply(id))).toBe(1);
+    expect(rounds(trio)).toEqual(["replicate"]);
+  });
+});
+
+/**
+ * A change is promised by `a` and `b`, and the network loses it. Then `b` starts anew. As soon as it counts,
+ * another node counts to five with its help: with an older version, for its clock is behind.
+ */
+function countedAfterRestart(restartMs: number) {
+  const trio = exactTrio();
+  const key = trio.keyOf("b");
+  for (const member of ["a", "b", "c"]) trio.put(member, number("4", 1, { key }));
+  trio.isLost = (to, message) => to === "c" || message.kind === "decide";
+  const id = trio.write(key, increment, { isDecidedHere: true });
+  trio.run(5);
+  trio.isLost = () => true;
+  trio.run(restartMs);
+  trio.restart("b");
+  for (const member of ["b", "c"]) trio.put(member, number("5", 2, { key }));
+  trio.isLost = () => false;
+  trio.run(500);
+  return outcomeOf(trio.reply(id));
+}
+
+describe("what a change has stored on one replica alone is compared with the others", () => {
+  /** Member `b` stores it, and its answers are lost, as all that is sent to the others is. */
+  function losing(holders: readonly string[]): { readonly trio: Trio; readonly key: string } {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    for (const member of holders) trio.put(member, number("5", 2, { key }));
+    trio.isLost = (to, message) => {
+      if (message.kind === "decide" && to === "b")
+        trio.node("b").acceptor.decide(message, "a" as MemberId, trio.now);
+      return message.kind === "decide";
+    };
+    return { trio, key };
+  }
+
+  test("when its time is over before it could be stored by more", () => {
+    const { trio, key } = losing(["a", "b", "c"]);
+
+    const change = setTo("9", { condition: "absent" });
+    const id = trio.write(key, change, { attempt: 2, notAfter: trio.now.monoMs + 500 });
+    trio.run(PROMISE_MS / 2);
+    trio.isLost = (to, { kind }) => to === "b" || kind === "decide";
+    trio.run(2 * PROMISE_MS);
+
+    expect(trio.reply(id)).toMatchObject({ kind: "failed", code: "ERR_TIMEOUT" });
+    expect(trio.entryIn("b", key)!.version).toBeGreaterThan(trio.entryIn("a", key)!.version);
+    expect(trio.a.slots.needsRepair(slotOfKey(key))).toBe(true);
+  });
+
+  test("when it was what the change was to build on", () => {
+    const { trio, key } = losing(["c"]);
+
+    const id = trio.write(key, increment, { attempt: 2 });
+    trio.run(10_000);
+
+    expect(trio.reply(id)).toMatchObject({ kind: "failed" });
+    expect(textIn(trio.entryIn("b", key))).toBe("5");
+    expect(trio.a.slots.needsRepair(slotOfKey(key))).toBe(true);
+  });
+});
+
+describe("a change that another node has done before the ring changed", () => {
+  /** Increments 901 and 902 are under way; the second was repeated elsewhere, and done. */
+  const operations = [901, 902].map((opSeq) => ({ opClient: 7, opSeq, begunAt: 500 }));
+
+  /** Two of three replicas lose the key to others; only those two know what was done. */
+  function trioBefore(): { readonly trio: Trio; readonly key: string; change(): void } {
+    const trio = exactTrio(["a", "b", "c", "d", "e"]);
+    const key = trio.keyOf("a", "b", "c");
+    const slot = slotOfKey(key);
+    const { ring } = trio.a;
+    const before = Ring.build(
+      ring.members.filter(({ id }) => ["a", "d", "e"].includes(id)),
+      ringParameters(3),
+      hashes,
+    );
+    for (const [id, { slots, view }] of trio.nodes) {
+      slots.reset();
+      if (before.has(id as MemberId)) slots.adopt(before, id as MemberId, true);
+      Object.assign(view, { ring: before });
+    }
+    const repeated = { version: version(2), attempt: 2, number: 1, isCounted: true };
+    for (const id of ["d", "e"]) trio.node(id).operations.record(7, 902, repeated);
+    return {
+      trio,
+      key,
+      change: () => {
+        for (const [id, { slots, view, change }] of trio.nodes) {
+          trio.put(id, number("1", 2, { key }));
+          Object.assign(view, { ring });
+          change.previousRing = before;
+          slots.adopt(ring, id as MemberId, false, true);
+          slots.settle(slot, trio.now.monoMs);
+        }
+        trio.coordinator.ringChanged(trio.now);
+      },
+    };
+  }
+
+  test("is not done again when it comes late, alone or with others", () => {
+    const { trio, key, change } = trioBefore();
+    change();
+    trio.isGathering = true;
+
+    const ids = operations.map((operation) => trio.write(key, increment, operation));
+    trio.run(500);
+
+    expect(ids.map((id) => outcomeOf(trio.reply(id)))).toEqual([2, 1]);
+    expect(textIn(trio.entryIn("b", key))).toBe("2");
+  });
+
+  test.each([
+    { what: "what the others hold", isBehind: true },
+    { what: "their acknowledgements", isBehind: false },
+  ])("is not done again when it waits for $what meanwhile", ({ isBehind }) => {
+    const { trio, key, change } = trioBefore();
+    trio.lost.add("d").add("e");
+    trio.isBehind = isBehind;
+    trio.isGathering = true;
+    const ids = operations.map((operation) =>
+      trio.write(key, increment, { ...operation, isDecidedHere: true }),
+    );
+    trio.deliver();
+    expect(rounds(trio)).toEqual([isBehind ? "promise" : "decide"]);
+    trio.lost.clear();
+    trio.isBehind = false;
+
+    change();
+    trio.run(500);
+
+    expect(ids.map((id) => outcomeOf(trio.reply(id)))).toEqual([2, 1]);
+    expect(textIn(trio.entryIn("b", key))).toBe("2");
+  });
+});
+
+describe("a promise that was lost with a replica's memory", () => {
+  test("does no harm, because the replica counts again only when it is over", () => {
+    expect(countedAfterRestart(PROMISE_MS)).toBe(6);
+  });
+
+  test("would lose what was decided meanwhile if the replica counted at once", () => {
+    expect(countedAfterRestart(PROMISE_MS / 2)).toBe(5);
+  });
+});
+
+describe("a replica that has promised a version", () => {
+  test("takes nothing older, be it a write, a repair or a hint", () => {
+    const trio = exactTrio();
+    const { b } = { b: trio.node("b") };
+    const key = trio.keyOf("a");
+    promised(trio, "b", key, 1_200);
+    const older = number("4", 1_100, { key });
+    const answerTo = (purpose: "client" | "repair" | "hint") =>
+      b.replica.replicate(b.replicate({ entry: older, purpose }), "a" as MemberId, trio.now).status;
+
+    const base = { baseVersion: older.version, baseOrigin: older.origin, hadValue: true, operations: [] };
+    const ids = { id: 1, ringId: b.view.ring!.id, notAfter: 0 };
+    const explained = { kind: "decide", basis: "again", entry: older, ...base, ...ids } as const;
+
+    expect([answerTo("client"), answerTo("repair"), answerTo("hint")]).toEqual(["newer", "ring", "ring"]);
+    expect(b.acceptor.decide(explained, "a" as MemberId, trio.now).status).toBe("ring");
+    expect(trio.entryIn("b", key)).toBeUndefined();
+  });
+
+  test("is read like any other, and a version below the promise is agreed on again", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    trio.put("b", number("4", 1, { key }));
+    promised(trio, "a", key, 1_200);
+    trio.lose("c");
+
+    const id = trio.get(key);
+    trio.run(100);
+
+    expect(trio.reply(id)).toMatchObject({ found: true, value: bytes("4") });
+    expect(trio.entryIn("a", key)!.version).toBeGreaterThan(version(1_200));
+  });
+});

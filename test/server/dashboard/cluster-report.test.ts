@@ -1,0 +1,147 @@
+import { beforeEach, describe, expect, test } from "vitest";
+import type { MemberId } from "../../../src/base/ids.ts";
+import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
+import type { ReportMessage } from "../../../src/core/messages/nodes.ts";
+import type { NodeStatus } from "../../../src/core/status.ts";
+import { type ClusterReport, packReport, parseReport } from "../../../src/dashboard/report.ts";
+import { ClusterReports } from "../../../src/server/dashboard/cluster-report.ts";
+import { sampleWith } from "../../dashboard/samples.ts";
+
+const IDS = ["n1", "n2", "n3", "n4"] as MemberId[];
+/** Its links are down, and n4 is dead. */
+const MUTE = "n3" as MemberId;
+
+let nowMs: number;
+let hasSamples: boolean;
+let members: { readonly id: MemberId; liveness: string }[];
+let asked: { readonly to: MemberId; readonly message: ReportMessage }[];
+let reports: ClusterReports;
+
+const reportOf = (id: string, sinceMs: number) => ({
+  ...parseReport(JSON.stringify({ id, untilMs: nowMs }))!,
+  samples: hasSamples ? [sampleWith({ atMs: nowMs, calls: sinceMs })] : [],
+});
+
+beforeEach(() => {
+  nowMs = 10_000;
+  asked = [];
+  hasSamples = true;
+  members = IDS.map((id) => ({ id, liveness: id === "n4" ? "dead" : "alive" }));
+  const status = { id: "n1", members, isSafe: true, change: { phase: "none" } } as unknown as NodeStatus;
+  reports = new ClusterReports({
+    status: () => status,
+    view: {} as ClusterView,
+    own: (sinceMs) => reportOf("n1", sinceMs),
+    nowMs: () => nowMs,
+    tell: (to, message) => {
+      if (to === MUTE) return false;
+      asked.push({ to, message });
+      return true;
+    },
+  });
+});
+
+async function since(round: number): Promise<ClusterReport> {
+  return JSON.parse(await reports.since(round)) as ClusterReport;
+}
+
+/** n2 answers what it was asked last, under whatever name. */
+function answer(name = "n2"): void {
+  const { message } = asked.at(-1)!;
+  if (message.kind !== "askReport") throw new Error("it was not asked");
+  const text = Buffer.from(packReport(reportOf(name, message.sinceMs)));
+  reports.hear(IDS[1]!, { kind: "report", text });
+}
+
+describe("ClusterReports", () => {
+  test("asks who lives once for all pages that are open, and nobody before there is one", async () => {
+    expect(asked).toEqual([]);
+
+    const pages = [since(0), since(0), since(0)];
+    answer();
+    const answers = await Promise.all(pages);
+
+    expect(asked.map(({ to }) => to)).toEqual(["n2"]);
+    for (const { isWhole, nodes } of answers)
+      expect([isWhole, nodes.map(({ id }) => id)]).toEqual([true, ["n1", "n2"]]);
+    await since(0);
+    expect(asked).toHaveLength(1);
+  });
+
+  test("asks for what is new, and gives each page what it has not seen", async () => {
+    const first = since(0);
+    answer();
+    const { round } = await first;
+    nowMs += 1_000;
+
+    const second = since(round);
+    answer();
+    const { isWhole, nodes } = await second;
+
+    expect(asked.at(-1)!.message).toMatchObject({ sinceMs: 10_000 });
+    expect(isWhole).toBe(false);
+    expect(nodes.map(({ samples }) => samples.length)).toEqual([1, 1]);
+    expect((await since(0)).nodes.map(({ samples }) => samples.length)).toEqual([2, 2]);
+    expect(await since(99)).toMatchObject({ isWhole: true });
+  });
+
+  test("answers a page that has seen all as soon as there is more", async () => {
+    const first = since(0);
+    answer();
+    const { round } = await first;
+    hasSamples = false;
+    let isAnswered = false;
+
+    const next = since(round).finally(() => {
+      isAnswered = true;
+    });
+    await new Promise(setImmediate);
+    const before = isAnswered;
+    nowMs += 1_000;
+    members[1]!.liveness = "suspect";
+
+    expect(before).toBe(false);
+    expect((await next).members[1]?.liveness).toBe("suspect");
+  });
+
+  test("shows a node under the name that it proved", async () => {
+    const report = since(0);
+    answer("n1");
+
+    expect((await report).nodes.map(({ id }) => id)).toEqual(["n1", "n2"]);
+  });
+
+  test("goes on without a node that does not answer, and takes a late answer once", async () => {
+    const { nodes } = await since(0);
+    expect(nodes.map(({ id }) => id)).toEqual(["n1"]);
+    nowMs += 1_000;
+
+    const next = since(0);
+    answer();
+    answer();
+
+    expect((await next).nodes.map(({ id, samples }) => [id, samples.length])).toEqual([
+      ["n1", 2],
+      ["n2", 1],
+    ]);
+  });
+
+  test("shows what a busy node said last, for a moment", async () => {
+    const first = since(0);
+    answer();
+    await first;
+    const seen: boolean[] = [];
+    for (let round = 0; round < 3; round++) {
+      nowMs += 1_000;
+      seen.push((await since(0)).nodes.some(({ id }) => id === "n2"));
+    }
+
+    expect(seen).toEqual([true, true, false]);
+  });
+
+  test("tells another node's page of this node", () => {
+    reports.hear(IDS[1]!, { kind: "askReport", sinceMs: 5 });
+
+    expect(asked.map(({ to, message }) => [to, message.kind])).toEqual([["n2", "report"]]);
+  });
+});
