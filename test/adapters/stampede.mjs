@@ -1,4 +1,4 @@
-// The application of `bench/stampede.ts` on bentocache, with a layer in memory before Redis.
+// The application of `bench/compare/stampede.ts` on bentocache, with a layer in memory before Redis.
 
 import { BentoCache, bentostore } from "bentocache";
 import { memoryDriver } from "bentocache/drivers/memory";

@@ -1,7 +1,7 @@
 // The open loop that benches call with.
 
 import { expect, test } from "vitest";
-import { callAtRate } from "../../bench/call-at-rate.ts";
+import { callAtRate } from "../../bench/lib/call-at-rate.ts";
 
 test("callAtRate makes calls when they are due, and times a stall in each call that was due in it", async () => {
   const made: number[] = [];

@@ -1,7 +1,7 @@
 // The chart: lengths, order, and names that are no markup.
 
 import { expect, test } from "vitest";
-import { drawChart } from "../../bench/chart.ts";
+import { drawChart } from "../../bench/lib/chart.ts";
 
 /** Widths and classes of the bars, and all texts, in order. */
 function readChart(svg: string) {

@@ -2,8 +2,8 @@
 // fast anything is.
 
 import { describe, expect, test, vi } from "vitest";
-import { measureFloor } from "../../bench/floors.ts";
-import { measurePath } from "../../bench/path.ts";
+import { measureFloor } from "../../bench/micro/floors.ts";
+import { measurePath } from "../../bench/micro/path.ts";
 import { hasClient, openTarget } from "../../src/benchmarks/load/clients.ts";
 import { cpuMicrosOf } from "../../src/benchmarks/load/cpu.ts";
 import { fill, keyOf, measure } from "../../src/benchmarks/load/work.ts";

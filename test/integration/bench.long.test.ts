@@ -7,20 +7,20 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { measureCrowd } from "../../bench/crowd.ts";
+import { measureCrowd } from "../../bench/cluster/crowd.ts";
 import { measureFailover } from "../../src/benchmarks/failover.ts";
 import { startRingholdNodes } from "../../src/benchmarks/peers/servers.ts";
 
 const run = promisify(execFile);
 
-test("bench/versus.ts compares the contenders it is asked for, prints their medians and draws them", async () => {
+test("bench/compare/versus.ts compares the contenders it is asked for, prints their medians and draws them", async () => {
   const folder = mkdtempSync(join(tmpdir(), "ringhold-bench-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const chart = join(folder, "chart.svg");
   const times = ["--rounds", "1", "--seconds", "0.2", "--warmup", "0.1", "--keys", "200"];
   const flags = ["--only", "get-64", "--clients", "ringhold,null", "--svg", chart, ...times];
 
-  const { stdout } = await run(process.execPath, ["--import", "tsx", "bench/versus.ts", ...flags]);
+  const { stdout } = await run(process.execPath, ["--import", "tsx", "bench/compare/versus.ts", ...flags]);
 
   expect(stdout).toMatch(/^ringhold +[\d,]+ .*1\.00$/m);
   expect(stdout).toMatch(/^null +[\d,]+ /m);
@@ -44,7 +44,7 @@ test("src/benchmarks/failover.ts kills a node and counts what callers noticed", 
   }
 });
 
-test("bench/crowd.ts serves active clients alone and beside idle ones, and says what those cost", async () => {
+test("bench/cluster/crowd.ts serves active clients alone and beside idle ones, and says what those cost", async () => {
   const result = await measureCrowd({ idle: 20, active: 4, settleMs: 100, serveMs: 200 });
 
   for (const { callsPerSecond, least, most } of [result.alone, result.beside]) {

@@ -2,7 +2,7 @@
 // happens to the nodes.
 
 import { expect, test } from "vitest";
-import { callAtRate } from "../../bench/call-at-rate.ts";
+import { callAtRate } from "../../bench/lib/call-at-rate.ts";
 import { withLocalSession } from "../../cluster/local-session.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { type Cache, CacheError, connect } from "../../src/index.ts";

@@ -2,7 +2,7 @@
 
 import { performance } from "node:perf_hooks";
 import { describe, expect, test } from "vitest";
-import { welchT } from "../../bench/welch.ts";
+import { welchT } from "../../bench/lib/welch.ts";
 import {
   deriveUserKey,
   PROOF_BYTES,

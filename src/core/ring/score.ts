@@ -5,7 +5,7 @@
 // bits are a permutation of 0 to 127 that is drawn for each member and block, the other 25 bits are a hash.
 // So each member has exactly one score in each 128th of the range in every block, and wins nearly the same
 // number of slots everywhere on the ring. That halves the variance of independent scores. The cap turns away
-// fewer slots, and a join moves less (`bench/ring.ts` measures both).
+// fewer slots, and a join moves less (`bench/micro/ring.ts` measures both).
 //
 // A member of weight w scores as its best of w copies. (The usual -ln(u)/w needs a logarithm, which engines
 // may round differently; two members must never disagree on a slot.) Source: Thaler and Ravishankar 1998; the

@@ -1,0 +1,107 @@
+// What does an entry cost a whole node, and does it pause while it fills? One process is given a million keys
+// of 24 bytes with values of 100, by 64 callers. Counted is what its resident memory grows by: the store, and
+// all that a busy process takes beside it. A long call has mostly waited for a core, so on Linux the nodes
+// also say how long they stood still by themselves (`lib/pause-watch.ts`). The first calls stand apart, for
+// they meet code that is not compiled yet.
+// Baseline: redis-server, filled in the same way. Ideal: 124 bytes.
+//
+// Run with `npm run bench -- node-memory [ENTRIES]`.
+
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Redis } from "ioredis6";
+import { Histogram } from "../../src/base/histogram.ts";
+import { keyOf } from "../../src/benchmarks/load/work.ts";
+import {
+  type Servers,
+  startRedisServers,
+  startRingholdNodes,
+  versionOf,
+} from "../../src/benchmarks/peers/servers.ts";
+import { connect } from "../../src/index.ts";
+import { residentBytesOf } from "../../src/io/os-process.ts";
+import { IS_WAIT_KNOWN } from "../lib/core-wait.ts";
+
+const ENTRIES = Number(process.argv[2] ?? 1_000_000);
+const VALUE = "x".repeat(100);
+const CALLERS = 64;
+const COLD_CALLS = Math.min(50_000, ENTRIES);
+
+const folder = mkdtempSync(join(tmpdir(), "ringhold-pauses-"));
+const pausesFile = join(folder, "pauses");
+process.once("exit", () => rmSync(folder, { recursive: true }));
+
+interface Client {
+  set(key: string, value: string): Promise<unknown>;
+  close(): unknown;
+}
+
+async function fill(client: Client, from: number, until: number): Promise<Histogram> {
+  const times = new Histogram();
+  let next = from;
+  const call = async () => {
+    while (next < until) {
+      const startMs = performance.now();
+      await client.set(keyOf(VALUE.length, next++), VALUE);
+      times.record(performance.now() - startMs);
+    }
+  };
+  await Promise.all(Array.from({ length: CALLERS }, call));
+  return times;
+}
+
+/** Node processes that start from now on write down their pauses. */
+function watchPauses(): void {
+  if (!IS_WAIT_KNOWN) return;
+  const watch = new URL("../lib/pause-watch.js", import.meta.url);
+  watch.searchParams.set("file", pausesFile);
+  process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ""} --import ${watch}`;
+}
+
+/** The longest pause of any node that ended in that time; 0 for none. */
+function longestPauseMs(fromMs: number, untilMs: number): number {
+  const lines = existsSync(pausesFile) ? readFileSync(pausesFile, "latin1").split("\n") : [];
+  return lines
+    .map((line) => line.split(" ").map(Number))
+    .reduce((most, [atMs = 0, ms = 0]) => (atMs >= fromMs && atMs < untilMs ? Math.max(most, ms) : most), 0);
+}
+
+async function measure(name: string, servers: Servers, open: (address: string) => Promise<Client>) {
+  const [pid, address] = [servers.pids[0]!, servers.addresses[0]!]; // there is at least one
+  let client: Client | undefined;
+  try {
+    client = await open(address);
+    const emptyBytes = residentBytesOf(pid);
+    const coldMs = Date.now();
+    const cold = await fill(client, 0, COLD_CALLS);
+    const warmMs = Date.now();
+    const times = await fill(client, COLD_CALLS, ENTRIES);
+    const bytesEach = Math.round((residentBytesOf(pid) - emptyBytes) / ENTRIES);
+    console.log(
+      `${name}: empty ${Math.round(emptyBytes / 1e6)} MB; ${bytesEach} bytes an entry;`,
+      `calls p99.9 ${times.percentileMs(99.9).toFixed(1)} ms, longest ${times.maxMs.toFixed(1)} ms`,
+      `(${cold.maxMs.toFixed(1)} ms among the first ${COLD_CALLS})`,
+    );
+    const [coldPause, pause] = [longestPauseMs(coldMs, warmMs), longestPauseMs(warmMs, Date.now())];
+    if (coldPause + pause > 0)
+      console.log(`  its own longest pause ${pause.toFixed(1)} ms (${coldPause.toFixed(1)} ms among those)`);
+  } finally {
+    await client?.close();
+    await servers.stop();
+  }
+}
+
+async function openRedis(address: string): Promise<Client> {
+  const redis = new Redis(`redis://${address}`, { enableAutoPipelining: true });
+  await redis.ping();
+  return { set: (key, value) => redis.set(key, value), close: () => redis.disconnect() };
+}
+
+watchPauses();
+for (const [name, count] of Object.entries({ "a node alone": 1, "one of three nodes": 3 })) {
+  const nodes = await startRingholdNodes(count, ["--memory", "4gb", "--replicas", `${count}`]);
+  await measure(name, nodes, (address) => connect(`ringhold://${address}`));
+}
+if (versionOf("redis-server") === undefined) console.log("left out: redis-server is not installed");
+else await measure("redis-server", await startRedisServers(1), openRedis);

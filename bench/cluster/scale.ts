@@ -1,0 +1,72 @@
+// What does a cluster of hundreds of nodes cost, and does everybody know what happens in it? Three tables:
+//
+//   ring   how even the shares are, and how much a join moves (scale-ring.ts)
+//   rest   a node to which nobody talks: processor time and packets, of a real one among stand-ins
+//   news   from the simulator: how soon all know of a join, a leave or a death, and of none that was not
+//
+// Baseline: a cluster of five. Goals at 300 members: below 5 % of a core and 500 packets a second at rest;
+// news within 3 s everywhere, and no false death.
+//
+// Run with `npm run bench -- scale --help`.
+
+import { execFileSync } from "node:child_process";
+import { parseArgs } from "node:util";
+import { wholeFrom1 } from "../../src/benchmarks/arguments.ts";
+import { measureRest } from "./scale/rest.ts";
+
+const HELP = `npm run bench -- scale [options]
+
+  --members A,B     sizes of the cluster (default 5,20,50,100,300)
+  --print A,B       only these tables: ring, rest, news
+  --seconds S       for which each node at rest is watched, after twice as long (default 8)
+  --seeds N         seeds of the simulator at each size (default 1)
+  --news N          joins, leaves and deaths in each of them (default 10)
+`;
+
+const { values } = parseArgs({
+  options: {
+    members: { type: "string", default: "5,20,50,100,300" },
+    print: { type: "string", default: "ring,rest,news" },
+    seconds: { type: "string", default: "8" },
+    seeds: { type: "string", default: "1" },
+    news: { type: "string", default: "10" },
+    help: { type: "boolean", default: false },
+  },
+});
+
+function printRing(): void {
+  execFileSync(process.execPath, ["--import", "tsx", "bench/micro/scale-ring.ts", values.members], {
+    stdio: "inherit",
+  });
+}
+
+async function printRest(sizes: readonly number[], seconds: number): Promise<void> {
+  console.log("a node at rest   % of a core   packets a second   MiB");
+  for (const members of sizes) {
+    const times = { settleMs: 2_000 * seconds, measureMs: 1_000 * seconds };
+    const { cpuPercent, packets, residentMib } = await measureRest(members, times);
+    const columns = [
+      `${members} members`.padEnd(14),
+      cpuPercent.toFixed(1).padStart(14),
+      (packets?.toFixed(0) ?? "unknown").padStart(19),
+      residentMib.toFixed(0).padStart(6),
+    ];
+    console.log(columns.join(""));
+  }
+}
+
+function printNews(): void {
+  const { members, seeds, news } = values;
+  const args = ["run", "--silent", "sim", "--", "--nodes", members, "--seeds", seeds, "--news", news];
+  execFileSync("npm", args, { stdio: "inherit" });
+}
+
+if (values.help) {
+  console.log(HELP);
+} else {
+  const sizes = values.members.split(",").map((size) => wholeFrom1("members", size));
+  const tables = values.print.split(",");
+  if (tables.includes("ring")) printRing();
+  if (tables.includes("rest")) await printRest(sizes, wholeFrom1("seconds", values.seconds));
+  if (tables.includes("news")) printNews();
+}
