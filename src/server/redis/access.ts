@@ -1,10 +1,10 @@
-// What a Redis command needs of the user who sends it: a class, and where its keys are. Asked before a
-// command runs or is queued, so that one denied key leaves nothing of the command behind, and a transaction
-// with a denied command none of its others.
+// Authorization (ACL) of Redis commands: which command classes a user needs, and on which keys. The check
+// runs before a command is run or queued, so one denied key rejects the whole command, and one denied command
+// the whole transaction.
 //
-// Commands that are not named here and have keys need `write` or `read` on each of them, as their flags say;
-// commands that are not named and have none (PING, MULTI, HELLO, ...) are for everybody who has proved
-// something. A new command about other connections or about all keys has to be named.
+// A command with keys that is not listed here needs `write` or `read` on each key, according to its flags. An
+// unlisted command without keys (PING, MULTI, HELLO, ...) is open to every authenticated user, so a new
+// command that affects other connections or all keys must be listed.
 
 import { type CommandClass, type Grants, mayUse, mayUseAllKeys, mayUseKey } from "../../base/grants.ts";
 import type { Access } from "../../io/link.ts";
@@ -13,7 +13,7 @@ import { globPrefix } from "./protocol/glob.ts";
 import { ErrorReply } from "./protocol/reply.ts";
 import type { Request } from "./protocol/request.ts";
 
-/** Classes of commands on keys that are not told by the flags alone. */
+/** Required classes of key commands for which the flags alone are not enough. */
 const KEY_CLASSES: Readonly<Record<string, readonly CommandClass[]>> = {
   del: ["delete"],
   unlink: ["delete"],
@@ -23,10 +23,10 @@ const KEY_CLASSES: Readonly<Record<string, readonly CommandClass[]>> = {
   copy: ["read", "write"],
   rename: ["read", "write", "delete"],
   renamenx: ["read", "write", "delete"],
-  // Answers with the bit that was there.
+  // Returns the previous bit.
   setbit: ["read", "write"],
   watch: ["read"],
-  // Each command of a script is looked at by itself.
+  // Each command inside a script is checked separately.
   ...{ eval: [], evalsha: [], eval_ro: [], evalsha_ro: [] },
 };
 
@@ -40,10 +40,10 @@ const ALL_KEYS: Readonly<Record<string, CommandClass>> = {
   "cluster|getkeysinslot": "read",
 };
 
-/** Commands that list keys: what the user may not know of is left out of the answer. */
+/** Commands that list keys. Keys that the user may not see are omitted from the reply. */
 const LISTING: ReadonlySet<string> = new Set(["keys", "scan"]);
 
-/** Commands about others' connections and channels, beside those that Redis marks as an administrator's. */
+/** Admin-only commands on shared channels and scripts, in addition to those that Redis flags as `admin`. */
 const FOR_ADMINS: ReadonlySet<string> = new Set([
   ...["pubsub|channels", "pubsub|numpat", "pubsub|numsub"],
   ...["script|flush", "script|kill"],
@@ -68,7 +68,7 @@ function isGranted(spec: CommandSpec, request: Request, grants: Grants): boolean
   return keysIn(spec, request).every((key) => classes.every((one) => mayUseKey(grants, one, key)));
 }
 
-/** The reply to a command that its user may not send. As Redis has it, but for the text after the code. */
+/** The NOPERM reply. The code is that of Redis; the text differs. */
 function denied({ name }: CommandSpec, { user }: Access): ErrorReply {
   return new ErrorReply(`NOPERM User ${user} has no permission for '${name}' or for one of its keys`);
 }
@@ -82,7 +82,7 @@ function classesOf(spec: CommandSpec, args: readonly Uint8Array[]): readonly Com
   return isWrite(spec) ? ["write"] : ["read"];
 }
 
-/** Keys, and what stands for them: channels, and what all channels of a pattern begin with. */
+/** The names to authorize: keys, channels, or the literal prefix of each channel pattern. */
 function keysIn(spec: CommandSpec, request: Request): readonly string[] {
   const args = request.all;
   if (spec.name === "publish") return [text(args[1])];
@@ -92,8 +92,8 @@ function keysIn(spec: CommandSpec, request: Request): readonly string[] {
 }
 
 /**
- * Whether all keys that the connection would be told of are the user's own to read. Without BCAST it is told
- * of those it has read.
+ * Whether the user may read every key for which the connection would get invalidations. Without BCAST it gets
+ * them only for keys that it has read.
  */
 function mayTrack(args: readonly Uint8Array[], grants: Grants): boolean {
   const words = args.slice(2).map(text);
@@ -104,8 +104,8 @@ function mayTrack(args: readonly Uint8Array[], grants: Grants): boolean {
 }
 
 /**
- * What is no valid UTF-8 is no key and matches only a user of all keys; the command itself says what is wrong
- * with it.
+ * Invalid UTF-8 cannot be a key and matches only a user with access to all keys. The command itself reports
+ * the error.
  */
 function text(bytes: Uint8Array | undefined): string {
   return bytes === undefined

@@ -1,5 +1,5 @@
-// One request of a Redis client under way: its arguments, the keys it works on, and its reply when there is
-// one. It is also whom the keyspace answers, so that a plain GET needs nothing beside it.
+// One in-flight request of a Redis client: its arguments, its keys and, once it has ended, its reply. The
+// call is also the keyspace's `Waiter`, so a plain GET allocates no separate one.
 
 import type { Failure, GetReply } from "../../core/messages/replies.ts";
 import type { Want } from "../../core/messages/requests.ts";
@@ -13,23 +13,23 @@ import { ErrorReply, type Reply } from "./protocol/reply.ts";
 import type { Request } from "./protocol/request.ts";
 import { ReadWindow } from "./read-window.ts";
 
-/** What a finished call tells. */
+/** Is notified when a call ends. */
 export interface CallListener {
   /** Called once. */
   callDone(call: Call): void;
 }
 
-/** Turns an answer that is no failure into the reply. May throw a {@link CommandError}. */
+/** Converts a successful answer into the reply. May throw a {@link CommandError}. */
 export type Convert = (answer: Answer) => Reply;
 
-/** See the top of the file. */
+/** Holds one Redis request while it runs, and turns the keyspace's answer into its reply. */
 export class Call implements Waiter {
   readonly spec: CommandSpec;
   readonly request: Request;
   readonly keyspace: Keyspace;
-  /** Whether its connection has noted its keys as busy. */
+  /** Whether the connection has marked this call's keys as busy. */
   isOnKeys = false;
-  /** Bytes of the value that it has read, whatever it says of it. */
+  /** Size of the value that the call read, even if the reply does not contain it. */
   valueBytes = 0;
   readonly #listener: CallListener;
   #reply: Reply | undefined;
@@ -45,7 +45,7 @@ export class Call implements Waiter {
     this.#listener = listener;
   }
 
-  /** `undefined` while it is under way. */
+  /** `undefined` while the call is in flight. */
   get reply(): Reply | undefined {
     return this.#reply;
   }
@@ -64,7 +64,7 @@ export class Call implements Waiter {
     return this.request.length;
   }
 
-  /** The text of an argument, byte for byte a character: for options and numbers. */
+  /** An argument as Latin-1 text, for options and numbers. */
   word(index: number): string {
     return this.request.text(index);
   }
@@ -75,8 +75,8 @@ export class Call implements Waiter {
   }
 
   /**
-   * Whether one of its keys is in `busy`. Keys are told apart by {@link Request.text}: injective, and cheaper
-   * than the keys themselves.
+   * Whether one of the call's keys is in `busy`. Compares by {@link Request.text}, which is injective and
+   * cheaper than decoding the keys.
    */
   sharesKey(busy: ReadonlySet<string>): boolean {
     if (this.spec.hasOneKey) return busy.has(this.request.firstKeyText);
@@ -115,7 +115,7 @@ export class Call implements Waiter {
     }
   }
 
-  /** Ends the call with what went wrong; what is no {@link CommandError} is a bug and goes to `onBug`. */
+  /** Ends the call with an error. Anything other than a {@link CommandError} is a bug and goes to `onBug`. */
   fail(error: unknown, onBug: (error: unknown) => void): void {
     if (error instanceof CommandError) this.done(new ErrorReply(error.message));
     else {
@@ -124,18 +124,18 @@ export class Call implements Waiter {
     }
   }
 
-  /** Has `action` run once the reply has been written. */
+  /** Registers `action` to run once the reply has been written. */
   onWritten(action: () => void): void {
     this.#onWritten ??= [];
     this.#onWritten.push(action);
   }
 
-  /** The reply has been written. */
+  /** Runs the {@link Call.onWritten} actions. The connection calls it after writing the reply. */
   written(): void {
     for (const action of this.#onWritten ?? []) action();
   }
 
-  /** Replaces the reply of an ended call that has to wait for its turn by a copy that stays valid. */
+  /** Copies a reply of borrowed bytes, so that it stays valid while it waits behind earlier replies. */
   keep(): void {
     if (this.#reply instanceof Uint8Array) this.#reply = Uint8Array.prototype.slice.call(this.#reply);
   }
@@ -158,7 +158,7 @@ export class Call implements Waiter {
       return;
     }
     if (answer.kind === "got") this.valueBytes = answer.value.length;
-    // As `doneWith`, without a function for each call.
+    // Same as `doneWith`, without allocating a closure per call.
     try {
       if (this.#outcome === undefined) this.done(this.#convert!(answer));
       else this.done(this.#outcome(answer.kind === "written" ? answer.outcome : false));
@@ -169,25 +169,25 @@ export class Call implements Waiter {
   }
 }
 
-/** Operations of one request that are under way at a time: a node bounds those of all its clients. */
+/** In-flight operations per request. A node also limits the total over all its clients. */
 const IN_FLIGHT_MAX = 2_048;
 /**
- * Operations of one request that are started in one turn of the event loop: what the node has at hand is
- * answered at once, and others wait.
+ * Operations that one request starts per event loop turn. Local reads complete synchronously, so without this
+ * limit one request would block other clients.
  */
 const STARTED_PER_TURN = 2_048;
 
 interface FanOptions {
   readonly done: (answers: readonly Answer[]) => void;
-  /** What is kept of an answer until all are there. Its bytes are lent for the call. */
+  /** Selects what to keep of an answer until all have arrived. The answer's bytes are borrowed. */
   readonly keep?: ((answer: Answer) => Answer) | undefined;
   /** See {@link Keyspace.isAtOnce}. */
   readonly isAtOnce?: boolean | undefined;
 }
 
 /**
- * Several operations of one request: starts them, some at a time, and hands over all answers, in order, when
- * all are there.
+ * Fan-out with bounded concurrency: runs the operations of one request, and delivers their answers in order
+ * once all have arrived.
  */
 class Fan<T> {
   readonly #items: readonly T[];
@@ -199,7 +199,7 @@ class Fan<T> {
   readonly #window = new ReadWindow(IN_FLIGHT_MAX);
   #started = 0;
   #settled = 0;
-  /** Also while it waits for its next turn to start more. */
+  /** Stays true while the fan-out waits for the next event loop turn to start more. */
   #isStarting = false;
   #hasFailed = false;
 
@@ -215,9 +215,9 @@ class Fan<T> {
     this.#perTurn = isAtOnce ? Number.POSITIVE_INFINITY : STARTED_PER_TURN;
   }
 
-  /** Starts what may start; none after a failure. */
+  /** Starts as many operations as the window allows; none after a failure. */
   run(): void {
-    // An operation may be answered while it is started.
+    // Re-entrancy guard: an operation may be answered synchronously.
     if (this.#isStarting) return;
     this.#isStarting = true;
     const startedMax = this.#started + this.#perTurn;
@@ -252,7 +252,7 @@ class Fan<T> {
   }
 }
 
-/** An answer that waits for others: its bytes were only lent. */
+/** Copies an answer's borrowed bytes, so that it can wait for other answers. */
 function copyOf(answer: Answer): Answer {
   if (answer.kind !== "got" || answer.value.length === 0) return answer;
   return { ...answer, value: Uint8Array.prototype.slice.call(answer.value) };
@@ -273,8 +273,8 @@ export function callAll<T>(
 }
 
 /**
- * Runs `start` for each item of a request, and `done` with the answers when all are there, or after the first
- * failure.
+ * Runs `start` for each item of a request. Calls `done` with the answers once all have arrived, or after the
+ * first failure.
  */
 export function forAll<T>(
   call: Call,
@@ -286,10 +286,10 @@ export function forAll<T>(
 }
 
 /**
- * Runs `start` for each item, some at a time; after a failure no further ones are started, and those have no
- * answer.
+ * Runs `start` for each item with bounded concurrency. After a failure the remaining items are not started
+ * and have no answer.
  *
- * @param keep What is kept of an answer until all are there. Its bytes are lent for the call.
+ * @param keep Selects what to keep of an answer until all have arrived. The answer's bytes are borrowed.
  */
 export function askAll<T>(
   items: readonly T[],
@@ -300,14 +300,14 @@ export function askAll<T>(
 }
 
 /**
- * The first failure among the parts of one request; in doubt when any part was, or may have been, written.
+ * The first failure among a request's operations, with `applied: "maybe"` if any of them may have written.
  */
 export function failureOf(answers: readonly Answer[]): Failure | undefined {
   const failure = answers.find((answer) => answer?.kind === "failed");
   return failure?.kind === "failed" && answers.some(mayHaveWritten) ? inDoubt(failure) : failure;
 }
 
-/** The failure of a request of which a part was written before. */
+/** Marks a failure as `applied: "maybe"`, for a request that has already written a part. */
 export function inDoubt(failure: Failure): Failure {
   return { ...failure, applied: "maybe" };
 }
@@ -317,7 +317,7 @@ function mayHaveWritten(answer: Answer): boolean {
   return answer?.kind === "cleared" || (answer?.kind === "written" && answer.outcome !== false);
 }
 
-/** The answer to one operation as a promise, for the commands where that does not matter. */
+/** The answer to one operation as a promise, for commands that can afford the overhead. */
 export function ask(start: (waiter: Waiter) => void): Promise<Answer> {
   return new Promise((resolve) => {
     start({ settle: (answer) => resolve(copyOf(answer)) });

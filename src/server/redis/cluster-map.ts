@@ -1,6 +1,7 @@
-// The ring in Redis Cluster's words: every member is a master of the slots that it owns. Slots of members
-// whose door is not known (they have none, or it was not told yet) are shown as this node's, which forwards;
-// so the map is always whole, and it follows the ring by itself because it is made from it.
+// The ring presented as a Redis Cluster slot map, in which every member is the master of the slots it owns.
+// If a member's Redis address is unknown (it runs no Redis server, or has not announced it yet), its slots go
+// to the next replica, or else to this node, which forwards. The map therefore covers all slots, and it is
+// recomputed from the ring whenever that changes.
 
 import { createHash } from "node:crypto";
 import { parseAddress } from "../../base/address.ts";
@@ -19,7 +20,7 @@ export interface MapNode {
   readonly ranges: readonly (readonly [number, number])[];
 }
 
-/** See the top of the file. */
+/** Computes and caches the Redis Cluster slot map for the current ring. */
 export class ClusterMap {
   readonly #view: ClusterView;
   readonly #self: { readonly host: string; readonly port: number };
@@ -28,7 +29,7 @@ export class ClusterMap {
     | { readonly ring: Ring | undefined; readonly key: string; readonly nodes: readonly MapNode[] }
     | undefined;
   #doorsVersion = 0;
-  /** Counts the maps made: what CLUSTER INFO calls the epoch. */
+  /** Number of maps computed so far. CLUSTER INFO shows it as the epoch. */
   #epoch = 0;
 
   /** @param self Where Redis clients reach this node. */
@@ -37,7 +38,7 @@ export class ClusterMap {
     this.#self = self;
   }
 
-  /** A member told where its door is; "" when it has none. Addresses that are none are taken for "". */
+  /** Records a member's Redis address; "" if it has none. An invalid address is treated as "". */
   setRedisServer(member: MemberId, address: string): void {
     const parsed = address === "" ? undefined : parseAddress(address);
     if (parsed === undefined) this.#doors.delete(member);
@@ -51,8 +52,8 @@ export class ClusterMap {
   }
 
   /**
-   * Members that can be shown, this node first. Those that cannot be reached now are left out, and their
-   * slots are this node's.
+   * The members in the map, this node first. Unreachable members are omitted, and their slots go to the next
+   * replica or to this node.
    */
   nodes(): readonly MapNode[] {
     const { ring } = this.#view;
@@ -82,7 +83,7 @@ export class ClusterMap {
     const ranges = new Map<MemberId, [number, number][]>([[self, []]]);
     let last: { member: MemberId; range: [number, number] } | undefined;
     for (let slot = 0; slot < SLOT_COUNT && ring !== undefined; slot++) {
-      // The first of its replicas that has a door is the one that answers soonest.
+      // The first replica with a Redis server answers fastest.
       const member = ring.preferenceList(slot as Slot).find((id) => shown.has(id)) ?? self;
       if (last?.member === member) {
         last.range[1] = slot;

@@ -1,15 +1,15 @@
-// One connection of a Redis client: bytes in, requests, replies, bytes out.
+// One Redis client connection: parses requests, runs them with pipelining, and writes the replies.
 //
 // Invariants:
-// 1. Replies leave in the order of their requests.
-// 2. A request starts when those before it have ended, except that requests on keys may run beside others on
-//    other keys: what one connection sees is as if they ran one after the other, and a pipeline waits for the
-//    cluster once and not once per request.
-// 3. At most `RUNNING_MAX` requests run, and fewer where replies are large; no further one is parsed before
-//    there is room, and the socket is not read while what was read waits. So what a connection holds is
-//    bounded, whatever it sends.
-// 4. Requests are not started while the client does not read its replies; pushes to one that does not read
-//    close it.
+// 1. Replies are sent in request order.
+// 2. A request starts after all earlier ones have ended, except that requests on different keys may run
+//    concurrently. The connection sees the same results as if they ran serially, and a pipeline waits for the
+//    cluster once, not once per request.
+// 3. Backpressure on input: at most `RUNNING_MAX` requests run, fewer if replies are large. The next request
+//    is parsed only when there is room, and the socket is paused while unparsed input waits. A connection's
+//    memory is therefore bounded, whatever the client sends.
+// 4. Backpressure on output: no request starts while the client is not reading its replies. Pushes to a
+//    client that does not read close the connection.
 
 import type { Socket } from "node:net";
 import { ignoreError } from "../../io/ignored-error.ts";
@@ -35,20 +35,22 @@ import { Request } from "./protocol/request.ts";
 import { OVERSIZED, RequestError, type RequestLimits, RequestParser } from "./protocol/request-parser.ts";
 import { ReadWindow } from "./read-window.ts";
 
-/** Requests of one connection that run at a time, if their replies are small; further ones wait. */
+/** Concurrent requests per connection, if replies are small. Further requests wait. */
 const RUNNING_MAX = 512;
-/** Bytes that wait to be sent: above it, no further request starts until the client has read. */
+/** Unsent bytes above which no request starts until the client has read. */
 const OUTPUT_BYTES_HIGH = 1024 * 1024;
-/** Bytes that wait to be sent: a push beyond it closes the connection. */
+/** Unsent bytes above which a push closes the connection. */
 const OUTPUT_BYTES_MAX = 32 * 1024 * 1024;
-/** Bytes that were read and wait: above it, the socket is not read. */
+/** Unparsed input above which the socket is paused. */
 const INPUT_BYTES_HIGH = 64 * 1024;
 /** Requests and their bytes that one transaction may hold. */
 const QUEUE_MAX = 10_000;
 const QUEUE_BYTES_MAX = 32 * 1024 * 1024;
-/** Whoever has not read to the end by then, or still sends, is cut. */
+/**
+ * Grace period for a closing connection. After it the socket is destroyed, even if the client still sends.
+ */
 const ENDING_MS_MAX = 2_000;
-/** Until a connection has proved itself it gets as little as from Redis: 10 arguments of 16 KiB. */
+/** Limits for an unauthenticated connection, the same as in Redis: 10 arguments of 16 KiB. */
 const STRANGER_LIMITS: RequestLimits = {
   argumentsMax: 10,
   argumentBytesMax: 16 * 1024,
@@ -57,12 +59,12 @@ const STRANGER_LIMITS: RequestLimits = {
 const NO_AUTH = new ErrorReply("NOAUTH Authentication required.");
 const LOADING = new ErrorReply("LOADING Ringhold is joining its cluster");
 
-/** A command as the door runs it. */
+/** A command's specification together with its handler. */
 export interface Command {
   readonly spec: CommandSpec;
   readonly handler: Handler;
   readonly subcommands: ReadonlyMap<string, Command>;
-  /** Whether requests of it may run beside others. */
+  /** Whether its requests may run concurrently with requests on other keys. */
   readonly isOnKeys: boolean;
 }
 
@@ -70,14 +72,14 @@ export interface ConnectionPorts {
   readonly services: Services;
   readonly limits: RequestLimits;
   commandOf(request: Request): Command | undefined;
-  /** Has {@link Connection.goOn} and {@link Connection.flush} called at the end of the turn. */
+  /** Schedules {@link Connection.goOn} and {@link Connection.flush} for the end of the event loop turn. */
   wake(connection: Connection): void;
-  /** The core has enough to do: has {@link Connection.wake} called when it has room. */
+  /** Backpressure from the core: schedules {@link Connection.wake} for when the core has room again. */
   hold(connection: Connection): void;
   onClose(connection: Connection): void;
 }
 
-/** See the top of the file. */
+/** Runs the requests of one client socket and writes their replies in order. */
 export class Connection implements Session, CallListener {
   readonly id: number;
   readonly address: string;
@@ -104,22 +106,22 @@ export class Connection implements Session, CallListener {
   readonly #context: Context;
   readonly #parser: RequestParser;
   readonly #writer = new ReplyWriter();
-  /** Requests under way, in their order; ended ones wait for those before them. */
+  /** In-flight requests in order. A request that has ended waits for earlier ones. */
   readonly #running: Call[] = [];
   readonly #window = new ReadWindow(RUNNING_MAX);
   readonly #busyKeys = new Set<string>();
-  /** How many of `#running` may run beside others: all, or there is a single other one. */
+  /** How many of `#running` are concurrent key commands: either all, or another command is running alone. */
   #runningOnKeys = 0;
   /** Parsed, and waiting for others to end. */
   #next: { readonly command: Command; readonly call: Call } | undefined;
-  /** The call that is being started: when it ends at once, it never enters `#running`. */
+  /** The call being started. If it ends synchronously while no other runs, it never enters `#running`. */
   #starting: Call | undefined;
   #access: Access | undefined;
   #isAwake = false;
   #isPaused = false;
-  /** It waits until the core has room for more. */
+  /** Whether the connection is waiting for the core to have room. */
   #isHeld = false;
-  /** The client sends no more: it ends once what it has sent is answered. */
+  /** Whether the client has half-closed. The connection ends once its requests are answered. */
   #isInputOver = false;
   #isEnding = false;
   #isClosed = false;
@@ -154,7 +156,7 @@ export class Connection implements Session, CallListener {
     this.#parser.limits = access === undefined ? STRANGER_LIMITS : this.#ports.limits;
   }
 
-  /** Requests that were taken on and not answered. */
+  /** Number of requests accepted and not yet answered. */
   get pending(): number {
     return this.#running.length + (this.#next === undefined ? 0 : 1);
   }
@@ -177,28 +179,27 @@ export class Connection implements Session, CallListener {
     this.wake();
   }
 
-  /** Cuts it, whatever is under way. */
+  /** Destroys the socket without waiting for in-flight requests. */
   destroy(): void {
     this.#socket.destroy();
   }
 
   callDone(call: Call): void {
     if (call === this.#starting) return;
-    // Bytes that are lent for the moment are written at once, or copied; everything else waits for the end of
-    // the turn.
+    // Borrowed bytes must be written or copied now. Other replies wait for the end of the event loop turn.
     if (call === this.#running[0] && call.reply instanceof Uint8Array) this.#writeEnded();
     else call.keep();
     this.wake();
   }
 
-  /** Has it go on at the end of the turn. */
+  /** Schedules the connection to resume at the end of the event loop turn. */
   wake(): void {
     if (this.#isAwake) return;
     this.#isAwake = true;
     this.#ports.wake(this);
   }
 
-  /** Goes on after something has changed: starts what may start. */
+  /** Writes finished replies and starts the requests that can now run. */
   goOn(): void {
     this.#isAwake = false;
     this.#isHeld = false;
@@ -227,7 +228,7 @@ export class Connection implements Session, CallListener {
     this.#readOrPause();
   }
 
-  /** Whether there was another request; it is in `#next`, unless it is answered already. */
+  /** Parses one more request into `#next`, and returns whether there was one. */
   #parseNext(): boolean {
     if (this.#running.length >= this.#window.count) return false;
     if (this.#ports.services.keyspace.isFull) {
@@ -236,7 +237,7 @@ export class Connection implements Session, CallListener {
       return false;
     }
     if (this.#writer.length + this.#socket.writableLength > OUTPUT_BYTES_HIGH) {
-      // Only what the socket holds is drained by the client.
+      // Flush first: the client can only drain bytes that have reached the socket.
       this.flush();
       if (this.#socket.writableLength > OUTPUT_BYTES_HIGH) return false;
     }
@@ -276,7 +277,7 @@ export class Connection implements Session, CallListener {
     this.lastCommand = spec.name;
     const problem = this.#objection(command, request);
     if (command === undefined || problem !== undefined) {
-      // A transaction is told at its end that one of its requests was none.
+      // An invalid request inside MULTI makes EXEC fail.
       if (this.queue !== undefined) this.isQueueBroken = true;
       this.#next = { command: BARRIER, call };
       call.done(problem ?? unknownCommand(request.all));
@@ -293,7 +294,7 @@ export class Connection implements Session, CallListener {
     const { tracking } = this;
     if (tracking === undefined) return services.keyspace;
     const keyspace = services.tracker.keyspaceOf(this, spec.isReadOnly || spec.name === "exec");
-    // CLIENT CACHING is about the next command, or about all of a transaction.
+    // CLIENT CACHING applies to the next command, or to a whole transaction.
     const isKept = spec.container === "client" || spec.name === "multi" || this.queue !== undefined;
     if (!isKept || spec.name === "exec" || spec.name === "discard") tracking.isExcepted = false;
     return keyspace;
@@ -303,8 +304,8 @@ export class Connection implements Session, CallListener {
   #objection(command: Command | undefined, request: Request): Reply | undefined {
     const access = this.#access;
     if (access === undefined && !command?.spec.flags.includes("no_auth")) {
-      // Replies to a stranger end with the first: more of them, unread, would fill this node's memory
-      // (CVE-2025-21605).
+      // Close after the first NOAUTH: unread replies to an unauthenticated client would fill this node's
+      // memory (CVE-2025-21605).
       this.#isEnding = true;
       return NO_AUTH;
     }
@@ -334,7 +335,7 @@ export class Connection implements Session, CallListener {
       this.isQueueBroken = true;
       return new ErrorReply("ERR Command not allowed inside a transaction");
     }
-    // It would take effect with EXEC, when the commands behind it have been taken on.
+    // A queued SELECT would take effect only at EXEC, after later commands have passed the database check.
     if (spec.name === "select" && request.text(1) !== "0") {
       this.isQueueBroken = true;
       return new ErrorReply(NO_SUCH_DATABASE);
@@ -443,7 +444,7 @@ export class Connection implements Session, CallListener {
   }
 }
 
-/** Stands for what never runs: it waits for everything before it, and everything waits for it. */
+/** Placeholder for a request that never runs. It acts as a barrier between earlier and later requests. */
 const NO_SPEC: CommandSpec = {
   ...{ name: "", container: "", arity: 0, flags: [] },
   ...{ firstKey: 0, lastKey: 0, keyStep: 0, keyCountAt: 0, keyAccess: [], tips: [] },
@@ -454,14 +455,12 @@ const BARRIER: Command = {
   ...{ spec: NO_SPEC, handler: () => undefined, subcommands: new Map(), isOnKeys: false },
 };
 
-/** Run at once within a transaction. */
+/** Commands that run immediately inside MULTI instead of being queued. */
 const OUTSIDE_QUEUE = new Set(["exec", "discard", "multi", "watch", "reset", "quit"]);
 const NOT_IN_QUEUE = new Set(["subscribe", "psubscribe", "unsubscribe", "punsubscribe", "hello", "auth"]);
 const FOR_SUBSCRIBERS = new Set([
   ...["subscribe", "psubscribe", "unsubscribe", "punsubscribe"],
   ...["ping", "quit", "reset"],
 ]);
-/**
- * Containers that answer while the node is not in the ring yet; so do all commands with the flag `loading`.
- */
+/** Commands that work before the node has joined the ring, in addition to those flagged `loading`. */
 const FOR_LOADING = new Set(["ping", "readonly", "readwrite", "asking", "cluster", "config", "client"]);

@@ -1,5 +1,4 @@
-// What a command gets to know beside its arguments: the connection it came on, and the services of the node's
-// door.
+// The context of a command handler: the session of its connection, and the Redis server's services.
 
 import type { NodeStatus } from "../../core/status.ts";
 import type { Access } from "../../io/link.ts";
@@ -29,14 +28,14 @@ export interface Session {
   readonly address: string;
   readonly localAddress: string;
   readonly sinceMs: number;
-  /** When its last request came, and what it was. */
+  /** Time and name of the last request. */
   lastMs: number;
   lastCommand: string;
   protocol: Protocol;
-  /** As whom it acts; `undefined` until it has proved something. */
+  /** The authenticated user and its grants; `undefined` before authentication. */
   access: Access | undefined;
   /**
-   * The number that SELECT was given. There is only database 0: with another one, no command on keys runs.
+   * The index passed to SELECT. Only database 0 exists: with any other index, commands on keys are refused.
    */
   database: bigint;
   name: string;
@@ -45,31 +44,31 @@ export interface Session {
   /** The requests since MULTI; `undefined` outside of a transaction. */
   queue: Queued[] | undefined;
   queueBytes: number;
-  /** Something that cannot run was queued: EXEC refuses. */
+  /** Whether a request failed to queue, which makes EXEC fail. */
   isQueueBroken: boolean;
   /** Versions of watched keys, 0 for absent ones. */
   readonly watched: Map<string, number>;
   readonly channels: Set<string>;
   readonly patterns: Set<string>;
-  /** Of all its patterns together; `PubSub` keeps it. */
+  /** Total size of `patterns`, maintained by `PubSub`. */
   patternsBytes: number;
   /**
-   * CLIENT REPLY: `skip next` until CLIENT REPLY SKIP itself has passed without a reply, `skip` for the
-   * request after it.
+   * CLIENT REPLY mode. `skip next` suppresses the reply to CLIENT REPLY SKIP itself, and `skip` the reply to
+   * the following request.
    */
   replies: "on" | "off" | "skip" | "skip next";
-  /** Set while the client caches what it reads (tracking.ts). */
+  /** Set while client-side caching is on (caching/tracking.ts). */
   tracking: Tracking | undefined;
-  /** Runs `action` once the replies to what is under way now have been written; at once when nothing is. */
+  /** Runs `action` after the replies to all in-flight requests are written; immediately if there are none. */
   afterRunning(action: () => void): void;
-  /** Sends something outside the order of requests and replies. */
+  /** Sends an out-of-band message. */
   push(reply: Reply): void;
   /** Sends what has been written, then closes. */
   close(): void;
 }
 
 /**
- * Whether the connection may only subscribe, unsubscribe and the like: RESP2 has no way to tell pushes from
+ * Whether the connection is restricted to subscriber commands, because RESP2 cannot distinguish pushes from
  * replies.
  */
 export function isSubscriber(session: Session): boolean {
@@ -85,7 +84,7 @@ export interface RedisCounters {
   missesTotal: number;
 }
 
-/** The node's door, as commands see it. */
+/** The services that the Redis server offers to command handlers. */
 export interface Services {
   readonly keyspace: CoreKeyspace;
   readonly edits: EditQueue;
@@ -97,19 +96,17 @@ export interface Services {
   readonly sweep: SlotSweep;
   readonly map: ClusterMap;
   readonly counters: RedisCounters;
-  /** Whether the door presents itself as a cluster. */
+  /** Whether the server presents itself as a Redis Cluster. */
   readonly isCluster: boolean;
-  /** Whether connections must prove something. */
+  /** Whether connections must authenticate. */
   readonly isSecured: boolean;
-  /**
-   * As whom a connection acts that gave this name and secret; `undefined` for wrong ones, at the same cost.
-   */
+  /** Checks a user name and secret. Returns `undefined` for wrong ones, in the same time. */
   accessOf(name: string, secret: Uint8Array): Access | undefined;
-  /** A connection gave a right one. */
+  /** Reports a successful authentication. */
   onProved(session: Session): void;
-  /** A connection gave a wrong one. */
+  /** Reports a failed authentication. */
   onWrongSecret(session: Session): void;
-  /** A request was refused that its user may not make. */
+  /** Reports a request that the user is not authorized to make. */
   onDenied(session: Session, reason: string): void;
   readonly port: number;
   readonly runId: string;
@@ -118,32 +115,29 @@ export interface Services {
   readonly memoryBytes: number;
   readonly connectionsMax: number;
   status(): NodeStatus;
-  /** Copies that every acknowledged write has at least. */
+  /** Minimum number of replicas that hold every acknowledged write. */
   certainCopies(): number;
   wallMs(): number;
   sessions(): Iterable<Session>;
-  /** `undefined` when there is none of this id. */
+  /** `undefined` if no connection has this ID. */
   session(id: number): Session | undefined;
   onBug(error: unknown): void;
 }
 
-/** What commands on keys need to know beside the keys. */
+/** The subset of services that key commands need. */
 export type KeyServices = Pick<Services, "wallMs" | "valueBytesMax" | "counters" | "edits">;
 
-/**
- * A {@link Handler} that works on nothing but the keyspace of its call: it runs in transactions and scripts
- * as well.
- */
+/** A {@link Handler} that uses only its call's keyspace, so it also runs in transactions and scripts. */
 export type KeyHandler = (call: Call, context: { readonly services: KeyServices }) => Reply | undefined;
 
-/** What a command runs in. */
+/** The session and services with which a command runs. */
 export interface Context {
   readonly session: Session;
   readonly services: Services;
 }
 
 /**
- * Runs a command: returns its reply, or a promise of it, or nothing when it ends the call itself, now or
- * later. Throws a `CommandError` for what cannot run.
+ * Runs a command. Returns the reply, a promise of it, or `undefined` if the handler ends the call itself, now
+ * or later. Throws a `CommandError` for an invalid request.
  */
 export type Handler = (call: Call, context: Context) => Reply | Promise<Reply> | undefined;

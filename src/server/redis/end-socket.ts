@@ -1,17 +1,17 @@
-// How the door ends a connection: what was written is sent, and then the client has a moment to read it. It
-// is cut after that moment even while it goes on sending, which would keep a timer of idleness from ever
-// running out.
+// Graceful close (lingering close) of a client socket: pending output is sent, and the client gets a grace
+// period to read it. The deadline is fixed, because a client that keeps sending would never trigger an idle
+// timeout.
 
 import type { Socket } from "node:net";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 
-/** Ends the socket, and cuts it when it is not closed by then. What it still sends is dropped. */
+/** Ends the socket, and destroys it if it is still open after `msMax`. Further input is discarded. */
 export function endSocket(socket: Socket, msMax: number): void {
   socket.end();
-  // Bytes that nobody reads would turn the end into a reset, and the last reply would be lost.
+  // Unread input would turn the close into a TCP reset, and the last reply would be lost.
   socket.resume();
   const timer = setTimeout(() => socket.destroy(), msMax);
-  // A node that has stopped must end.
+  // The timer must not keep a stopped node's process alive.
   timer.unref();
   socket.once("close", () => clearTimeout(timer));
 }

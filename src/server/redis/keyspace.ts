@@ -1,13 +1,12 @@
-// The door's way into the core: one client of it, with the same requests, operation ids, deadlines and
-// metrics as any other, whose requests and answers do not leave the process. What the core cannot do at once
-// (a coordinator was lost, too few replicas can be reached for the moment) is asked again as another attempt
-// of the same operation until its deadline, as the client library does; so a write applies once however often
-// it was tried.
+// The Redis server's in-process client of the core. It uses the same requests, operation IDs, deadlines and
+// metrics as any other client. After a transient failure (a lost coordinator, too few reachable replicas) it
+// retries the operation until its deadline, as the client library does. Retries are idempotent: they reuse
+// the operation ID, so a write is applied once.
 //
 // Invariants:
-// 1. The core is never fed from within one of its own steps: what is asked, and what is answered, waits for
-//    `flush`, once in a turn of the event loop. So all that clients ask in a turn is one step.
-// 2. Every operation is settled exactly once, at its deadline (and up to `SWEEP_MS`) at the latest.
+// 1. The core is never re-entered from one of its own steps. Requests and answers wait for `flush` in the
+//    event loop turn, so the clients' requests of one turn are batched into one step.
+// 2. Every operation is settled exactly once, at the latest `SWEEP_MS` after its deadline.
 // 3. A failure says `applied: "no"` only when every attempt did.
 
 import { IdTable } from "../../base/id-table.ts";
@@ -27,7 +26,7 @@ import { REDIS_HANDLE } from "./server-handle.ts";
 /** An answer to an operation. */
 export type Answer = Exclude<ClientReply, { kind: "pong" | "topology" | "topologyNews" | "overloaded" }>;
 
-/** Whoever waits for an operation. */
+/** Receives the answer to an operation. */
 export interface Waiter {
   /** Called once, outside of any step of the core. Bytes in it are valid during the call. */
   settle(answer: Answer): void;
@@ -35,12 +34,9 @@ export interface Waiter {
 
 /** What commands read and write: the cluster's keys, or a transaction's view of them. */
 export interface Keyspace {
-  /** Whether nobody else sees it or writes to it: a transaction's view. */
+  /** Whether this is a transaction's private view, which no other client reads or writes. */
   readonly isOwnView: boolean;
-  /**
-   * Whether every answer comes before the question returns, and nobody else waits for his turn meanwhile: in
-   * a script.
-   */
+  /** Whether operations are answered synchronously and block no other client, as in a script. */
   readonly isAtOnce?: boolean;
   get(key: string, want: Want, waiter: Waiter, read?: ReadMode): void;
   write(key: string, change: Change, waiter: Waiter): void;
@@ -49,8 +45,8 @@ export interface Keyspace {
 export interface CoreKeyspacePorts {
   feed(input: Input): void;
   /**
-   * What the node answers by itself without further work; {@link NOT_ALONE} when it has to be fed a request.
-   * Bytes are lent for the moment.
+   * Fast path for a read that this node can answer locally. Returns {@link NOT_ALONE} if the core needs a
+   * full request. The entry's bytes are borrowed.
    */
   getAlone(key: string, read: ReadMode): Entry | undefined | typeof NOT_ALONE;
   nowMs(): number;
@@ -60,24 +56,24 @@ export interface CoreKeyspacePorts {
   readonly write: WriteMode;
   /** How long one operation may take, in milliseconds. */
   readonly timeoutMs: number;
-  /** Random safe integer above 0: the operation ids' first half. */
+  /** Random positive safe integer: the first half of every operation ID. */
   readonly clientId: number;
   random(): number;
-  /** Has {@link CoreKeyspace.flush} called at the end of the turn. */
+  /** Schedules {@link CoreKeyspace.flush} for the end of the event loop turn. */
   soon(): void;
 }
 
-/** Operations under way above which connections should start no more ({@link CoreKeyspace.isFull}). */
+/** In-flight operations above which connections should start no more ({@link CoreKeyspace.isFull}). */
 const IN_FLIGHT_HIGH = 16_384;
-/** Requests of one step. */
+/** Requests per step of the core. */
 const BATCH_MAX = 1_024;
-/** How often deadlines are looked at. */
+/** Interval between deadline checks. */
 const SWEEP_MS = 50;
-/** Pause before an operation is asked again: the first and the longest. */
+/** First and longest retry delay (exponential backoff), before jitter. */
 const RETRY_MS_MIN = 5;
 const RETRY_MS_MAX = 100;
 
-/** Attempts of an operation that an overloaded node refuses, some 30 ms together; then its client is told. */
+/** Attempts, about 30 ms in total, before an overload error is passed on to the client. */
 const OVERLOADED_ATTEMPTS_MAX = 3;
 
 interface Operation {
@@ -93,12 +89,12 @@ interface Operation {
 
 type Request = Exclude<ClientRequest, { kind: "ping" | "command" | "place" | "snapshot" }>;
 
-/** See the top of the file. */
+/** The cluster's keys: sends operations to the core in batches, and handles retries and deadlines. */
 export class CoreKeyspace implements Keyspace {
   readonly isOwnView = false;
   readonly #ports: CoreKeyspacePorts;
   readonly #inFlight = new IdTable<Operation>();
-  /** To be asked with the next flush. */
+  /** Operations to send with the next flush. */
   #asked: Operation[] = [];
   readonly #sleeping = new Map<Operation, NodeJS.Timeout>();
   #arrived: Answer[] = [];
@@ -115,7 +111,7 @@ export class CoreKeyspace implements Keyspace {
     return this.#inFlight.size + this.#sleeping.size;
   }
 
-  /** Whether those who can should wait before they ask more. */
+  /** Backpressure signal: whether callers that can wait should start no more operations. */
   get isFull(): boolean {
     return this.pending >= IN_FLIGHT_HIGH;
   }
@@ -136,13 +132,13 @@ export class CoreKeyspace implements Keyspace {
       this.#start({ kind: "get", id: 0, key, read, want, notAfter: 0 }, waiter, undefined);
       return;
     }
-    // Within what the clock can tell.
+    // A local read is faster than the clock's resolution.
     this.#ports.metrics.observe("get", "ok", 0);
     this.#ports.metrics.read(alone !== undefined);
     waiter.settle(gotOf(alone, want));
   }
 
-  /** Returns the number of the operation: with the door's client id, it is what the entry is known by. */
+  /** Returns the operation's sequence number. With `clientId` it identifies the write in the stored entry. */
   write(key: string, change: Change, waiter: Waiter): number {
     const { write, clientId } = this.#ports;
     const opSeq = ++this.#opSeq;
@@ -166,7 +162,9 @@ export class CoreKeyspace implements Keyspace {
     return opSeq;
   }
 
-  /** Asks a member about slots of which it has copies. One attempt: others may have to be asked instead. */
+  /**
+   * Lists keys in slots that the member replicates. Not retried: the caller may have to ask another replica.
+   */
   scan(
     to: MemberId,
     page: { slots: readonly Slot[]; after: string; prefix: string; limit: number },
@@ -180,7 +178,7 @@ export class CoreKeyspace implements Keyspace {
     this.#start({ kind: "count", id: 0, slots }, waiter, to);
   }
 
-  /** Deletes all that is in these slots. */
+  /** Deletes all keys in these slots. */
   clear(slots: readonly Slot[], waiter: Waiter): void {
     const operation = { opClient: this.#ports.clientId, opSeq: ++this.#opSeq, attempt: 1, begunAt: 0 };
     this.#start({ kind: "clear", id: 0, slots, notAfter: 0, ...operation }, waiter, undefined);
@@ -194,10 +192,7 @@ export class CoreKeyspace implements Keyspace {
     if (this.#arrived.length === 1 && !this.#isFlushing) this.#ports.soon();
   }
 
-  /**
-   * Asks the core what was asked since the last time, and settles what it has answered. Only outside of a
-   * step.
-   */
+  /** Sends the queued operations to the core and settles its answers. Must not be called during a step. */
   flush(): void {
     if (this.#isFlushing) return;
     this.#isFlushing = true;
@@ -206,7 +201,7 @@ export class CoreKeyspace implements Keyspace {
     this.#isFlushing = false;
   }
 
-  /** Settles all that is under way as failed: the node ends. */
+  /** Fails all in-flight operations because the node is stopping. */
   close(): void {
     clearTimeout(this.#sweep);
     const failure = (operation: Operation): Failure => ({
@@ -240,7 +235,7 @@ export class CoreKeyspace implements Keyspace {
     this.#sweep ??= setTimeout(() => this.#sweepDeadlines(), SWEEP_MS);
   }
 
-  /** One step for all that any node may answer, up to `BATCH_MAX`. */
+  /** Sends up to `BATCH_MAX` operations. Those without a target member share one step. */
   #ask(): void {
     const { feed } = this.#ports;
     const asked = this.#asked;
@@ -297,7 +292,7 @@ export class CoreKeyspace implements Keyspace {
     this.#sleeping.set(operation, timer);
   }
 
-  /** The core answers long before; this is for a peer that was handed the request and fell silent. */
+  /** The core normally answers much earlier. This timeout covers a request forwarded to a peer that hangs. */
   #sweepDeadlines(): void {
     this.#sweep = undefined;
     const nowMs = this.#ports.nowMs();
@@ -319,7 +314,7 @@ export class CoreKeyspace implements Keyspace {
   }
 }
 
-/** Whether it changes something, if anybody has heard of it. */
+/** Whether the operation changes data if a node has received it. */
 function mayApply({ request }: Operation): boolean {
   return request.kind === "write" || request.kind === "clear";
 }
@@ -349,7 +344,7 @@ const NOT_FOUND: GetReply = Object.freeze({
   expiresAt: 0,
 });
 
-/** The request of this attempt: with its id, its number and its latest moment. */
+/** The request for the current attempt, with its ID, attempt number and deadline. */
 function inForm({ id, request, attempts, sinceMs, deadlineMs }: Operation): ClientRequest {
   if (request.kind === "write") {
     const { key, change, write, opClient, opSeq, isDecidedHere } = request;

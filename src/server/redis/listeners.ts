@@ -1,9 +1,9 @@
-// Who listens to what at all nodes. A client of "one Redis server" asks its node with PUBSUB and means
-// everybody: socket.io, for one, waits for as many answers as NUMSUB says there are processes. So this node's
-// door asks the others, and adds up.
+// Cluster-wide PUBSUB queries (scatter-gather). A client that sees a standalone Redis server expects PUBSUB
+// to cover all subscribers: socket.io, for example, waits for as many answers as NUMSUB reports. So this node
+// queries the other nodes and adds up their answers.
 //
-// A node that does not answer within `ANSWER_MS_MAX` is counted as one without listeners, and so is one of an
-// earlier version.
+// A node that does not answer within `ANSWER_MS_MAX`, or runs an earlier version, is treated as having no
+// subscribers.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { ListenedTo, Listeners, Listening } from "../../core/messages/redis-server.ts";
@@ -13,7 +13,7 @@ import { CommandError } from "./protocol/errors.ts";
 import { globOf } from "./protocol/glob.ts";
 import { channelBytes, channelText, type PubSub } from "./pub-sub.ts";
 
-/** A node that is gone is found out later than a client would wait. */
+/** Timeout per node. Failure detection takes longer than a client would wait. */
 const ANSWER_MS_MAX = 500;
 
 export interface ListenerPorts {
@@ -26,10 +26,10 @@ export interface ListenerPorts {
 
 type Question = Pick<Listeners, "of" | "names">;
 
-/** See the top of the file. */
+/** Collects channel and subscriber counts from all nodes, and answers the same queries from them. */
 export class ListenerCensus {
   readonly #ports: ListenerPorts;
-  /** Questions without an answer yet; each ends after `ANSWER_MS_MAX`. */
+  /** Pending queries by ID. Each times out after `ANSWER_MS_MAX`. */
   readonly #asked = new Map<number, (answer: Listening | undefined) => void>();
   #lastId = 0;
 
@@ -43,23 +43,23 @@ export class ListenerCensus {
     return channels.map((channel) => counts.get(channelText(channel)) ?? 0);
   }
 
-  /** Channels that match the pattern and that somebody listens to. */
+  /** Channels that match the pattern and have at least one subscriber. */
   async channels(pattern: Uint8Array): Promise<readonly string[]> {
     return [...(await this.#gather({ of: "channels", names: [pattern] })).keys()];
   }
 
-  /** How many patterns there are by which somebody listens. */
+  /** Number of distinct patterns with at least one subscriber. */
   async patternCount(): Promise<number> {
     return (await this.#gather({ of: "patterns", names: [] })).size;
   }
 
-  /** What another door asks, or answers. */
+  /** Handles a query or an answer from another node. */
   heard(member: MemberId, message: Listeners | Listening): void {
     if (message.kind === "listening") this.#asked.get(message.id)?.(message);
     else this.#ports.tell(member, this.#answerTo(message));
   }
 
-  /** @throws {CommandError} when a node has more to say than a message holds */
+  /** @throws {CommandError} when a node's answer does not fit in one message */
   async #gather(question: Question): Promise<ReadonlyMap<string, number>> {
     if (question.names.length > LISTENED_MAX)
       throw new CommandError(`ERR at most ${LISTENED_MAX} channels, received ${question.names.length}`);
@@ -97,7 +97,7 @@ export class ListenerCensus {
     return { kind: "listening", id: question.id, items, isWhole: items.length === all.length };
   }
 
-  /** At this node. */
+  /** Answers a query from this node's own subscriptions. */
   #listenedTo({ of, names }: Question): readonly ListenedTo[] {
     const { pubSub } = this.#ports;
     if (of === "patterns") return pubSub.patterns().map((name) => ({ name: channelBytes(name), count: 1 }));

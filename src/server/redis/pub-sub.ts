@@ -1,6 +1,6 @@
-// Channels: who at this node listens to what, and handing messages on to the other nodes' doors. As with
-// Redis, a message is not kept and not repeated: who is not connected when it passes does not get it, and
-// neither does a node that cannot be reached at that moment.
+// Pub/Sub: this node's subscriptions, and the broadcast of messages to the other nodes. Delivery is at most
+// once, as in Redis: a message is neither stored nor resent, so a disconnected client or an unreachable node
+// misses it.
 
 import type { Session } from "./context.ts";
 import { type Glob, globOf } from "./protocol/glob.ts";
@@ -10,13 +10,13 @@ import { PushReply } from "./protocol/reply.ts";
 export const SUBSCRIPTIONS_MAX = 10_000;
 
 /**
- * Bytes of all the patterns of one connection. A message is compared with each of them: with a name of
- * 1,024 bytes and patterns made for it that takes 33 million steps for so many, 0.1 to 0.3 s in which the
- * node does nothing else. More are refused; half would refuse a thousand ordinary ones.
+ * Total pattern bytes per connection; more are refused. Every message is matched against each pattern. At
+ * this limit, a 1,024-byte channel name and worst-case patterns take 33 million steps and block the node for
+ * 0.1 to 0.3 s. Half of it would refuse a thousand ordinary patterns.
  */
 export const PATTERNS_BYTES_MAX = 64 * 1024;
 
-/** Channel names are kept as texts of one character a byte: names need not be UTF-8. */
+/** Channel names are kept as Latin-1 text, because they need not be UTF-8. */
 export function channelText(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
 }
@@ -25,15 +25,15 @@ export function channelBytes(channel: string): Buffer {
   return Buffer.from(channel, "latin1");
 }
 
-/** See the top of the file. */
+/** Keeps this node's channel and pattern subscriptions, and delivers messages to them. */
 export class PubSub {
   readonly #channels = new Map<string, Set<Session>>();
   readonly #patterns = new Map<string, Set<Session>>();
-  /** Of each of the patterns. */
+  /** The compiled matcher of each pattern. */
   readonly #globs = new Map<string, Glob>();
   readonly #broadcast: (channel: Uint8Array, payload: Uint8Array) => void;
 
-  /** @param broadcast Hands a message to the doors of all other nodes; may lose it. */
+  /** @param broadcast Sends a message to all other nodes, best effort. */
   constructor(broadcast: (channel: Uint8Array, payload: Uint8Array) => void) {
     this.#broadcast = broadcast;
   }
@@ -93,13 +93,13 @@ export class PubSub {
     if (!this.#patterns.has(pattern)) this.#globs.delete(pattern);
   }
 
-  /** The connection is gone, or starts anew. */
+  /** Removes all subscriptions of a connection that was closed or reset. */
   forget(session: Session): void {
     for (const channel of [...session.channels]) this.unsubscribe(session, channel);
     for (const pattern of [...session.patterns]) this.unsubscribePattern(session, pattern);
   }
 
-  /** Channels that somebody here listens to. */
+  /** Channels with a subscriber on this node. */
   channels(): readonly string[] {
     return [...this.#channels.keys()];
   }
@@ -108,7 +108,7 @@ export class PubSub {
     return this.#channels.get(channel)?.size ?? 0;
   }
 
-  /** Patterns by which somebody here listens. */
+  /** Patterns with a subscriber on this node. */
   patterns(): readonly string[] {
     return [...this.#patterns.keys()];
   }

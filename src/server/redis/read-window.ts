@@ -1,36 +1,35 @@
-// How many operations may be under way for one request, or one connection: as many as their answers have room
-// for. A client names a hundred values of a megabyte in a few bytes; asked for at once they would all be in
-// this node's memory together, and those that come from one other node would overflow the link to it, which
-// is then cut.
+// Adaptive concurrency limit for one request or one connection, based on the size of recent answers. A few
+// bytes of request can name a hundred 1 MB values. Fetched at once, they would all be in this node's memory
+// together, and those from a single peer would overflow its link, which is then closed.
 //
-// It begins small, doubles with each small answer and shrinks at once with a large one, as portions of a link
-// do (`io/link-socket.ts`).
+// The window starts small, doubles with each small answer and shrinks immediately on a large one, like the
+// send portions of a link (`io/link-socket.ts`).
 
-/** Answers under way. Enough for a link of 10 Gbit/s and some milliseconds. */
+/** Target for answer bytes in flight. Enough for a 10 Gbit/s link with a few milliseconds of latency. */
 const BYTES_MAX = 8 * 1024 * 1024;
-/** Before anything is known of the answers: a usual pipeline does not wait. */
+/** Initial window, large enough that a typical pipeline does not wait. */
 const COUNT_FIRST = 32;
-/** What an answer leaves of the memory of larger ones before it. */
+/** Decay, per answer, of the estimated answer size. */
 const MEMORY = 0.95;
 
-/** See the top of the file. */
+/** Limits in-flight operations so that their answers total about `BYTES_MAX`. */
 export class ReadWindow {
   readonly #countMax: number;
   #count: number;
   #answerBytes = 0;
 
-  /** @param countMax Operations under way, however small their answers. */
+  /** @param countMax Upper bound on in-flight operations, however small their answers. */
   constructor(countMax: number) {
     this.#countMax = countMax;
     this.#count = Math.min(COUNT_FIRST, countMax);
   }
 
-  /** Operations that may be under way, 1 or more. */
+  /** Operations that may be in flight, at least 1. */
   get count(): number {
     return this.#count;
   }
 
-  /** An operation has been answered with so many bytes. */
+  /** Adjusts the window after an answer of this size. */
   answered(bytes: number): void {
     this.#answerBytes = Math.max(bytes, MEMORY * this.#answerBytes);
     const fitting = Math.floor(BYTES_MAX / Math.max(1, this.#answerBytes));

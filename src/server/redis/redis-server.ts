@@ -1,12 +1,12 @@
-// The Redis door of a node: listens, and lets each connection run its commands on the node's own core
-// (keyspace.ts). It keeps nothing of its own: what it answers is what the cluster holds.
+// The Redis (RESP) server of a node. It accepts connections and runs their commands on the node's core
+// (keyspace.ts). It stores no data itself.
 //
-// It works in turns of the event loop: what all connections asked in a turn goes to the core in one step, and
-// what a connection is answered in a turn leaves in one write. While the core has enough to do, requests wait
-// in their sockets: Redis clients know no other way to be told to wait.
+// Work is batched per event loop turn: the requests of all connections go to the core in one step, and each
+// connection's replies leave in one write. While the core is saturated, requests wait in their sockets,
+// because TCP backpressure is the only flow control that Redis clients understand.
 //
-// With a secret, a connection has to prove it (AUTH, HELLO AUTH) within a few seconds; with certificates, it
-// is TLS.
+// With a secret, a connection must authenticate (AUTH, HELLO AUTH) within a few seconds. With certificates,
+// the server uses TLS.
 
 import { randomBytes } from "node:crypto";
 import { createServer, type Server, type Socket } from "node:net";
@@ -57,28 +57,24 @@ import { ScriptRunner } from "./scripts/script-runner.ts";
 import { SlotSweep } from "./slot-sweep.ts";
 
 /**
- * Arguments of one request: a quarter of what Redis takes, since taking a request apart and writing its reply
- * is one step each, in which nobody else is served: an MGET of a million keys held a node for 2 s, one of
- * 250,000 holds it for a third of a second. Its bytes are bounded besides, and so is what is under way of it
- * (call.ts).
+ * Arguments per request, a quarter of Redis' limit. Parsing a request and writing its reply each block the
+ * event loop: an MGET of a million keys blocked a node for 2 s, one of 250,000 for a third of a second. A
+ * request's bytes and its in-flight operations (call.ts) have their own limits.
  */
 const ARGUMENTS_MAX = 256 * 1024;
-/**
- * A connection that has not ended its TLS handshake by then, or not proved itself so long after it, is
- * closed.
- */
+/** Timeouts for the TLS handshake and for authentication after it. A late connection is closed. */
 const TLS_MS_MAX = 2_000;
 const AUTH_MS_MAX = 2_500;
-/** So long somebody who is not taken may read that. */
+/** Time for a rejected client to read its error. */
 const REJECTED_MS_MAX = 1_000;
-/** How often, within one turn, answers let requests go on that waited for them. */
+/** Rounds per event loop turn in which answers may unblock waiting requests. */
 const ROUNDS_MAX = 64;
-/** Then others are heard, and the rest waits for the next turn. */
+/** Time budget per event loop turn. Remaining work yields to other I/O. */
 const TURN_MS_MAX = 5;
-/** A half-open connection is found by the system after this much silence. */
+/** Idle time after which TCP keep-alive probes for a half-open connection. */
 const KEEP_ALIVE_MS = 60_000;
 
-/** The door's own options, resolved. */
+/** The Redis server's resolved options. */
 export interface RedisServerOptions {
   readonly credentials: Credentials;
   readonly gate: ConnectionGate;
@@ -92,7 +88,7 @@ export interface RedisServerOptions {
   readonly timeoutMs: number;
 }
 
-/** What the door needs from the rest of the node. */
+/** What the Redis server needs from the rest of the node. */
 export interface RedisServerPorts {
   feed(input: Input): void;
   /** See {@link CoreKeyspacePorts.getAlone}. */
@@ -102,21 +98,21 @@ export interface RedisServerPorts {
   wallMs(): number;
   status(): NodeStatus;
   /**
-   * Tells a member, this node included. False when it cannot be told; true and lost all the same, when its
-   * link breaks.
+   * Sends to a member, which may be this node. Returns false if it cannot send. A sent message is still lost
+   * if the link breaks.
    */
   tell(member: MemberId, message: RedisServerMessage): boolean;
   readonly view: ClusterView;
   readonly hashes: Hashes;
   readonly metrics: RequestMetrics;
   readonly logger: NodeLogger;
-  /** A request was refused that its user may not make. */
+  /** Reports a request that the user is not authorized to make. */
   onDenied(user: string, remoteAddress: string, reason: string): void;
 }
 
 /**
- * A server that does not listen yet: {@link RedisServerHandle} takes its connections. Whoever has said all it
- * wants to say (`printf ... | nc`) is still answered.
+ * Creates a server that is not listening yet; {@link RedisServerHandle} handles its connections. A client
+ * that half-closes (`printf ... | nc`) still gets its replies.
  */
 export function createRedisListener(tls: NodeTls | undefined): Server {
   const keepAlive = { keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };
@@ -125,7 +121,7 @@ export function createRedisListener(tls: NodeTls | undefined): Server {
   return createTlsServer({ ...options, ...secureContext(tls), handshakeTimeout: TLS_MS_MAX });
 }
 
-/** See the top of the file. */
+/** The running Redis server: owns the connections and shared services, and schedules their work. */
 export class RedisServerHandle {
   readonly #options: RedisServerOptions;
   readonly #ports: RedisServerPorts;
@@ -148,12 +144,12 @@ export class RedisServerHandle {
   };
   #awake: Connection[] = [];
   #isTurnDue = false;
-  /** Wait until the core has room for more. */
+  /** Connections waiting for the core to have room. */
   readonly #held = new Set<Connection>();
   #lastId = 0;
   #isDraining = false;
 
-  /** @param bound Where `server` listens; @param address where others reach it. */
+  /** @param address Where Redis clients reach `server`. */
   constructor(server: Server, address: Address, options: RedisServerOptions, ports: RedisServerPorts) {
     this.#server = server;
     this.#address = address;
@@ -178,7 +174,7 @@ export class RedisServerHandle {
       soon: () => this.#turnSoon(),
     });
     this.#pubSub = new PubSub((channel, payload) => this.#broadcast(channel, payload));
-    // Clients of a cluster ask every node, and add up by themselves.
+    // In cluster mode, clients query every node and add up the answers themselves.
     const others = () => (options.isCluster ? [] : this.#others());
     this.#listeners = new ListenerCensus({ pubSub: this.#pubSub, others, tell: ports.tell });
     this.#scripts = new ScriptRunner(nowMs);
@@ -193,7 +189,7 @@ export class RedisServerHandle {
         argumentsMax: ARGUMENTS_MAX,
         argumentBytesMax: valueBytesMax,
         requestBytesMax: 2 * valueBytesMax + 1024 * 1024,
-        // The largest string that Redis holds: one value of a migration must not end the connection.
+        // Redis' largest string: one oversized value in a data migration must not close the connection.
         skippedBytesMax: 512 * 1024 * 1024,
       },
       commandOf: commandOf(commandTable()),
@@ -220,19 +216,19 @@ export class RedisServerHandle {
     return { connections: this.#connections.size, commandsTotal: this.#counters.commandsTotal };
   }
 
-  /** Whether every request that was taken on is answered. */
+  /** Whether every accepted request has been answered. */
   get isDrained(): boolean {
     if (this.#keyspace.pending > 0) return false;
     for (const { pending } of this.#connections.values()) if (pending > 0) return false;
     return true;
   }
 
-  /** Takes a reply of the core for the door. */
+  /** Takes a reply from the core. */
   reply(message: ClientReply): void {
     this.#keyspace.reply(message);
   }
 
-  /** A link to a member opened: it is told where this door is. */
+  /** Announces this server's address to a member whose link has opened. */
   linkUp(member: MemberId): void {
     this.#ports.tell(member, { kind: "doorAddress", address: this.address });
     this.#tracker.clusterChanged(member);
@@ -243,16 +239,16 @@ export class RedisServerHandle {
     this.#tracker.clusterChanged(member);
   }
 
-  /** The members, or the ring, are not what they were. */
+  /** Handles a change of the membership or the ring. */
   clusterChanged(): void {
     const { view, tell } = this.#ports;
     this.#tracker.clusterChanged();
-    // Again: whoever was told before may not have heard it. A few bytes at each change.
+    // Announce again, since an earlier announcement may have been lost. It costs a few bytes per change.
     for (const { id } of view.ring?.members ?? [])
       if (id !== view.self) tell(id, { kind: "doorAddress", address: this.address });
   }
 
-  /** Takes what another node's door, or a member's store, says. */
+  /** Handles a message from another node's Redis server, or from a member's store. */
   heard(member: MemberId, message: Exclude<RedisServerMessage, { kind: "watch" }>): void {
     if (message.kind === "doorAddress") this.#map.setRedisServer(member, message.address);
     else if (message.kind === "listeners" || message.kind === "listening")
@@ -262,7 +258,7 @@ export class RedisServerHandle {
   }
 
   /**
-   * No new connections, and each ends once its requests under way are answered: clients connect elsewhere.
+   * Stops accepting, and closes each connection after its in-flight requests. Clients reconnect elsewhere.
    */
   drain(): void {
     this.#isDraining = true;
@@ -270,9 +266,7 @@ export class RedisServerHandle {
     for (const connection of this.#connections.values()) connection.close();
   }
 
-  /**
-   * Ends the connections of some once their requests under way are answered: their clients may connect again.
-   */
+  /** Closes the connections of matching users after their in-flight requests. Clients may reconnect. */
   closeWhere(isMeant: (access: Access) => boolean): void {
     for (const connection of [...this.#connections.values()]) {
       if (connection.access !== undefined && isMeant(connection.access)) connection.close();
@@ -285,7 +279,7 @@ export class RedisServerHandle {
     if (tls !== undefined) (this.#server as TlsServer).setSecureContext(secureContext(tls));
   }
 
-  /** Cuts whatever is left. */
+  /** Destroys the remaining connections and fails in-flight operations. */
   close(): void {
     this.drain();
     this.#keyspace.close();
@@ -327,8 +321,8 @@ export class RedisServerHandle {
   }
 
   /**
-   * See the top of the file. What is left after some rounds waits for the next turn: others are to be heard
-   * in between.
+   * Alternates between flushing the core and resuming connections, then writes the replies. Work beyond
+   * `ROUNDS_MAX` or `TURN_MS_MAX` waits for the next event loop turn, so that other I/O is served.
    */
   #turn(): void {
     this.#isTurnDue = false;
@@ -345,13 +339,13 @@ export class RedisServerHandle {
         touched.push(connection);
       }
     }
-    // Once each; those that are awake again come with the next turn.
+    // One write per connection. Connections that were woken again continue in the next turn.
     for (const connection of new Set(touched)) connection.flush();
     if (this.#awake.length > 0 || this.#keyspace.isWaiting) this.#turnSoon();
     this.#wakeHeld();
   }
 
-  /** Connections that waited for others to be served may go on. */
+  /** Resumes the connections held by backpressure, once the core has room. */
   #wakeHeld(): void {
     if (this.#held.size === 0 || this.#keyspace.isFull) return;
     const held = [...this.#held];

@@ -1,5 +1,5 @@
-// The door's name among the clients of the core. In a file of its own: a node without a door loads nothing
-// else of it.
+// The Redis server's client handle in the core. It has its own file so that a node without a Redis server
+// loads none of the server's other code.
 
-/** The door's name among the node's clients; the links' handles begin at 1. */
+/** The Redis server's client handle. Handles of links start at 1. */
 export const REDIS_HANDLE = 0;

@@ -1,13 +1,13 @@
-// Walking over all keys of the cluster with a cursor that is one number and that any node understands: SCAN,
-// KEYS, RANDOMKEY, DBSIZE and FLUSHALL.
+// Cluster-wide key iteration for SCAN, KEYS, RANDOMKEY, DBSIZE and FLUSHALL. The cursor is a single number
+// that is valid on any node.
 //
-// A cursor says "slots below this one are done", and within a slot "keys up to the one with this hash, in the
-// order of keys". So a key that stays is returned, wherever the next page is asked and whatever nodes come
-// and go; a key may come twice. Where in a slot the last page ended is also remembered (bounded): only a node
-// that was not asked before has to look the key up by its hash.
+// A cursor encodes a slot and the hash of the last key returned from it: lower slots are done, and so are the
+// slot's keys up to that one, in key order. A key that exists throughout the scan is therefore returned,
+// whichever node serves the next page and however membership changes. A key may be returned twice. A bounded
+// cache maps cursors to keys, so only a node that did not issue the cursor has to search for the hash.
 //
-// Of keys with one hash a cursor means the first, so that none is lost. A page that would end at another of
-// them goes on to a further key: it would send its client back to the first, for ever.
+// On a hash collision the cursor means the first colliding key, so that no key is skipped. A page that would
+// end at a later colliding key is extended, because its cursor would send the client back forever.
 
 import { batchesOf } from "../../base/batches.ts";
 import type { Hashes } from "../../base/hash.ts";
@@ -33,13 +33,13 @@ interface Position {
 }
 
 const HASHES = 2 ** 32;
-/** Positions within slots that are remembered; the oldest are forgotten first. */
+/** Size of the cursor cache. The oldest entries are dropped first. */
 const POSITIONS_MAX = 4_096;
-/** Rounds of asking other replicas before a page fails. */
+/** Retry rounds on other replicas before a page fails. */
 const ROUNDS_MAX = 10;
 const ROUND_PAUSE_MS = 30;
 
-/** See the top of the file. */
+/** Lists, counts and deletes keys across the cluster, slot by slot. */
 export class SlotSweep {
   readonly #keyspace: CoreKeyspace;
   readonly #hashes: Hashes;
@@ -47,8 +47,8 @@ export class SlotSweep {
   readonly #scope: () => readonly Slot[];
 
   /**
-   * @param scope The slots whose keys are listed and counted, ascending: all, or those that this node shows
-   * as its own to clients that ask every node of a cluster.
+   * @param scope The slots to list and count, ascending: all slots, or in cluster mode, where clients ask
+   * every node, those that the slot map assigns to this node.
    */
   constructor(keyspace: CoreKeyspace, hashes: Hashes, scope: () => readonly Slot[] = everySlot) {
     this.#keyspace = keyspace;
@@ -66,7 +66,7 @@ export class SlotSweep {
     let position = await this.#positionOf(cursor);
     const slots = this.#scope();
     const keys: string[] = [];
-    // The store takes only so many keys of one hash, so the page stays bounded.
+    // The store limits the number of keys per hash, so the page stays bounded.
     while (position.slot < SLOT_COUNT && (keys.length < count || this.#isAmbiguous(position))) {
       const limit = Math.min(SCAN_KEYS_MAX, Math.max(10, count - keys.length));
       position = await this.#advance(position, { slots, limit, prefix }, keys);
@@ -74,7 +74,7 @@ export class SlotSweep {
     return { keys, cursor: position.slot >= SLOT_COUNT ? 0 : this.#cursorOf(position) };
   }
 
-  /** The keys that members say they have, each slot asked of one of its replicas. */
+  /** Counts the keys, asking one replica per slot. */
   async count(): Promise<number> {
     let total = 0;
     await this.#eachBatch(
@@ -87,7 +87,7 @@ export class SlotSweep {
     return total;
   }
 
-  /** Deletes all that was there when it began. */
+  /** Deletes all keys that existed when the call began. */
   async clear(): Promise<void> {
     const batches: Slot[][] = [];
     for (let first = 0; first < SLOT_COUNT; first += SLOTS_MAX)
@@ -99,7 +99,7 @@ export class SlotSweep {
     if (failure !== undefined) throw new CommandError(errorOf(failure, true).text);
   }
 
-  /** Some key; every key has a chance, though not all the same. `undefined` when there is none. */
+  /** A random key, not uniformly distributed, though any key can be chosen. `undefined` if there is none. */
   async randomKey(): Promise<string | undefined> {
     const slots = this.#scope();
     const start = slots[Math.floor(Math.random() * slots.length)] ?? 0;
@@ -146,7 +146,7 @@ export class SlotSweep {
     const { after } = position;
     if (after === "") return cursor;
     const known = this.#positions.get(cursor);
-    // Of two keys with one hash the earlier: going back repeats keys, going forward would lose some.
+    // On a hash collision keep the earlier key: going back repeats keys, but going forward would skip some.
     if (known === undefined || after < known) {
       this.#positions.delete(cursor);
       this.#positions.set(cursor, after);
@@ -167,7 +167,7 @@ export class SlotSweep {
     return { slot, after: this.#positions.get(cursor) ?? (await this.#findHash(slot, rest - HASHES)) };
   }
 
-  /** The first key of the slot with this hash; "" when it is gone, and the slot begins anew. */
+  /** The slot's first key with this hash; "" if it is gone, which restarts the slot. */
   async #findHash(slot: number, hash: number): Promise<string> {
     let position: Position = { slot, after: "" };
     while (position.slot === slot) {
@@ -207,7 +207,7 @@ export class SlotSweep {
       },
       part,
     );
-    // The first slot that somebody has not finished: what lies behind it comes with a later page.
+    // Stop at the first slot that a replica has not finished. Later keys belong to a later page.
     let next: Position = { slot: end, after: "" };
     for (const { slots: batch, reply } of pages) {
       const slot = batch[reply.slotsDone];
@@ -222,7 +222,7 @@ export class SlotSweep {
     return next;
   }
 
-  /** Asks about each slot one replica that can be reached, and others where that fails. */
+  /** Queries one reachable replica per slot, and fails over to other replicas. */
   async #eachBatch(
     start: (member: MemberId, slots: readonly Slot[], waiter: Waiter) => void,
     take: (answer: Answer, slots: readonly Slot[]) => void,
@@ -254,8 +254,8 @@ export class SlotSweep {
   }
 
   /**
-   * This node when it is one, otherwise the first that can be reached; when all are to be avoided, they are
-   * tried again.
+   * Picks this node if it is a usable replica, otherwise the first usable one. If all of them are in
+   * `avoided`, they are tried again.
    */
   #replicaOf(slot: Slot, avoided: Set<MemberId>): MemberId {
     const { view } = this.#keyspace;

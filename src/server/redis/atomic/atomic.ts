@@ -1,12 +1,12 @@
-// How transactions and scripts read, run and commit, so that they are one step to everybody else: the
-// commands run on a view of the keys (`key-view.ts`), and what they leave is written if the keys still are as
-// they were read. Otherwise all of it starts over.
+// Optimistic concurrency control for transactions and scripts. The commands run on a private view of the keys
+// (`key-view.ts`), and the write set is committed only if the keys still have the versions that were read.
+// Otherwise the whole run is retried.
 //
-// What is written goes to the core together with what is watched, as one transaction. What was only read
-// beside it is looked at again just before: a key that everybody reads must not be everybody's turn. While a
-// node of an earlier build is in the cluster, or with more keys than a transaction has, only one key can be
-// written. A run that only reads several keys is one state as soon as two looks at all of them see the same
-// versions: then there was a moment between the two at which all of that was true.
+// Written and watched keys go to the core as one transaction. Keys that were only read are validated just
+// before the commit instead, so that a widely read key does not serialize all transactions. Only one key can
+// be written while a node of an earlier version is in the cluster, or if the keys exceed the transaction
+// limit. A read-only run on several keys is a consistent snapshot once two passes see the same versions
+// (double collect): all of them were current at some instant between the passes.
 
 import { randomUUID } from "node:crypto";
 import { TRANSACTIONS } from "../../../core/capabilities.ts";
@@ -20,51 +20,47 @@ import type { Context, Services } from "../context.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { KeyView, type Left } from "./key-view.ts";
 
-/** How often a run starts over because others changed its keys. */
+/** Attempts before a run gives up because of conflicting writes. */
 const ROUNDS_MAX = 64;
 const PAUSE_MS_MAX = 32;
 /**
- * Keys that are only read, and change faster than that, are answered as they were within some milliseconds.
+ * Retries after which a read-only run skips validation. Keys that change this fast are returned as they were
+ * within a few milliseconds of each other.
  */
 const READ_ROUNDS_MAX = 16;
 
 const NO_BYTES = new Uint8Array(0);
 
 export interface AtomicRun<T> {
-  /** The keys as the connection uses them. */
+  /** The connection's keyspace. */
   readonly keyspace: Keyspace;
   readonly context: Context;
   /** Versions of keys that must not have changed since, 0 for absent ones. */
   readonly watched: ReadonlyMap<string, number>;
   /**
-   * Keys that it may write: runs on them take turns at this node, so that only writers elsewhere make it
-   * start over.
+   * Keys that the run may write. Runs on the same key are serialized on this node, so only writers elsewhere
+   * cause a retry.
    */
   readonly writes: readonly string[];
-  /**
-   * Runs everything on the view; what it does beside the keys waits until it is done. Called again when it
-   * starts over.
-   */
+  /** Runs the commands on the view, once per attempt. Other side effects must wait for the commit. */
   run(view: KeyView, context: Context): Promise<T>;
 }
 
-/**
- * `done`: written, or there was nothing to write. Otherwise nothing was written, unless a failure says so.
- */
+/** `done`: committed, or nothing to write. Otherwise nothing was written, unless a failure says so. */
 export type Outcome<T> =
   | { readonly kind: "done"; readonly result: T }
   /** A watched key has changed. */
   | { readonly kind: "changed" }
-  /** It writes several keys, and {@link canWriteSeveral} is false. */
+  /** The run writes several keys, and {@link canWriteSeveral} is false. */
   | { readonly kind: "several" }
-  /** Others were faster every time. */
+  /** Every attempt lost to a conflicting write. */
   | { readonly kind: "busy" }
   | { readonly kind: "failed"; readonly failure: Failure };
 
-/** See the top of the file. */
+/** Runs commands on a private view and commits their writes atomically, retrying on conflict. */
 export async function runAtomically<T>(atomic: AtomicRun<T>): Promise<Outcome<T>> {
   const { edits } = atomic.context.services;
-  // In one order for all, so that two never wait for each other.
+  // Lock the keys in sorted order to avoid deadlock.
   const keys = [...new Set(atomic.writes)].sort();
   for (const key of keys) await new Promise<void>((resolve) => edits.enter(key, resolve));
   try {
@@ -79,7 +75,7 @@ export async function runAtomically<T>(atomic: AtomicRun<T>): Promise<Outcome<T>
   }
 }
 
-/** `undefined` when it has to start over. */
+/** One attempt. Returns `undefined` if the run must be retried. */
 async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<Outcome<T> | undefined> {
   const { keyspace, context, watched } = atomic;
   const { services } = context;
@@ -87,7 +83,7 @@ async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<Outcome<
   const view = new KeyView({
     nowMs,
     valueBytesMax: services.valueBytesMax,
-    // A replica that lags would lose every round.
+    // Use quorum reads for retries and watched keys: a stale replica would fail every attempt.
     fetch: (key, waiter) =>
       keyspace.get(key, "entry", waiter, round === 0 && !watched.has(key) ? undefined : "quorum"),
   });
@@ -99,8 +95,7 @@ async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<Outcome<
   if (view.isTorn) return undefined;
   const isOnlyRead = left.size === 0;
   const isLastLook = isOnlyRead && round >= READ_ROUNDS_MAX;
-  // A single key that was read is as it was at that moment; one that is written is looked at as it is
-  // written.
+  // A single read needs no validation, and a written key is validated by its conditional write.
   const others = [...versions.keys()].filter((key) => !left.has(key) && !watched.has(key));
   const looked = isLastLook || (isOnlyRead && versions.size <= 1 && watched.size === 0) ? [] : others;
   const rest = [...watched.keys()].filter((key) => !left.has(key));
@@ -117,18 +112,18 @@ async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<Outcome<
     view.done();
     return { kind: "done", result };
   }
-  // Whether it was a watched key the next round finds out, but for one that it has written.
+  // The next attempt detects a changed watched key, except in the single-key commit of that key.
   if (committed === "changed")
     return !isTogether && [...left.keys()].some((key) => watched.has(key)) ? { kind: "changed" } : undefined;
   return committed === "several" ? { kind: "several" } : { kind: "failed", failure: committed };
 }
 
-/** Whether so many keys can be read and written in one step. */
+/** Whether this many keys fit in one atomic transaction, and all nodes support transactions. */
 export function canWriteSeveral({ keyspace }: Pick<Services, "keyspace">, keys: number): boolean {
   return keys <= TRANSACTION_KEYS_MAX && keyspace.view.canAll(TRANSACTIONS);
 }
 
-/** What is left, where the keys still have these versions; those that were watched are only to have them. */
+/** The transaction's items: each write conditional on its version, and a version check per watched key. */
 function itemsOf(
   left: ReadonlyMap<string, Left>,
   watched: readonly string[],
@@ -154,7 +149,7 @@ export async function commitAll(
   return answer.kind === "written" && answer.outcome === true ? "written" : "changed";
 }
 
-/** Writes what is left, where the keys still have these versions: all of it or nothing. */
+/** Commits a write set of at most one key by compare-and-set. */
 async function commit(
   keyspace: Keyspace,
   left: ReadonlyMap<string, Left>,
@@ -172,7 +167,7 @@ async function commit(
   return answer.kind === "written" && answer.outcome !== false ? "written" : "changed";
 }
 
-/** Versions that a majority holds, 0 for absent keys: a lagging copy would make every run start over. */
+/** Reads versions by quorum, 0 for absent keys. A stale replica would make every attempt fail. */
 export async function versionsOf(
   keyspace: Keyspace,
   keys: readonly string[],

@@ -1,9 +1,9 @@
-// The keys as one transaction or script sees them: each as it was when it was first read, and changed by its
-// own commands only. All of it happens at one moment: what expires later is there, and what a command writes
-// is told nobody before the end (`atomic.ts`).
+// The private view of one transaction or script: a read set that gives repeatable reads, and a buffered write
+// set. Time is frozen, so no key expires during the run. Other clients see the writes only after the commit
+// (`atomic.ts`).
 //
-// Bounds: of what was read it remembers `HELD_BYTES_MAX` of values. A value beyond that is read again when it
-// is needed again, and must be the same version then.
+// Bounds: the view caches `HELD_BYTES_MAX` of values read. A value beyond that is read again when needed, and
+// must still have the same version.
 
 import type { Failure, GetReply } from "../../../core/messages/replies.ts";
 import type { Want } from "../../../core/messages/requests.ts";
@@ -15,26 +15,26 @@ const HELD_BYTES_MAX = 64 * 1024 * 1024;
 const NO_BYTES = new Uint8Array(0);
 
 export interface KeyViewPorts {
-  /** The moment at which all of it happens: cluster wall time. */
+  /** The run's frozen time, in cluster wall time. */
   readonly nowMs: number;
   readonly valueBytesMax: number;
-  /** Of the values that it remembers. @default 64 MiB */
+  /** Limit on the cached values. @default 64 MiB */
   readonly heldBytesMax?: number;
   /** See {@link Keyspace.isAtOnce}. */
   readonly isAtOnce?: boolean;
-  /** Reads the entry of a key from where it is kept. */
+  /** Reads a key's entry from the underlying keyspace. */
   fetch(key: string, waiter: Waiter): void;
 }
 
-/** What a key is to hold; no value deletes. */
+/** A buffered write. An `undefined` value deletes the key. */
 export type Left = Pick<Entry, "value" | "format" | "expiresAt">;
 
-/** See the top of the file. */
+/** A keyspace that records the versions it reads and buffers its writes. */
 export class KeyView implements Keyspace {
   readonly isOwnView = true;
   readonly isAtOnce: boolean;
   readonly #ports: KeyViewPorts;
-  /** As they were read first; `undefined` values are past the bound. */
+  /** The read set. A value is `undefined` if it did not fit in the cache. */
   readonly #read = new Map<string, Omit<GetReply, "value"> & { readonly value: Uint8Array | undefined }>();
   readonly #written = new Map<string, GetReply>();
   readonly #whenDone: (() => void)[] = [];
@@ -52,22 +52,22 @@ export class KeyView implements Keyspace {
     return new Map([...this.#read].map(([key, { found, version }]) => [key, found ? version : 0]));
   }
 
-  /** What its commands leave, by key. */
+  /** The write set, by key. */
   get left(): ReadonlyMap<string, Left> {
     return new Map([...this.#written].map(([key, entry]) => [key, leftOf(entry)]));
   }
 
-  /** Has `action` run once what the commands leave is written, and not at all when nothing comes of them. */
+  /** Registers `action` to run after the commit. It never runs if the attempt is abandoned. */
   whenDone(action: () => void): void {
     this.#whenDone.push(action);
   }
 
-  /** All of it is written. */
+  /** Runs the {@link KeyView.whenDone} actions. Called after the commit. */
   done(): void {
     for (const action of this.#whenDone) action();
   }
 
-  /** Why a key could not be read, if one could not: then nothing may come of it. */
+  /** The first read failure, if any. The run must then not commit. */
   get failure(): Failure | undefined {
     return this.#failure;
   }
@@ -101,7 +101,7 @@ export class KeyView implements Keyspace {
     this.#ports.fetch(key, { settle });
   }
 
-  /** Remembers what was read; its bytes are only lent. */
+  /** Adds an answer to the read set, copying its borrowed bytes. */
   #note(key: string, answer: GetReply): GetReply {
     const entry = { ...answer, value: Uint8Array.prototype.slice.call(answer.value) };
     const before = this.#read.get(key);

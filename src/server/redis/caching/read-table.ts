@@ -1,32 +1,31 @@
-// What clients that cache have read: by key, who and which version. When the key changes they are told, and
-// forgotten until they read it again.
+// The tracking table for client-side caching: which client has read which version of each key. When a key
+// changes, its readers are invalidated and removed until they read it again.
 //
 // Invariants:
-// 1. Who read a version is told of every change to a newer one, and of none that is in what it read: replicas
-//    tell late, and each for itself.
-// 2. A read under way counts as one whose version is not known yet: what changes meanwhile is compared when
-//    it ends.
-// 3. At most `READS_MAX` reads and `KEY_UNITS_MAX` of keys are held. For a further one the oldest key is
-//    taken back, as if it had changed.
+// 1. A reader is notified of every version newer than the one it read, and of no version that its read
+//    already included. Replicas report changes late and independently.
+// 2. An in-flight read has an unknown version. Changes that arrive meanwhile are compared when it ends.
+// 3. The table holds at most `READS_MAX` reads and `KEY_UNITS_MAX` of keys. Beyond that, the oldest key is
+//    invalidated as if it had changed.
 
-/** Reads that are held, over all clients. */
+/** Tracked reads, over all clients. */
 export const READS_MAX = 250_000;
-/** UTF-16 units of the keys that are held. */
+/** Total length of the tracked keys, in UTF-16 units. */
 const KEY_UNITS_MAX = 16 * 1024 * 1024;
 
-/** One reader's reads of one key; the table's own. */
+/** One reader's reads of one key. Only the table changes it. */
 export interface Read {
-  /** What was read; while reads are under way, the least that those which ended came to. */
+  /** The version read. While reads are in flight, the lowest version among those that have ended. */
   version: number;
   inFlight: number;
-  /** The newest version that was told of while reads were under way, and of whose. */
+  /** The newest version reported while reads were in flight. */
   changed: number;
 }
 
-/** Who is to be told that what it read under the key is not so any more. */
+/** Called when a reader's cached value of the key must be invalidated. */
 export type OnStale = (reader: number, key: string) => void;
 
-/** See the top of the file. */
+/** Records which clients have read each key, and reports their reads as stale when the key changes. */
 export class ReadTable {
   readonly #byKey = new Map<string, Map<number, Read>>();
   readonly #onStale: OnStale;
@@ -39,7 +38,7 @@ export class ReadTable {
     this.#readsMax = readsMax;
   }
 
-  /** Keys that somebody has read. */
+  /** Number of tracked keys. */
   get keys(): number {
     return this.#byKey.size;
   }
@@ -48,7 +47,7 @@ export class ReadTable {
     return this.#reads;
   }
 
-  /** A reader begins to read a key. What it returns is for {@link ReadTable.end}. */
+  /** Registers the start of a read. Pass the result to {@link ReadTable.end}. */
   begin(reader: number, key: string): Read {
     let readers = this.#byKey.get(key);
     if (readers === undefined) {
@@ -68,7 +67,7 @@ export class ReadTable {
     return read;
   }
 
-  /** A read has ended with this version, 0 for none. `isVouchedFor`: changes to it will be told of. */
+  /** Records the version read, 0 for a miss. `isVouchedFor` says whether later changes will be reported. */
   end(
     reader: number,
     key: string,
@@ -78,7 +77,7 @@ export class ReadTable {
       isVouchedFor,
     }: { readonly read: Read; readonly version: number; readonly isVouchedFor: boolean },
   ): void {
-    // Forgotten since, and told so; it may have begun to read again.
+    // The record was invalidated meanwhile. The reader may have started a new read since.
     if (this.#byKey.get(key)?.get(reader) !== read) return;
     read.version = Math.min(read.version, version);
     if (!isVouchedFor) read.changed = Number.POSITIVE_INFINITY;
@@ -91,8 +90,10 @@ export class ReadTable {
   }
 
   /**
-   * @param version What the key holds now; 0 when its value went. @param except Who wrote it and does not
-   * want to be told.
+   * Invalidates the readers of older versions.
+   *
+   * @param version The key's new version; 0 if its value was removed.
+   * @param except The writer, if it does not want to be notified (NOLOOP).
    */
   changed(key: string, version: number, except: number | undefined): void {
     const readers = this.#byKey.get(key);
@@ -107,7 +108,7 @@ export class ReadTable {
     }
   }
 
-  /** Forgets everything; nobody is told. */
+  /** Empties the table without notifying any reader. */
   clear(): void {
     this.#byKey.clear();
     this.#reads = 0;

@@ -1,14 +1,13 @@
-// Sees to it that this door is told of changes before its clients cache what they read, and notices when it
-// may have missed one.
+// Change subscriptions for client-side caching: subscribes to a slot before clients cache its keys, and
+// detects missed notifications.
 //
-// Every replica of a slot that can be reached is asked to tell (slot-watchers.ts), and has answered, before a
-// key of the slot is read for a client that caches. So whatever replaces what was read is stored by somebody
-// who tells. What is lost otherwise is found out: messages are numbered without gaps, and a question each
-// `BEAT_MS` compares the numbers; a member that does not answer, or comes, goes, or changes the ring, ends
-// the round. Then nothing that was read before is vouched for (`onLost`), and a new round begins with
-// nothing.
+// Before a key is read for a tracking client, every reachable replica of its slot has confirmed a
+// subscription (slot-watchers.ts). Any later write is therefore stored by a replica that reports it. Losses
+// are detected by consecutive sequence numbers, which a heartbeat compares every `BEAT_MS`. A gap, a silent
+// member, or a change of membership or ring ends the current round of subscriptions: all earlier reads are
+// invalidated (`onLost`), and a new round starts empty.
 //
-// Bounds: 2 KiB per member; questions end after `ANSWER_MS_MAX`.
+// Bounds: 2 KiB per member; subscription requests time out after `ANSWER_MS_MAX`.
 
 import type { MemberId, Slot } from "../../../base/ids.ts";
 import type { ClusterView } from "../../../core/cluster/cluster-view.ts";
@@ -16,35 +15,32 @@ import type { Changed, ChangedKey, Watch, Watching } from "../../../core/message
 import { clearInterval, setInterval } from "../../../io/timers.ts";
 import { SlotSet } from "../../slot-set.ts";
 
-/**
- * How often members are asked whether anything was missed: the longest that a client keeps a stale value
- * because of a lost message.
- */
+/** Heartbeat interval: the longest that a client keeps a stale value because of a lost message. */
 const BEAT_MS = 250;
-/** Without an answer for so long, a member may not tell any more. */
+/** A member that is silent for this long may have stopped reporting changes. */
 const SILENCE_MS_MAX = 1_000;
-/** A read waits for the answer so long, and is not vouched for without it. */
+/** How long a read waits for its subscription. Without one, the read is invalidated immediately. */
 const ANSWER_MS_MAX = 300;
 
 export interface SlotWatchPorts {
   readonly view: ClusterView;
   /**
-   * Sends to a member, this node itself included. False when the member cannot be asked: there is no link, or
-   * it is of an older version.
+   * Sends to a member, which may be this node. Returns false if there is no link or the member runs an older
+   * version.
    */
   send(member: MemberId, message: Watch): boolean;
   nowMs(): number;
-  /** A number that is greater at each start of the node, above 0. */
+  /** A positive number that increases with each start of the node. */
   readonly firstRound: number;
   onChanged(items: readonly ChangedKey[]): void;
-  /** Nothing that was read up to now is vouched for. */
+  /** Called when changes may have been missed: all earlier reads must be invalidated. */
   onLost(): void;
 }
 
 interface Told {
   readonly slots: SlotSet;
   isAll: boolean;
-  /** Of the last message; `undefined` until the first answer of the round. */
+  /** Sequence number of the last message; `undefined` until the round's first answer. */
   seq: number | undefined;
   heardMs: number;
 }
@@ -57,7 +53,7 @@ interface Question {
   readonly settle: (isAnswered: boolean) => void;
 }
 
-/** See the top of the file. Idle until {@link SlotWatch.start}. */
+/** Keeps this node's subscriptions to changes in slots. Idle until {@link SlotWatch.start}. */
 export class SlotWatch {
   readonly #ports: SlotWatchPorts;
   readonly #told = new Map<MemberId, Told>();
@@ -72,7 +68,7 @@ export class SlotWatch {
     this.#round = ports.firstRound;
   }
 
-  /** Whether anybody is to be told at all. */
+  /** Whether the watch has been started. */
   get isOn(): boolean {
     return this.#beat !== undefined;
   }
@@ -83,7 +79,7 @@ export class SlotWatch {
     this.#beat = setInterval(() => this.check(), BEAT_MS);
   }
 
-  /** Nobody caches any more: the members are told to stop. */
+  /** Cancels all subscriptions, when no client is tracking any more. */
   stop(): void {
     if (this.#beat === undefined) return;
     clearInterval(this.#beat);
@@ -93,7 +89,7 @@ export class SlotWatch {
     for (const member of members) this.#ports.send(member, this.#message({ round: 0 }));
   }
 
-  /** Whether all who must are telling of changes in the slot. */
+  /** Whether every reachable replica reports changes in the slot. */
   isWatched(slot: Slot): boolean {
     const { view } = this.#ports;
     if (!this.isOn || view.ring === undefined) return false;
@@ -103,7 +99,7 @@ export class SlotWatch {
     return true;
   }
 
-  /** Asks for the slot; resolves to {@link SlotWatch.isWatched}. */
+  /** Subscribes to the slot. Resolves to {@link SlotWatch.isWatched}. */
   async watch(slot: Slot): Promise<boolean> {
     const { view } = this.#ports;
     if (!this.isOn) return false;
@@ -115,14 +111,14 @@ export class SlotWatch {
     return this.isWatched(slot);
   }
 
-  /** Whether all members that can be reached are telling of all slots. */
+  /** Whether every reachable member reports changes in all slots. */
   get isWatchingAll(): boolean {
     const { view } = this.#ports;
     const members = view.ring?.members ?? [];
     return members.length > 0 && members.every(({ id }) => this.#told.get(id)?.isAll || !view.isUsable(id));
   }
 
-  /** Asks all members for all slots; resolves to whether all will tell. */
+  /** Subscribes to all slots on every reachable member. Resolves to whether all of them confirmed. */
   async watchAll(): Promise<boolean> {
     const { view } = this.#ports;
     if (!this.isOn) return false;
@@ -134,7 +130,7 @@ export class SlotWatch {
     return members.length > 0 && answers.every((isAnswered) => isAnswered) && round === this.#round;
   }
 
-  /** Takes what a member says. */
+  /** Handles a member's confirmation or change notification. */
   heard(member: MemberId, message: Watching | Changed): void {
     if (message.round !== this.#round) return;
     const told = this.#told.get(member);
@@ -148,7 +144,7 @@ export class SlotWatch {
     }
   }
 
-  /** Looks whether anything was missed: at each beat, and when the cluster has changed. */
+  /** Checks for missed notifications, at each heartbeat and when the cluster changes. */
   check(): void {
     if (!this.isOn || this.#maybeLose()) return;
     const nowMs = this.#ports.nowMs();
@@ -165,7 +161,7 @@ export class SlotWatch {
     for (const member of this.#told.keys()) this.#ports.send(member, this.#message({}));
   }
 
-  /** The link to a member came or went: what it told meanwhile may be lost. */
+  /** Handles a link that opened or closed: the member's notifications may have been lost. */
   linkChanged(member: MemberId): void {
     if (this.#told.has(member)) this.#lose();
   }
@@ -209,7 +205,7 @@ export class SlotWatch {
     question.settle(true);
   }
 
-  /** Another ring, or others in it that can be reached. */
+  /** Ends the round if the ring or its reachable members have changed, and returns whether it did. */
   #maybeLose(): boolean {
     const members = this.#membersNow();
     if (members === this.#members) return false;

@@ -1,13 +1,13 @@
-// Client-side caching (CLIENT TRACKING): clients that keep what they read are told when it is not so any
-// more, whoever changed it and at whatever node. `slot-watch.ts` brings the changes here, `read-table.ts`
-// knows who read what, and here they become messages to clients.
+// Client-side caching (CLIENT TRACKING): sends invalidation messages when a cached key changes, through any
+// client on any node. `slot-watch.ts` receives the changes, `read-table.ts` records which client read which
+// key, and this file notifies the clients.
 //
-// What is promised: a client never keeps a stale value for good. It is told of each change after the reply
-// that it may have cached; of what cannot be vouched for it is told at once, and when changes may have been
-// missed it is told to forget everything (a `null` in place of keys). It may be told more often than needed.
+// Guarantee: a client never keeps a stale value indefinitely. An invalidation always follows the reply that
+// the client may have cached. A read whose changes cannot be watched is invalidated immediately. If changes
+// may have been missed, the client is told to flush its cache (`null` in place of keys). Spurious
+// invalidations are possible.
 //
-// A client tracks in one of two ways: what it has read itself, or (BCAST) every key that begins with one of
-// its prefixes.
+// A client tracks either the keys it has read, or (BCAST) every key that begins with one of its prefixes.
 
 import { slotOfKey } from "../../../base/hash.ts";
 import type { MemberId } from "../../../base/ids.ts";
@@ -24,44 +24,44 @@ import type { SlotWatch } from "./slot-watch.ts";
 
 /** Prefixes of one connection; more are refused. */
 export const PREFIXES_MAX = 1_000;
-/** Keys that one message names. */
+/** Keys per invalidation message. */
 const KEYS_PER_PUSH = 1_000;
 /**
- * "Forget everything" is said at once, and then at most this often: clearing all slots is told of slot by
- * slot.
+ * Minimum interval between cache flush messages; the first is sent immediately. Clearing all slots is
+ * reported slot by slot and would otherwise cause many.
  */
 const FORGET_MS = 50;
-/** Between two attempts to be told of all keys. */
+/** Delay between attempts to subscribe to all slots for BCAST. */
 const BROADCAST_RETRY_MS = 500;
-/** Writes of connections that do not want to be told of their own, the newest. */
+/** Number of recent writes by NOLOOP connections that are remembered. */
 const OWN_WRITES_MAX = 10_000;
-/** The channel that a connection of RESP2 hears it on. */
+/** The channel on which a RESP2 connection receives invalidations. */
 const CHANNEL = "__redis__:invalidate";
 
-/** How one connection tracks. */
+/** The CLIENT TRACKING options and state of one connection. */
 export interface Tracking {
   readonly isBroadcast: boolean;
   readonly isOptIn: boolean;
   readonly isOptOut: boolean;
   readonly skipsOwn: boolean;
-  /** Id of the connection that is told instead; 0 for this one. */
+  /** ID of the connection that receives the invalidations instead (REDIRECT); 0 for this one. */
   readonly redirect: number;
-  /** One character a byte; with BCAST only, `[""]` for every key. */
+  /** BCAST prefixes as Latin-1 text; `[""]` matches every key. */
   readonly prefixes: readonly string[];
-  /** CLIENT CACHING: the next command, or transaction, is an exception. */
+  /** Set by CLIENT CACHING: the next command or transaction is exempt from the OPTIN or OPTOUT default. */
   isExcepted: boolean;
-  /** The connection that was to be told is gone. */
+  /** Whether the redirect target has disconnected. */
   isRedirectBroken: boolean;
 }
 
 export interface TrackerPorts {
   readonly keyspace: CoreKeyspace;
   session(id: number): Session | undefined;
-  /** Of this door's operations. */
+  /** The client ID in this server's operation IDs. */
   readonly clientId: number;
 }
 
-/** See the top of the file. */
+/** Keeps the tracking connections and sends them invalidation messages. */
 export class Tracker {
   readonly #ports: TrackerPorts;
   readonly #watch: SlotWatch;
@@ -69,13 +69,13 @@ export class Tracker {
   readonly #broadcasts = new Set<Session>();
   readonly #table: ReadTable;
   readonly #ownWrites = new Map<number, number>();
-  /** What is to be said at the end of the turn. */
+  /** Invalidations to send in the next microtask, by connection ID. */
   #stale = new Map<number, Set<string>>();
   #forgetTimer: NodeJS.Timeout | undefined;
   #isForgetDue = false;
   #broadcastTimer: NodeJS.Timeout | undefined;
 
-  /** @param watchWith Makes what tells of changes. */
+  /** @param watchWith Creates the source of change notifications. */
   constructor(
     ports: TrackerPorts,
     watchWith: (listener: { onChanged(items: readonly ChangedKey[]): void; onLost(): void }) => SlotWatch,
@@ -101,7 +101,7 @@ export class Tracker {
     };
   }
 
-  /** The connection tracks from now on; resolves when it can rely on it. */
+  /** Turns tracking on. Resolves once the connection can rely on it. */
   async turnOn(session: Session, tracking: Tracking): Promise<void> {
     session.tracking = tracking;
     this.#sessions.set(session.id, session);
@@ -111,7 +111,7 @@ export class Tracker {
     if (!(await this.#watch.watchAll())) this.#broadcastLater();
   }
 
-  /** The connection is gone, or does not want it any more. */
+  /** Turns tracking off, on request or because the connection has closed. */
   turnOff(session: Session): void {
     session.tracking = undefined;
     this.#broadcasts.delete(session);
@@ -127,20 +127,20 @@ export class Tracker {
     clearTimeout(this.#broadcastTimer);
   }
 
-  /** The link to this member came or went; or, for none, the cluster has changed. */
+  /** Handles a change of the link to `member` or, without a member, a change of the cluster. */
   clusterChanged(member?: MemberId): void {
     if (member === undefined) this.#watch.check();
     else this.#watch.linkChanged(member);
   }
 
-  /** Takes what a member tells. */
+  /** Handles a member's confirmation or change notification. */
   heard(member: MemberId, message: Watching | Changed): void {
     this.#watch.heard(member, message);
   }
 
   /**
-   * The keys as the commands of a tracking connection use them. `reads`: the connection remembers what it
-   * reads through it.
+   * The keyspace for a command of a tracking connection. `reads` says whether the client may cache what the
+   * command reads.
    */
   keyspaceOf(session: Session, reads: boolean): Keyspace {
     const { tracking } = session;
@@ -154,8 +154,8 @@ export class Tracker {
   }
 
   /**
-   * Runs `read`, which calls `ended` when it knows the version, so that the connection is told of what comes
-   * after that version.
+   * Runs a tracked read. `read` calls `ended` with the version it found, and the connection is notified of
+   * any later version.
    */
   read(session: Session, key: string, read: (ended: (version: number) => void) => void): void {
     const slot = slotOfKey(key);
@@ -167,7 +167,7 @@ export class Tracker {
     else void this.#watch.watch(slot).then(begin);
   }
 
-  /** The connection wrote under this operation, and does not want to be told of it. */
+  /** Records a write of a NOLOOP connection, so that the connection is not notified of it. */
   noteOwnWrite(session: Session, opSeq: number): void {
     this.#ownWrites.set(opSeq, session.id);
     if (this.#ownWrites.size <= OWN_WRITES_MAX) return;
@@ -232,17 +232,14 @@ export class Tracker {
     if (this.#broadcasts.size > 0 && !this.#watch.isWatchingAll) void this.#broadcastAgain();
   }
 
-  /** What changed before all were asked again was not told. */
+  /** Resubscribes to all slots, then flushes the BCAST clients, which missed the changes in between. */
   async #broadcastAgain(): Promise<void> {
     const isWatching = await this.#watch.watchAll();
     for (const session of this.#broadcasts) this.#push(session, null);
     if (!isWatching) this.#broadcastLater();
   }
 
-  /**
-   * Somebody who may change keys cannot be asked: until then, clients are told to forget everything again and
-   * again.
-   */
+  /** Retries the subscription while a member has not confirmed it. Each retry flushes the BCAST clients. */
   #broadcastLater(): void {
     this.#broadcastTimer ??= setTimeout(() => {
       this.#broadcastTimer = undefined;
@@ -250,7 +247,9 @@ export class Tracker {
     }, BROADCAST_RETRY_MS);
   }
 
-  /** After the replies to what the connection has under way: it may be about to cache one of them. */
+  /**
+   * Sends an invalidation after the connection's in-flight replies, which the client may be about to cache.
+   */
   #push(session: Session, keys: readonly Uint8Array[] | null): void {
     session.afterRunning(() => {
       const { tracking } = session;
@@ -267,7 +266,7 @@ export class Tracker {
   }
 }
 
-/** The cluster's keys, as one command of a tracking connection uses them. */
+/** Wraps the keyspace to track the reads and writes of one command. */
 class TrackedKeyspace implements Keyspace {
   readonly isOwnView = false;
   readonly #tracker: Tracker;
@@ -288,7 +287,7 @@ class TrackedKeyspace implements Keyspace {
       return;
     }
     this.#tracker.read(this.#session, key, (ended) => {
-      // With its version.
+      // Read the whole entry, to get its version.
       const wanted = want === "value" ? "entry" : want;
       const settle = (answer: Answer): void => {
         ended(answer.kind === "got" && answer.found ? answer.version : 0);

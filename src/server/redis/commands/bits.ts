@@ -1,5 +1,5 @@
-// SETBIT and GETBIT: strings as arrays of bits, the first bit of a byte being its highest; and LCS, what two
-// strings have in common.
+// SETBIT and GETBIT, which treat a string as a bit array with the most significant bit first, and LCS
+// (longest common subsequence).
 
 import type { GetReply } from "../../../core/messages/replies.ts";
 import { type Call, callAll } from "../call.ts";
@@ -51,7 +51,7 @@ const setbit: KeyHandler = (call, context) => {
 
 // ---- LCS
 
-/** Cells of the table: with more, the node would stand still for everybody. 4 million take some 20 ms. */
+/** Cells of the LCS table. 4 million take about 20 ms; more would stall the node for all clients. */
 const CELLS_MAX = 4_000_000;
 
 interface LcsOptions {
@@ -61,7 +61,7 @@ interface LcsOptions {
   lengthMin: number;
 }
 
-/** A stretch that both have: first and last index in each. */
+/** A common range: its first and last index in each string. */
 interface Match {
   readonly a: readonly [number, number];
   readonly b: readonly [number, number];
@@ -134,7 +134,7 @@ function lcsTable(a: Uint8Array, b: Uint8Array): Uint32Array {
   return table;
 }
 
-/** From the ends to the beginnings; the last match comes first, as Redis has it. */
+/** Backtracks from the end of the table. The last match comes first, as in Redis. */
 function traceBack(
   a: Uint8Array,
   b: Uint8Array,
@@ -163,5 +163,5 @@ function traceBack(
   return { text, matches };
 }
 
-/** By name. */
+/** Handlers by command name. */
 export const BIT_COMMANDS: Readonly<Record<string, KeyHandler>> = { getbit, setbit, lcs };

@@ -1,4 +1,4 @@
-// CLUSTER: the ring as a Redis Cluster shows itself (cluster-map.ts).
+// The CLUSTER commands, which present the ring as a Redis Cluster (cluster-map.ts).
 
 import { slotOfKey } from "../../../base/hash.ts";
 import { SLOT_COUNT } from "../../../base/ids.ts";
@@ -14,7 +14,7 @@ import { keyBytes, keyOf } from "../protocol/values.ts";
 /** Keys that one CLUSTER GETKEYSINSLOT may ask for. */
 const SLOT_KEYS_MAX = 10_000;
 
-/** What only a door that shows itself as a cluster answers. */
+/** Restricts a handler to cluster mode. */
 function inCluster(handler: Handler): Handler {
   return (call, context) => {
     if (context.services.isCluster) return handler(call, context);
@@ -58,7 +58,7 @@ function nodes({ services: { map, keyspace } }: Context): string {
   const lines = map.nodes().map(({ member, nodeId, host, port, ranges }) => {
     const flags = member === keyspace.view.self ? "myself,master" : "master";
     const slotTexts = ranges.map(([first, last]) => (first === last ? `${first}` : `${first}-${last}`));
-    // The port of the bus is a formality: nothing of Redis Cluster's own protocol is spoken here.
+    // The cluster bus port is a placeholder: Ringhold does not implement Redis' cluster bus.
     return [nodeId, `${host}:${port}@${port}`, flags, "-", 0, 0, map.epoch, "connected", ...slotTexts].join(
       " ",
     );
@@ -85,9 +85,9 @@ function info({ services: { map, keyspace } }: Context): string {
     .join("\r\n")}\r\n`;
 }
 
-/** By name. */
+/** Handlers by command name. */
 export const CLUSTER_COMMANDS: Readonly<Record<string, Handler>> = {
-  // About keys and slots alone: true in either presentation.
+  // Depends only on the key, so it also works in standalone mode.
   "cluster|keyslot": (call) => slotOfKey(keyOf(call.args[2]!)),
   "cluster|slots": inCluster((_call, { services }) => slots(services.map.nodes())),
   "cluster|shards": inCluster((_call, { services }) => services.map.nodes().map(shard)),

@@ -20,7 +20,7 @@ import { caching, redirection, tracking, trackingFlags, trackingInfo } from "./t
 
 const WRONG_PASS = "WRONGPASS invalid username-password pair or user is disabled.";
 
-/** One wrong password ends the connection, so that what was sent behind it is not even read. */
+/** A wrong password closes the connection, so requests pipelined behind it are not parsed. */
 function authenticate({ session, services }: Context, user: string, password: Uint8Array): void {
   const access = services.accessOf(user, password);
   if (access !== undefined) {
@@ -117,8 +117,8 @@ const replies: Handler = (call, { session }) => {
 };
 
 /**
- * For what makes no difference here: memory for connections is bounded, and what a client reads is not
- * evicted sooner or later for it.
+ * Accepts and ignores CLIENT NO-EVICT and NO-TOUCH. Connection memory is bounded anyway, and neither setting
+ * changes when keys are evicted.
  */
 const onOrOff: Handler = (call) => {
   const word = call.word(2).toLowerCase();
@@ -225,9 +225,9 @@ const ping: Handler = (call, { session }) => {
 };
 
 /**
- * A client that asks for another database, and goes on after the error, must not read and write in this one:
- * FLUSHDB of a database of its own would empty everybody's. So the connection keeps the number, and commands
- * on keys are refused (connection.ts) until it selects 0.
+ * A client that selects another database and ignores the error must not use database 0: its FLUSHDB would
+ * delete every client's keys. So the connection keeps the index, and commands on keys are refused
+ * (connection.ts) until it selects 0.
  */
 const select: Handler = (call, { session, services }) => {
   const index = parseInt64(call.word(1));
@@ -257,7 +257,7 @@ const reset: Handler = (_call, { session, services }) => {
   return new Simple("RESET");
 };
 
-/** By name. */
+/** Handlers by command name. */
 export const CONNECTION_COMMANDS: Readonly<Record<string, Handler>> = {
   ...{ auth, hello, ping, select, quit, reset },
   "client|id": (_call, { session }) => session.id,

@@ -1,10 +1,9 @@
-// Changes that depend on the value that is there and that the core does not know (APPEND, SETRANGE, GETEX,
-// ...): read the entry, decide, write with the version that was read as the condition, and start over when
-// somebody else was faster. Edits of one key run one at a time here, so that only writers elsewhere can be
-// faster.
+// Read-modify-write by compare-and-set, for commands that the core does not implement (APPEND, SETRANGE,
+// GETEX, ...): read the entry, compute the change, write it conditionally on the version read, and retry on
+// conflict. Edits of one key are serialized on this node, so only writers elsewhere can conflict.
 //
-// The alternative was to teach the core each command. A decision here costs a read more, but the core stays
-// small, and a repeated attempt of a write stays what it is: the same value under the same operation.
+// The alternative was to implement each command in the core. An edit costs one more read, but the core stays
+// small, and a retried write stays idempotent: the same value under the same operation ID.
 
 import type { GetReply } from "../../../core/messages/replies.ts";
 import type { Change } from "../../../core/messages/values.ts";
@@ -15,7 +14,7 @@ import { CommandError, errorOf } from "../protocol/errors.ts";
 import { ErrorReply, type Reply } from "../protocol/reply.ts";
 import { stringOf } from "../protocol/values.ts";
 
-/** What is under a key. */
+/** A key's current entry. */
 export interface Held {
   readonly value: Uint8Array;
   readonly format: GetReply["format"];
@@ -23,39 +22,34 @@ export interface Held {
   readonly expiresAt: number;
 }
 
-/** What to leave there; `undefined` value deletes. */
+/** The entry to write. An `undefined` value deletes the key. */
 export interface Leave {
   readonly value: Uint8Array | undefined;
   readonly format: GetReply["format"];
   readonly expiresAt: number;
 }
 
-/** The decision: what is answered, and what is written first, if anything. */
+/** The result of an edit: the reply, and the entry to write before replying, if any. */
 export interface Edit {
   readonly reply: Reply;
   readonly leave?: Leave;
 }
 
-/** Decides; may throw a {@link CommandError}. Called again when somebody else was faster. */
+/** Computes an edit; may throw a {@link CommandError}. Called again after a conflicting write. */
 export type Decide = (held: Held | undefined) => Edit;
 
-/**
- * How often an edit starts over before it gives up: each time, somebody else's write of the key succeeded.
- */
+/** Attempts before an edit gives up. Each failed attempt means that another write of the key succeeded. */
 const ROUNDS_MAX = 64;
-/** From here on it waits a little before it starts over. */
+/** Attempts after which retries use exponential backoff. */
 const ROUNDS_AT_ONCE = 4;
 const PAUSE_MS_MAX = 32;
 
-/**
- * Edits of keys under way: those that wait for their turn, by key. Bounded by the calls that connections may
- * have under way.
- */
+/** A per-key FIFO lock for edits. Its size is bounded by the connections' limits on in-flight calls. */
 export class EditQueue {
   readonly #queues = new Map<string, (() => void)[]>();
 
   /**
-   * Runs `start` when the edits of the key before it are over; each must call {@link EditQueue.leave} once.
+   * Runs `start` after the key's earlier edits have ended. Each edit must call {@link EditQueue.leave} once.
    */
   enter(key: string, start: () => void): void {
     const queue = this.#queues.get(key);
@@ -76,11 +70,9 @@ export class EditQueue {
 }
 
 export interface EditOptions {
-  /** `undefined` where nobody else can be faster: in a transaction's own view. */
+  /** `undefined` in a transaction's private view, where no write can conflict. */
   readonly queue: EditQueue | undefined;
-  /**
-   * Whether the decision looks into the value. Otherwise it may be one that is no string to a Redis client.
-   */
+  /** Whether the edit inspects the value. If not, the value need not be a Redis string. */
   readonly readsValue: boolean;
 }
 
@@ -113,7 +105,7 @@ class EditTask {
       if (answer.kind === "failed") this.#end(errorOf(answer, true));
       else if (answer.kind === "got") this.#found(answer);
     };
-    // A replica that lags would lose every round.
+    // Retry with a quorum read: a stale replica would fail every attempt.
     const read = this.#rounds === 0 ? undefined : "quorum";
     this.#keyspace.get(this.#key, "entry", { settle }, read);
   }
@@ -128,13 +120,13 @@ class EditTask {
       this.#end(new ErrorReply(error.message));
       return;
     }
-    // Whatever is the held value itself is only lent.
+    // The stored value's bytes are borrowed, so copy them if they are the reply.
     const answer = edited.reply === reply.value ? new Uint8Array(reply.value) : edited.reply;
     if (edited.leave === undefined) this.#end(answer);
     else this.#write(reply, edited.leave, answer);
   }
 
-  /** @throws {CommandError} WRONGTYPE when the decision looks into the value and cannot */
+  /** @throws {CommandError} WRONGTYPE when the edit inspects a value that is not a string */
   #heldIn(reply: GetReply): Held | undefined {
     if (!reply.found) return undefined;
     const value = this.#options.readsValue ? stringOf(reply)! : reply.value;

@@ -1,5 +1,5 @@
-// What the door says of its own commands: COMMAND with its subcommands, and HELP of every command that has
-// some. All of it is made from the table of commands.
+// Command introspection: COMMAND with its subcommands, and the HELP subcommands. All replies are derived from
+// the command table.
 
 import type { Call } from "../call.ts";
 import type { Handler } from "../context.ts";
@@ -17,14 +17,14 @@ import { bytesOf, MapReply, type Reply, SetReply, Simple } from "../protocol/rep
 import { ReplyList } from "../protocol/reply-list.ts";
 import { Request } from "../protocol/request.ts";
 
-// ---- what is said of one command
+// ---- description of one command
 
-/** Redis' categories of access control, in its order. */
+/** Redis' ACL categories, in Redis' order. */
 const CATEGORIES = [
   ...["@keyspace", "@read", "@write", "@string", "@bitmap", "@pubsub", "@admin", "@fast", "@slow"],
   ...["@dangerous", "@connection", "@transaction", "@scripting"],
 ];
-/** The category of a command's group, and of those that Redis counts elsewhere. */
+/** The ACL category of each command group. `OF_COMMAND` lists the exceptions. */
 const OF_GROUP: Readonly<Record<string, string>> = {
   ...{ string: "@string", bitmap: "@bitmap", generic: "@keyspace", connection: "@connection" },
   ...{ transactions: "@transaction", scripting: "@scripting" },
@@ -44,7 +44,7 @@ function categoriesOf(spec: CommandSpec): readonly string[] {
     flags.includes("fast") ? "@fast" : "@slow",
   ]);
   if (isWrite(spec)) found.add("@write");
-  // Scripts that only read are scripts in the first place.
+  // Read-only scripts belong to @scripting, not to @read.
   if (spec.isReadOnly && group !== "scripting") found.add("@read");
   if (flags.includes("pubsub")) found.add("@pubsub");
   if (isAdmin) found.add("@admin");
@@ -64,7 +64,7 @@ function infoOf(spec: CommandSpec): Reply {
   return [name, arity, words(flags), firstKey, lastKey, keyStep, ...sets];
 }
 
-/** Where the keys are that are used in this way: all of them, or the one whose turn it is. */
+/** A Redis key specification: for all keys, or for key `index` if the keys differ in access. */
 function keySpec(spec: CommandSpec, access: string, index: number): Reply {
   const { firstKey, lastKey, keyStep, keyAccess } = spec;
   const isOne = keyAccess.length > 1;
@@ -94,7 +94,7 @@ const ALL: ReadonlyMap<string, CommandSpec> = new Map(
     [spec, ...spec.subcommands.values()].map((one) => [one.name, one]),
   ),
 );
-/** What is said of each, and how much that is: made once, as a transaction may ask thousands of times. */
+/** COMMAND INFO replies and their sizes. Precomputed, because a transaction may ask thousands of times. */
 const INFOS: ReadonlyMap<string, { readonly reply: Reply; readonly bytes: number }> = new Map(
   [...ALL.values()].map((spec) => {
     const reply = infoOf(spec);
@@ -109,7 +109,7 @@ function namesIn(call: Call): readonly string[] {
   return call.args.slice(2).map((_arg, index) => call.word(index + 2).toLowerCase());
 }
 
-/** One for each name, in their order. */
+/** COMMAND INFO: one entry per name, in request order. */
 const info: Handler = (call) => {
   if (call.count === 2) return ALL_INFOS;
   const list = new ReplyList();
@@ -120,7 +120,7 @@ const info: Handler = (call) => {
   return list.items;
 };
 
-/** A map has each name once. */
+/** COMMAND DOCS: the reply is a map, so duplicate names are dropped. */
 const docs: Handler = (call) => {
   if (call.count === 2) return ALL_DOCS;
   const specs = [...new Set(namesIn(call))].map((name) => ALL.get(name));
@@ -132,7 +132,7 @@ const list: Handler = (call) => {
   return [...ALL.values()].filter(filterIn(call)).map(({ name }) => name);
 };
 
-/** @throws {CommandError} when the filter is none */
+/** @throws {CommandError} when the filter is invalid */
 function filterIn(call: Call): (spec: CommandSpec) => boolean {
   if (call.count !== 5 || call.word(2).toLowerCase() !== "filterby") throw new CommandError(SYNTAX_ERROR);
   const wanted = call.word(4).toLowerCase();
@@ -172,7 +172,7 @@ const help: Handler = ({ spec }) => {
   return [title, ...lines].map((line) => new Simple(line));
 };
 
-/** By name. */
+/** Handlers by command name. */
 export const INTROSPECTION: Readonly<Record<string, Handler>> = {
   command: () => ALL_INFOS,
   "command|count": () => COMMANDS.size,

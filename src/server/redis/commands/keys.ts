@@ -1,5 +1,5 @@
-// The commands on keys whatever they hold: DEL, EXISTS, the EXPIRE and TTL families, TYPE, OBJECT, COPY and
-// RENAME.
+// Generic key commands, for any type of value: DEL, EXISTS, the EXPIRE and TTL families, TYPE, OBJECT, COPY
+// and RENAME.
 
 import type { GetReply } from "../../../core/messages/replies.ts";
 import { VALUE_FORMAT } from "../../../core/messages/values.ts";
@@ -14,11 +14,11 @@ import { keyOf, typeName } from "../protocol/values.ts";
 import type { Held } from "./edit.ts";
 import { editUnread } from "./strings.ts";
 
-/** Counts the keys of the request for which the answer says yes. */
+/** Counts the request's keys that exist (`found`) or were deleted (`written`). */
 function countKeys(isCounted: "found" | "written"): KeyHandler {
   return (call) => {
     const keys = call.args.slice(1).map(keyOf);
-    // A key that comes twice is deleted once, and exists twice.
+    // A repeated key counts once for DEL, and each time for EXISTS.
     const items = isCounted === "written" ? [...new Set(keys)] : keys;
     const start = (key: string, waiter: Parameters<typeof call.keyspace.write>[2]) =>
       isCounted === "written"
@@ -56,7 +56,7 @@ function expireFlags(call: Call): ExpireFlags {
   return flags;
 }
 
-/** No expiry is later than every instant. */
+/** For GT and LT, a key without expiry is treated as expiring infinitely late. */
 function allowsExpiry({ nx, xx, gt, lt }: ExpireFlags, held: Held, expiresAt: number): boolean {
   const current = held.expiresAt === 0 ? Number.POSITIVE_INFINITY : held.expiresAt;
   if (nx) return held.expiresAt === 0;
@@ -65,8 +65,8 @@ function allowsExpiry({ nx, xx, gt, lt }: ExpireFlags, held: Held, expiresAt: nu
 }
 
 /**
- * A longer ttl is written as an instant: one clock decides then, and not a second one by which the instant is
- * no exact number any more.
+ * A longer TTL is written as an absolute instant. Added to a second node's clock, it might no longer be a
+ * safe integer.
  */
 const TOUCH_MS_MAX = 2 ** 48;
 
@@ -97,7 +97,7 @@ const persist: KeyHandler = (call, context) =>
       : { reply: 1, leave: { ...held, expiresAt: 0 } },
   );
 
-/** `relative`: what is left of its time; otherwise the instant. -1 without expiry, -2 without the key. */
+/** Replies with the remaining time if `isRelative`, else the instant; -1 without expiry, -2 without key. */
 function ttl(unitMs: 1 | 1000, isRelative: boolean): KeyHandler {
   return (call, { services }) =>
     call.get(call.key(1), "entry", (reply) => {
@@ -113,7 +113,7 @@ function ttl(unitMs: 1 | 1000, isRelative: boolean): KeyHandler {
 const type: KeyHandler = (call) =>
   call.get(call.key(1), "exists", (reply) => new Simple(reply.found ? typeName(reply.format) : "none"));
 
-/** OBJECT and its subcommands: `describe` says something of what the key holds. */
+/** An OBJECT subcommand. `describe` computes the reply for an existing key. */
 function object(describe: (reply: GetReply) => Reply): KeyHandler {
   return (call) => call.get(call.key(2), "value", (reply) => (reply.found ? describe(reply) : null));
 }
@@ -144,7 +144,7 @@ const memoryUsage: KeyHandler = (call) => {
 
 // ---- moving
 
-/** Reads, writes, and for a rename deletes: not one step, unless a transaction makes it one. */
+/** Reads, writes and, for a rename, deletes. Atomic only when it runs in a transaction. */
 function copyTo(kind: "copy" | "rename" | "renamenx"): KeyHandler {
   return (call) => {
     const source = call.key(1);
@@ -193,7 +193,7 @@ function copyReplaces(call: Call): boolean {
   return isReplacing;
 }
 
-/** By name. */
+/** Handlers by command name. */
 export const KEY_COMMANDS: Readonly<Record<string, KeyHandler>> = {
   del: countKeys("written"),
   unlink: countKeys("written"),
@@ -212,7 +212,7 @@ export const KEY_COMMANDS: Readonly<Record<string, KeyHandler>> = {
   renamenx: copyTo("renamenx"),
   ...{ persist, type },
   "object|encoding": object(encodingOf),
-  // Uses are counted only as far as eviction needs it, and nobody is told.
+  // Accesses are counted only as far as eviction needs, and the counts are not exposed.
   "object|freq": object(() => 0),
   "object|idletime": object(() => 0),
   "object|refcount": object(() => 1),

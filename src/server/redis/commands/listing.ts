@@ -1,4 +1,4 @@
-// The commands that list keys: SCAN, KEYS, RANDOMKEY. What the user may not know of is left out.
+// The commands that list keys: SCAN, KEYS, RANDOMKEY. Keys that the user may not see are omitted.
 
 import { isWithin } from "../../../base/grants.ts";
 import { ask, type Call } from "../call.ts";
@@ -37,7 +37,7 @@ const scan: Handler = async (call, { services, session }) => {
   return [String(page.cursor), keys.map(keyBytes)];
 };
 
-/** One character a byte. */
+/** Checks a pattern's length and returns it as Latin-1 text. */
 function patternIn(bytes: Buffer): string {
   checkPattern(bytes);
   return bytes.toString("latin1");
@@ -64,7 +64,7 @@ async function keysOfType(
   });
 }
 
-/** Keys that one KEYS may answer with: more is refused, as it would stop the node for everybody. */
+/** Keys in one KEYS reply. More are refused, because they would stall the node for all clients. */
 const KEYS_MAX = 1_000_000;
 
 const keys: Handler = async (call, { services, session }) => {
@@ -92,5 +92,5 @@ const randomkey: Handler = async (_call, { services }) => {
   return key === undefined ? null : keyBytes(key);
 };
 
-/** By name. */
+/** Handlers by command name. */
 export const LISTING_COMMANDS: Readonly<Record<string, Handler>> = { scan, keys, randomkey };

@@ -1,5 +1,4 @@
-// SUBSCRIBE, PUBLISH and the rest of them. Their confirmations are pushes of their own: one for each channel,
-// in order.
+// The Pub/Sub commands. (Un)subscribe confirmations are push messages, one per channel, in order.
 
 import type { Handler, Session } from "../context.ts";
 import { CommandError } from "../protocol/errors.ts";
@@ -16,12 +15,13 @@ function confirmation(kind: string, channel: string | null, session: Session): R
   return new PushReply([kind, channel === null ? null : channelBytes(channel), subscriptions(session)]);
 }
 
-/** Channels on which Redis tells of changes of keys, if it is configured to. */
+/** Channel prefixes of Redis' keyspace notifications. */
 const KEY_EVENTS = ["__keyspace@", "__keyevent@"];
 
 /**
- * Nobody publishes such events here: who waits for a key to expire would wait in silence, so that it is told
- * at once. Patterns such as `__key*__:*` mean them as well; `*` means everything else, too.
+ * Keyspace notifications are not supported. Refusing the subscription keeps a client from waiting forever for
+ * an expiry event. Patterns such as `__key*__:*` are refused too; `*` is allowed, since it also matches other
+ * channels.
  */
 function refuseKeyEvents(name: string, isPattern: boolean): void {
   const start = isPattern ? globPrefix(name) : name;
@@ -86,7 +86,7 @@ const numsub: Handler = async (call, { services }) => {
   return names.flatMap((name, index) => [name, counts[index]!]);
 };
 
-/** By name. */
+/** Handlers by command name. */
 export const PUB_SUB_COMMANDS: Readonly<Record<string, Handler>> = {
   subscribe: subscribing("subscribe"),
   psubscribe: subscribing("psubscribe"),

@@ -1,6 +1,6 @@
-// EVAL, EVALSHA, their read-only forms, and SCRIPT. A script runs on what its keys hold at one moment, and
-// what it leaves is written in one step or not at all (`atomic/atomic.ts`), also when it fails half-way:
-// Redis would keep the first half.
+// EVAL, EVALSHA, their read-only forms, and SCRIPT. A script runs on a snapshot of its keys, and its writes
+// are committed atomically (`atomic/atomic.ts`). A script that fails halfway writes nothing, whereas Redis
+// would keep its earlier writes.
 
 import { slotOfKey } from "../../../base/hash.ts";
 import type { GetReply } from "../../../core/messages/replies.ts";
@@ -20,7 +20,7 @@ import type { Script } from "../scripts/script-cache.ts";
 
 /** How often a script is run again because it reads a key that it did not name. */
 const DISCOVERIES_MAX = 100;
-/** All that the keys of one script may hold. */
+/** Total size of the values that one script reads. */
 const ENTRIES_BYTES_MAX = 32 * 1024 * 1024;
 
 interface Evaluation {
@@ -72,8 +72,8 @@ function keyCountOf(call: Call): number {
 const FLAGS = new Set(["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"]);
 
 /**
- * Whether the first line of a script says so: `#!lua flags=no-writes`.
- * @throws {CommandError} for what it cannot say
+ * Whether the script's shebang declares it read-only: `#!lua flags=no-writes`.
+ * @throws {CommandError} for an unknown engine, option or flag
  */
 function isMarkedReadOnly(source: string): boolean {
   if (!source.startsWith("#!")) return false;
@@ -89,8 +89,8 @@ function isMarkedReadOnly(source: string): boolean {
 }
 
 /**
- * Runs the script, with more and more of what it reads, until nothing is missing; then the view has what it
- * leaves.
+ * Runs the script, fetching undeclared keys and running it again until none is missing. Its writes are then
+ * buffered in the view.
  */
 async function runOn(view: KeyView, context: Context, evaluation: Evaluation): Promise<Reply> {
   const { session, services } = context;
@@ -123,7 +123,7 @@ async function runOn(view: KeyView, context: Context, evaluation: Evaluation): P
   );
 }
 
-/** Adds what the keys hold. Returns what is wrong when it cannot be told. */
+/** Reads the keys into `entries`. Returns an error if a read fails or the values are too large. */
 async function read(
   view: KeyView,
   keys: readonly string[],
@@ -132,7 +132,7 @@ async function read(
   const answers = await Promise.all(keys.map((key) => ask((waiter) => view.get(key, "entry", waiter))));
   for (const [index, answer] of answers.entries()) {
     if (answer.kind === "failed") return errorOf(answer, false);
-    // A message takes all of the memory that a value lies in.
+    // Copy the value: `postMessage` would clone its whole backing buffer.
     if (answer.kind === "got") entries.set(keys[index]!, { ...answer, value: new Uint8Array(answer.value) });
   }
   const bytes = [...entries.values()].reduce((sum, { value }) => sum + value.length, 0);
@@ -181,7 +181,7 @@ const kill: Handler = (_call, { services }) => {
   throw new CommandError("NOTBUSY No scripts in execution right now.");
 };
 
-/** By name. */
+/** Handlers by command name. */
 export const SCRIPT_COMMANDS: Readonly<Record<string, Handler>> = {
   eval: evaluate(byText, false),
   evalsha: evaluate(bySha, false),

@@ -77,8 +77,8 @@ function infoSections({ services }: Context): Readonly<Record<string, Section>> 
 }
 
 /**
- * For users who are no administrators: what clients ask for when they connect, and nothing of the cluster or
- * of others.
+ * The INFO sections for non-admin users: what clients need when they connect, and no details of the cluster
+ * or of other clients.
  */
 const PUBLIC_SECTIONS = new Set(["persistence", "replication", "cluster"]);
 const PUBLIC_FIELDS = new Set(["redis_version", "redis_mode", "tcp_port"]);
@@ -106,7 +106,7 @@ const info: Handler = (call, context) => {
 
 // ---- CONFIG
 
-/** What tools ask for. Nothing of it can be set: a node is told by its own options. */
+/** The settings that tools ask for. They are read-only: a node is configured by its own options. */
 function configValues(services: Services): Readonly<Record<string, string>> {
   return {
     appendonly: "no",
@@ -155,8 +155,8 @@ const time: Handler = (_call, { services }) => {
 };
 
 /**
- * How many copies beside the first every acknowledged write has for certain. More may exist, and nobody
- * counts them: so it answers at once, whatever it is asked to wait for.
+ * WAIT replies immediately, whatever its arguments, with the number of replicas beyond the first that are
+ * guaranteed to hold every acknowledged write. Further replicas are not counted.
  */
 const wait: Handler = (call, { services }) => {
   const [copies, timeout] = [parseInt64(call.word(1)), parseInt64(call.word(2))];
@@ -166,7 +166,7 @@ const wait: Handler = (call, { services }) => {
   return services.certainCopies() - 1;
 };
 
-/** By name. */
+/** Handlers by command name. */
 export const SERVER_COMMANDS: Readonly<Record<string, Handler>> = {
   ...{ info, time, wait },
   "config|get": configGet,

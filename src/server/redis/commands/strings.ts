@@ -1,5 +1,5 @@
-// The commands on strings: GET, SET and their family. Plain ones are one operation of the core; those that
-// depend on the value in a way that only Redis knows are edits (edit.ts).
+// The string commands: GET, SET and their family. A simple command is one operation of the core. One that
+// needs Redis-specific logic on the current value is a read-modify-write (edit.ts).
 
 import { type Change, VALUE_FORMAT } from "../../../core/messages/values.ts";
 import { type Call, callAll, failureOf, forAll } from "../call.ts";
@@ -29,7 +29,7 @@ export function edit(call: Call, context: KeyContext, key: string, decide: Decid
   return editKey(call, key, decide, { queue: queueFor(call, context), readsValue: true });
 }
 
-/** Edits a key whatever it holds: the decision must not look into the value. */
+/** Edits a key of any type. `decide` must not inspect the value. */
 export function editUnread(call: Call, context: KeyContext, key: string, decide: Decide): undefined {
   return editKey(call, key, decide, { queue: queueFor(call, context), readsValue: false });
 }
@@ -112,7 +112,7 @@ function decideSet(
   return { reply: old === undefined ? OK : old, leave: put(plan.value, expiresAt, plan.nowMs) };
 }
 
-/** What a value with an absolute expiry leaves: nothing, when that is past. */
+/** The change that stores a value with an absolute expiry: a delete if that instant has passed. */
 function put(value: Uint8Array, expiresAt: number, nowMs: number): Extract<Change, { type: "put" }> {
   const isPast = expiresAt !== 0 && expiresAt <= nowMs;
   return {
@@ -145,7 +145,7 @@ const getset: KeyHandler = (call, context) => {
   }));
 };
 
-/** Deletes also where it finds nothing: that cancels a running load of the key. */
+/** Deletes even an absent key, because that cancels an in-flight load of the key. */
 const getdel: KeyHandler = (call, context) =>
   edit(call, context, call.key(1), (held) => ({
     reply: held?.value ?? null,
@@ -196,7 +196,7 @@ const mget: KeyHandler = (call) => {
   );
 };
 
-/** Ends the request before more is gathered. */
+/** A failure that stops MGET from fetching more values. */
 const REPLY_TOO_LARGE: Answer = {
   kind: "failed",
   id: 0,
@@ -219,7 +219,7 @@ function pairs(call: Call): [string, Buffer][] {
 const mset: KeyHandler = (call) =>
   callAll(call, pairs(call), ([key, value], waiter) => call.keyspace.write(key, setOf(value), waiter), ok);
 
-/** Not one step: the keys are looked at, then set one by one where they are still absent. */
+/** Checks the keys, then sets each if it is still absent. Atomic only when it runs in a transaction. */
 const msetnx: KeyHandler = (call) => {
   const entries = pairs(call);
   const look = (answers: readonly Answer[]): void => {
@@ -247,7 +247,7 @@ const PARTLY_SET = new ErrorReply(
 
 // ---- numbers
 
-/** Adds in the core where it can, and here beyond 2^53. */
+/** Uses the core's increment, and falls back to a read-modify-write beyond 2^53. */
 function add(by: (call: Call) => bigint): KeyHandler {
   return (call, context) => {
     const key = call.key(1);
@@ -322,14 +322,14 @@ const getrange: KeyHandler = (call) => {
   return call.get(call.key(1), "value", (reply) => {
     const value = stringOf(reply) ?? NO_BYTES;
     const from = Math.max(0, start < 0 ? value.length + start : start);
-    // An end before the string's begin is its first byte, as in Redis.
+    // An end before the start of the string selects its first byte, as in Redis.
     const to = Math.min(value.length - 1, Math.max(0, end < 0 ? value.length + end : end));
     const isBackwards = start < 0 && end < 0 && start > end;
     return isBackwards || from > to ? NO_BYTES : value.subarray(from, to + 1);
   });
 };
 
-/** An index: what is beyond every string may lose its last digits. */
+/** Parses an index. Precision is lost only far beyond the length of any string. */
 function integer(call: Call, index: number): number {
   const value = parseInt64(call.word(index));
   if (value === undefined) throw new CommandError(NOT_AN_INTEGER);
@@ -365,7 +365,7 @@ const setrange: KeyHandler = (call, context) => {
   });
 };
 
-/** By name. */
+/** Handlers by command name. */
 export const STRING_COMMANDS: Readonly<Record<string, KeyHandler>> = {
   ...{
     get,

@@ -1,5 +1,5 @@
-// CLIENT TRACKING, CACHING, TRACKINGINFO and GETREDIR: how a connection says that it caches what it reads.
-// Options, checks and words are those of Redis 7.0.
+// CLIENT TRACKING, CACHING, TRACKINGINFO and GETREDIR: the commands that control client-side caching.
+// Options, checks and error texts follow Redis 7.0.
 
 import { PREFIXES_MAX, type Tracking } from "../caching/tracking.ts";
 import type { Call } from "../call.ts";
@@ -70,7 +70,7 @@ function optionsOf(call: Call, { services }: Context): Options {
   return options;
 }
 
-/** Whether the options go together, and with what the connection is doing. */
+/** Checks that the options are compatible with each other and with the connection's current mode. */
 function checkModes(options: Options, held: Tracking | undefined): void {
   const refuse = (text: string): never => {
     throw new CommandError(`ERR ${text}`);
@@ -93,7 +93,7 @@ function checkModes(options: Options, held: Tracking | undefined): void {
 /** The prefixes asked for now and before; `[""]` is every key. */
 function prefixesOf({ prefixes }: Options, held: Tracking | undefined): readonly string[] {
   const before = held?.prefixes ?? [];
-  // First: what follows compares each with each.
+  // Check the count first, because the overlap check is quadratic.
   if (before.length + prefixes.length > PREFIXES_MAX)
     throw new CommandError(`ERR a connection may have at most ${PREFIXES_MAX} prefixes`);
   const overlaps = (a: string, b: string) => a.startsWith(b) || b.startsWith(a);
@@ -130,7 +130,7 @@ export function caching(call: Call, { session }: Context): Reply {
   return OK;
 }
 
-/** CLIENT GETREDIR: who is told instead; 0 for the connection itself, -1 without tracking. */
+/** CLIENT GETREDIR: the redirect target's ID; 0 without a redirect, -1 without tracking. */
 export function redirection({ tracking: held }: Session): number {
   return held === undefined ? -1 : held.redirect;
 }
@@ -154,7 +154,7 @@ export function trackingInfo(session: Session): Reply {
   ]);
 }
 
-/** What CLIENT INFO shows of it: letters for `flags`. */
+/** The tracking letters in the `flags` field of CLIENT INFO. */
 export function trackingFlags({ tracking: held }: Session): string {
   if (held === undefined) return "";
   return `t${held.isRedirectBroken ? "R" : ""}${held.isBroadcast ? "B" : ""}`;

@@ -1,13 +1,11 @@
-// MULTI, EXEC, DISCARD, WATCH. What is promised, and what is not:
-// - A transaction is one step to everybody else (`atomic/atomic.ts`). With WATCH this is Redis' optimistic
-//   locking, across the cluster. What its commands do beside the keys (PUBLISH, ...) they do afterwards,
-//   once: the run may be repeated, or come to nothing.
-// - One that writes more keys than the core takes at once, or removes all, runs its commands in order, with
-//   no other command of its connection between them; others may see them half done. If it watches keys, it is
-//   refused, because it could not keep that promise.
-// - Where the door shows itself as a cluster, keys of several slots are refused, as in any Redis Cluster; as
-//   one server it takes them, because tools that were written for one server send such transactions to save
-//   round trips.
+// MULTI, EXEC, DISCARD and WATCH. Guarantees and limits:
+// - A transaction is atomic (`atomic/atomic.ts`). WATCH gives Redis' optimistic locking, across the cluster.
+//   Side effects (PUBLISH, ...) run once, after the commit, because an attempt may be retried or abandoned.
+// - A transaction that writes more keys than the core can commit together, or flushes all keys, is not
+//   atomic. Its commands run in order with no other command of the connection in between, and other clients
+//   may see partial results. If it watches keys, it is refused.
+// - In cluster mode, keys in different slots are refused, as in Redis Cluster. Standalone mode accepts them,
+//   because tools written for a single server send such transactions to save round trips.
 
 import { slotOfKey } from "../../../base/hash.ts";
 import { readNow } from "../../../io/clock.ts";
@@ -21,15 +19,15 @@ import { CommandError, errorOf } from "../protocol/errors.ts";
 import { bytesOf, ErrorReply, NULL_ARRAY, OK, REPLY_BYTES_MAX, type Reply } from "../protocol/reply.ts";
 import { keyIn, keyOf } from "../protocol/values.ts";
 
-/** A transaction whose commands need not wait for anybody lets others be heard after so long. */
+/** A transaction whose commands complete synchronously yields to the event loop after this long. */
 const AT_ONCE_MS_MAX = 5;
 /** Keys that one connection may watch. */
 const WATCHED_MAX = 1_000;
 
-/** Commands that do something beside the keys, which cannot be taken back. */
+/** Commands with side effects outside the keyspace, which cannot be rolled back. */
 const BESIDE_KEYS: ReadonlySet<string> = new Set(["publish", "client", "config"]);
 
-/** Stands for the reply of a command that has run, and all further ones: together they would be too large. */
+/** Replaces the reply that exceeds the total size limit, and all later ones. The commands still run. */
 const TOO_LARGE = new ErrorReply(
   `ERR the command has run, but the replies are over ${REPLY_BYTES_MAX} bytes`,
 );
@@ -74,7 +72,7 @@ const unwatch: Handler = (_call, { session }) => {
   return OK;
 };
 
-/** @param handlerOf Finds the commands; handed in, because EXEC is one of them. */
+/** @param handlerOf Looks up handlers. It is injected because EXEC is itself in the command table. */
 export function transactionCommands(
   handlerOf: (spec: CommandSpec) => Handler,
 ): Readonly<Record<string, Handler>> {
@@ -90,10 +88,10 @@ export function transactionCommands(
   return { multi, discard, watch, unwatch, exec };
 }
 
-/** Commands that change several keys or none. */
+/** Multi-key commands that must change all their keys or none. */
 export const ONE_STEP: readonly string[] = ["msetnx", "rename", "renamenx"];
 
-/** The same command, as one step to everybody else where that can be. */
+/** Wraps a handler in a transaction, if the cluster can commit its keys atomically. */
 export function inOneStep(handler: Handler): Handler {
   return async (call, context) => {
     const { keyspace, spec, request } = call;
@@ -108,7 +106,7 @@ export function inOneStep(handler: Handler): Handler {
   };
 }
 
-/** The reply to one command, with bytes of its own: it waits for others. */
+/** Runs one command. Copies a reply of borrowed bytes, because it has to wait for other replies. */
 function runOne(
   { spec, request }: Queued,
   handler: Handler,
@@ -128,7 +126,7 @@ interface TransactionParts {
   readonly queue: readonly Queued[];
   /** Versions of the watched keys. */
   readonly watched: ReadonlyMap<string, number>;
-  /** The keys as its connection uses them. */
+  /** The connection's keyspace. */
   readonly keyspace: Keyspace;
   readonly context: Context;
   readonly handlerOf: (spec: CommandSpec) => Handler;
@@ -166,13 +164,13 @@ class Transaction {
     return replies.items;
   }
 
-  /** Keys that its commands write; what can be no key makes its command fail, as it would alone. */
+  /** Keys that the commands write. An invalid key is skipped: its command fails as it would outside MULTI. */
   #writtenKeys(): readonly string[] {
-    // What a script writes is known when it has run: any of its keys.
+    // A script's writes are known only after it has run, so assume that it writes all its keys.
     return this.#keys((spec) => isWrite(spec) || (spec.keyCountAt !== 0 && !spec.isReadOnly));
   }
 
-  /** The keys of its commands of some kind. */
+  /** The keys of the matching commands. */
   #keys(isMeant: (spec: CommandSpec) => boolean): readonly string[] {
     const keys = new Set<string>();
     for (const { spec, request } of this.#queue) {
@@ -197,9 +195,7 @@ class Transaction {
     return this.#queue.some(({ spec }) => ["flushall", "flushdb"].includes(spec.name));
   }
 
-  /**
-   * All of it is one step to everybody else. What its commands do beside the keys they do afterwards, once.
-   */
+  /** Runs the key commands atomically, then the commands with side effects, once. */
   async #runAtOnce(writes: readonly string[]): Promise<Reply> {
     const outcome = await runAtomically({
       ...{ keyspace: this.#keyspace, context: this.#context, watched: this.#watched, writes },
@@ -222,7 +218,7 @@ class Transaction {
     }
   }
 
-  /** Runs those of its commands that are meant, in their order. */
+  /** Runs the matching commands in order. */
   async #runWhere(
     isMeant: (queued: Queued) => boolean,
     keyspace: Keyspace,
@@ -246,8 +242,7 @@ function isOnKeys({ spec }: Queued): boolean {
 }
 
 /**
- * The replies to the commands of a transaction, each at its place, whichever comes first; in the place of
- * what would be too much an error.
+ * A transaction's replies by command index, set in any order. Replies beyond the size limit become errors.
  */
 class Replies {
   readonly items: Reply[] = [];
@@ -259,7 +254,7 @@ class Replies {
   }
 }
 
-/** Runs a command and sees to it that the call ends. */
+/** Runs a handler, and ends the call with its result or error. */
 export function runHandler(handler: Handler, call: Call, context: Context): void {
   const { onBug } = context.services;
   try {

@@ -1,7 +1,6 @@
-// The commands that the door knows, as data: their arity, flags and where their keys are, and what Redis says
-// of them. What COMMAND and COMMAND DOCS answer, what is checked before a command runs, and which commands of
-// one connection may run side by side all derive from this table. Names, numbers and summaries are those of
-// Redis 7.0, and of 7.2 where it knows more.
+// The table of supported commands: arity, flags, key positions and Redis' documentation. It determines the
+// replies to COMMAND and COMMAND DOCS, the checks before a command runs, and which commands of a connection
+// may run concurrently. Names, numbers and summaries are those of Redis 7.0, with additions from 7.2.
 
 /** One command, or a subcommand: OBJECT ENCODING is one of its own, with its own keys. */
 export interface CommandSpec {
@@ -9,7 +8,7 @@ export interface CommandSpec {
   readonly name: string;
   /** The first word alone. */
   readonly container: string;
-  /** Exactly so many arguments, the name included; at least so many when negative. */
+  /** The exact number of arguments, including the name; if negative, the minimum. */
   readonly arity: number;
   readonly flags: readonly string[];
   /**
@@ -21,14 +20,14 @@ export interface CommandSpec {
   readonly keyStep: number;
   /** Index of the argument that says how many keys follow it; 0 when none does. */
   readonly keyCountAt: number;
-  /** What is done with the keys, in Redis' words: once for all of them, or for each in turn. */
+  /** Redis' key specification flags: one entry for all keys, or one per key. */
   readonly keyAccess: readonly string[];
   /** Hints for clients of clusters. */
   readonly tips: readonly string[];
   readonly group: string;
   readonly since: string;
   readonly summary: string;
-  /** What may follow the name, by its own word. */
+  /** Subcommands by their second word. */
   readonly subcommands: ReadonlyMap<string, CommandSpec>;
   /** Whether it only reads: what it reads may be cached by a client. */
   readonly isReadOnly: boolean;
@@ -43,7 +42,7 @@ export interface Arguments {
   text(index: number): string;
 }
 
-// name and subcommand | arity | flags | first key, last key, step, or where their number stands | key access
+// name and subcommand | arity | flags | first key, last key, step, or index of the key count | key access
 // | tips | group | since | summary
 const LINES = `
 append|3|write denyoom fast|1 1 1|RW insert||string|2.0.0|Append a value to a key
@@ -256,7 +255,7 @@ export function keyIndexes(spec: CommandSpec, request: Arguments): number[] {
   const { firstKey, lastKey, keyStep, keyCountAt } = spec;
   const count = request.length;
   if (keyCountAt > 0) {
-    // What is no number of keys that are there has none: the command itself says so.
+    // An invalid key count yields no keys. The command itself reports the error.
     const keys = /^\d{1,9}$/.test(request.text(keyCountAt)) ? Number(request.text(keyCountAt)) : 0;
     const isThere = keyCountAt + keys < count;
     return isThere ? Array.from({ length: keys }, (_, index) => keyCountAt + 1 + index) : [];
@@ -273,7 +272,7 @@ export function isWrite(spec: CommandSpec): boolean {
   return spec.flags.includes("write");
 }
 
-/** Whether the command reads or writes keys, be it all of them. */
+/** Whether the command reads or writes keys, including commands on the whole keyspace. */
 export function isOnData(spec: CommandSpec): boolean {
   return spec.firstKey + spec.keyCountAt > 0 || spec.isReadOnly || isWrite(spec);
 }

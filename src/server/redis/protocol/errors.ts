@@ -1,10 +1,10 @@
-// What goes wrong, in Redis' words: clients and test suites match on the first word, people read the rest.
+// Error replies in Redis' wording. Clients and test suites match on the first word; the rest is for people.
 
 import type { Failure } from "../../../core/messages/replies.ts";
 import { COMMANDS } from "./command-table.ts";
 import { ErrorReply } from "./reply.ts";
 
-/** Thrown by a command that cannot run as it was given; its message is the error reply. */
+/** Thrown for an invalid request. Its message is the error reply. */
 export class CommandError extends Error {}
 
 export const SYNTAX_ERROR = "ERR syntax error";
@@ -20,7 +20,7 @@ export function inNoDatabase(index: bigint): ErrorReply {
   return new ErrorReply(`${NO_SUCH_DATABASE}: this connection selected ${index}, and there is only 0`);
 }
 
-/** What an operation's failure is to a Redis client. */
+/** Converts a failure of the core into a Redis error reply. */
 export function errorOf(failure: Failure, isWrite: boolean): ErrorReply {
   const flagForRepair = failure.applied === "maybe" ? "; the write may have been applied" : "";
   switch (failure.code) {

@@ -1,5 +1,5 @@
-// When a key is to expire, out of the words of a request. Redis knows signed 64-bit milliseconds; here an
-// instant is a double's exact integer, so what is later than the year 287,396 is then.
+// Parses the expiry arguments of commands. Redis uses signed 64-bit milliseconds. Here an instant is a safe
+// integer, so later instants are clamped to the year 287,396.
 
 import { CommandError, NOT_AN_INTEGER } from "./errors.ts";
 import { parseInt64 } from "./numbers.ts";

@@ -1,11 +1,11 @@
-// Redis' patterns: `*`, `?`, `[a-c]`, `[^a]`, `\x`. The match never backtracks further than to the last star,
-// so that its cost is at most pattern times text (Redis' own recursion blew up twice on patterns of many
-// stars: CVE-2022-36021, CVE-2024-31228). A class is looked through once for each character, and not each
-// time that one is met: one of thousands of characters would hold a node up for seconds.
+// Redis' glob patterns: `*`, `?`, `[a-c]`, `[^a]`, `\x`. Matching backtracks only to the last star, so it
+// costs at most pattern length times text length. (Redis' recursive matcher blew up twice on patterns with
+// many stars: CVE-2022-36021, CVE-2024-31228.) Class membership is memoized per character, because rescanning
+// a class of thousands of characters would stall a node for seconds.
 
 import { CommandError } from "./errors.ts";
 
-/** Bytes of a pattern, and of a channel's name: as many as of a key. */
+/** Maximum size of a pattern or channel name, the same as for a key. */
 export const PATTERN_BYTES_MAX = 1_024;
 
 /** @throws {CommandError} when a pattern or a channel's name is longer than {@link PATTERN_BYTES_MAX} */
@@ -19,18 +19,15 @@ export function checkPattern(bytes: Uint8Array): void {
 /** Whether a text matches a pattern. */
 export type Glob = (text: string) => boolean;
 
-/**
- * What stands for one character of the text: the character, any, or those of a class; or for any number of
- * them.
- */
+/** A pattern element: a literal character, `?`, `*` or a character class. */
 type Token = string | typeof ANY | typeof STAR | CharacterClass;
 
 const ANY = Symbol("?");
 const STAR = Symbol("*");
 
 /**
- * Compares character by character: for texts of one character a byte, as Redis does. A pattern that ends
- * within a class or after a backslash is taken as if it went on.
+ * Compiles a pattern. On Latin-1 text it compares bytes, as Redis does. An unterminated class or a trailing
+ * backslash is accepted.
  */
 export function globOf(pattern: string): Glob {
   const tokens = tokensOf(pattern);
@@ -50,7 +47,7 @@ function matches(tokens: readonly Token[], text: string): boolean {
   while (t < text.length) {
     const token = tokens[p];
     if (token === STAR) {
-      // Nothing behind it: whatever is left fits.
+      // A trailing star matches the rest.
       if (p + 1 === tokens.length) return true;
       starAt = p++;
       retryAt = t;
@@ -132,7 +129,7 @@ class CharacterClass {
   }
 }
 
-/** The text that every match begins with: what stands before the first special character. */
+/** The pattern's literal prefix, up to its first special character. */
 export function globPrefix(pattern: string): string {
   const special = pattern.search(/[*?[\\]/);
   return special === -1 ? pattern : pattern.slice(0, special);

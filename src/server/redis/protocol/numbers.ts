@@ -1,6 +1,5 @@
-// Numbers as Redis reads and writes them: 64-bit integers in the one spelling it accepts, and decimal
-// fractions. Fractions are added exactly and cut after 17 digits, which is what Redis' long doubles come to
-// for the sums that people make.
+// Numbers as Redis parses and prints them: 64-bit integers in canonical form, and decimal fractions.
+// Fractions are added exactly and rounded to 17 digits, which matches Redis' long doubles for typical sums.
 
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
@@ -23,9 +22,9 @@ export interface Decimal {
   readonly scale: number;
 }
 
-/** Digits after the point that survive. */
+/** Digits kept after the decimal point. */
 const SCALE_MAX = 17;
-/** Larger exponents are out of every range that can be asked for. */
+/** Larger exponents are outside the range of a long double. */
 const EXPONENT_MAX = 4932;
 const DECIMAL = /^([+-]?)(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d{1,5}))?$/;
 
@@ -52,10 +51,7 @@ export function addDecimals(a: Decimal, b: Decimal): Decimal {
   return { units, scale };
 }
 
-/**
- * Without an exponent and without zeros at the end; at most 17 digits after the point, the last one rounded,
- * a half to even.
- */
+/** Formats without exponent or trailing zeros, rounded half to even to at most 17 digits after the point. */
 export function formatDecimal({ units, scale }: Decimal): string {
   let magnitude = units < 0n ? -units : units;
   let digits = scale;

@@ -1,22 +1,22 @@
-// An array that is gathered element by element and is refused as soon as it is over what one reply may hold:
-// before it is held, and long before it is written.
+// A size-limited array reply. It is refused as soon as an element exceeds the limit, before the whole reply
+// is in memory or serialized.
 
 import { CommandError } from "./errors.ts";
 import { bytesOf, REPLY_BYTES_MAX, type Reply } from "./reply.ts";
 
-/** See the top of the file. */
+/** Collects the elements of an array reply, up to `REPLY_BYTES_MAX`. */
 export class ReplyList {
   readonly #items: Reply[] = [];
   #bytes = 0;
 
-  /** In the order in which they were added; the caller's from now on. */
+  /** The elements in insertion order. The caller takes ownership. */
   get items(): readonly Reply[] {
     return this.#items;
   }
 
   /**
-   * @param bytes What {@link bytesOf} says of the reply, where that is known.
-   * @throws {CommandError} when it is one too many
+   * @param bytes The reply's {@link bytesOf}, if already known.
+   * @throws {CommandError} when the list exceeds the size limit
    */
   add(reply: Reply, bytes: number = bytesOf(reply)): void {
     this.#bytes += bytes;

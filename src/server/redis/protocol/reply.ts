@@ -1,6 +1,5 @@
-// What is said to a Redis client: replies as plain values, and their bytes in RESP2 or RESP3. A reply knows
-// no protocol; the writer is told it with each one, because a connection may change it (HELLO) between two
-// replies that wait for each other.
+// Reply values and their serialization as RESP2 or RESP3. A reply is independent of the protocol version. The
+// writer gets the version with each reply, because HELLO may change it between two pipelined replies.
 
 /** A line of status, such as OK. It must hold no line end: a script's status goes through `statusLine`. */
 export class Simple {
@@ -34,7 +33,7 @@ export class SetReply {
   }
 }
 
-/** Something nobody asked for: a push in RESP3, an array in RESP2. */
+/** An out-of-band message: a push in RESP3, an array in RESP2. */
 export class PushReply {
   readonly items: readonly Reply[];
   constructor(items: readonly Reply[]) {
@@ -58,7 +57,7 @@ export class VerbatimReply {
   }
 }
 
-/** A fraction as text: a number of its own kind in RESP3, a bulk string in RESP2. */
+/** A floating-point number as text: a double in RESP3, a bulk string in RESP2. */
 export class DoubleReply {
   readonly text: string;
   constructor(text: string) {
@@ -66,7 +65,7 @@ export class DoubleReply {
   }
 }
 
-/** Bytes of a reply as they go to the client. */
+/** An already serialized reply. */
 export class RawReply {
   readonly bytes: Uint8Array;
   constructor(bytes: Uint8Array) {
@@ -74,13 +73,13 @@ export class RawReply {
   }
 }
 
-/** No array: differs from no string in RESP2 only. */
+/** The null array, which differs from the null bulk string only in RESP2. */
 export const NULL_ARRAY = Symbol("null array");
 export const OK = new Simple("OK");
 export const QUEUED = new Simple("QUEUED");
 export const PONG = new Simple("PONG");
 
-/** Bytes and text are bulk strings, `null` is no string, an array is an array. */
+/** Bytes and strings are sent as bulk strings, and `null` as the null bulk string. */
 export type Reply =
   | Uint8Array
   | string
@@ -101,16 +100,16 @@ export type Reply =
 
 export type Protocol = 2 | 3;
 
-/** All that one reply may hold. What would be more is refused while it is gathered. */
+/** Maximum size of one reply. A larger one is refused while it is being built. */
 export const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * What an element takes beside its text: its line in the reply, and some of what it takes in memory. Half of
- * it would count lists of numbers too low.
+ * Overhead per element: its RESP header and part of its memory. Half of this would underestimate lists of
+ * numbers.
  */
 const ELEMENT_BYTES = 16;
 
-/** About what a reply takes, written and in memory. Walks through all of it. */
+/** Estimates a reply's size, serialized and in memory. Traverses the whole reply. */
 export function bytesOf(reply: Reply): number {
   if (reply instanceof Uint8Array) return ELEMENT_BYTES + reply.length;
   if (reply instanceof RawReply) return ELEMENT_BYTES + reply.bytes.length;
@@ -150,8 +149,7 @@ const LOOP_BYTES_MAX = 48;
 const EMPTY = Buffer.alloc(0);
 
 /**
- * Gathers replies until they are taken. Grows with what is written; whoever writes bounds it by
- * {@link ReplyWriter.length}.
+ * Serializes replies into a growing buffer. The caller must bound it by checking {@link ReplyWriter.length}.
  */
 export class ReplyWriter {
   #buffer: Buffer = EMPTY;
@@ -162,7 +160,7 @@ export class ReplyWriter {
     return this.#length;
   }
 
-  /** All that was written since the last time; the caller's from now on. */
+  /** Returns the bytes written since the last call. The caller takes ownership. */
   take(): Buffer {
     const taken = this.#buffer.subarray(0, this.#length);
     // What is left of the buffer serves the next replies.
@@ -181,7 +179,7 @@ export class ReplyWriter {
     else this.#special(reply as Exclude<Reply, readonly Reply[]>, protocol);
   }
 
-  /** Bytes that are replies already. */
+  /** Appends already serialized replies. */
   raw(bytes: Uint8Array): void {
     this.#raw(bytes);
   }

@@ -1,21 +1,20 @@
-// Requests of Redis clients out of a stream of bytes, however it is cut: arrays of bulk strings, or inline
-// commands as a person types them. It speaks the same limits and words as Redis' own parser (networking.c),
-// because clients and test suites know them.
+// Incremental parser for RESP requests: arrays of bulk strings, or inline commands as a person types them.
+// Limits and error texts follow Redis' own parser (networking.c), because clients and test suites rely on
+// them.
 //
 // Invariants:
 // 1. Any split of the same bytes gives the same requests, then the same error.
-// 2. Nothing is allocated for what was only announced: memory grows with the bytes that have arrived, and
-//    those are bounded by `requestBytesMax` for one request. What is complete but not taken yet is bounded by
-//    whoever feeds it.
-// 3. A byte is copied at most twice (requests that arrive in many pieces gather in a buffer that doubles),
-//    and looked at once: what was understood of half a request is not parsed again.
-// 4. After an error the stream has no meaning any more: every further call returns that error.
-// 5. A request that is well formed but too large is no such error where the limits allow skipping it: its
-//    bytes are dropped as they arrive, and the requests after it are read.
+// 2. An announced length allocates nothing. Memory grows only with the bytes received, up to
+//    `requestBytesMax` per request. The caller bounds the complete requests that it has not taken yet.
+// 3. A byte is copied at most twice (fragments accumulate in a buffer that doubles) and examined once: the
+//    parsed part of an incomplete request is not parsed again.
+// 4. An error is final: every further call returns it.
+// 5. A well-formed but oversized request is not an error if the limits allow skipping it. Its bytes are
+//    dropped as they arrive, and later requests are parsed.
 
 import { Request } from "./request.ts";
 
-/** How much one request may ask for. */
+/** Size limits for one request. */
 export interface RequestLimits {
   /** Arguments of one request, its name included. */
   readonly argumentsMax: number;
@@ -31,15 +30,15 @@ export interface RequestLimits {
 }
 
 /**
- * How lines of an HTTP request begin. A page of the web can make the browser of whoever visits it post to
- * this machine's ports: the lines of its body must not be run as commands, so the connection ends at the
- * first of these, as in Redis.
+ * Defence against cross-protocol scripting. A web page can make a visitor's browser POST to this machine's
+ * ports, and the lines of the body must not run as commands. As in Redis, the connection ends at the first
+ * line that begins with one of these words.
  */
 const HTTP_WORDS = new Set(["post", "host:"]);
 /** A line without an end is refused past this, be it an inline command or a length. */
 export const INLINE_BYTES_MAX = 64 * 1024;
 
-/** What cannot be parsed; `message` is what Redis says of it, without its "Protocol error: ". */
+/** A protocol error. `message` is Redis' text without the "Protocol error: " prefix. */
 export class RequestError {
   readonly message: string;
 
@@ -59,13 +58,10 @@ const DOLLAR = 36;
 const LENGTH_DIGITS_MAX = 10;
 const EMPTY = Buffer.alloc(0);
 
-/** See the top of the file. */
+/** Parses requests from a byte stream that arrives in arbitrary chunks. */
 export class RequestParser {
   #limits: RequestLimits;
-  /**
-   * What has arrived: `[#start, #end)` of it belongs to the request that is being parsed, and to those after
-   * it.
-   */
+  /** Received bytes. `[#start, #end)` holds the request being parsed and those after it. */
   #buffer: Buffer = EMPTY;
   #start = 0;
   #end = 0;
@@ -89,7 +85,7 @@ export class RequestParser {
     this.#limits = limits;
   }
 
-  /** Applies from the next length on: a connection may ask for more once it has proved itself. */
+  /** Applies from the next length on. The connection raises its limits after authentication. */
   set limits(limits: RequestLimits) {
     this.#limits = limits;
   }
@@ -99,7 +95,7 @@ export class RequestParser {
     return this.#end - this.#position;
   }
 
-  /** Takes the next bytes over: they must not be changed afterwards. */
+  /** Takes ownership of the next chunk, which the caller must not change afterwards. */
   push(chunk: Buffer): void {
     if (this.#error !== undefined) return;
     if (this.#start === this.#end) {
@@ -163,7 +159,7 @@ export class RequestParser {
         if (!this.#skipArgument()) return undefined;
         continue;
       }
-      // Redis, too, takes whatever stands where the line should end.
+      // Like Redis, do not check that the two bytes after an argument are CRLF.
       const argumentEnd = this.#position + this.#length;
       if (argumentEnd + 2 > this.#end) return undefined;
       this.#bounds.push(this.#position - this.#start, argumentEnd - this.#start);
@@ -286,7 +282,7 @@ export class RequestParser {
   }
 }
 
-/** Told from `undefined`: there may be more in what has arrived. */
+/** Means that parsing can continue, whereas `undefined` means that more bytes are needed. */
 const CONTINUE = Symbol("continue");
 
 function printable(byte: number): string {

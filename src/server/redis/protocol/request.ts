@@ -1,13 +1,12 @@
-// One request of a Redis client: where its arguments lie in the bytes that were read. Most commands need the
-// text of a key and one value, so views and texts are made when they are asked for, and not for every
-// argument of every request.
+// One parsed request, stored as the offsets of its arguments in the input buffer. Most commands need only a
+// key and one value, so views and strings are created lazily.
 //
 // The bytes must not change while the request lives.
 
 import { CommandError } from "./errors.ts";
 import { keyOf } from "./values.ts";
 
-/** See the top of the file. */
+/** Gives access to a request's arguments as bytes, text or keys. */
 export class Request {
   /** Arguments, the command's name included. */
   readonly length: number;
@@ -25,7 +24,7 @@ export class Request {
     this.length = bounds.length / 2;
   }
 
-  /** Of arguments that lie anywhere; they are copied. */
+  /** Builds a request from a copy of the arguments. */
   static of(args: readonly Uint8Array[]): Request {
     const bounds: number[] = [];
     let length = 0;
@@ -55,12 +54,12 @@ export class Request {
     return this.#all;
   }
 
-  /** An argument byte for byte a character: for options and numbers. It must be there. */
+  /** An argument as Latin-1 text, for options and numbers. The index must exist. */
   text(index: number): string {
     return this.#buffer.toString("latin1", this.#from(index), this.#to(index));
   }
 
-  /** {@link text} of argument 1, which most commands have for a key: made once. */
+  /** The cached {@link text} of argument 1, which is the key of most commands. */
   get firstKeyText(): string {
     this.#firstKey ??= this.text(1);
     return this.#firstKey;
@@ -115,7 +114,7 @@ export class Request {
 const CASE = 0x20;
 /** No command's name is longer. */
 const NAME_MAX = 32;
-/** Keys up to here need no other look than for their bytes being ASCII. */
+/** An ASCII key up to this length needs no further validation. */
 const PLAIN_MAX = 256;
 
 /** What {@link Request.nameHash} is for a request of this name, given in lower case. */

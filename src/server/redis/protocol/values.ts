@@ -1,7 +1,7 @@
-// Between the bytes of Redis clients and the core's keys and values. A key is UTF-8 text of 1 to 1,024 bytes,
-// because that is what a key of the cache is: other bytes are refused, never changed. A value is whatever
-// bytes: text when it is UTF-8, so that other clients of the cache read a string, and bytes otherwise.
-// Numbers that others stored are the decimal text of the number.
+// Conversion between the bytes of Redis clients and the core's keys and values. A cache key is UTF-8 text of
+// 1 to 1,024 bytes; other keys are refused, never altered. A value may be any bytes. It is stored as text if
+// it is valid UTF-8, so that SDK clients read a string, and as bytes otherwise. A number stored by an SDK
+// client reads as its decimal text.
 
 import { isUtf8 } from "node:buffer";
 import type { GetReply } from "../../../core/messages/replies.ts";
@@ -41,25 +41,25 @@ export function keyBytes(key: string): Buffer {
   return Buffer.from(key);
 }
 
-/** A key as patterns see it, which compare bytes as Redis does: one character a byte. */
+/** A key's bytes as Latin-1 text, so that patterns compare bytes as Redis does. */
 export function byteText(key: string): string {
   for (let index = 0; index < key.length; index++)
     if (key.charCodeAt(index) >= 0x80) return keyBytes(key).toString("latin1");
   return key;
 }
 
-/** The whole characters at the beginning of a text of one character a byte. */
+/** Decodes the bytes of a Latin-1 text as UTF-8, dropping an incomplete last character. */
 export function keyPrefix(text: string): string {
   return new TextDecoder("utf-8", { ignoreBOM: true }).decode(Buffer.from(text, "latin1"), { stream: true });
 }
 
-/** How a value of these bytes is kept. */
+/** The storage format for these bytes. */
 export function formatOf(bytes: Uint8Array): ValueFormat {
   return isUtf8(bytes) ? VALUE_FORMAT.text : VALUE_FORMAT.bytes;
 }
 
 /**
- * What a Redis client sees of an answer; `undefined` when there is nothing.
+ * The value as a Redis string; `undefined` for a miss.
  *
  * @throws {CommandError} WRONGTYPE for a value that is neither text, bytes nor number
  */

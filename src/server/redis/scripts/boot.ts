@@ -1,13 +1,12 @@
-// What scripts find when they begin: Redis' functions, and the parts of Lua that it gives them. It returns
-// the function that runs a script.
+// The Lua sandbox: Redis' script API, and the parts of the standard library that Redis exposes.
 //
-// A script changes nothing that the next one sees. Shared tables are empty fronts of the real ones, which
-// refuse to be written to; `pairs` walks over a copy.
+// A script cannot change anything that the next script sees. Shared tables are empty read-only proxies of the
+// real ones, and `pairs` iterates over a copy.
 
 /**
- * Takes `bind`, which makes functions of the names in `host.ts`. Returns
- * `run(sha, source, keys, args, random)`, which returns "done" and a value, or what went wrong, with its text
- * and place.
+ * The boot chunk. It takes `bind`, which creates a Lua function for a host function in `host.ts`. It returns
+ * `run(sha, source, keys, args, random)`, which returns "done" and a value, or an error's kind, text and
+ * line.
  */
 export const BOOT = `
 local bind = ...
@@ -17,14 +16,14 @@ local getinfo, loadstring, xpcall, collectgarbage = debug.getinfo, loadstring, x
 local concat, seed = table.concat, math.randomseed
 local SOURCE, READ_ONLY = "@user_script", "Attempt to modify a readonly table"
 
--- Fronts of shared tables, and what is behind them.
+-- Maps each read-only proxy to the shared table behind it.
 local behind = setmetatable({}, { __mode = "k" })
 
 local function refuse()
   error(READ_ONLY, 2)
 end
 
--- What getmetatable says of them.
+-- The value that getmetatable returns for a proxy.
 local hidden = setmetatable({}, { __newindex = refuse, __metatable = false })
 
 local function front(real)
@@ -69,7 +68,7 @@ function base.setmetatable(items, meta)
   return setmetatable(items, meta)
 end
 
--- Compiled code is not checked, and could change what it should not.
+-- Bytecode is not verified and could escape the sandbox.
 local function compile(text, name)
   if type(text) ~= "string" then error("bad argument #1 to 'loadstring' (string expected)", 2) end
   if text:byte(1) == 27 then return nil, "Binary code loading disabled" end
@@ -87,7 +86,7 @@ function base.load(read, name)
   return compile(concat(parts), name or "=(load)")
 end
 
--- Errors of commands are tables, whose text is what a script expects.
+-- Command errors are tables, but a script expects pcall to return their text.
 local function textOf(isDone, problem, ...)
   if not isDone and type(problem) == "table" and type(problem.err) == "string" then return false, problem.err end
   return isDone, problem, ...
@@ -118,7 +117,7 @@ end
 
 local cjson = library("encode decode")
 cjson.null = bind("null")()
--- What they allow is always allowed.
+-- The cjson configuration functions are accepted and have no effect.
 for name in ("sparse_array max_depth number_precision keep_buffer invalid_numbers"):gmatch("%S+") do
   cjson["encode_" .. name] = function(...) return ... end
   cjson["decode_" .. name] = cjson["encode_" .. name]
@@ -149,7 +148,7 @@ function redis.status_reply(text)
   return { ok = text }
 end
 
--- What a script leaves is written as it is: there are no commands to replicate.
+-- The writes of a script are replicated, not its commands, so these do nothing.
 function redis.replicate_commands() return true end
 function redis.set_repl() end
 function redis.breakpoint() return false end
@@ -198,7 +197,7 @@ return function(sha, source, keys, args, random)
   seed(random)
   local isDone, result = xpcall(script, explain)
   if isDone then return "done", result end
-  -- Nothing explains an error of the memory.
+  -- Lua does not call the error handler for a memory error.
   if type(result) == "string" then return "memory", result end
   return "error", result[1], result[2]
 end

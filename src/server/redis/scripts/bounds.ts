@@ -1,9 +1,9 @@
-// What a script may take. Each bound is told in Redis' own words.
+// Resource limits for scripts. Exceeding one is reported in Redis' wording.
 
-/** Of Lua, with all that scripts keep in it. */
+/** Memory limit of the Lua VM, including everything that scripts keep in it. */
 export const SCRIPT_BYTES_MAX = 64 * 1024 * 1024;
-/** Some tenths of a second of Lua's own work. */
+/** Instruction limit per script: a few tenths of a second. */
 export const SCRIPT_STEPS_MAX = 50_000_000;
 
-/** What a script that had to be stopped is told: with Redis, too, nothing else ends it. */
+/** The error of a script that was stopped. In Redis, only SCRIPT KILL stops a script, hence the wording. */
 export const KILLED = "Script killed by user with SCRIPT KILL.";

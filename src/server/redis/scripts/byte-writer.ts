@@ -8,7 +8,7 @@ const FIRST_BYTES = 256;
 
 /** A growing buffer. Every method throws {@link LuaBroken} beyond the memory of a script. */
 export class ByteWriter {
-  /** Of numbers written from here on. */
+  /** Byte order of the numbers written next. */
   isLittleEndian = false;
   #buffer = Buffer.allocUnsafe(FIRST_BYTES);
   #length = 0;

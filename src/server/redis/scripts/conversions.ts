@@ -1,4 +1,4 @@
-// What a script sees of replies, and what a client gets of what a script returns, in either protocol.
+// Conversions between Redis replies and Lua values, for RESP2 and RESP3.
 
 import {
   DoubleReply,
@@ -34,7 +34,7 @@ export function valueOfReply(reply: Reply, protocol: 2 | 3): LuaValue {
   if (reply instanceof Simple) return new Map([["ok", reply.text]]);
   if (reply instanceof ErrorReply) return errorTable(utf8Bytes(reply.text));
   if (Array.isArray(reply)) return reply.map((item: Reply) => valueOfReply(item, protocol));
-  // Maps, of LCS alone, are arrays in RESP2.
+  // Only LCS returns a map. In RESP2 it is an array.
   const items = (reply as MapReply).items.map((item) => valueOfReply(item, protocol));
   if (protocol === 2) return items;
   const pairs = items.flatMap((key, at) => (at % 2 === 0 ? [[key, items[at + 1]] as const] : []));
@@ -68,7 +68,7 @@ function booleanReply(value: boolean, { client, script }: Protocols): Reply {
   return client === 2 ? Number(value) : new RawReply(Buffer.from(value ? "#t\r\n" : "#f\r\n"));
 }
 
-/** The reply of a table such as `{ok = "DONE"}`. Of several such fields the first one here counts. */
+/** The reply for a table such as `{ok = "DONE"}`. With several such fields, the first one checked wins. */
 function scalarReply(table: LuaTable, protocol: Protocol): Reply | undefined {
   const [problem, status, double] = [table.get("err"), table.get("ok"), table.get("double")];
   if (typeof problem === "string") return errorLine(problem);

@@ -1,4 +1,4 @@
-// The thread's side of scripts: one machine of Lua that runs them all, and what their functions do.
+// The worker thread's side of scripting: one Lua VM for all scripts, and the host functions that they call.
 
 import { createHash } from "node:crypto";
 import { REDIS_VERSION } from "../protocol/version.ts";
@@ -18,7 +18,7 @@ import { Run } from "./run.ts";
 import { STRUCT } from "./struct.ts";
 import { WIDE_INTEGERS } from "./wide-integers.ts";
 
-/** Lua never gives memory back: a machine that has grown so far is replaced. */
+/** The VM's memory never shrinks, so a VM that has grown beyond this is replaced. */
 const MACHINE_BYTES_MAX = 32 * 1024 * 1024;
 
 const LIBRARIES: Libraries = {
@@ -28,7 +28,7 @@ const LIBRARIES: Libraries = {
   struct: STRUCT,
 };
 
-/** See the top of the file. */
+/** Runs script jobs in a Lua VM, which it creates and replaces as needed. */
 export class ScriptHost {
   #lua: Lua | undefined;
   #run: Run | undefined;
@@ -109,7 +109,7 @@ export class ScriptHost {
 
 const NOTHING = { reply: new Uint8Array(0), left: new Map(), published: [], logged: [] };
 
-/** The line that names the engine is no Lua; the others keep their numbers. */
+/** Blanks the shebang, which is not Lua, and preserves the line numbers. */
 function withoutFirstLine(source: string): string {
   return source.replace(/^#![^\n]*/, "");
 }
@@ -118,7 +118,7 @@ function failed(id: number, text: string): ScriptResult {
   return { id, kind: "failed", text };
 }
 
-/** An error with its place, as Redis tells it. */
+/** Appends the script and line to an error, in Redis' format. */
 function placed(text: string, sha: string, line: number): string {
   return `${untilZero(text)} script: ${sha}, on @user_script:${line}.`;
 }

@@ -1,6 +1,6 @@
-// What goes to the thread that runs scripts, and what comes back. A run is a function of its job: it reads
-// what it was given, and what it would change comes back with its reply. Where something is missing, the run
-// is for nothing, and is done again with it.
+// Messages to and from the script worker thread. A run is a pure function of its job: it reads only the
+// entries that it is given, and returns its writes with its reply. If it needs a missing entry, the run is
+// discarded and repeated with that entry.
 
 import type { GetReply } from "../../../core/messages/replies.ts";
 import type { Access } from "../../../io/link.ts";
@@ -9,23 +9,23 @@ import type { Protocol } from "../protocol/reply.ts";
 
 export interface ScriptJob {
   readonly id: number;
-  /** Of its text, in hexadecimal. */
+  /** SHA-1 of the source, in hexadecimal. */
   readonly sha: string;
-  /** One character a byte, like keys and arguments. */
+  /** Latin-1 text, like the keys and arguments. */
   readonly source: string;
-  /** Without them it is only compiled. */
+  /** `undefined` to compile the script without running it. */
   readonly run: ScriptRun | undefined;
 }
 
 export interface ScriptRun {
   readonly keys: readonly string[];
   readonly args: readonly string[];
-  /** What is under the keys that it may read, as far as that is known. */
+  /** The entries fetched for the script so far. */
   readonly entries: ReadonlyMap<string, GetReply>;
-  /** How many connections of this node would get what is published on a channel, as far as that is known. */
+  /** Number of receivers on this node, for each channel looked up so far. */
   readonly receivers: ReadonlyMap<string, number>;
   readonly nowMs: number;
-  /** Of the random numbers: a run that is done again has the same ones. */
+  /** Random seed, so that a repeated run draws the same numbers. */
   readonly seed: number;
   readonly valueBytesMax: number;
   readonly isReadOnly: boolean;
@@ -33,7 +33,7 @@ export interface ScriptRun {
   readonly protocol: Protocol;
 }
 
-/** A message that is published once what the script leaves is written. */
+/** A message to publish after the script's writes are committed. */
 export interface Published {
   readonly channel: Uint8Array;
   readonly payload: Uint8Array;
@@ -42,14 +42,14 @@ export interface Published {
 export type ScriptResult = { readonly id: number } & (
   | {
       readonly kind: "done";
-      /** As it goes to the client. */
+      /** The serialized reply. */
       readonly reply: Uint8Array;
       readonly left: ReadonlyMap<string, Left>;
       readonly published: readonly Published[];
       readonly logged: readonly string[];
     }
-  /** It read a key, or published on a channel, that the job says nothing of. */
+  /** The script used keys or channels that the job did not include. */
   | { readonly kind: "missing"; readonly keys: readonly string[]; readonly channels: readonly string[] }
-  /** An error reply, one character a byte. */
+  /** An error reply as Latin-1 text. */
   | { readonly kind: "failed"; readonly text: string }
 );

@@ -1,10 +1,10 @@
-// `cjson`: values of Lua as JSON and back, in the spelling of that library. Texts are bytes, and stay so:
-// what is no UTF-8 comes back as it was.
+// `cjson`: converts Lua values to and from JSON, formatted as that library does. Strings are bytes, so
+// invalid UTF-8 survives a round trip.
 
 import { LUA_NULL, type LuaTable, type LuaValue, TOO_DEEP } from "./lua.ts";
 import { formatNumber } from "./numbers.ts";
 
-/** What cannot be written or read; the message is for the script. */
+/** An encoding or decoding error. The script sees its message. */
 export class JsonError extends Error {}
 
 const DIGITS = 14;
@@ -33,8 +33,8 @@ function keyOf(key: LuaValue): string {
 }
 
 /**
- * Of an array, with holes as long as it is not mostly holes; 0 for what is written as an object, the empty
- * table included.
+ * The length of an array, which may have holes unless it is mostly holes. Returns 0 for a table that is
+ * encoded as an object, including the empty table.
  */
 function lengthOf(table: LuaTable): number {
   let length = 0;
@@ -66,7 +66,7 @@ function escapeOf(character: string): string {
 
 /** @throws {JsonError} */
 export function fromJson(json: string): LuaValue {
-  // Characters that are written as numbers become the bytes that the others are already.
+  // Convert Unicode escapes to UTF-8 bytes, like the rest of the text.
   const bytes = json.replace(/\\(?:u[0-9a-fA-F]{4}(?:\\u[dD][c-fC-F][0-9a-fA-F]{2})?|.)/g, (escaped) => {
     if (escaped[1] !== "u") return escaped;
     const text = String(JSON.parse(`"${escaped}"`));

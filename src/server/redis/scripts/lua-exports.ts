@@ -1,5 +1,5 @@
-// The program of Lua as WebAssembly, as far as it is used, and small modules that make functions for it: it
-// can call only those of its own kind.
+// Types for the exports of the Lua WebAssembly module, and adapter modules that wrap JavaScript functions,
+// because its function table accepts only WebAssembly functions.
 
 /** The part of WebAssembly that is used here: the types of Node do not have it. */
 interface WebAssemblyApi {
@@ -12,7 +12,7 @@ interface WebAssemblyApi {
 export const { Module, Instance } = (globalThis as unknown as { readonly WebAssembly: WebAssemblyApi })
   .WebAssembly;
 
-/** Into its memory. */
+/** An address in the VM's memory. */
 export type Pointer = number;
 
 /** What `lua_type` returns. */

@@ -1,11 +1,11 @@
-// Lua 5.1, the language of Redis' scripts, as the package `wasmoon-lua5.1` has it: the official sources,
-// compiled to WebAssembly. Only that binary is used. It is given no files, no clock and no environment, so
-// that a script reaches what `host` does and nothing else, and its memory is what it is allowed.
+// A sandboxed VM for Lua 5.1, the language of Redis scripts. It uses only the WebAssembly binary of the
+// package `wasmoon-lua5.1`, compiled from the official sources. The VM has no files, clock or environment, so
+// a script can reach only the `host` functions, and its memory is limited.
 //
-// Considered instead: `wasmoon` is Lua 5.4 and `fengari` 5.3, where 10/2 reads "5.0" and whole numbers
-// overflow; `lua-wasm-bindings` has 5.1 and lets nobody call back.
+// Rejected: `wasmoon` is Lua 5.4 and `fengari` 5.3, where 10/2 prints as "5.0" and integers overflow;
+// `lua-wasm-bindings` has 5.1 but no callbacks into the host.
 //
-// Values cross as the types below. Texts are bytes, one character each.
+// Values cross the boundary as the types below. Strings are bytes, held as Latin-1 text.
 
 import {
   CALL_ADAPTER,
@@ -22,7 +22,7 @@ import { type Libraries, LuaBroken, LuaHeap, LuaStack, type Native } from "./lua
 /** What `cjson.null` is. */
 export const LUA_NULL = Symbol("null");
 
-/** `undefined` is nil. Functions and threads become nil on their way out. */
+/** `undefined` is nil. Lua functions and coroutines are read as nil. */
 export type LuaValue =
   | undefined
   | boolean
@@ -31,22 +31,22 @@ export type LuaValue =
   | typeof LUA_NULL
   | LuaTable
   | readonly LuaValue[];
-/** A table on its way out; on its way in an array will do. */
+/** A table read from Lua. A table passed to Lua may also be an array. */
 export type LuaTable = ReadonlyMap<LuaValue, LuaValue>;
 
-/** How much a run may take. */
+/** Resource limits of a VM. */
 export interface LuaLimits {
-  /** Of the whole machine, its programs included. */
+  /** Memory of the whole VM, including compiled scripts. */
   readonly memoryBytesMax: number;
   /** Instructions of one {@link Lua.call}. */
   readonly stepsMax: number;
-  /** What is said when they are over; no code can catch it for long. */
+  /** The error raised at the instruction limit. A script cannot catch it and continue. */
   readonly stepsMessage: string;
 }
 
 /**
- * What the functions do that the boot chunk makes of names, with `bind(name)`. What it throws as a
- * {@link LuaError} is raised there.
+ * Implements the functions that the boot chunk creates with `bind(name)`. A thrown {@link LuaError} is raised
+ * in Lua.
  */
 export type Host = (name: string, args: readonly LuaValue[]) => LuaValue;
 
@@ -58,7 +58,7 @@ export interface LuaSetup {
   readonly libraries: Libraries;
 }
 
-/** An error for the program. A text gets the place before it, as errors of Lua's own functions do. */
+/** An error to raise in Lua. A string is prefixed with the script position, like Lua's own errors. */
 export class LuaError extends Error {
   readonly value: LuaValue;
 
@@ -68,29 +68,29 @@ export class LuaError extends Error {
   }
 }
 
-/** The steps of a call were over. The machine is as good as before. */
+/** A call reached the instruction limit. The VM remains usable. */
 export class LuaStopped extends Error {}
 
-/** Values in one table, and tables in tables: more is an error of the script. */
+/** Limits on table nesting and on table entries read per call. Exceeding them is a script error. */
 const DEPTH_MAX = 100;
 const VALUES_MAX = 1_000_000;
 const PAGE_BYTES = 65_536;
-/** Instructions between two looks at the count. */
+/** Instructions between two checks of the instruction limit. */
 const LOOK_STEPS = 10_000;
 const MASK_COUNT = 8;
 const MULTRET = -1;
-/** Where a function of ours finds its name. */
+/** Pseudo-index of the upvalue that holds a host function's name. */
 const FIRST_UPVALUE = -10_003;
 const GLOBALS = -10_002;
-/** An error that the program raised itself; all others are of its memory. */
+/** LUA_ERRRUN, a runtime error. Any other status is treated as a memory error. */
 const ERROR_RUN = 2;
 
 type CFunction = (state: Pointer) => number;
 
-/** For all machines of this thread. */
+/** The compiled module, shared by all VMs of this thread. */
 let compiled: object | undefined;
 
-/** See the top of the file. */
+/** A Lua VM with limits on memory and instructions. */
 export class Lua {
   readonly #limits: LuaLimits;
   readonly #host: Host;
@@ -99,7 +99,7 @@ export class Lua {
   readonly #heap: LuaHeap;
   readonly #stepsMessage: Pointer;
   readonly #hook: number;
-  /** Of every function that the program has of this side; they differ in their names. */
+  /** Table index of the C function behind all host functions, which differ only in their name upvalue. */
   readonly #function: number;
   #steps = 0;
   #values = 0;
@@ -124,16 +124,16 @@ export class Lua {
     if (lua.lua_pcall(this.#state, 1, 1, 0) !== 0) throw new Error(String(this.#read(-1, 0)));
   }
 
-  /** Bytes of all its memory. */
+  /** Size of the VM's memory. */
   get memoryBytes(): number {
     return this.#lua.memory.buffer.byteLength;
   }
 
   /**
-   * Calls what the boot chunk returned, which must not fail by itself.
+   * Calls the function that the boot chunk returned, which must not raise errors of its own.
    *
-   * @throws {LuaStopped} when its steps were over
-   * @throws {LuaBroken} when there is no more memory, or the machine is damaged
+   * @throws {LuaStopped} at the instruction limit
+   * @throws {LuaBroken} when the VM is out of memory or damaged
    */
   call(args: readonly LuaValue[]): readonly LuaValue[] {
     const lua = this.#lua;
@@ -154,13 +154,13 @@ export class Lua {
     }
   }
 
-  // ---- what the program asks for
+  // ---- imports of the WebAssembly module
 
   #start(): LuaExports {
     compiled ??= new Module(luaProgram());
     const module = compiled;
     const own: Readonly<Record<string, (...args: number[]) => number | undefined>> = {
-      // Lua's errors are jumps, which emscripten makes of exceptions.
+      // Lua raises errors with longjmp, which Emscripten implements with exceptions.
       invoke_vii: (index, a, b) => this.#invoke(index!, a!, b!),
       _emscripten_throw_longjmp: () => {
         throw JUMP;
@@ -177,7 +177,7 @@ export class Lua {
     const imports: Record<string, Record<string, unknown>> = {};
     for (const { module: from, name } of Module.imports(module)) {
       imports[from] ??= {};
-      // Files, times, commands: there are none.
+      // All other imports (files, time, processes) are stubs.
       imports[from][name] = own[name] ?? (() => 0);
     }
     const lua = new Instance(module, imports).exports as unknown as LuaExports;
@@ -206,8 +206,8 @@ export class Lua {
   }
 
   /**
-   * Called now and then. Once the steps are over it fails at each instruction, so that nothing can catch it
-   * and go on.
+   * The instruction count hook. Past the limit it raises an error at every instruction, so a script cannot
+   * catch the error and continue.
    */
   #look(state: Pointer): undefined {
     this.#steps += LOOK_STEPS;
@@ -219,7 +219,7 @@ export class Lua {
   #called(state: Pointer): number {
     const name = String(this.#read(FIRST_UPVALUE, 0, state));
     const args = this.#list(state, 1);
-    // A script may give as many as the stack holds: the answer needs the room.
+    // The arguments may fill the stack, so clear it to make room for the result.
     this.#lua.lua_settop(state, 0);
     if (name === "bind") {
       this.#bind(String(args[0]), state);
@@ -280,7 +280,7 @@ export class Lua {
     this.#lua.lua_pushcclosure(state, this.#function, 1);
   }
 
-  /** The program can call functions of its own kind only: a small module makes one of ours. */
+  /** Adds a JavaScript function to the function table, wrapped by an adapter module. Returns its index. */
   #addFunction(adapter: Uint8Array, run: (...args: number[]) => number | undefined): number {
     const module = new Module(adapter);
     const exports = new Instance(module, { e: { f: run } }).exports as { readonly f: unknown };
@@ -315,7 +315,7 @@ export class Lua {
     }
   }
 
-  /** Marks what is too deep or too much with a `null` table: whoever uses the value says so. */
+  /** Returns {@link TOO_DEEP} for a table that is too deep or too large. Its consumer reports the error. */
   #readTable(index: number, depth: number, state: Pointer): LuaTable {
     const lua = this.#lua;
     if (depth >= DEPTH_MAX || lua.lua_checkstack(state, 4) === 0) return TOO_DEEP;

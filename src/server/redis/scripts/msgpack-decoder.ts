@@ -44,7 +44,7 @@ function unpackPart(stack: LuaStack, part: { readonly limit: number; readonly of
 }
 
 class Decoder {
-  /** Of the next byte to read. */
+  /** Offset of the next byte to read. */
   offset: number;
   readonly #stack: LuaStack;
   readonly #bytes: Buffer;
@@ -100,7 +100,7 @@ class Decoder {
   }
 
   #table(isMap: boolean, length: number): OpenTable {
-    // The length is the input's claim: nothing is allocated for it.
+    // The length is untrusted input, so nothing is preallocated.
     this.#stack.lua.lua_createtable(this.#stack.state, 0, 0);
     return { isMap, count: isMap ? 2 * length : length, filled: 0 };
   }

@@ -1,5 +1,5 @@
-// One run of a script: its commands run with the door's own handlers, on a view of the keys that the job
-// brought.
+// One run of a script. Its commands use the Redis server's normal handlers, on a view of the entries in the
+// job.
 
 import type { GetReply } from "../../../core/messages/replies.ts";
 import { objectionTo } from "../access.ts";
@@ -28,14 +28,14 @@ const HANDLERS: Readonly<Record<string, KeyHandler>> = {
   ...KEY_COMMANDS,
 };
 const WRONG_ARGUMENT = "ERR Lua redis lib command arguments must be strings or integers";
-/** Where Redis would allow the command, its name follows: the script's author does not expect the error. */
+/** If Redis would allow the command, its name is appended, since the script's author expects no error. */
 const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
 /** An error quotes no more of a command's name. */
 const QUOTED_BYTES_MAX = 128;
 
 /** One run of a script. */
 export class Run {
-  /** What nil and the like are for the script: see `redis.setresp`. */
+  /** The protocol that determines how replies convert to Lua values: see `redis.setresp`. */
   protocol: 2 | 3 = 2;
   readonly #run: ScriptRun;
   readonly #view: KeyView;
@@ -57,7 +57,7 @@ export class Run {
     });
   }
 
-  /** What it asked for and was not given; then nothing that it says counts. */
+  /** Keys and channels that the script needed and the job lacked. If there are any, the run is discarded. */
   get missing(): { readonly keys: readonly string[]; readonly channels: readonly string[] } | undefined {
     const [keys, channels] = [[...this.#missingKeys], [...this.#missingChannels]];
     return keys.length + channels.length === 0 ? undefined : { keys, channels };
@@ -148,7 +148,7 @@ export class Run {
       if (!(error instanceof CommandError)) throw error;
       call.done(new ErrorReply(error.message));
     }
-    // All answers are at hand, so that it has ended.
+    // The view answers synchronously, so the call has ended.
     return call.reply!;
   }
 }
@@ -165,7 +165,7 @@ function nameOf(request: Request): string {
   return (hasSubcommand ? `${name} ${request.text(1)}` : name).slice(0, QUOTED_BYTES_MAX);
 }
 
-/** A copy without the rest of the memory that it lies in: a message would take all of it along. */
+/** Copies bytes out of their backing buffer, all of which `postMessage` would otherwise clone. */
 function tight(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes);
 }

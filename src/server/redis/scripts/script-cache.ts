@@ -1,22 +1,22 @@
-// The texts of scripts by their SHA-1, as EVALSHA names them. This node's own: clients that hear NOSCRIPT
-// send the text again.
+// The script cache for EVALSHA: sources by SHA-1. It is local to this node, since a client that gets NOSCRIPT
+// sends the source again.
 
 import { createHash } from "node:crypto";
 
-/** Texts that are kept, and their bytes: the oldest that was not used for longest goes first. */
+/** Limits on the number and total size of scripts. The least recently used one is evicted first. */
 const SOURCES_MAX = 10_000;
 const SOURCES_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface Script {
   /** 40 hexadecimal digits. */
   readonly sha: string;
-  /** One character a byte. */
+  /** Latin-1 text. */
   readonly source: string;
 }
 
-/** See the top of the file. */
+/** An LRU cache of script sources by SHA-1. */
 export class ScriptCache {
-  /** The one used last comes last. */
+  /** In LRU order, most recently used last. */
   readonly #sources = new Map<string, string>();
   #bytes = 0;
 
@@ -24,7 +24,7 @@ export class ScriptCache {
     return this.#sources.size;
   }
 
-  /** Keeps a text, and returns it with its name. */
+  /** Caches a source, and returns it with its SHA-1. */
   add(bytes: Buffer): Script {
     const sha = createHash("sha1").update(bytes).digest("hex");
     const known = this.find(sha);

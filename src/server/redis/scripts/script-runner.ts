@@ -1,11 +1,11 @@
-// Scripts run in a thread of their own, so that one that loops holds up other scripts and not the node.
-// Within Lua they are bounded in steps; what no count of steps sees, such as a pattern that tries a billion
-// ways, ends with the thread, which starts anew for the next script.
+// Scripts run in a worker thread, so a looping script blocks other scripts but not the node. Lua enforces an
+// instruction limit. Work that the limit does not count, such as a pattern match with a billion backtracking
+// steps, is stopped by a timeout that terminates and replaces the thread.
 //
-// A run is a function of its job (`job.ts`). So the jobs that waited behind the one that was ended are simply
-// done by the next thread.
+// A run is a pure function of its job (`job.ts`), so the jobs queued behind a terminated one are simply sent
+// to the next thread.
 //
-// The thread starts with the first script, and loads Lua then: a node without scripts has neither.
+// The thread starts, and loads Lua, with the first script. A node that runs no scripts pays for neither.
 
 import { Worker } from "node:worker_threads";
 import { clearTimeout, setTimeout } from "../../../io/timers.ts";
@@ -14,11 +14,11 @@ import type { ScriptJob, ScriptResult } from "./job.ts";
 
 /** The longest that one script runs. */
 export const SCRIPT_MS_MAX = 1_000;
-/** The longest that a script waits for others. */
+/** A job that has waited this long fails with BUSY when the script ahead of it is terminated. */
 const WAIT_MS_MAX = 2_000;
-/** Loading Lua and the commands takes a moment more. */
+/** Timeout for a new thread's first job, which includes loading Lua and the commands. */
 const START_MS_MAX = 10_000;
-/** Jobs that the thread has at a time; others wait here. */
+/** Jobs posted to the thread at a time. The rest wait here. */
 const POSTED_MAX = 16;
 const BUSY = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.";
 
@@ -30,20 +30,20 @@ interface Waiting {
 
 const LIMITS = { maxOldGenerationSizeMb: (4 * SCRIPT_BYTES_MAX) / 2 ** 20 };
 
-/** See the top of the file. */
+/** Queues script jobs for the worker thread, and replaces the thread when a script times out. */
 export class ScriptRunner {
   readonly #nowMs: () => number;
-  /** Loaded with the first script: it brings Lua along. */
+  /** The thread's source, loaded with the first script because it includes Lua. */
   #program: string | undefined;
   #thread: Worker | undefined;
-  /** In the order in which they came; the first `#posted` are with the thread. */
+  /** In arrival order. The first `#posted` have been sent to the thread. */
   readonly #jobs: Waiting[] = [];
   #posted = 0;
   #lastId = 0;
   #isUp = false;
   #timer: NodeJS.Timeout | undefined;
 
-  /** @param nowMs A clock that only goes forward. */
+  /** @param nowMs A monotonic clock. */
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
   }
@@ -66,7 +66,7 @@ export class ScriptRunner {
     return true;
   }
 
-  /** Ends the thread; what waits fails. */
+  /** Terminates the thread and fails all queued jobs. */
   close(): void {
     while (this.#jobs.length > 0) this.#end("ERR the node has been stopped");
     clearTimeout(this.#timer);
@@ -94,7 +94,7 @@ export class ScriptRunner {
   }
 
   #take(thread: Worker, result: ScriptResult): void {
-    // Of a thread that was ended: its jobs are with the next one.
+    // Ignore a terminated thread: its jobs have moved to the next one.
     if (thread !== this.#thread) return;
     this.#isUp = true;
     clearTimeout(this.#timer);
@@ -109,14 +109,14 @@ export class ScriptRunner {
     this.#replace(`ERR ${KILLED} It ran for longer than ${SCRIPT_MS_MAX} ms.`);
   }
 
-  /** Ends the first job with its thread, and has the next thread ready for whoever comes. */
+  /** Fails the first job, terminates its thread, and starts a new thread for later scripts. */
   #replace(text: string): void {
     this.#end(text);
     this.#thread ??= this.#start();
   }
 
   /**
-   * Ends the first job, and the thread with it; others go on, but for those that have waited for too long.
+   * Fails the first job and terminates the thread. Other jobs are requeued unless they have waited too long.
    */
   #end(text: string): void {
     clearTimeout(this.#timer);
