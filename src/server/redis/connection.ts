@@ -15,17 +15,9 @@ import type { Socket } from "node:net";
 import { ignoreError } from "../../io/ignored-error.ts";
 import { type Access, OPEN_ACCESS } from "../../io/link.ts";
 import { objectionTo } from "./access.ts";
-import type { Tracking } from "./caching/tracking.ts";
 import { Call, type CallListener } from "./call.ts";
 import { runHandler } from "./commands/transactions.ts";
-import {
-  type Context,
-  type Handler,
-  isSubscriber,
-  type Queued,
-  type Services,
-  type Session,
-} from "./context.ts";
+import type { Context, Handler, Services } from "./context.ts";
 import { endSocket } from "./end-socket.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { type CommandSpec, fitsArity, isOnData } from "./protocol/command-table.ts";
@@ -34,6 +26,7 @@ import { ErrorReply, type Protocol, QUEUED, type Reply, ReplyWriter } from "./pr
 import { Request } from "./protocol/request.ts";
 import { OVERSIZED, RequestError, type RequestLimits, RequestParser } from "./protocol/request-parser.ts";
 import { ReadWindow } from "./read-window.ts";
+import { isSubscriber, type Queued, type Session, type Tracking } from "./session.ts";
 
 /** Concurrent requests per connection, if replies are small. Further requests wait. */
 const RUNNING_MAX = 512;

@@ -2,9 +2,9 @@
 // once, as in Redis: a message is neither stored nor resent, so a disconnected client or an unreachable node
 // misses it.
 
-import type { Session } from "./context.ts";
 import { type Glob, globOf } from "./protocol/glob.ts";
 import { PushReply } from "./protocol/reply.ts";
+import type { Session } from "./session.ts";
 
 /** Channels and patterns that one connection may listen to. More are refused. */
 export const SUBSCRIPTIONS_MAX = 10_000;

@@ -15,10 +15,10 @@ import type { Changed, ChangedKey, Watching } from "../../../core/messages/redis
 import type { Want } from "../../../core/messages/requests.ts";
 import type { Change, ReadMode } from "../../../core/messages/values.ts";
 import { clearTimeout, queueMicrotask, setTimeout } from "../../../io/timers.ts";
-import { isSubscriber, type Session } from "../context.ts";
 import type { Answer, CoreKeyspace, Keyspace, Waiter } from "../keyspace.ts";
 import { PushReply, type Reply } from "../protocol/reply.ts";
 import { keyBytes } from "../protocol/values.ts";
+import { isSubscriber, type Session, type Tracking } from "../session.ts";
 import { ReadTable } from "./read-table.ts";
 import type { SlotWatch } from "./slot-watch.ts";
 
@@ -37,22 +37,6 @@ const BROADCAST_RETRY_MS = 500;
 const OWN_WRITES_MAX = 10_000;
 /** The channel on which a RESP2 connection receives invalidations. */
 const CHANNEL = "__redis__:invalidate";
-
-/** The CLIENT TRACKING options and state of one connection. */
-export interface Tracking {
-  readonly isBroadcast: boolean;
-  readonly isOptIn: boolean;
-  readonly isOptOut: boolean;
-  readonly skipsOwn: boolean;
-  /** ID of the connection that receives the invalidations instead (REDIRECT); 0 for this one. */
-  readonly redirect: number;
-  /** BCAST prefixes as Latin-1 text; `[""]` matches every key. */
-  readonly prefixes: readonly string[];
-  /** Set by CLIENT CACHING: the next command or transaction is exempt from the OPTIN or OPTOUT default. */
-  isExcepted: boolean;
-  /** Whether the redirect target has disconnected. */
-  isRedirectBroken: boolean;
-}
 
 export interface TrackerPorts {
   readonly keyspace: CoreKeyspace;

@@ -3,7 +3,7 @@
 import { OPEN_ACCESS } from "../../../io/link.ts";
 import { DEFAULT_USER } from "../../security/users.ts";
 import type { Call } from "../call.ts";
-import { type Context, type Handler, isSubscriber, type Session } from "../context.ts";
+import type { Context, Handler } from "../context.ts";
 import { CommandError, NO_SUCH_DATABASE, NOT_AN_INTEGER, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import {
@@ -16,6 +16,7 @@ import {
   Simple,
   VerbatimReply,
 } from "../protocol/reply.ts";
+import { isSubscriber, type Session } from "../session.ts";
 import { caching, redirection, tracking, trackingFlags, trackingInfo } from "./tracking-commands.ts";
 
 const WRONG_PASS = "WRONGPASS invalid username-password pair or user is disabled.";

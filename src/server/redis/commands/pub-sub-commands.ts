@@ -1,11 +1,12 @@
 // The Pub/Sub commands. (Un)subscribe confirmations are push messages, one per channel, in order.
 
-import type { Handler, Session } from "../context.ts";
+import type { Handler } from "../context.ts";
 import { CommandError } from "../protocol/errors.ts";
 import { checkPattern, globPrefix } from "../protocol/glob.ts";
 import { ManyReplies, PushReply, type Reply } from "../protocol/reply.ts";
 import { ReplyList } from "../protocol/reply-list.ts";
 import { channelBytes, channelText, PATTERNS_BYTES_MAX, SUBSCRIPTIONS_MAX } from "../pub-sub.ts";
+import type { Session } from "../session.ts";
 
 function subscriptions({ channels, patterns }: Session): number {
   return channels.size + patterns.size;

@@ -1,13 +1,14 @@
 // CLIENT TRACKING, CACHING, TRACKINGINFO and GETREDIR: the commands that control client-side caching.
 // Options, checks and error texts follow Redis 7.0.
 
-import { PREFIXES_MAX, type Tracking } from "../caching/tracking.ts";
+import { PREFIXES_MAX } from "../caching/tracking.ts";
 import type { Call } from "../call.ts";
-import type { Context, Session } from "../context.ts";
+import type { Context } from "../context.ts";
 import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern } from "../protocol/glob.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { MapReply, OK, type Reply, SetReply } from "../protocol/reply.ts";
+import type { Session, Tracking } from "../session.ts";
 
 interface Options {
   isBroadcast: boolean;

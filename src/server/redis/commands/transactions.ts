@@ -12,12 +12,13 @@ import { readNow } from "../../../io/clock.ts";
 import { setImmediate } from "../../../io/timers.ts";
 import { canWriteSeveral, runAtomically, versionsOf } from "../atomic/atomic.ts";
 import { Call, type CallListener } from "../call.ts";
-import type { Context, Handler, Queued } from "../context.ts";
+import type { Context, Handler } from "../context.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { type CommandSpec, isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { CommandError, errorOf } from "../protocol/errors.ts";
 import { bytesOf, ErrorReply, NULL_ARRAY, OK, REPLY_BYTES_MAX, type Reply } from "../protocol/reply.ts";
 import { keyIn, keyOf } from "../protocol/values.ts";
+import type { Queued } from "../session.ts";
 
 /** A transaction whose commands complete synchronously yields to the event loop after this long. */
 const AT_ONCE_MS_MAX = 5;
