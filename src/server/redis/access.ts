@@ -50,7 +50,7 @@ const FOR_ADMINS: ReadonlySet<string> = new Set([
 ]);
 
 /** Why the request is refused; `undefined` when it may run. The arguments include the command's name. */
-export function objectionTo(spec: CommandSpec, request: Request, access: Access): ErrorReply | undefined {
+export function checkAccess(spec: CommandSpec, request: Request, access: Access): ErrorReply | undefined {
   const { grants } = access;
   if (grants === undefined || isGranted(spec, request, grants)) return undefined;
   return denied(spec, access);

@@ -177,19 +177,19 @@ const IN_FLIGHT_MAX = 2_048;
  */
 const STARTED_PER_TURN = 2_048;
 
-interface FanOptions {
+interface FanOutOptions {
   readonly done: (answers: readonly Answer[]) => void;
   /** Selects what to keep of an answer until all have arrived. The answer's bytes are borrowed. */
   readonly keep?: ((answer: Answer) => Answer) | undefined;
-  /** See {@link Keyspace.isAtOnce}. */
-  readonly isAtOnce?: boolean | undefined;
+  /** See {@link Keyspace.isSynchronous}. */
+  readonly isSynchronous?: boolean | undefined;
 }
 
 /**
  * Fan-out with bounded concurrency: runs the operations of one request, and delivers their answers in order
  * once all have arrived.
  */
-class Fan<T> {
+class FanOut<T> {
   readonly #items: readonly T[];
   readonly #start: (item: T, waiter: Waiter) => void;
   readonly #done: (answers: readonly Answer[]) => void;
@@ -206,13 +206,13 @@ class Fan<T> {
   constructor(
     items: readonly T[],
     start: (item: T, waiter: Waiter) => void,
-    { done, keep = copyOf, isAtOnce = false }: FanOptions,
+    { done, keep = copyOf, isSynchronous = false }: FanOutOptions,
   ) {
     this.#items = items;
     this.#start = start;
     this.#done = done;
     this.#keep = keep;
-    this.#perTurn = isAtOnce ? Number.POSITIVE_INFINITY : STARTED_PER_TURN;
+    this.#perTurn = isSynchronous ? Number.POSITIVE_INFINITY : STARTED_PER_TURN;
   }
 
   /** Starts as many operations as the window allows; none after a failure. */
@@ -282,7 +282,7 @@ export function forAll<T>(
   start: (item: T, waiter: Waiter) => void,
   done: (answers: readonly Answer[]) => void,
 ): void {
-  new Fan(items, start, { done, isAtOnce: call.keyspace.isAtOnce }).run();
+  new FanOut(items, start, { done, isSynchronous: call.keyspace.isSynchronous }).run();
 }
 
 /**
@@ -296,7 +296,7 @@ export function askAll<T>(
   start: (item: T, waiter: Waiter) => void,
   keep?: (answer: Answer) => Answer,
 ): Promise<readonly Answer[]> {
-  return new Promise((resolve) => new Fan(items, start, { done: resolve, keep }).run());
+  return new Promise((resolve) => new FanOut(items, start, { done: resolve, keep }).run());
 }
 
 /**
@@ -304,11 +304,11 @@ export function askAll<T>(
  */
 export function failureOf(answers: readonly Answer[]): Failure | undefined {
   const failure = answers.find((answer) => answer?.kind === "failed");
-  return failure?.kind === "failed" && answers.some(mayHaveWritten) ? inDoubt(failure) : failure;
+  return failure?.kind === "failed" && answers.some(mayHaveWritten) ? asMaybeApplied(failure) : failure;
 }
 
 /** Marks a failure as `applied: "maybe"`, for a request that has already written a part. */
-export function inDoubt(failure: Failure): Failure {
+export function asMaybeApplied(failure: Failure): Failure {
   return { ...failure, applied: "maybe" };
 }
 

@@ -24,11 +24,11 @@ export interface MapNode {
 export class ClusterMap {
   readonly #view: ClusterView;
   readonly #self: { readonly host: string; readonly port: number };
-  readonly #doors = new Map<MemberId, { readonly host: string; readonly port: number }>();
+  readonly #addresses = new Map<MemberId, { readonly host: string; readonly port: number }>();
   #made:
     | { readonly ring: Ring | undefined; readonly key: string; readonly nodes: readonly MapNode[] }
     | undefined;
-  #doorsVersion = 0;
+  #addressesVersion = 0;
   /** Number of maps computed so far. CLUSTER INFO shows it as the epoch. */
   #epoch = 0;
 
@@ -41,9 +41,9 @@ export class ClusterMap {
   /** Records a member's Redis address; "" if it has none. An invalid address is treated as "". */
   setRedisServer(member: MemberId, address: string): void {
     const parsed = address === "" ? undefined : parseAddress(address);
-    if (parsed === undefined) this.#doors.delete(member);
-    else this.#doors.set(member, parsed);
-    this.#doorsVersion++;
+    if (parsed === undefined) this.#addresses.delete(member);
+    else this.#addresses.set(member, parsed);
+    this.#addressesVersion++;
   }
 
   get epoch(): number {
@@ -59,8 +59,8 @@ export class ClusterMap {
     const { ring } = this.#view;
     const shown = (ring?.members ?? [])
       .map(({ id }) => id)
-      .filter((id) => id === this.#view.self || (this.#doors.has(id) && this.#view.isUsable(id)));
-    const key = `${this.#doorsVersion}:${shown.join()}`;
+      .filter((id) => id === this.#view.self || (this.#addresses.has(id) && this.#view.isUsable(id)));
+    const key = `${this.#addressesVersion}:${shown.join()}`;
     if (this.#made === undefined || this.#made.ring !== ring || this.#made.key !== key) {
       this.#epoch++;
       this.#made = { ring, key, nodes: this.#make(ring, new Set(shown)) };
@@ -95,7 +95,7 @@ export class ClusterMap {
       else own.push(last.range);
     }
     return [...ranges].map(([member, slots]) => {
-      const { host, port } = member === self ? this.#self : this.#doors.get(member)!;
+      const { host, port } = member === self ? this.#self : this.#addresses.get(member)!;
       return { member, nodeId: nodeIdOf(member), host, port, ranges: slots };
     });
   }

@@ -14,7 +14,7 @@
 import type { Socket } from "node:net";
 import { ignoreError } from "../../io/ignored-error.ts";
 import { type Access, OPEN_ACCESS } from "../../io/link.ts";
-import { objectionTo } from "./access.ts";
+import { checkAccess } from "./access.ts";
 import { Call, type CallListener } from "./call.ts";
 import { runHandler } from "./commands/transactions.ts";
 import type { Context, Handler, Services } from "./context.ts";
@@ -44,7 +44,7 @@ const QUEUE_BYTES_MAX = 32 * 1024 * 1024;
  */
 const ENDING_MS_MAX = 2_000;
 /** Limits for an unauthenticated connection, the same as in Redis: 10 arguments of 16 KiB. */
-const STRANGER_LIMITS: RequestLimits = {
+const UNAUTHENTICATED_LIMITS: RequestLimits = {
   argumentsMax: 10,
   argumentBytesMax: 16 * 1024,
   requestBytesMax: 64 * 1024,
@@ -65,7 +65,7 @@ export interface ConnectionPorts {
   readonly services: Services;
   readonly limits: RequestLimits;
   commandOf(request: Request): Command | undefined;
-  /** Schedules {@link Connection.goOn} and {@link Connection.flush} for the end of the event loop turn. */
+  /** Schedules {@link Connection.resume} and {@link Connection.flush} for the end of the event loop turn. */
   wake(connection: Connection): void;
   /** Backpressure from the core: schedules {@link Connection.wake} for when the core has room again. */
   hold(connection: Connection): void;
@@ -125,7 +125,7 @@ export class Connection implements Session, CallListener {
     this.#ports = ports;
     this.#context = { session: this, services: ports.services };
     this.#access = ports.services.isSecured ? undefined : OPEN_ACCESS;
-    this.#parser = new RequestParser(this.#access === undefined ? STRANGER_LIMITS : ports.limits);
+    this.#parser = new RequestParser(this.#access === undefined ? UNAUTHENTICATED_LIMITS : ports.limits);
     this.address = `${socket.remoteAddress ?? ""}:${socket.remotePort ?? 0}`;
     this.localAddress = `${socket.localAddress ?? ""}:${socket.localPort ?? 0}`;
     this.sinceMs = ports.services.wallMs();
@@ -146,7 +146,7 @@ export class Connection implements Session, CallListener {
 
   set access(access: Access | undefined) {
     this.#access = access;
-    this.#parser.limits = access === undefined ? STRANGER_LIMITS : this.#ports.limits;
+    this.#parser.limits = access === undefined ? UNAUTHENTICATED_LIMITS : this.#ports.limits;
   }
 
   /** Number of requests accepted and not yet answered. */
@@ -193,7 +193,7 @@ export class Connection implements Session, CallListener {
   }
 
   /** Writes finished replies and starts the requests that can now run. */
-  goOn(): void {
+  resume(): void {
     this.#isAwake = false;
     this.#isHeld = false;
     if (this.#isClosed) return;
@@ -268,7 +268,7 @@ export class Connection implements Session, CallListener {
     const spec = command?.spec ?? NO_SPEC;
     const call = new Call(spec, request, this.#keyspaceFor(spec), this);
     this.lastCommand = spec.name;
-    const problem = this.#objection(command, request);
+    const problem = this.#validate(command, request);
     if (command === undefined || problem !== undefined) {
       // An invalid request inside MULTI makes EXEC fail.
       if (this.queue !== undefined) this.isQueueBroken = true;
@@ -294,7 +294,7 @@ export class Connection implements Session, CallListener {
   }
 
   /** Why the request cannot run; `undefined` when it can. */
-  #objection(command: Command | undefined, request: Request): Reply | undefined {
+  #validate(command: Command | undefined, request: Request): Reply | undefined {
     const access = this.#access;
     if (access === undefined && !command?.spec.flags.includes("no_auth")) {
       // Close after the first NOAUTH: unread replies to an unauthenticated client would fill this node's
@@ -306,7 +306,7 @@ export class Connection implements Session, CallListener {
     const { spec } = command;
     if (!fitsArity(spec, request.length)) return wrongArity(spec.name);
     if (this.database !== 0n && isOnData(spec)) return inNoDatabase(this.database);
-    const denial = access?.grants === undefined ? undefined : objectionTo(spec, request, access);
+    const denial = access?.grants === undefined ? undefined : checkAccess(spec, request, access);
     if (denial !== undefined) {
       this.#ports.services.onDenied(this, denial.text);
       return denial;

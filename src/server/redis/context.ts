@@ -43,9 +43,9 @@ export interface Services {
   /** Checks a user name and secret. Returns `undefined` for wrong ones, in the same time. */
   accessOf(name: string, secret: Uint8Array): Access | undefined;
   /** Reports a successful authentication. */
-  onProved(session: Session): void;
+  onAuthenticated(session: Session): void;
   /** Reports a failed authentication. */
-  onWrongSecret(session: Session): void;
+  onAuthFailed(session: Session): void;
   /** Reports a request that the user is not authorized to make. */
   onDenied(session: Session, reason: string): void;
   readonly port: number;
@@ -56,7 +56,7 @@ export interface Services {
   readonly connectionsMax: number;
   status(): NodeStatus;
   /** Minimum number of replicas that hold every acknowledged write. */
-  certainCopies(): number;
+  guaranteedReplicas(): number;
   wallMs(): number;
   sessions(): Iterable<Session>;
   /** `undefined` if no connection has this ID. */

@@ -35,9 +35,9 @@ export interface Waiter {
 /** What commands read and write: the cluster's keys, or a transaction's view of them. */
 export interface Keyspace {
   /** Whether this is a transaction's private view, which no other client reads or writes. */
-  readonly isOwnView: boolean;
+  readonly isPrivateView: boolean;
   /** Whether operations are answered synchronously and block no other client, as in a script. */
-  readonly isAtOnce?: boolean;
+  readonly isSynchronous?: boolean;
   get(key: string, want: Want, waiter: Waiter, read?: ReadMode): void;
   write(key: string, change: Change, waiter: Waiter): void;
 }
@@ -91,12 +91,12 @@ type Request = Exclude<ClientRequest, { kind: "ping" | "command" | "place" | "sn
 
 /** The cluster's keys: sends operations to the core in batches, and handles retries and deadlines. */
 export class CoreKeyspace implements Keyspace {
-  readonly isOwnView = false;
+  readonly isPrivateView = false;
   readonly #ports: CoreKeyspacePorts;
   readonly #inFlight = new IdTable<Operation>();
   /** Operations to send with the next flush. */
   #asked: Operation[] = [];
-  readonly #sleeping = new Map<Operation, NodeJS.Timeout>();
+  readonly #backingOff = new Map<Operation, NodeJS.Timeout>();
   #arrived: Answer[] = [];
   #opSeq = 0;
   #isFlushing = false;
@@ -108,7 +108,7 @@ export class CoreKeyspace implements Keyspace {
 
   /** Operations that are not settled. */
   get pending(): number {
-    return this.#inFlight.size + this.#sleeping.size;
+    return this.#inFlight.size + this.#backingOff.size;
   }
 
   /** Backpressure signal: whether callers that can wait should start no more operations. */
@@ -212,11 +212,11 @@ export class CoreKeyspace implements Keyspace {
       applied: mayApply(operation) ? "maybe" : "no",
       elsewhere: false,
     });
-    for (const timer of this.#sleeping.values()) clearTimeout(timer);
-    const operations = [...this.#inFlight.values(), ...this.#sleeping.keys()];
+    for (const timer of this.#backingOff.values()) clearTimeout(timer);
+    const operations = [...this.#inFlight.values(), ...this.#backingOff.keys()];
     this.#inFlight.clear();
     this.#asked = [];
-    this.#sleeping.clear();
+    this.#backingOff.clear();
     for (const operation of operations) operation.waiter.settle(failure(operation));
   }
 
@@ -243,8 +243,8 @@ export class CoreKeyspace implements Keyspace {
     const requests: ClientRequest[] = [];
     for (const operation of asked) {
       const { to } = operation;
-      if (to === undefined) requests.push(inForm(operation));
-      else feed({ kind: "client", client: REDIS_HANDLE, request: inForm(operation), to });
+      if (to === undefined) requests.push(requestOf(operation));
+      else feed({ kind: "client", client: REDIS_HANDLE, request: requestOf(operation), to });
     }
     if (requests.length > 0) feed({ kind: "clientBatch", client: REDIS_HANDLE, requests });
   }
@@ -286,10 +286,10 @@ export class CoreKeyspace implements Keyspace {
       return;
     }
     const timer = setTimeout(() => {
-      this.#sleeping.delete(operation);
+      this.#backingOff.delete(operation);
       this.#send(operation);
     }, pauseMs);
-    this.#sleeping.set(operation, timer);
+    this.#backingOff.set(operation, timer);
   }
 
   /** The core normally answers much earlier. This timeout covers a request forwarded to a peer that hangs. */
@@ -345,7 +345,7 @@ const NOT_FOUND: GetReply = Object.freeze({
 });
 
 /** The request for the current attempt, with its ID, attempt number and deadline. */
-function inForm({ id, request, attempts, sinceMs, deadlineMs }: Operation): ClientRequest {
+function requestOf({ id, request, attempts, sinceMs, deadlineMs }: Operation): ClientRequest {
   if (request.kind === "write") {
     const { key, change, write, opClient, opSeq, isDecidedHere } = request;
     return {

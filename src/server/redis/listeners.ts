@@ -39,18 +39,18 @@ export class ListenerCensus {
 
   /** How many connections listen to each of these channels, in their order. */
   async countsOf(channels: readonly Uint8Array[]): Promise<readonly number[]> {
-    const counts = await this.#gather({ of: "names", names: channels });
+    const counts = await this.#queryAll({ of: "names", names: channels });
     return channels.map((channel) => counts.get(channelText(channel)) ?? 0);
   }
 
   /** Channels that match the pattern and have at least one subscriber. */
   async channels(pattern: Uint8Array): Promise<readonly string[]> {
-    return [...(await this.#gather({ of: "channels", names: [pattern] })).keys()];
+    return [...(await this.#queryAll({ of: "channels", names: [pattern] })).keys()];
   }
 
   /** Number of distinct patterns with at least one subscriber. */
   async patternCount(): Promise<number> {
-    return (await this.#gather({ of: "patterns", names: [] })).size;
+    return (await this.#queryAll({ of: "patterns", names: [] })).size;
   }
 
   /** Handles a query or an answer from another node. */
@@ -60,7 +60,7 @@ export class ListenerCensus {
   }
 
   /** @throws {CommandError} when a node's answer does not fit in one message */
-  async #gather(question: Question): Promise<ReadonlyMap<string, number>> {
+  async #queryAll(question: Question): Promise<ReadonlyMap<string, number>> {
     if (question.names.length > LISTENED_MAX)
       throw new CommandError(`ERR at most ${LISTENED_MAX} channels, received ${question.names.length}`);
     const others = this.#ports.others().map((member) => this.#ask(member, question));

@@ -10,7 +10,7 @@ const BYTES_MAX = 8 * 1024 * 1024;
 /** Initial window, large enough that a typical pipeline does not wait. */
 const COUNT_FIRST = 32;
 /** Decay, per answer, of the estimated answer size. */
-const MEMORY = 0.95;
+const DECAY = 0.95;
 
 /** Limits in-flight operations so that their answers total about `BYTES_MAX`. */
 export class ReadWindow {
@@ -31,7 +31,7 @@ export class ReadWindow {
 
   /** Adjusts the window after an answer of this size. */
   answered(bytes: number): void {
-    this.#answerBytes = Math.max(bytes, MEMORY * this.#answerBytes);
+    this.#answerBytes = Math.max(bytes, DECAY * this.#answerBytes);
     const fitting = Math.floor(BYTES_MAX / Math.max(1, this.#answerBytes));
     this.#count = Math.max(1, Math.min(this.#countMax, 2 * this.#count, fitting));
   }

@@ -42,7 +42,7 @@ import { PUB_SUB_COMMANDS } from "./commands/pub-sub-commands.ts";
 import { SCRIPT_COMMANDS } from "./commands/scripts.ts";
 import { SERVER_COMMANDS } from "./commands/server-commands.ts";
 import { STRING_COMMANDS } from "./commands/strings.ts";
-import { inOneStep, ONE_STEP, transactionCommands } from "./commands/transactions.ts";
+import { ATOMIC_COMMANDS, inTransaction, transactionCommands } from "./commands/transactions.ts";
 import { type Command, Connection, type ConnectionPorts } from "./connection.ts";
 import type { Handler, RedisCounters, Services } from "./context.ts";
 import { endSocket } from "./end-socket.ts";
@@ -267,9 +267,9 @@ export class RedisServerHandle {
   }
 
   /** Closes the connections of matching users after their in-flight requests. Clients may reconnect. */
-  closeWhere(isMeant: (access: Access) => boolean): void {
+  closeWhere(isMatch: (access: Access) => boolean): void {
     for (const connection of [...this.#connections.values()]) {
-      if (connection.access !== undefined && isMeant(connection.access)) connection.close();
+      if (connection.access !== undefined && isMatch(connection.access)) connection.close();
     }
   }
 
@@ -335,7 +335,7 @@ export class RedisServerHandle {
       const awake = this.#awake;
       this.#awake = [];
       for (const connection of awake) {
-        connection.goOn();
+        connection.resume();
         touched.push(connection);
       }
     }
@@ -368,7 +368,7 @@ export class RedisServerHandle {
     return ids.filter((id) => id !== view.self && view.isUsable(id));
   }
 
-  #certainCopies(): number {
+  #guaranteedReplicas(): number {
     const { ring } = this.#ports.view;
     const copies = Math.min(ring?.replicas ?? 1, ring?.members.length ?? 1);
     const { write } = this.#options;
@@ -391,11 +391,11 @@ export class RedisServerHandle {
       counters: this.#counters,
       isSecured: credentials.isSecured,
       accessOf: (name, secret) => credentials.accessOf(name, secret),
-      onWrongSecret: ({ address }) => gate.failed(address),
-      onProved: ({ address }) => gate.proved(address),
+      onAuthFailed: ({ address }) => gate.failed(address),
+      onAuthenticated: ({ address }) => gate.proved(address),
       onDenied: (session, reason) => onDenied(session.access?.user ?? "", session.address, reason),
       port: this.#address.port,
-      certainCopies: () => this.#certainCopies(),
+      guaranteedReplicas: () => this.#guaranteedReplicas(),
       runId: randomBytes(20).toString("hex"),
       version: REDIS_VERSION,
       ...{ isCluster, valueBytesMax, memoryBytes, connectionsMax, wallMs, status },
@@ -421,7 +421,7 @@ function commandTable(): ReadonlyMap<string, Command> {
     ...INTROSPECTION,
     ...transactionCommands(({ name }) => handlers[name]!),
   };
-  for (const name of ONE_STEP) handlers[name] = inOneStep(handlers[name]!);
+  for (const name of ATOMIC_COMMANDS) handlers[name] = inTransaction(handlers[name]!);
   const commandFor = (spec: CommandSpec): Command => {
     const subcommands = new Map([...spec.subcommands].map(([word, sub]) => [word, commandFor(sub)]));
     // A container alone has too few arguments to run.

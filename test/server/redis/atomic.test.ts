@@ -17,7 +17,7 @@ const NO_QUORUM: Failure = {
 };
 
 class MapKeyspace implements Keyspace {
-  readonly isOwnView = false;
+  readonly isPrivateView = false;
   readonly entries = new Map<string, GetReply>();
   readonly reads: string[] = [];
   /** Whether all nodes know transactions. */

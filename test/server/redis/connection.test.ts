@@ -23,6 +23,6 @@ test("Connection leaves in the socket what comes while the node has enough to do
   expect(held).toContain(connection);
 
   keyspace.isFull = false;
-  connection.goOn();
+  connection.resume();
   expect(socket.isPaused()).toBe(false);
 });

@@ -14,7 +14,7 @@ const NOW_MS = 1_763_000_000_000;
 function writtenBy(name: string, ...words: string[]): Change[] {
   const changes: Change[] = [];
   const keyspace: Keyspace = {
-    isOwnView: false,
+    isPrivateView: false,
     get: (_key, _want, waiter) =>
       waiter.settle({
         ...{ kind: "got", id: 0, found: true, format: VALUE_FORMAT.text },

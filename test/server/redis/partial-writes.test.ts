@@ -24,7 +24,7 @@ const NO_QUORUM: Failure = {
 async function run(words: readonly string[], failing: readonly string[]) {
   const written: string[] = [];
   const keyspace: Keyspace = {
-    isOwnView: false,
+    isPrivateView: false,
     get: (key, _want, waiter) =>
       waiter.settle({
         ...{ kind: "got", id: 0, found: key === "source", format: 1 as never },
@@ -72,7 +72,7 @@ test("MSETNX has no more than 2,048 keys under way", async () => {
   let most = 0;
   const waiters: Waiter[] = [];
   const keyspace: Keyspace = {
-    isOwnView: false,
+    isPrivateView: false,
     get: (_key, _want, waiter) => {
       most = Math.max(most, ++inFlight);
       waiters.push(waiter);

@@ -41,8 +41,8 @@ describe("ReadTable", () => {
     return { stale, table: new ReadTable((reader, key) => stale.push(`${reader} ${key}`), readsMax) };
   }
 
-  function read(table: ReadTable, reader: number, key: string, version: number, isVouchedFor = true): void {
-    table.end(reader, key, { read: table.begin(reader, key), version, isVouchedFor });
+  function read(table: ReadTable, reader: number, key: string, version: number, isCovered = true): void {
+    table.end(reader, key, { read: table.begin(reader, key), version, isCovered });
   }
 
   test("tells each reader once of a newer version, and of none that it has read", () => {
@@ -73,8 +73,8 @@ describe("ReadTable", () => {
     const [first, second] = [table.begin(1, "k"), table.begin(2, "k")];
 
     table.changed("k", 6, undefined);
-    table.end(1, "k", { read: first, version: 6, isVouchedFor: true });
-    table.end(2, "k", { read: second, version: 5, isVouchedFor: true });
+    table.end(1, "k", { read: first, version: 6, isCovered: true });
+    table.end(2, "k", { read: second, version: 5, isCovered: true });
 
     expect(stale).toEqual(["2 k"]);
     expect(table.reads).toBe(1);
@@ -86,8 +86,8 @@ describe("ReadTable", () => {
     table.clear();
     const after = table.begin(1, "k");
 
-    table.end(1, "k", { read: before, version: 5, isVouchedFor: true });
-    table.end(1, "k", { read: after, version: 5, isVouchedFor: false });
+    table.end(1, "k", { read: before, version: 5, isCovered: true });
+    table.end(1, "k", { read: after, version: 5, isCovered: false });
 
     expect(stale).toEqual(["1 k"]);
   });
@@ -369,14 +369,14 @@ describe("SlotWatch", () => {
         };
         const read = async (key: string, from: number, ms: number): Promise<void> => {
           const slot = slotOfKey(key);
-          const isVouchedFor = world.watch.isWatched(slot) || (await world.watch.watch(slot));
+          const isCovered = world.watch.isWatched(slot) || (await world.watch.watch(slot));
           const lostBefore = world.lost;
           const begun = table.begin(1, key);
           const value = copies[from]!.get(key) ?? 0;
           if (ms > 0) await new Promise((resolve) => setTimeout(resolve, ms));
           // As a client does: the reply first, then what it is told.
           cache.set(key, value);
-          table.end(1, key, { read: begun, version: value, isVouchedFor });
+          table.end(1, key, { read: begun, version: value, isCovered });
           if (world.lost > lostBefore) cache.delete(key);
         };
         const reads: Promise<void>[] = [];

@@ -18,7 +18,7 @@ import { TRANSACTION_KEYS_MAX } from "../../../wire/limits.ts";
 import { ask, askAll } from "../call.ts";
 import type { Context, Services } from "../context.ts";
 import type { Keyspace } from "../keyspace.ts";
-import { KeyView, type Left } from "./key-view.ts";
+import { KeyView, type PendingWrite } from "./key-view.ts";
 
 /** Attempts before a run gives up because of conflicting writes. */
 const ROUNDS_MAX = 64;
@@ -94,17 +94,18 @@ async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<Outcome<
     return { kind: "changed" };
   if (view.isTorn) return undefined;
   const isOnlyRead = left.size === 0;
-  const isLastLook = isOnlyRead && round >= READ_ROUNDS_MAX;
+  const skipsValidation = isOnlyRead && round >= READ_ROUNDS_MAX;
   // A single read needs no validation, and a written key is validated by its conditional write.
   const others = [...versions.keys()].filter((key) => !left.has(key) && !watched.has(key));
-  const looked = isLastLook || (isOnlyRead && versions.size <= 1 && watched.size === 0) ? [] : others;
+  const toValidate =
+    skipsValidation || (isOnlyRead && versions.size <= 1 && watched.size === 0) ? [] : others;
   const rest = [...watched.keys()].filter((key) => !left.has(key));
   const isTogether =
     left.size > 0 && left.size + rest.length > 1 && canWriteSeveral(services, left.size + rest.length);
-  const now = await versionsOf(services.keyspace, [...rest, ...looked]);
+  const now = await versionsOf(services.keyspace, [...rest, ...toValidate]);
   if (!(now instanceof Map)) return { kind: "failed", failure: now };
   if (rest.some((key) => now.get(key) !== watched.get(key))) return { kind: "changed" };
-  if (looked.some((key) => now.get(key) !== versions.get(key))) return undefined;
+  if (toValidate.some((key) => now.get(key) !== versions.get(key))) return undefined;
   const committed = isTogether
     ? await commitAll(keyspace, itemsOf(left, rest, new Map([...versions, ...watched])))
     : await commit(keyspace, left, versions);
@@ -112,7 +113,7 @@ async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<Outcome<
     view.done();
     return { kind: "done", result };
   }
-  // The next attempt detects a changed watched key, except in the single-key commit of that key.
+  // The next attempt finds out whether a watched key changed, unless the only written key is watched.
   if (committed === "changed")
     return !isTogether && [...left.keys()].some((key) => watched.has(key)) ? { kind: "changed" } : undefined;
   return committed === "several" ? { kind: "several" } : { kind: "failed", failure: committed };
@@ -125,7 +126,7 @@ export function canWriteSeveral({ keyspace }: Pick<Services, "keyspace">, keys: 
 
 /** The transaction's items: each write conditional on its version, and a version check per watched key. */
 function itemsOf(
-  left: ReadonlyMap<string, Left>,
+  left: ReadonlyMap<string, PendingWrite>,
   watched: readonly string[],
   versions: ReadonlyMap<string, number>,
 ): readonly TransactionItem[] {
@@ -136,7 +137,7 @@ function itemsOf(
   });
 }
 
-const NOTHING: Left = Object.freeze({ value: undefined, format: 0, expiresAt: 0 });
+const NOTHING: PendingWrite = Object.freeze({ value: undefined, format: 0, expiresAt: 0 });
 
 /** Makes all of the changes if all conditions hold. */
 export async function commitAll(
@@ -152,7 +153,7 @@ export async function commitAll(
 /** Commits a write set of at most one key by compare-and-set. */
 async function commit(
   keyspace: Keyspace,
-  left: ReadonlyMap<string, Left>,
+  left: ReadonlyMap<string, PendingWrite>,
   versions: ReadonlyMap<string, number>,
 ): Promise<"written" | "changed" | "several" | Failure> {
   const [first, ...others] = left;

@@ -20,19 +20,19 @@ export interface KeyViewPorts {
   readonly valueBytesMax: number;
   /** Limit on the cached values. @default 64 MiB */
   readonly heldBytesMax?: number;
-  /** See {@link Keyspace.isAtOnce}. */
-  readonly isAtOnce?: boolean;
+  /** See {@link Keyspace.isSynchronous}. */
+  readonly isSynchronous?: boolean;
   /** Reads a key's entry from the underlying keyspace. */
   fetch(key: string, waiter: Waiter): void;
 }
 
 /** A buffered write. An `undefined` value deletes the key. */
-export type Left = Pick<Entry, "value" | "format" | "expiresAt">;
+export type PendingWrite = Pick<Entry, "value" | "format" | "expiresAt">;
 
 /** A keyspace that records the versions it reads and buffers its writes. */
 export class KeyView implements Keyspace {
-  readonly isOwnView = true;
-  readonly isAtOnce: boolean;
+  readonly isPrivateView = true;
+  readonly isSynchronous: boolean;
   readonly #ports: KeyViewPorts;
   /** The read set. A value is `undefined` if it did not fit in the cache. */
   readonly #read = new Map<string, Omit<GetReply, "value"> & { readonly value: Uint8Array | undefined }>();
@@ -44,7 +44,7 @@ export class KeyView implements Keyspace {
 
   constructor(ports: KeyViewPorts) {
     this.#ports = ports;
-    this.isAtOnce = ports.isAtOnce ?? false;
+    this.isSynchronous = ports.isSynchronous ?? false;
   }
 
   /** Versions of the keys that were read, 0 for absent ones. */
@@ -53,8 +53,8 @@ export class KeyView implements Keyspace {
   }
 
   /** The write set, by key. */
-  get left(): ReadonlyMap<string, Left> {
-    return new Map([...this.#written].map(([key, entry]) => [key, leftOf(entry)]));
+  get left(): ReadonlyMap<string, PendingWrite> {
+    return new Map([...this.#written].map(([key, entry]) => [key, pendingWriteOf(entry)]));
   }
 
   /** Registers `action` to run after the commit. It never runs if the attempt is abandoned. */
@@ -139,6 +139,6 @@ export class KeyView implements Keyspace {
 
 const ABSENT = { found: false, format: 0, value: NO_BYTES, expiresAt: 0 } as const;
 
-function leftOf({ found, format, value, expiresAt }: GetReply): Left {
+function pendingWriteOf({ found, format, value, expiresAt }: GetReply): PendingWrite {
   return found ? { value, format, expiresAt } : { value: undefined, format: 0, expiresAt: 0 };
 }

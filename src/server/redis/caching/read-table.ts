@@ -67,20 +67,20 @@ export class ReadTable {
     return read;
   }
 
-  /** Records the version read, 0 for a miss. `isVouchedFor` says whether later changes will be reported. */
+  /** Records the version read, 0 for a miss. `isCovered` says whether later changes will be reported. */
   end(
     reader: number,
     key: string,
     {
       read,
       version,
-      isVouchedFor,
-    }: { readonly read: Read; readonly version: number; readonly isVouchedFor: boolean },
+      isCovered,
+    }: { readonly read: Read; readonly version: number; readonly isCovered: boolean },
   ): void {
     // The record was invalidated meanwhile. The reader may have started a new read since.
     if (this.#byKey.get(key)?.get(reader) !== read) return;
     read.version = Math.min(read.version, version);
-    if (!isVouchedFor) read.changed = Number.POSITIVE_INFINITY;
+    if (!isCovered) read.changed = Number.POSITIVE_INFINITY;
     if (--read.inFlight > 0) return;
     if (read.changed > read.version) {
       this.#remove(key, reader);

@@ -3,9 +3,9 @@
 //
 // Before a key is read for a tracking client, every reachable replica of its slot has confirmed a
 // subscription (slot-watchers.ts). Any later write is therefore stored by a replica that reports it. Losses
-// are detected by consecutive sequence numbers, which a heartbeat compares every `BEAT_MS`. A gap, a silent
-// member, or a change of membership or ring ends the current round of subscriptions: all earlier reads are
-// invalidated (`onLost`), and a new round starts empty.
+// are detected by consecutive sequence numbers, which a heartbeat compares every `HEARTBEAT_MS`. A gap, a
+// silent member, or a change of membership or ring ends the current round of subscriptions: all earlier reads
+// are invalidated (`onLost`), and a new round starts empty.
 //
 // Bounds: 2 KiB per member; subscription requests time out after `ANSWER_MS_MAX`.
 
@@ -16,7 +16,7 @@ import { clearInterval, setInterval } from "../../../io/timers.ts";
 import { SlotSet } from "../../slot-set.ts";
 
 /** Heartbeat interval: the longest that a client keeps a stale value because of a lost message. */
-const BEAT_MS = 250;
+const HEARTBEAT_MS = 250;
 /** A member that is silent for this long may have stopped reporting changes. */
 const SILENCE_MS_MAX = 1_000;
 /** How long a read waits for its subscription. Without one, the read is invalidated immediately. */
@@ -37,7 +37,7 @@ export interface SlotWatchPorts {
   onLost(): void;
 }
 
-interface Told {
+interface Subscription {
   readonly slots: SlotSet;
   isAll: boolean;
   /** Sequence number of the last message; `undefined` until the round's first answer. */
@@ -56,12 +56,12 @@ interface Question {
 /** Keeps this node's subscriptions to changes in slots. Idle until {@link SlotWatch.start}. */
 export class SlotWatch {
   readonly #ports: SlotWatchPorts;
-  readonly #told = new Map<MemberId, Told>();
+  readonly #subscriptions = new Map<MemberId, Subscription>();
   readonly #questions = new Map<number, Question>();
   #round: number;
   #lastId = 0;
   #members = "";
-  #beat: NodeJS.Timeout | undefined;
+  #heartbeat: NodeJS.Timeout | undefined;
 
   constructor(ports: SlotWatchPorts) {
     this.#ports = ports;
@@ -70,21 +70,21 @@ export class SlotWatch {
 
   /** Whether the watch has been started. */
   get isOn(): boolean {
-    return this.#beat !== undefined;
+    return this.#heartbeat !== undefined;
   }
 
   start(): void {
-    if (this.#beat !== undefined) return;
+    if (this.#heartbeat !== undefined) return;
     this.#members = this.#membersNow();
-    this.#beat = setInterval(() => this.check(), BEAT_MS);
+    this.#heartbeat = setInterval(() => this.check(), HEARTBEAT_MS);
   }
 
   /** Cancels all subscriptions, when no client is tracking any more. */
   stop(): void {
-    if (this.#beat === undefined) return;
-    clearInterval(this.#beat);
-    this.#beat = undefined;
-    const members = [...this.#told.keys()];
+    if (this.#heartbeat === undefined) return;
+    clearInterval(this.#heartbeat);
+    this.#heartbeat = undefined;
+    const members = [...this.#subscriptions.keys()];
     this.#startRound();
     for (const member of members) this.#ports.send(member, this.#message({ round: 0 }));
   }
@@ -94,7 +94,7 @@ export class SlotWatch {
     const { view } = this.#ports;
     if (!this.isOn || view.ring === undefined) return false;
     for (const member of view.ring.preferenceList(slot)) {
-      if (this.#told.get(member)?.slots.has(slot) !== true && view.isUsable(member)) return false;
+      if (this.#subscriptions.get(member)?.slots.has(slot) !== true && view.isUsable(member)) return false;
     }
     return true;
   }
@@ -105,7 +105,7 @@ export class SlotWatch {
     if (!this.isOn) return false;
     this.#maybeLose();
     const missing = (view.ring?.preferenceList(slot) ?? []).filter(
-      (member) => view.isUsable(member) && this.#told.get(member)?.slots.has(slot) !== true,
+      (member) => view.isUsable(member) && this.#subscriptions.get(member)?.slots.has(slot) !== true,
     );
     await Promise.all(missing.map((member) => this.#ask(member, { slots: [slot] })));
     return this.isWatched(slot);
@@ -115,7 +115,10 @@ export class SlotWatch {
   get isWatchingAll(): boolean {
     const { view } = this.#ports;
     const members = view.ring?.members ?? [];
-    return members.length > 0 && members.every(({ id }) => this.#told.get(id)?.isAll || !view.isUsable(id));
+    return (
+      members.length > 0 &&
+      members.every(({ id }) => this.#subscriptions.get(id)?.isAll || !view.isUsable(id))
+    );
   }
 
   /** Subscribes to all slots on every reachable member. Resolves to whether all of them confirmed. */
@@ -125,7 +128,7 @@ export class SlotWatch {
     this.#maybeLose();
     const round = this.#round;
     const members = (view.ring?.members ?? []).map(({ id }) => id).filter((id) => view.isUsable(id));
-    const missing = members.filter((id) => this.#told.get(id)?.isAll !== true);
+    const missing = members.filter((id) => this.#subscriptions.get(id)?.isAll !== true);
     const answers = await Promise.all(missing.map((id) => this.#ask(id, { isAll: true })));
     return members.length > 0 && answers.every((isAnswered) => isAnswered) && round === this.#round;
   }
@@ -133,12 +136,12 @@ export class SlotWatch {
   /** Handles a member's confirmation or change notification. */
   heard(member: MemberId, message: Watching | Changed): void {
     if (message.round !== this.#round) return;
-    const told = this.#told.get(member);
-    if (told !== undefined) told.heardMs = this.#ports.nowMs();
+    const subscription = this.#subscriptions.get(member);
+    if (subscription !== undefined) subscription.heardMs = this.#ports.nowMs();
     if (message.kind === "watching") this.#answered(member, message);
-    else if (told?.seq === undefined || message.seq !== told.seq + 1) this.#lose();
+    else if (subscription?.seq === undefined || message.seq !== subscription.seq + 1) this.#lose();
     else {
-      told.seq = message.seq;
+      subscription.seq = message.seq;
       if (message.isCleared) this.#ports.onLost();
       else this.#ports.onChanged(message.items);
     }
@@ -153,17 +156,17 @@ export class SlotWatch {
       this.#questions.delete(id);
       question.settle(false);
     }
-    for (const { heardMs } of this.#told.values()) {
+    for (const { heardMs } of this.#subscriptions.values()) {
       if (nowMs - heardMs <= SILENCE_MS_MAX) continue;
       this.#lose();
       return;
     }
-    for (const member of this.#told.keys()) this.#ports.send(member, this.#message({}));
+    for (const member of this.#subscriptions.keys()) this.#ports.send(member, this.#message({}));
   }
 
   /** Handles a link that opened or closed: the member's notifications may have been lost. */
   linkChanged(member: MemberId): void {
-    if (this.#told.has(member)) this.#lose();
+    if (this.#subscriptions.has(member)) this.#lose();
   }
 
   #ask(
@@ -186,21 +189,21 @@ export class SlotWatch {
   }
 
   #answered(member: MemberId, { id, seq }: Watching): void {
-    let told = this.#told.get(member);
-    if (told?.seq !== undefined && told.seq !== seq) {
+    let subscription = this.#subscriptions.get(member);
+    if (subscription?.seq !== undefined && subscription.seq !== seq) {
       this.#lose();
       return;
     }
     const question = this.#questions.get(id);
     if (question === undefined || question.member !== member) return;
-    if (told === undefined) {
-      told = { slots: new SlotSet(), isAll: false, seq, heardMs: this.#ports.nowMs() };
-      this.#told.set(member, told);
+    if (subscription === undefined) {
+      subscription = { slots: new SlotSet(), isAll: false, seq, heardMs: this.#ports.nowMs() };
+      this.#subscriptions.set(member, subscription);
     }
-    told.seq = seq;
-    if (question.isAll) told.slots.addAll();
-    else for (const slot of question.slots) told.slots.add(slot);
-    told.isAll ||= question.isAll;
+    subscription.seq = seq;
+    if (question.isAll) subscription.slots.addAll();
+    else for (const slot of question.slots) subscription.slots.add(slot);
+    subscription.isAll ||= question.isAll;
     this.#questions.delete(id);
     question.settle(true);
   }
@@ -228,7 +231,7 @@ export class SlotWatch {
 
   #startRound(): void {
     this.#round++;
-    this.#told.clear();
+    this.#subscriptions.clear();
     const questions = [...this.#questions.values()];
     this.#questions.clear();
     for (const { settle } of questions) settle(false);

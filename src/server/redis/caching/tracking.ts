@@ -30,7 +30,7 @@ const KEYS_PER_PUSH = 1_000;
  * Minimum interval between cache flush messages; the first is sent immediately. Clearing all slots is
  * reported slot by slot and would otherwise cause many.
  */
-const FORGET_MS = 50;
+const FLUSH_MS = 50;
 /** Delay between attempts to subscribe to all slots for BCAST. */
 const BROADCAST_RETRY_MS = 500;
 /** Number of recent writes by NOLOOP connections that are remembered. */
@@ -55,8 +55,8 @@ export class Tracker {
   readonly #ownWrites = new Map<number, number>();
   /** Invalidations to send in the next microtask, by connection ID. */
   #stale = new Map<number, Set<string>>();
-  #forgetTimer: NodeJS.Timeout | undefined;
-  #isForgetDue = false;
+  #flushTimer: NodeJS.Timeout | undefined;
+  #isFlushDue = false;
   #broadcastTimer: NodeJS.Timeout | undefined;
 
   /** @param watchWith Creates the source of change notifications. */
@@ -107,7 +107,7 @@ export class Tracker {
 
   close(): void {
     for (const session of [...this.#sessions.values()]) this.turnOff(session);
-    clearTimeout(this.#forgetTimer);
+    clearTimeout(this.#flushTimer);
     clearTimeout(this.#broadcastTimer);
   }
 
@@ -143,9 +143,9 @@ export class Tracker {
    */
   read(session: Session, key: string, read: (ended: (version: number) => void) => void): void {
     const slot = slotOfKey(key);
-    const begin = (isVouchedFor: boolean): void => {
+    const begin = (isCovered: boolean): void => {
       const begun = this.#table.begin(session.id, key);
-      read((version) => this.#table.end(session.id, key, { read: begun, version, isVouchedFor }));
+      read((version) => this.#table.end(session.id, key, { read: begun, version, isCovered }));
     };
     if (this.#watch.isWatched(slot)) begin(true);
     else void this.#watch.watch(slot).then(begin);
@@ -178,13 +178,13 @@ export class Tracker {
   }
 
   #note(reader: number, key: string): void {
-    if (this.#stale.size === 0) queueMicrotask(() => this.#tell());
+    if (this.#stale.size === 0) queueMicrotask(() => this.#sendInvalidations());
     const keys = this.#stale.get(reader);
     if (keys === undefined) this.#stale.set(reader, new Set([key]));
     else keys.add(key);
   }
 
-  #tell(): void {
+  #sendInvalidations(): void {
     const stale = this.#stale;
     this.#stale = new Map();
     for (const [id, keys] of stale) {
@@ -197,20 +197,20 @@ export class Tracker {
   }
 
   #onLost(): void {
-    if (this.#forgetTimer !== undefined) {
-      this.#isForgetDue = true;
+    if (this.#flushTimer !== undefined) {
+      this.#isFlushDue = true;
       return;
     }
-    this.#forgetAll();
-    this.#forgetTimer = setTimeout(() => {
-      this.#forgetTimer = undefined;
-      if (!this.#isForgetDue) return;
-      this.#isForgetDue = false;
+    this.#flushAll();
+    this.#flushTimer = setTimeout(() => {
+      this.#flushTimer = undefined;
+      if (!this.#isFlushDue) return;
+      this.#isFlushDue = false;
       this.#onLost();
-    }, FORGET_MS);
+    }, FLUSH_MS);
   }
 
-  #forgetAll(): void {
+  #flushAll(): void {
     this.#table.clear();
     for (const session of this.#sessions.values()) this.#push(session, null);
     if (this.#broadcasts.size > 0 && !this.#watch.isWatchingAll) void this.#broadcastAgain();
@@ -252,7 +252,7 @@ export class Tracker {
 
 /** Wraps the keyspace to track the reads and writes of one command. */
 class TrackedKeyspace implements Keyspace {
-  readonly isOwnView = false;
+  readonly isPrivateView = false;
   readonly #tracker: Tracker;
   readonly #inner: CoreKeyspace;
   readonly #session: Session;

@@ -26,10 +26,10 @@ function authenticate({ session, services }: Context, user: string, password: Ui
   const access = services.accessOf(user, password);
   if (access !== undefined) {
     session.access = access;
-    services.onProved(session);
+    services.onAuthenticated(session);
     return;
   }
-  services.onWrongSecret(session);
+  services.onAuthFailed(session);
   session.close();
   throw new CommandError(WRONG_PASS);
 }

@@ -41,7 +41,7 @@ export type Decide = (held: Held | undefined) => Edit;
 /** Attempts before an edit gives up. Each failed attempt means that another write of the key succeeded. */
 const ROUNDS_MAX = 64;
 /** Attempts after which retries use exponential backoff. */
-const ROUNDS_AT_ONCE = 4;
+const ROUNDS_WITHOUT_BACKOFF = 4;
 const PAUSE_MS_MAX = 32;
 
 /** A per-key FIFO lock for edits. Its size is bounded by the connections' limits on in-flight calls. */
@@ -156,7 +156,7 @@ class EditTask {
     this.#rounds++;
     if (this.#rounds >= ROUNDS_MAX) {
       this.#end(new ErrorReply(`BUSY The key was changed by others ${ROUNDS_MAX} times meanwhile`));
-    } else if (this.#rounds < ROUNDS_AT_ONCE) {
+    } else if (this.#rounds < ROUNDS_WITHOUT_BACKOFF) {
       queueMicrotask(() => this.read());
     } else {
       setTimeout(() => this.read(), Math.random() * Math.min(PAUSE_MS_MAX, 2 ** this.#rounds));

@@ -3,7 +3,7 @@
 
 import type { GetReply } from "../../../core/messages/replies.ts";
 import { VALUE_FORMAT } from "../../../core/messages/values.ts";
-import { type Call, callAll, inDoubt } from "../call.ts";
+import { asMaybeApplied, type Call, callAll } from "../call.ts";
 import type { KeyHandler } from "../context.ts";
 import type { Answer } from "../keyspace.ts";
 import { CommandError, errorOf, NOT_AN_INTEGER, SYNTAX_ERROR } from "../protocol/errors.ts";
@@ -170,7 +170,7 @@ function copyTo(kind: "copy" | "rename" | "renamenx"): KeyHandler {
       else keyspace.write(source, { type: "delete" }, { settle: deleted });
     };
     const deleted = (answer: Answer): void => {
-      if (answer.kind === "failed") call.done(errorOf(inDoubt(answer), true));
+      if (answer.kind === "failed") call.done(errorOf(asMaybeApplied(answer), true));
       else call.done(kind === "rename" ? OK : 1);
     };
     keyspace.get(source, "entry", { settle });

@@ -26,9 +26,9 @@ const KEY_EVENTS = ["__keyspace@", "__keyevent@"];
  */
 function refuseKeyEvents(name: string, isPattern: boolean): void {
   const start = isPattern ? globPrefix(name) : name;
-  const isMeant = (channel: string) =>
+  const isMatch = (channel: string) =>
     start.startsWith(channel) || (isPattern && start.startsWith("__key") && channel.startsWith(start));
-  if (KEY_EVENTS.some(isMeant))
+  if (KEY_EVENTS.some(isMatch))
     throw new CommandError("ERR keyspace events are not supported: nothing would ever come on this channel");
 }
 

@@ -163,7 +163,7 @@ const wait: Handler = (call, { services }) => {
   if (copies === undefined) throw new CommandError(NOT_AN_INTEGER);
   if (timeout === undefined) throw new CommandError("ERR timeout is not an integer or out of range");
   if (timeout < 0n) throw new CommandError("ERR timeout is negative");
-  return services.certainCopies() - 1;
+  return services.guaranteedReplicas() - 1;
 };
 
 /** Handlers by command name. */

@@ -35,7 +35,7 @@ export function editUnread(call: Call, context: KeyContext, key: string, decide:
 }
 
 function queueFor(call: Call, { services }: KeyContext): EditQueue | undefined {
-  return call.keyspace.isOwnView ? undefined : services.edits;
+  return call.keyspace.isPrivateView ? undefined : services.edits;
 }
 
 function setOf(value: Uint8Array, ttlMs = 0, condition: "none" | "absent" | "present" = "none"): Change {

@@ -21,12 +21,12 @@ import { keyIn, keyOf } from "../protocol/values.ts";
 import type { Queued } from "../session.ts";
 
 /** A transaction whose commands complete synchronously yields to the event loop after this long. */
-const AT_ONCE_MS_MAX = 5;
+const BLOCKING_MS_MAX = 5;
 /** Keys that one connection may watch. */
 const WATCHED_MAX = 1_000;
 
 /** Commands with side effects outside the keyspace, which cannot be rolled back. */
-const BESIDE_KEYS: ReadonlySet<string> = new Set(["publish", "client", "config"]);
+const SIDE_EFFECT_COMMANDS: ReadonlySet<string> = new Set(["publish", "client", "config"]);
 
 /** Replaces the reply that exceeds the total size limit, and all later ones. The commands still run. */
 const TOO_LARGE = new ErrorReply(
@@ -90,15 +90,15 @@ export function transactionCommands(
 }
 
 /** Multi-key commands that must change all their keys or none. */
-export const ONE_STEP: readonly string[] = ["msetnx", "rename", "renamenx"];
+export const ATOMIC_COMMANDS: readonly string[] = ["msetnx", "rename", "renamenx"];
 
 /** Wraps a handler in a transaction, if the cluster can commit its keys atomically. */
-export function inOneStep(handler: Handler): Handler {
+export function inTransaction(handler: Handler): Handler {
   return async (call, context) => {
     const { keyspace, spec, request } = call;
     const writes = [...new Set(keyIndexes(spec, request).map((index) => keyOf(request.at(index))))];
     const runOn = (view: Keyspace, frozen: Context) => runOne({ spec, request }, handler, view, frozen);
-    if (keyspace.isOwnView || !canWriteSeveral(context.services, writes.length))
+    if (keyspace.isPrivateView || !canWriteSeveral(context.services, writes.length))
       return runOn(keyspace, context);
     const outcome = await runAtomically({ keyspace, context, watched: new Map(), writes, run: runOn });
     if (outcome.kind === "done") return outcome.result;
@@ -153,9 +153,9 @@ class Transaction {
       return new ErrorReply("CROSSSLOT Keys in request don't hash to the same slot");
     const written = this.#writtenKeys();
     const used = new Set([...this.#keys(() => true), ...this.#watched.keys()]).size;
-    const isAtOnce = written.length <= 1 || canWriteSeveral(this.#context.services, used);
-    const isOneStep = isAtOnce && !this.#touchesAllKeys();
-    if (isOneStep) return this.#runAtOnce(written);
+    const canCommit = written.length <= 1 || canWriteSeveral(this.#context.services, used);
+    const isAtomic = canCommit && !this.#touchesAllKeys();
+    if (isAtomic) return this.#runAtomic(written);
     if (this.#watched.size > 0)
       return new ErrorReply(
         "EXECABORT a transaction that watches keys cannot remove all, or use so many keys",
@@ -172,10 +172,10 @@ class Transaction {
   }
 
   /** The keys of the matching commands. */
-  #keys(isMeant: (spec: CommandSpec) => boolean): readonly string[] {
+  #keys(isMatch: (spec: CommandSpec) => boolean): readonly string[] {
     const keys = new Set<string>();
     for (const { spec, request } of this.#queue) {
-      if (!isMeant(spec)) continue;
+      if (!isMatch(spec)) continue;
       for (const index of keyIndexes(spec, request)) {
         const key = keyIn(request.at(index));
         if (key !== undefined) keys.add(key);
@@ -197,7 +197,7 @@ class Transaction {
   }
 
   /** Runs the key commands atomically, then the commands with side effects, once. */
-  async #runAtOnce(writes: readonly string[]): Promise<Reply> {
+  async #runAtomic(writes: readonly string[]): Promise<Reply> {
     const outcome = await runAtomically({
       ...{ keyspace: this.#keyspace, context: this.#context, watched: this.#watched, writes },
       run: async (view, context) => {
@@ -221,15 +221,15 @@ class Transaction {
 
   /** Runs the matching commands in order. */
   async #runWhere(
-    isMeant: (queued: Queued) => boolean,
+    isMatch: (queued: Queued) => boolean,
     keyspace: Keyspace,
     context: Context,
     replies: Replies,
   ): Promise<void> {
     let sinceMs = readNow().monoMs;
     for (const [index, queued] of this.#queue.entries()) {
-      if (!isMeant(queued)) continue;
-      if (readNow().monoMs - sinceMs > AT_ONCE_MS_MAX) {
+      if (!isMatch(queued)) continue;
+      if (readNow().monoMs - sinceMs > BLOCKING_MS_MAX) {
         await new Promise((resolve) => setImmediate(resolve));
         sinceMs = readNow().monoMs;
       }
@@ -239,7 +239,7 @@ class Transaction {
 }
 
 function isOnKeys({ spec }: Queued): boolean {
-  return !BESIDE_KEYS.has(spec.container);
+  return !SIDE_EFFECT_COMMANDS.has(spec.container);
 }
 
 /**

@@ -22,26 +22,26 @@ export function inNoDatabase(index: bigint): ErrorReply {
 
 /** Converts a failure of the core into a Redis error reply. */
 export function errorOf(failure: Failure, isWrite: boolean): ErrorReply {
-  const flagForRepair = failure.applied === "maybe" ? "; the write may have been applied" : "";
+  const appliedNote = failure.applied === "maybe" ? "; the write may have been applied" : "";
   switch (failure.code) {
     case "ERR_NO_QUORUM":
       return new ErrorReply(
         isWrite && failure.applied === "no"
           ? "NOREPLICAS Not enough good replicas to write."
           : isWrite
-            ? `TIMEOUT Not enough replicas answered${flagForRepair}`
+            ? `TIMEOUT Not enough replicas answered${appliedNote}`
             : "CLUSTERDOWN Not enough replicas of the key can be reached",
       );
     case "ERR_TIMEOUT":
-      return new ErrorReply(`TIMEOUT ${failure.message}${flagForRepair}`);
+      return new ErrorReply(`TIMEOUT ${failure.message}${appliedNote}`);
     case "ERR_OVERLOADED":
-      return new ErrorReply(`BUSY ${failure.message}${flagForRepair}`);
+      return new ErrorReply(`BUSY ${failure.message}${appliedNote}`);
     case "ERR_TOO_LARGE":
-      return new ErrorReply(`${TOO_LONG}${flagForRepair}`);
+      return new ErrorReply(`${TOO_LONG}${appliedNote}`);
     case "ERR_NOT_A_NUMBER":
       return new ErrorReply(NOT_AN_INTEGER);
     default:
-      return new ErrorReply(`ERR ${failure.message}${flagForRepair}`);
+      return new ErrorReply(`ERR ${failure.message}${appliedNote}`);
   }
 }
 

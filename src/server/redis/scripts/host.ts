@@ -19,7 +19,7 @@ import { STRUCT } from "./struct.ts";
 import { WIDE_INTEGERS } from "./wide-integers.ts";
 
 /** The VM's memory never shrinks, so a VM that has grown beyond this is replaced. */
-const MACHINE_BYTES_MAX = 32 * 1024 * 1024;
+const VM_BYTES_MAX = 32 * 1024 * 1024;
 
 const LIBRARIES: Libraries = {
   ...WIDE_INTEGERS,
@@ -35,7 +35,7 @@ export class ScriptHost {
 
   /** Runs a job. */
   take({ id, sha, source, run }: ScriptJob): ScriptResult {
-    const lua = this.#machine();
+    const lua = this.#vm();
     this.#run = run === undefined ? undefined : new Run(run);
     try {
       const [outcome, value, line] = lua.call([
@@ -60,8 +60,8 @@ export class ScriptHost {
     }
   }
 
-  #machine(): Lua {
-    if (this.#lua === undefined || this.#lua.memoryBytes > MACHINE_BYTES_MAX) {
+  #vm(): Lua {
+    if (this.#lua === undefined || this.#lua.memoryBytes > VM_BYTES_MAX) {
       const limits = { memoryBytesMax: SCRIPT_BYTES_MAX, stepsMax: SCRIPT_STEPS_MAX, stepsMessage: KILLED };
       this.#lua = new Lua(
         { boot: BOOT, libraries: LIBRARIES },

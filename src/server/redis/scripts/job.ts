@@ -4,7 +4,7 @@
 
 import type { GetReply } from "../../../core/messages/replies.ts";
 import type { Access } from "../../../io/link.ts";
-import type { Left } from "../atomic/key-view.ts";
+import type { PendingWrite } from "../atomic/key-view.ts";
 import type { Protocol } from "../protocol/reply.ts";
 
 export interface ScriptJob {
@@ -44,7 +44,7 @@ export type ScriptResult = { readonly id: number } & (
       readonly kind: "done";
       /** The serialized reply. */
       readonly reply: Uint8Array;
-      readonly left: ReadonlyMap<string, Left>;
+      readonly left: ReadonlyMap<string, PendingWrite>;
       readonly published: readonly Published[];
       readonly logged: readonly string[];
     }

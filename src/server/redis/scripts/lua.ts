@@ -76,7 +76,7 @@ const DEPTH_MAX = 100;
 const VALUES_MAX = 1_000_000;
 const PAGE_BYTES = 65_536;
 /** Instructions between two checks of the instruction limit. */
-const LOOK_STEPS = 10_000;
+const HOOK_STEPS = 10_000;
 const MASK_COUNT = 8;
 const MULTRET = -1;
 /** Pseudo-index of the upvalue that holds a host function's name. */
@@ -114,7 +114,7 @@ export class Lua {
     this.#heap = new LuaHeap(lua);
     for (const [name, natives] of Object.entries(libraries)) this.#install(name, natives);
     this.#stepsMessage = this.#copy(`${limits.stepsMessage}\0`);
-    this.#hook = this.#addFunction(HOOK_ADAPTER, (state: Pointer) => this.#look(state));
+    this.#hook = this.#addFunction(HOOK_ADAPTER, (state: Pointer) => this.#checkSteps(state));
     const name = this.#copy("=boot\0");
     if (lua.luaL_loadbuffer(this.#state, this.#copy(boot), boot.length, name) !== 0)
       throw new Error(String(this.#read(-1, 0)));
@@ -141,7 +141,7 @@ export class Lua {
     this.#steps = 0;
     this.#values = 0;
     try {
-      lua.lua_sethook(state, this.#hook, MASK_COUNT, LOOK_STEPS);
+      lua.lua_sethook(state, this.#hook, MASK_COUNT, HOOK_STEPS);
       lua.lua_pushvalue(state, 1);
       for (const arg of args) this.#push(arg, state);
       const failed = lua.lua_pcall(state, args.length, MULTRET, 0);
@@ -209,8 +209,8 @@ export class Lua {
    * The instruction count hook. Past the limit it raises an error at every instruction, so a script cannot
    * catch the error and continue.
    */
-  #look(state: Pointer): undefined {
-    this.#steps += LOOK_STEPS;
+  #checkSteps(state: Pointer): undefined {
+    this.#steps += HOOK_STEPS;
     if (this.#steps < this.#limits.stepsMax) return;
     this.#lua.lua_sethook(state, this.#hook, MASK_COUNT, 1);
     this.#lua.luaL_error(state, this.#stepsMessage);

@@ -2,7 +2,7 @@
 // job.
 
 import type { GetReply } from "../../../core/messages/replies.ts";
-import { objectionTo } from "../access.ts";
+import { checkAccess } from "../access.ts";
 import { KeyView } from "../atomic/key-view.ts";
 import { Call } from "../call.ts";
 import { BIT_COMMANDS } from "../commands/bits.ts";
@@ -48,7 +48,7 @@ export class Run {
     this.#run = run;
     const { nowMs, valueBytesMax, entries } = run;
     this.#view = new KeyView({
-      ...{ nowMs, valueBytesMax, isAtOnce: true },
+      ...{ nowMs, valueBytesMax, isSynchronous: true },
       fetch: (key, waiter) => {
         const entry = entries.get(key);
         if (entry === undefined) this.#missingKeys.add(key);
@@ -68,10 +68,10 @@ export class Run {
     const client = this.#run.protocol;
     writer.write(replyOf(value, { client, script: this.protocol }), client);
     const left = [...this.#view.left].map(
-      ([key, one]) => [key, { ...one, value: one.value && tight(one.value) }] as const,
+      ([key, one]) => [key, { ...one, value: one.value && copyBytes(one.value) }] as const,
     );
     return {
-      ...{ reply: tight(writer.take()), left: new Map(left) },
+      ...{ reply: copyBytes(writer.take()), left: new Map(left) },
       ...{ published: this.#published, logged: this.#logged },
     };
   }
@@ -88,20 +88,20 @@ export class Run {
     if (!words.every((word) => typeof word === "string")) return errorTable(WRONG_ARGUMENT);
     const request = Request.of(words.map((word) => Buffer.from(word as string, "latin1")));
     const spec = specOf(request);
-    const objection = this.#objectionTo(spec, request);
-    if (objection !== undefined) return errorTable(objection);
+    const problem = this.#validate(spec, request);
+    if (problem !== undefined) return errorTable(problem);
     return valueOfReply(this.#reply(spec!, request), this.protocol);
   }
 
-  #objectionTo(spec: CommandSpec | undefined, request: Request): string | undefined {
+  #validate(spec: CommandSpec | undefined, request: Request): string | undefined {
     const { access, isReadOnly } = this.#run;
     if (spec === undefined) return `ERR Unknown Redis command called from script: '${nameOf(request)}'`;
     if (!fitsArity(spec, request.length)) return "ERR Wrong number of args calling Redis command from script";
-    if (HANDLERS[spec.name] === undefined && !BESIDE_KEYS.has(spec.name))
+    if (HANDLERS[spec.name] === undefined && !KEYLESS_COMMANDS.has(spec.name))
       return spec.flags.includes("noscript") ? NOT_ALLOWED : `${NOT_ALLOWED}: '${nameOf(request)}'`;
     if (isReadOnly && (isWrite(spec) || spec.name === "publish"))
       return "ERR Write commands are not allowed from read-only scripts.";
-    const refusal = access === undefined ? undefined : objectionTo(spec, request, access);
+    const refusal = access === undefined ? undefined : checkAccess(spec, request, access);
     return refusal === undefined ? undefined : utf8Bytes(refusal.text);
   }
 
@@ -126,7 +126,7 @@ export class Run {
     const name = Buffer.from(channel).toString("latin1");
     const receivers = this.#run.receivers.get(name);
     if (receivers === undefined) this.#missingChannels.add(name);
-    this.#published.push({ channel: tight(channel), payload: tight(payload) });
+    this.#published.push({ channel: copyBytes(channel), payload: copyBytes(payload) });
     return receivers ?? 0;
   }
 
@@ -153,7 +153,7 @@ export class Run {
   }
 }
 
-const BESIDE_KEYS: ReadonlySet<string> = new Set(["echo", "ping", "time", "select", "publish"]);
+const KEYLESS_COMMANDS: ReadonlySet<string> = new Set(["echo", "ping", "time", "select", "publish"]);
 const ABSENT: GetReply = {
   ...{ kind: "got", id: 0, found: false, format: 0, value: new Uint8Array(0), version: 0, expiresAt: 0 },
 };
@@ -166,7 +166,7 @@ function nameOf(request: Request): string {
 }
 
 /** Copies bytes out of their backing buffer, all of which `postMessage` would otherwise clone. */
-function tight(bytes: Uint8Array): Uint8Array {
+function copyBytes(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes);
 }
 

@@ -79,7 +79,7 @@ export class ScriptRunner {
     this.#thread ??= this.#start();
     while (this.#posted < Math.min(POSTED_MAX, this.#jobs.length))
       this.#thread.postMessage(this.#jobs[this.#posted++]!.job);
-    this.#timer ??= setTimeout(() => this.#late(), this.#isUp ? SCRIPT_MS_MAX : START_MS_MAX);
+    this.#timer ??= setTimeout(() => this.#timeOut(), this.#isUp ? SCRIPT_MS_MAX : START_MS_MAX);
   }
 
   #start(): Worker {
@@ -105,7 +105,7 @@ export class ScriptRunner {
   }
 
   /** The first job has taken too long. */
-  #late(): void {
+  #timeOut(): void {
     this.#replace(`ERR ${KILLED} It ran for longer than ${SCRIPT_MS_MAX} ms.`);
   }
 
