@@ -401,7 +401,7 @@ export class RedisServerHandle {
       ...{ isCluster, valueBytesMax, memoryBytes, connectionsMax, wallMs, status },
       sessions: () => this.#connections.values(),
       session: (id) => this.#session(id),
-      onBug: (error) => logger.error({ err: error }, "a bug in the redis door: please report it"),
+      onBug: (error) => logger.error({ err: error }, "internal error in the Redis server: please report it"),
     };
   }
 }
