@@ -1,6 +1,7 @@
-// The ring in Redis Cluster's words: every member is a master of the slots that it owns. Slots of members
-// whose door is not known (they have none, or it was not told yet) are shown as this node's, which forwards;
-// so the map is always whole, and it follows the ring by itself because it is made from it.
+// The ring presented as a Redis Cluster slot map, in which every member is the master of the slots it owns.
+// If a member's Redis address is unknown (it runs no Redis server, or has not announced it yet), its slots go
+// to the next replica, or else to this node, which forwards. The map therefore covers all slots, and it is
+// recomputed from the ring whenever that changes.
 
 import { createHash } from "node:crypto";
 import { parseAddress } from "../../base/address.ts";
@@ -19,16 +20,16 @@ export interface MapNode {
   readonly ranges: readonly (readonly [number, number])[];
 }
 
-/** See the top of the file. */
+/** Computes and caches the Redis Cluster slot map for the current ring. */
 export class ClusterMap {
   readonly #view: ClusterView;
   readonly #self: { readonly host: string; readonly port: number };
-  readonly #doors = new Map<MemberId, { readonly host: string; readonly port: number }>();
+  readonly #addresses = new Map<MemberId, { readonly host: string; readonly port: number }>();
   #made:
     | { readonly ring: Ring | undefined; readonly key: string; readonly nodes: readonly MapNode[] }
     | undefined;
-  #doorsVersion = 0;
-  /** Counts the maps made: what CLUSTER INFO calls the epoch. */
+  #addressesVersion = 0;
+  /** Number of maps computed so far. CLUSTER INFO shows it as the epoch. */
   #epoch = 0;
 
   /** @param self Where Redis clients reach this node. */
@@ -37,12 +38,12 @@ export class ClusterMap {
     this.#self = self;
   }
 
-  /** A member told where its door is; "" when it has none. Addresses that are none are taken for "". */
+  /** Records a member's Redis address; "" if it has none. An invalid address is treated as "". */
   setRedisServer(member: MemberId, address: string): void {
     const parsed = address === "" ? undefined : parseAddress(address);
-    if (parsed === undefined) this.#doors.delete(member);
-    else this.#doors.set(member, parsed);
-    this.#doorsVersion++;
+    if (parsed === undefined) this.#addresses.delete(member);
+    else this.#addresses.set(member, parsed);
+    this.#addressesVersion++;
   }
 
   get epoch(): number {
@@ -51,15 +52,15 @@ export class ClusterMap {
   }
 
   /**
-   * Members that can be shown, this node first. Those that cannot be reached now are left out, and their
-   * slots are this node's.
+   * The members in the map, this node first. Unreachable members are omitted, and their slots go to the next
+   * replica or to this node.
    */
   nodes(): readonly MapNode[] {
     const { ring } = this.#view;
     const shown = (ring?.members ?? [])
       .map(({ id }) => id)
-      .filter((id) => id === this.#view.self || (this.#doors.has(id) && this.#view.isUsable(id)));
-    const key = `${this.#doorsVersion}:${shown.join()}`;
+      .filter((id) => id === this.#view.self || (this.#addresses.has(id) && this.#view.isUsable(id)));
+    const key = `${this.#addressesVersion}:${shown.join()}`;
     if (this.#made === undefined || this.#made.ring !== ring || this.#made.key !== key) {
       this.#epoch++;
       this.#made = { ring, key, nodes: this.#make(ring, new Set(shown)) };
@@ -82,7 +83,7 @@ export class ClusterMap {
     const ranges = new Map<MemberId, [number, number][]>([[self, []]]);
     let last: { member: MemberId; range: [number, number] } | undefined;
     for (let slot = 0; slot < SLOT_COUNT && ring !== undefined; slot++) {
-      // The first of its replicas that has a door is the one that answers soonest.
+      // The first replica with a Redis server answers fastest.
       const member = ring.preferenceList(slot as Slot).find((id) => shown.has(id)) ?? self;
       if (last?.member === member) {
         last.range[1] = slot;
@@ -94,7 +95,7 @@ export class ClusterMap {
       else own.push(last.range);
     }
     return [...ranges].map(([member, slots]) => {
-      const { host, port } = member === self ? this.#self : this.#doors.get(member)!;
+      const { host, port } = member === self ? this.#self : this.#addresses.get(member)!;
       return { member, nodeId: nodeIdOf(member), host, port, ranges: slots };
     });
   }

@@ -1,14 +1,13 @@
-// Sees to it that this door is told of changes before its clients cache what they read, and notices when it
-// may have missed one.
+// Change subscriptions for client-side caching: subscribes to a slot before clients cache its keys, and
+// detects missed notifications.
 //
-// Every replica of a slot that can be reached is asked to tell (slot-watchers.ts), and has answered, before a
-// key of the slot is read for a client that caches. So whatever replaces what was read is stored by somebody
-// who tells. What is lost otherwise is found out: messages are numbered without gaps, and a question each
-// `BEAT_MS` compares the numbers; a member that does not answer, or comes, goes, or changes the ring, ends
-// the round. Then nothing that was read before is vouched for (`onLost`), and a new round begins with
-// nothing.
+// Before a key is read for a tracking client, every reachable replica of its slot has confirmed a
+// subscription (slot-watchers.ts). Any later write is therefore stored by a replica that reports it. Losses
+// are detected by consecutive sequence numbers, which a heartbeat compares every `HEARTBEAT_MS`. A gap, a
+// silent member, or a change of membership or ring ends the current round of subscriptions: all earlier reads
+// are invalidated (`onLost`), and a new round starts empty.
 //
-// Bounds: 2 KiB per member; questions end after `ANSWER_MS_MAX`.
+// Bounds: 2 KiB per member; subscription requests time out after `ANSWER_MS_MAX`.
 
 import type { MemberId, Slot } from "../../../base/ids.ts";
 import type { ClusterView } from "../../../core/cluster/cluster-view.ts";
@@ -16,35 +15,32 @@ import type { Changed, ChangedKey, Watch, Watching } from "../../../core/message
 import { clearInterval, setInterval } from "../../../io/timers.ts";
 import { SlotSet } from "../../slot-set.ts";
 
-/**
- * How often members are asked whether anything was missed: the longest that a client keeps a stale value
- * because of a lost message.
- */
-const BEAT_MS = 250;
-/** Without an answer for so long, a member may not tell any more. */
+/** Heartbeat interval: the longest that a client keeps a stale value because of a lost message. */
+const HEARTBEAT_MS = 250;
+/** A member that is silent for this long may have stopped reporting changes. */
 const SILENCE_MS_MAX = 1_000;
-/** A read waits for the answer so long, and is not vouched for without it. */
+/** How long a read waits for its subscription. Without one, the read is invalidated immediately. */
 const ANSWER_MS_MAX = 300;
 
 export interface SlotWatchPorts {
   readonly view: ClusterView;
   /**
-   * Sends to a member, this node itself included. False when the member cannot be asked: there is no link, or
-   * it is of an older version.
+   * Sends to a member, which may be this node. Returns false if there is no link or the member runs an older
+   * version.
    */
   send(member: MemberId, message: Watch): boolean;
   nowMs(): number;
-  /** A number that is greater at each start of the node, above 0. */
+  /** A positive number that increases with each start of the node. */
   readonly firstRound: number;
   onChanged(items: readonly ChangedKey[]): void;
-  /** Nothing that was read up to now is vouched for. */
+  /** Called when changes may have been missed: all earlier reads must be invalidated. */
   onLost(): void;
 }
 
-interface Told {
+interface Subscription {
   readonly slots: SlotSet;
   isAll: boolean;
-  /** Of the last message; `undefined` until the first answer of the round. */
+  /** Sequence number of the last message; `undefined` until the round's first answer. */
   seq: number | undefined;
   heardMs: number;
 }
@@ -57,98 +53,101 @@ interface Question {
   readonly settle: (isAnswered: boolean) => void;
 }
 
-/** See the top of the file. Idle until {@link SlotWatch.start}. */
+/** Keeps this node's subscriptions to changes in slots. Idle until {@link SlotWatch.start}. */
 export class SlotWatch {
   readonly #ports: SlotWatchPorts;
-  readonly #told = new Map<MemberId, Told>();
+  readonly #subscriptions = new Map<MemberId, Subscription>();
   readonly #questions = new Map<number, Question>();
   #round: number;
   #lastId = 0;
   #members = "";
-  #beat: NodeJS.Timeout | undefined;
+  #heartbeat: NodeJS.Timeout | undefined;
 
   constructor(ports: SlotWatchPorts) {
     this.#ports = ports;
     this.#round = ports.firstRound;
   }
 
-  /** Whether anybody is to be told at all. */
+  /** Whether the watch has been started. */
   get isOn(): boolean {
-    return this.#beat !== undefined;
+    return this.#heartbeat !== undefined;
   }
 
   start(): void {
-    if (this.#beat !== undefined) return;
+    if (this.#heartbeat !== undefined) return;
     this.#members = this.#membersNow();
-    this.#beat = setInterval(() => this.check(), BEAT_MS);
+    this.#heartbeat = setInterval(() => this.check(), HEARTBEAT_MS);
   }
 
-  /** Nobody caches any more: the members are told to stop. */
+  /** Cancels all subscriptions, when no client is tracking any more. */
   stop(): void {
-    if (this.#beat === undefined) return;
-    clearInterval(this.#beat);
-    this.#beat = undefined;
-    const members = [...this.#told.keys()];
+    if (this.#heartbeat === undefined) return;
+    clearInterval(this.#heartbeat);
+    this.#heartbeat = undefined;
+    const members = [...this.#subscriptions.keys()];
     this.#startRound();
     for (const member of members) this.#ports.send(member, this.#message({ round: 0 }));
   }
 
-  /** Whether all who must are telling of changes in the slot. */
+  /** Whether every reachable replica reports changes in the slot. */
   isWatched(slot: Slot): boolean {
     const { view } = this.#ports;
     if (!this.isOn || view.ring === undefined) return false;
     for (const member of view.ring.preferenceList(slot)) {
-      if (this.#told.get(member)?.slots.has(slot) !== true && view.isUsable(member)) return false;
+      if (this.#subscriptions.get(member)?.slots.has(slot) !== true && view.isUsable(member)) return false;
     }
     return true;
   }
 
-  /** Asks for the slot; resolves to {@link SlotWatch.isWatched}. */
+  /** Subscribes to the slot. Resolves to {@link SlotWatch.isWatched}. */
   async watch(slot: Slot): Promise<boolean> {
     const { view } = this.#ports;
     if (!this.isOn) return false;
     this.#maybeLose();
     const missing = (view.ring?.preferenceList(slot) ?? []).filter(
-      (member) => view.isUsable(member) && this.#told.get(member)?.slots.has(slot) !== true,
+      (member) => view.isUsable(member) && this.#subscriptions.get(member)?.slots.has(slot) !== true,
     );
     await Promise.all(missing.map((member) => this.#ask(member, { slots: [slot] })));
     return this.isWatched(slot);
   }
 
-  /** Whether all members that can be reached are telling of all slots. */
+  /** Whether every reachable member reports changes in all slots. */
   get isWatchingAll(): boolean {
     const { view } = this.#ports;
     const members = view.ring?.members ?? [];
-    return members.length > 0 && members.every(({ id }) => this.#told.get(id)?.isAll || !view.isUsable(id));
+    return (
+      members.length > 0 &&
+      members.every(({ id }) => this.#subscriptions.get(id)?.isAll || !view.isUsable(id))
+    );
   }
 
-  /** Asks all members for all slots; resolves to whether all will tell. */
+  /** Subscribes to all slots on every reachable member. Resolves to whether all of them confirmed. */
   async watchAll(): Promise<boolean> {
     const { view } = this.#ports;
     if (!this.isOn) return false;
     this.#maybeLose();
     const round = this.#round;
     const members = (view.ring?.members ?? []).map(({ id }) => id).filter((id) => view.isUsable(id));
-    const missing = members.filter((id) => this.#told.get(id)?.isAll !== true);
+    const missing = members.filter((id) => this.#subscriptions.get(id)?.isAll !== true);
     const answers = await Promise.all(missing.map((id) => this.#ask(id, { isAll: true })));
     return members.length > 0 && answers.every((isAnswered) => isAnswered) && round === this.#round;
   }
 
-  /** Takes what a member says. */
+  /** Handles a member's confirmation or change notification. */
   heard(member: MemberId, message: Watching | Changed): void {
     if (message.round !== this.#round) return;
-    const told = this.#told.get(member);
-    if (told !== undefined) told.heardMs = this.#ports.nowMs();
+    const subscription = this.#subscriptions.get(member);
+    if (subscription !== undefined) subscription.heardMs = this.#ports.nowMs();
     if (message.kind === "watching") this.#answered(member, message);
-    else if (told?.seq === undefined || message.seq !== told.seq + 1) this.#lose();
+    else if (subscription?.seq === undefined || message.seq !== subscription.seq + 1) this.#lose();
     else {
-      told.seq = message.seq;
+      subscription.seq = message.seq;
       if (message.isCleared) this.#ports.onLost();
       else this.#ports.onChanged(message.items);
     }
   }
 
-  /** Looks whether anything was missed: at each beat, and when the cluster has changed. */
+  /** Checks for missed notifications, at each heartbeat and when the cluster changes. */
   check(): void {
     if (!this.isOn || this.#maybeLose()) return;
     const nowMs = this.#ports.nowMs();
@@ -157,17 +156,17 @@ export class SlotWatch {
       this.#questions.delete(id);
       question.settle(false);
     }
-    for (const { heardMs } of this.#told.values()) {
+    for (const { heardMs } of this.#subscriptions.values()) {
       if (nowMs - heardMs <= SILENCE_MS_MAX) continue;
       this.#lose();
       return;
     }
-    for (const member of this.#told.keys()) this.#ports.send(member, this.#message({}));
+    for (const member of this.#subscriptions.keys()) this.#ports.send(member, this.#message({}));
   }
 
-  /** The link to a member came or went: what it told meanwhile may be lost. */
+  /** Handles a link that opened or closed: the member's notifications may have been lost. */
   linkChanged(member: MemberId): void {
-    if (this.#told.has(member)) this.#lose();
+    if (this.#subscriptions.has(member)) this.#lose();
   }
 
   #ask(
@@ -190,26 +189,26 @@ export class SlotWatch {
   }
 
   #answered(member: MemberId, { id, seq }: Watching): void {
-    let told = this.#told.get(member);
-    if (told?.seq !== undefined && told.seq !== seq) {
+    let subscription = this.#subscriptions.get(member);
+    if (subscription?.seq !== undefined && subscription.seq !== seq) {
       this.#lose();
       return;
     }
     const question = this.#questions.get(id);
     if (question === undefined || question.member !== member) return;
-    if (told === undefined) {
-      told = { slots: new SlotSet(), isAll: false, seq, heardMs: this.#ports.nowMs() };
-      this.#told.set(member, told);
+    if (subscription === undefined) {
+      subscription = { slots: new SlotSet(), isAll: false, seq, heardMs: this.#ports.nowMs() };
+      this.#subscriptions.set(member, subscription);
     }
-    told.seq = seq;
-    if (question.isAll) told.slots.addAll();
-    else for (const slot of question.slots) told.slots.add(slot);
-    told.isAll ||= question.isAll;
+    subscription.seq = seq;
+    if (question.isAll) subscription.slots.addAll();
+    else for (const slot of question.slots) subscription.slots.add(slot);
+    subscription.isAll ||= question.isAll;
     this.#questions.delete(id);
     question.settle(true);
   }
 
-  /** Another ring, or others in it that can be reached. */
+  /** Ends the round if the ring or its reachable members have changed, and returns whether it did. */
   #maybeLose(): boolean {
     const members = this.#membersNow();
     if (members === this.#members) return false;
@@ -232,7 +231,7 @@ export class SlotWatch {
 
   #startRound(): void {
     this.#round++;
-    this.#told.clear();
+    this.#subscriptions.clear();
     const questions = [...this.#questions.values()];
     this.#questions.clear();
     for (const { settle } of questions) settle(false);

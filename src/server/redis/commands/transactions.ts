@@ -1,35 +1,34 @@
-// MULTI, EXEC, DISCARD, WATCH. What is promised, and what is not:
-// - A transaction is one step to everybody else (`atomic/atomic.ts`). With WATCH this is Redis' optimistic
-//   locking, across the cluster. What its commands do beside the keys (PUBLISH, ...) they do afterwards,
-//   once: the run may be repeated, or come to nothing.
-// - One that writes more keys than the core takes at once, or removes all, runs its commands in order, with
-//   no other command of its connection between them; others may see them half done. If it watches keys, it is
-//   refused, because it could not keep that promise.
-// - Where the door shows itself as a cluster, keys of several slots are refused, as in any Redis Cluster; as
-//   one server it takes them, because tools that were written for one server send such transactions to save
-//   round trips.
+// MULTI, EXEC, DISCARD and WATCH. Guarantees and limits:
+// - A transaction is atomic (`atomic/atomic.ts`). WATCH gives Redis' optimistic locking, across the cluster.
+//   Side effects (PUBLISH, ...) run once, after the commit, because an attempt may be retried or abandoned.
+// - A transaction that writes more keys than the core can commit together, or flushes all keys, is not
+//   atomic. Its commands run in order with no other command of the connection in between, and other clients
+//   may see partial results. If it watches keys, it is refused.
+// - In cluster mode, keys in different slots are refused, as in Redis Cluster. Standalone mode accepts them,
+//   because tools written for a single server send such transactions to save round trips.
 
 import { slotOfKey } from "../../../base/hash.ts";
 import { readNow } from "../../../io/clock.ts";
 import { setImmediate } from "../../../io/timers.ts";
 import { canWriteSeveral, runAtomically, versionsOf } from "../atomic/atomic.ts";
 import { Call, type CallListener } from "../call.ts";
-import type { Context, Handler, Queued } from "../context.ts";
+import type { Context, Handler } from "../context.ts";
 import type { Keyspace } from "../keyspace.ts";
 import { type CommandSpec, isWrite, keyIndexes } from "../protocol/command-table.ts";
 import { CommandError, errorOf } from "../protocol/errors.ts";
 import { bytesOf, ErrorReply, NULL_ARRAY, OK, REPLY_BYTES_MAX, type Reply } from "../protocol/reply.ts";
 import { keyIn, keyOf } from "../protocol/values.ts";
+import type { Queued } from "../session.ts";
 
-/** A transaction whose commands need not wait for anybody lets others be heard after so long. */
-const AT_ONCE_MS_MAX = 5;
+/** A transaction whose commands complete synchronously yields to the event loop after this long. */
+const BLOCKING_MS_MAX = 5;
 /** Keys that one connection may watch. */
 const WATCHED_MAX = 1_000;
 
-/** Commands that do something beside the keys, which cannot be taken back. */
-const BESIDE_KEYS: ReadonlySet<string> = new Set(["publish", "client", "config"]);
+/** Commands with side effects outside the keyspace, which cannot be rolled back. */
+const SIDE_EFFECT_COMMANDS: ReadonlySet<string> = new Set(["publish", "client", "config"]);
 
-/** Stands for the reply of a command that has run, and all further ones: together they would be too large. */
+/** Replaces the reply that exceeds the total size limit, and all later ones. The commands still run. */
 const TOO_LARGE = new ErrorReply(
   `ERR the command has run, but the replies are over ${REPLY_BYTES_MAX} bytes`,
 );
@@ -74,7 +73,7 @@ const unwatch: Handler = (_call, { session }) => {
   return OK;
 };
 
-/** @param handlerOf Finds the commands; handed in, because EXEC is one of them. */
+/** @param handlerOf Looks up handlers. It is injected because EXEC is itself in the command table. */
 export function transactionCommands(
   handlerOf: (spec: CommandSpec) => Handler,
 ): Readonly<Record<string, Handler>> {
@@ -90,16 +89,16 @@ export function transactionCommands(
   return { multi, discard, watch, unwatch, exec };
 }
 
-/** Commands that change several keys or none. */
-export const ONE_STEP: readonly string[] = ["msetnx", "rename", "renamenx"];
+/** Multi-key commands that must change all their keys or none. */
+export const ATOMIC_COMMANDS: readonly string[] = ["msetnx", "rename", "renamenx"];
 
-/** The same command, as one step to everybody else where that can be. */
-export function inOneStep(handler: Handler): Handler {
+/** Wraps a handler in a transaction, if the cluster can commit its keys atomically. */
+export function inTransaction(handler: Handler): Handler {
   return async (call, context) => {
     const { keyspace, spec, request } = call;
     const writes = [...new Set(keyIndexes(spec, request).map((index) => keyOf(request.at(index))))];
     const runOn = (view: Keyspace, frozen: Context) => runOne({ spec, request }, handler, view, frozen);
-    if (keyspace.isOwnView || !canWriteSeveral(context.services, writes.length))
+    if (keyspace.isPrivateView || !canWriteSeveral(context.services, writes.length))
       return runOn(keyspace, context);
     const outcome = await runAtomically({ keyspace, context, watched: new Map(), writes, run: runOn });
     if (outcome.kind === "done") return outcome.result;
@@ -108,7 +107,7 @@ export function inOneStep(handler: Handler): Handler {
   };
 }
 
-/** The reply to one command, with bytes of its own: it waits for others. */
+/** Runs one command. Copies a reply of borrowed bytes, because it has to wait for other replies. */
 function runOne(
   { spec, request }: Queued,
   handler: Handler,
@@ -128,7 +127,7 @@ interface TransactionParts {
   readonly queue: readonly Queued[];
   /** Versions of the watched keys. */
   readonly watched: ReadonlyMap<string, number>;
-  /** The keys as its connection uses them. */
+  /** The connection's keyspace. */
   readonly keyspace: Keyspace;
   readonly context: Context;
   readonly handlerOf: (spec: CommandSpec) => Handler;
@@ -154,9 +153,9 @@ class Transaction {
       return new ErrorReply("CROSSSLOT Keys in request don't hash to the same slot");
     const written = this.#writtenKeys();
     const used = new Set([...this.#keys(() => true), ...this.#watched.keys()]).size;
-    const isAtOnce = written.length <= 1 || canWriteSeveral(this.#context.services, used);
-    const isOneStep = isAtOnce && !this.#touchesAllKeys();
-    if (isOneStep) return this.#runAtOnce(written);
+    const canCommit = written.length <= 1 || canWriteSeveral(this.#context.services, used);
+    const isAtomic = canCommit && !this.#touchesAllKeys();
+    if (isAtomic) return this.#runAtomic(written);
     if (this.#watched.size > 0)
       return new ErrorReply(
         "EXECABORT a transaction that watches keys cannot remove all, or use so many keys",
@@ -166,17 +165,17 @@ class Transaction {
     return replies.items;
   }
 
-  /** Keys that its commands write; what can be no key makes its command fail, as it would alone. */
+  /** Keys that the commands write. An invalid key is skipped: its command fails as it would outside MULTI. */
   #writtenKeys(): readonly string[] {
-    // What a script writes is known when it has run: any of its keys.
+    // A script's writes are known only after it has run, so assume that it writes all its keys.
     return this.#keys((spec) => isWrite(spec) || (spec.keyCountAt !== 0 && !spec.isReadOnly));
   }
 
-  /** The keys of its commands of some kind. */
-  #keys(isMeant: (spec: CommandSpec) => boolean): readonly string[] {
+  /** The keys of the matching commands. */
+  #keys(isMatch: (spec: CommandSpec) => boolean): readonly string[] {
     const keys = new Set<string>();
     for (const { spec, request } of this.#queue) {
-      if (!isMeant(spec)) continue;
+      if (!isMatch(spec)) continue;
       for (const index of keyIndexes(spec, request)) {
         const key = keyIn(request.at(index));
         if (key !== undefined) keys.add(key);
@@ -197,10 +196,8 @@ class Transaction {
     return this.#queue.some(({ spec }) => ["flushall", "flushdb"].includes(spec.name));
   }
 
-  /**
-   * All of it is one step to everybody else. What its commands do beside the keys they do afterwards, once.
-   */
-  async #runAtOnce(writes: readonly string[]): Promise<Reply> {
+  /** Runs the key commands atomically, then the commands with side effects, once. */
+  async #runAtomic(writes: readonly string[]): Promise<Reply> {
     const outcome = await runAtomically({
       ...{ keyspace: this.#keyspace, context: this.#context, watched: this.#watched, writes },
       run: async (view, context) => {
@@ -222,17 +219,17 @@ class Transaction {
     }
   }
 
-  /** Runs those of its commands that are meant, in their order. */
+  /** Runs the matching commands in order. */
   async #runWhere(
-    isMeant: (queued: Queued) => boolean,
+    isMatch: (queued: Queued) => boolean,
     keyspace: Keyspace,
     context: Context,
     replies: Replies,
   ): Promise<void> {
     let sinceMs = readNow().monoMs;
     for (const [index, queued] of this.#queue.entries()) {
-      if (!isMeant(queued)) continue;
-      if (readNow().monoMs - sinceMs > AT_ONCE_MS_MAX) {
+      if (!isMatch(queued)) continue;
+      if (readNow().monoMs - sinceMs > BLOCKING_MS_MAX) {
         await new Promise((resolve) => setImmediate(resolve));
         sinceMs = readNow().monoMs;
       }
@@ -242,12 +239,11 @@ class Transaction {
 }
 
 function isOnKeys({ spec }: Queued): boolean {
-  return !BESIDE_KEYS.has(spec.container);
+  return !SIDE_EFFECT_COMMANDS.has(spec.container);
 }
 
 /**
- * The replies to the commands of a transaction, each at its place, whichever comes first; in the place of
- * what would be too much an error.
+ * A transaction's replies by command index, set in any order. Replies beyond the size limit become errors.
  */
 class Replies {
   readonly items: Reply[] = [];
@@ -259,7 +255,7 @@ class Replies {
   }
 }
 
-/** Runs a command and sees to it that the call ends. */
+/** Runs a handler, and ends the call with its result or error. */
 export function runHandler(handler: Handler, call: Call, context: Context): void {
   const { onBug } = context.services;
   try {

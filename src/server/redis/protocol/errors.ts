@@ -1,10 +1,10 @@
-// What goes wrong, in Redis' words: clients and test suites match on the first word, people read the rest.
+// Error replies in Redis' wording. Clients and test suites match on the first word; the rest is for people.
 
 import type { Failure } from "../../../core/messages/replies.ts";
 import { COMMANDS } from "./command-table.ts";
 import { ErrorReply } from "./reply.ts";
 
-/** Thrown by a command that cannot run as it was given; its message is the error reply. */
+/** Thrown for an invalid request. Its message is the error reply. */
 export class CommandError extends Error {}
 
 export const SYNTAX_ERROR = "ERR syntax error";
@@ -20,28 +20,28 @@ export function inNoDatabase(index: bigint): ErrorReply {
   return new ErrorReply(`${NO_SUCH_DATABASE}: this connection selected ${index}, and there is only 0`);
 }
 
-/** What an operation's failure is to a Redis client. */
+/** Converts a failure of the core into a Redis error reply. */
 export function errorOf(failure: Failure, isWrite: boolean): ErrorReply {
-  const flagForRepair = failure.applied === "maybe" ? "; the write may have been applied" : "";
+  const appliedNote = failure.applied === "maybe" ? "; the write may have been applied" : "";
   switch (failure.code) {
     case "ERR_NO_QUORUM":
       return new ErrorReply(
         isWrite && failure.applied === "no"
           ? "NOREPLICAS Not enough good replicas to write."
           : isWrite
-            ? `TIMEOUT Not enough replicas answered${flagForRepair}`
+            ? `TIMEOUT Not enough replicas answered${appliedNote}`
             : "CLUSTERDOWN Not enough replicas of the key can be reached",
       );
     case "ERR_TIMEOUT":
-      return new ErrorReply(`TIMEOUT ${failure.message}${flagForRepair}`);
+      return new ErrorReply(`TIMEOUT ${failure.message}${appliedNote}`);
     case "ERR_OVERLOADED":
-      return new ErrorReply(`BUSY ${failure.message}${flagForRepair}`);
+      return new ErrorReply(`BUSY ${failure.message}${appliedNote}`);
     case "ERR_TOO_LARGE":
-      return new ErrorReply(`${TOO_LONG}${flagForRepair}`);
+      return new ErrorReply(`${TOO_LONG}${appliedNote}`);
     case "ERR_NOT_A_NUMBER":
       return new ErrorReply(NOT_AN_INTEGER);
     default:
-      return new ErrorReply(`ERR ${failure.message}${flagForRepair}`);
+      return new ErrorReply(`ERR ${failure.message}${appliedNote}`);
   }
 }
 

@@ -1,8 +1,8 @@
-// One run of a script: its commands run with the door's own handlers, on a view of the keys that the job
-// brought.
+// One run of a script. Its commands use the Redis server's normal handlers, on a view of the entries in the
+// job.
 
 import type { GetReply } from "../../../core/messages/replies.ts";
-import { objectionTo } from "../access.ts";
+import { checkAccess } from "../access.ts";
 import { KeyView } from "../atomic/key-view.ts";
 import { Call } from "../call.ts";
 import { BIT_COMMANDS } from "../commands/bits.ts";
@@ -28,14 +28,14 @@ const HANDLERS: Readonly<Record<string, KeyHandler>> = {
   ...KEY_COMMANDS,
 };
 const WRONG_ARGUMENT = "ERR Lua redis lib command arguments must be strings or integers";
-/** Where Redis would allow the command, its name follows: the script's author does not expect the error. */
+/** If Redis would allow the command, its name is appended, since the script's author expects no error. */
 const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
 /** An error quotes no more of a command's name. */
 const QUOTED_BYTES_MAX = 128;
 
 /** One run of a script. */
 export class Run {
-  /** What nil and the like are for the script: see `redis.setresp`. */
+  /** The protocol that determines how replies convert to Lua values: see `redis.setresp`. */
   protocol: 2 | 3 = 2;
   readonly #run: ScriptRun;
   readonly #view: KeyView;
@@ -48,7 +48,7 @@ export class Run {
     this.#run = run;
     const { nowMs, valueBytesMax, entries } = run;
     this.#view = new KeyView({
-      ...{ nowMs, valueBytesMax, isAtOnce: true },
+      ...{ nowMs, valueBytesMax, isSynchronous: true },
       fetch: (key, waiter) => {
         const entry = entries.get(key);
         if (entry === undefined) this.#missingKeys.add(key);
@@ -57,7 +57,7 @@ export class Run {
     });
   }
 
-  /** What it asked for and was not given; then nothing that it says counts. */
+  /** Keys and channels that the script needed and the job lacked. If there are any, the run is discarded. */
   get missing(): { readonly keys: readonly string[]; readonly channels: readonly string[] } | undefined {
     const [keys, channels] = [[...this.#missingKeys], [...this.#missingChannels]];
     return keys.length + channels.length === 0 ? undefined : { keys, channels };
@@ -68,10 +68,10 @@ export class Run {
     const client = this.#run.protocol;
     writer.write(replyOf(value, { client, script: this.protocol }), client);
     const left = [...this.#view.left].map(
-      ([key, one]) => [key, { ...one, value: one.value && tight(one.value) }] as const,
+      ([key, one]) => [key, { ...one, value: one.value && copyBytes(one.value) }] as const,
     );
     return {
-      ...{ reply: tight(writer.take()), left: new Map(left) },
+      ...{ reply: copyBytes(writer.take()), left: new Map(left) },
       ...{ published: this.#published, logged: this.#logged },
     };
   }
@@ -88,20 +88,20 @@ export class Run {
     if (!words.every((word) => typeof word === "string")) return errorTable(WRONG_ARGUMENT);
     const request = Request.of(words.map((word) => Buffer.from(word as string, "latin1")));
     const spec = specOf(request);
-    const objection = this.#objectionTo(spec, request);
-    if (objection !== undefined) return errorTable(objection);
+    const problem = this.#validate(spec, request);
+    if (problem !== undefined) return errorTable(problem);
     return valueOfReply(this.#reply(spec!, request), this.protocol);
   }
 
-  #objectionTo(spec: CommandSpec | undefined, request: Request): string | undefined {
+  #validate(spec: CommandSpec | undefined, request: Request): string | undefined {
     const { access, isReadOnly } = this.#run;
     if (spec === undefined) return `ERR Unknown Redis command called from script: '${nameOf(request)}'`;
     if (!fitsArity(spec, request.length)) return "ERR Wrong number of args calling Redis command from script";
-    if (HANDLERS[spec.name] === undefined && !BESIDE_KEYS.has(spec.name))
+    if (HANDLERS[spec.name] === undefined && !KEYLESS_COMMANDS.has(spec.name))
       return spec.flags.includes("noscript") ? NOT_ALLOWED : `${NOT_ALLOWED}: '${nameOf(request)}'`;
     if (isReadOnly && (isWrite(spec) || spec.name === "publish"))
       return "ERR Write commands are not allowed from read-only scripts.";
-    const refusal = access === undefined ? undefined : objectionTo(spec, request, access);
+    const refusal = access === undefined ? undefined : checkAccess(spec, request, access);
     return refusal === undefined ? undefined : utf8Bytes(refusal.text);
   }
 
@@ -126,7 +126,7 @@ export class Run {
     const name = Buffer.from(channel).toString("latin1");
     const receivers = this.#run.receivers.get(name);
     if (receivers === undefined) this.#missingChannels.add(name);
-    this.#published.push({ channel: tight(channel), payload: tight(payload) });
+    this.#published.push({ channel: copyBytes(channel), payload: copyBytes(payload) });
     return receivers ?? 0;
   }
 
@@ -148,12 +148,12 @@ export class Run {
       if (!(error instanceof CommandError)) throw error;
       call.done(new ErrorReply(error.message));
     }
-    // All answers are at hand, so that it has ended.
+    // The view answers synchronously, so the call has ended.
     return call.reply!;
   }
 }
 
-const BESIDE_KEYS: ReadonlySet<string> = new Set(["echo", "ping", "time", "select", "publish"]);
+const KEYLESS_COMMANDS: ReadonlySet<string> = new Set(["echo", "ping", "time", "select", "publish"]);
 const ABSENT: GetReply = {
   ...{ kind: "got", id: 0, found: false, format: 0, value: new Uint8Array(0), version: 0, expiresAt: 0 },
 };
@@ -165,8 +165,8 @@ function nameOf(request: Request): string {
   return (hasSubcommand ? `${name} ${request.text(1)}` : name).slice(0, QUOTED_BYTES_MAX);
 }
 
-/** A copy without the rest of the memory that it lies in: a message would take all of it along. */
-function tight(bytes: Uint8Array): Uint8Array {
+/** Copies bytes out of their backing buffer, all of which `postMessage` would otherwise clone. */
+function copyBytes(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes);
 }
 
