@@ -1,10 +1,10 @@
-// The cache of Apollo Server: whole answers, persisted queries, and what data sources fetch.
+// Apollo Server cache adapter, for full responses, persisted queries and data source results.
 
 import type { Cache } from "../index.ts";
 import { LibraryStore } from "./internal/library-store.ts";
 
 export interface ApolloCacheOptions {
-  /** What the keys begin with. @default "apollo:" */
+  /** Key prefix. @default "apollo:" */
   readonly prefix?: string | undefined;
 }
 
@@ -27,7 +27,7 @@ export class ApolloCache {
     return this.#values.get<string>(key);
   }
 
-  /** @param options `ttl` in seconds; without it the value stays for as long as there is room. */
+  /** @param options `ttl` in seconds; without it the value stays until it is evicted. */
   set(key: string, value: string, { ttl }: { ttl?: number | null } = {}): Promise<void> {
     return this.#values.set({ key, value, ttl: typeof ttl === "number" ? ttl * 1000 : undefined });
   }

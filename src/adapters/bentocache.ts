@@ -1,11 +1,11 @@
-// The second layer of bentocache: what its instances share.
+// bentocache L2 driver: the layer that all instances of an application share.
 
 import type { Cache } from "../index.ts";
 import { LibraryStore } from "./internal/library-store.ts";
 
 export interface RingholdDriverOptions {
   readonly cache: Cache;
-  /** What the keys begin with. @default what bentocache says, "bentocache" */
+  /** Key prefix. @default bentocache's own, "bentocache" */
   readonly prefix?: string | undefined;
 }
 
@@ -23,7 +23,7 @@ export interface RingholdDriverOptions {
 export function ringholdDriver(options: RingholdDriverOptions) {
   return {
     options,
-    /** Gets the options, and with them what bentocache says for all drivers. */
+    /** Receives the options, merged with bentocache's options for all drivers. */
     factory: ({ cache, prefix = "" }: RingholdDriverOptions): RingholdDriver =>
       new RingholdDriver(cache, prefix.replace(/:+$/, "")),
   };
@@ -33,7 +33,7 @@ class RingholdDriver {
   readonly type = "l2";
   readonly #cache: Cache;
   readonly #store: LibraryStore;
-  /** With its colon; "" for none. */
+  /** Includes the trailing colon; "" for no prefix. */
   readonly #prefix: string;
 
   constructor(cache: Cache, prefix: string) {
@@ -73,6 +73,6 @@ class RingholdDriver {
     return true;
   }
 
-  /** The cache is the application's, and goes on. */
+  /** Does nothing: the application owns the cache connection. */
   async disconnect(): Promise<void> {}
 }

@@ -1,5 +1,5 @@
-// Sessions of express-session and @fastify/session. They are kept as JSON, as connect-redis keeps them: an
-// application can change from one to the other with all its users logged in.
+// Session store for express-session and @fastify/session. Sessions are stored as JSON, as in connect-redis,
+// so an application can switch between the two without logging its users out.
 
 import { type SessionData, Store } from "express-session";
 import type { Cache, Ttl } from "../index.ts";
@@ -7,9 +7,9 @@ import { LibraryStore } from "./internal/library-store.ts";
 
 export interface RingholdStoreOptions {
   readonly cache: Cache;
-  /** What the keys begin with. @default "sess:" */
+  /** Key prefix. @default "sess:" */
   readonly prefix?: string | undefined;
-  /** For sessions whose cookie ends with the browser. @default "1d" */
+  /** TTL of sessions whose cookie has no expiry date. @default "1d" */
   readonly ttl?: Ttl | undefined;
   /**
    * Sessions are never evicted. When pinned entries fill half of a node's memory, saving a new session fails
@@ -49,7 +49,7 @@ export class RingholdStore extends Store {
     answer(this.#sessions.set({ key: id, value: JSON.stringify(session), ttl: this.#ttlOf(session) }), done);
   }
 
-  /** Lets an unchanged session live on. One that was destroyed elsewhere stays so. */
+  /** Extends the TTL of an unchanged session. Does not recreate a session that was destroyed elsewhere. */
   touch(id: string, session: SessionData, done?: Done): void {
     answer(this.#sessions.touch(id, this.#ttlOf(session)), done);
   }
@@ -58,7 +58,7 @@ export class RingholdStore extends Store {
     answer(this.#sessions.delete(id), done);
   }
 
-  /** Ends all sessions. */
+  /** Deletes all sessions. */
   clear(done?: Done): void {
     answer(this.#sessions.clear(), done);
   }
@@ -71,7 +71,7 @@ export class RingholdStore extends Store {
     answer(this.#sessions.keys(), done);
   }
 
-  /** All sessions, each with its id: they have to fit into memory. */
+  /** Returns all sessions with their ids. They must fit into memory. */
   all(done: Done<(SessionData & { id: string })[]>): void {
     answer(this.#all(), done);
   }
@@ -85,7 +85,7 @@ export class RingholdStore extends Store {
     });
   }
 
-  /** 0 when the cookie has ended. */
+  /** Returns 0 when the cookie has expired. */
   #ttlOf({ cookie }: SessionData): Ttl {
     const { expires } = cookie;
     if (expires === undefined || expires === null) return this.#ttl;

@@ -1,4 +1,4 @@
-// A store for Keyv 5 and 6, and so for cache-manager, NestJS, cacheable, got and whatever else takes one.
+// Store for Keyv 5 and 6, and so for libraries built on Keyv: cache-manager, NestJS, cacheable, got.
 //
 // The two versions call the same methods with different meanings:
 //
@@ -14,10 +14,10 @@ import type { Cache } from "../index.ts";
 import { isView } from "./internal/key-names.ts";
 import { LibraryStore } from "./internal/library-store.ts";
 
-/** Single-key calls that one bulk call has in flight. The others wait, and so get a timeout of their own. */
+/** Single-key calls that one bulk call has in flight. The others start later, each with its own timeout. */
 const CALLS_MAX = 100;
 
-/** What Keyv stores in one step. */
+/** One entry of `setMany`. */
 export interface KeyvRingholdEntry {
   readonly key: string;
   readonly value: unknown;
@@ -36,7 +36,7 @@ export interface KeyvRingholdEntry {
  * ```
  */
 export class KeyvRinghold extends EventEmitter {
-  /** Keyv 5 looks here whether it may use `iterator`, and knows stores by these names only. */
+  /** Keyv 5 enables `iterator` only for a fixed list of dialects, and reads the dialect from here. */
   readonly opts = { dialect: "redis", url: "" };
   /** Set by Keyv. */
   namespace: string | undefined;

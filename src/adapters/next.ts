@@ -1,12 +1,12 @@
-// Caches of Next.js in the cluster: what `"use cache"` keeps, and pages, routes and fetched data. So all
-// servers of an application show the same, and a tag that one of them revalidates is revalidated at all.
+// Next.js cache handlers, for `"use cache"` entries and for pages, routes and fetched data. All servers of an
+// application serve the same content, and a tag revalidated on one server is revalidated on all.
 //
-// An entry ends in two ways. Its own tags are tags of the cluster: `invalidateTags` ends it at once, from
-// wherever it is called. Beside that the moment is noted at which a tag was revalidated. Next.js needs it for
-// tags that an entry does not know of (those of the route that reads it), for entries that shall be served
-// once more while they are renewed, and for one that was begun before that moment and is stored after it.
+// Entries are invalidated in two ways. An entry's own tags are cluster tags, so `invalidateTags` from any
+// client removes it at once. In addition, the time of each tag's revalidation is recorded. Next.js needs that
+// for soft tags (those of the route that reads an entry), for stale-while-revalidate, and for an entry whose
+// rendering began before the revalidation and that is stored after it.
 //
-// While the cluster is away, reads find nothing and pages are built anew.
+// While the cluster is unreachable, reads miss and pages are rendered again.
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -16,11 +16,11 @@ import { nowMs, ownTags, shortened, TagRecords } from "./internal/next-tags.ts";
 import { boundedTtl } from "./internal/ttl.ts";
 
 export interface NextCacheOptions {
-  /** What the keys begin with. @default "next:" */
+  /** Key prefix. @default "next:" */
   readonly prefix?: string | undefined;
 }
 
-/** An entry as Next.js has it. Durations are in seconds, `timestamp` is in milliseconds since 1970. */
+/** A Next.js cache entry. Durations are in seconds, `timestamp` is in milliseconds since 1970. */
 export interface ComponentEntry {
   value: ReadableStream<Uint8Array>;
   tags: string[];
@@ -41,7 +41,7 @@ export interface ComponentCacheHandler {
   expireTags(...tags: string[]): Promise<void>;
 }
 
-/** A connection that fails is an error of the calls that need it, and not one that ends the server. */
+/** Marks a failed connection as handled, so that it fails the calls that need it instead of the process. */
 function opening(cache: Cache | Promise<Cache>): Promise<Cache> {
   const opened = Promise.resolve(cache);
   opened.catch(() => undefined);
@@ -66,7 +66,7 @@ export function componentCacheHandler(
 ): ComponentCacheHandler {
   const opened = opening(cache);
   const records = new TagRecords(opened, prefix);
-  /** Entries that are still being made: who wants one of them waits. */
+  /** Writes in flight, by key. A read of the same key waits for the write. */
   const pending = new Map<string, Promise<void>>();
   const nameOf = (key: string): string => `${prefix}use:${shortened(key)}`;
 
@@ -99,7 +99,7 @@ export function componentCacheHandler(
       if (pending.get(key) === stored) pending.delete(key);
     },
     async refreshTags() {},
-    // `get` looks at the tags of the route itself.
+    // Infinity makes Next.js pass the soft tags to `get`, which checks them.
     getExpiration: async () => Number.POSITIVE_INFINITY,
     updateTags: (tags, durations) =>
       records.revalidate(tags, durations && (durations.expire ?? Number.POSITIVE_INFINITY)),
@@ -113,7 +113,7 @@ function warn(error: unknown): void {
 
 // ---- pages, routes and fetched data
 
-/** What Next.js says when it makes a handler, as it does for each request. */
+/** The context that Next.js passes when it constructs a handler, once per request. */
 export interface PageCacheContext {
   readonly serverDistDir?: string | undefined;
 }
@@ -172,7 +172,9 @@ export function pageCacheHandler(
   };
 }
 
-/** Pages name the scripts of the build that they belong to, so that another build must not serve them. */
+/**
+ * Returns the build ID as a key prefix. Pages reference their build's scripts, so builds must not share them.
+ */
 function buildIn(folder: string | undefined): string {
   if (folder === undefined) return "";
   try {
@@ -224,7 +226,7 @@ class PageCacheHandler {
     await this.#records.revalidate(list, durations && (durations.expire ?? Number.POSITIVE_INFINITY));
   }
 
-  /** There is nothing that is kept for one request. */
+  /** Does nothing: the handler has no per-request cache. */
   resetRequestCache(): void {}
 
   #nameOf(key: string, isFetched: boolean): string {
@@ -234,14 +236,14 @@ class PageCacheHandler {
   }
 }
 
-/** So old that Next.js serves it once more and renews it. */
+/** Backdates a page so that Next.js treats it as stale: it serves the page once more and refreshes it. */
 function aged(page: Omit<KeptPage, "tags">): Omit<KeptPage, "tags"> {
-  // What was fetched may be fresh for longer than there have been clocks.
+  // A fetch may have an arbitrarily long revalidation period, so use the earliest possible time.
   if (page.value?.kind === "FETCH") return { ...page, lastModified: Number.MIN_SAFE_INTEGER };
   return { ...page, lastModified: nowMs() - 2000, cacheControl: { ...page.cacheControl, revalidate: 1 } };
 }
 
-/** Next.js wants its bytes as Buffers: those of the value, and those in a Map of it. */
+/** Converts byte arrays to the Buffers that Next.js expects, in the value's fields and in its Maps. */
 function withBuffers(value: PageValue | null): PageValue | null {
   if (value === null) return null;
   const entries = Object.entries(value).map(([name, part]) => [

@@ -1,27 +1,26 @@
-// Spans and durations of a cache's calls for OpenTelemetry, by its conventions for database clients. Keys and
-// values are in none of them.
+// OpenTelemetry spans and duration metrics for cache calls, following the semantic conventions for database
+// clients. Keys and values are never recorded.
 
 import { type Attributes, context, metrics, SpanKind, SpanStatusCode, trace } from "@opentelemetry/api";
 import type { Cache } from "../index.ts";
 
-/** Calls that ask the cluster; the others only look at what the client has. */
+/** Methods that contact the cluster. The others only read local client state. */
 const OPERATIONS: ReadonlySet<unknown> = new Set<keyof Cache>([
   ...(["get", "getEntry", "getMany", "getOrSet", "has", "size", "take"] as const),
   ...(["set", "setMany", "touch", "increment", "delete", "deleteMany", "clear", "invalidateTags"] as const),
   "transaction",
 ]);
-/** Those that find a value or none. */
+/** Methods whose result is a hit or a miss. */
 const LOOKUPS: ReadonlySet<unknown> = new Set<keyof Cache>(["get", "getEntry", "take"]);
 
-/** Seconds, as the conventions have them. */
+/** Histogram buckets in seconds, from the semantic conventions. */
 const BUCKETS = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10];
 
 type Call = (...args: readonly unknown[]) => Promise<unknown>;
 
 /**
- * The same cache, which tells OpenTelemetry of each call: a span, and its duration in
- * `db.client.operation.duration`. Views of it tell too. What `getOrSet` loads is a part of its span,
- * and so is what a transaction runs.
+ * Wraps a cache so that each call produces a span and a sample in `db.client.operation.duration`. Its views
+ * are instrumented too. A `getOrSet` loader or a transaction body runs inside the call's span.
  *
  * @example
  * ```ts
@@ -35,7 +34,7 @@ export function instrument(cache: Cache): Cache {
     ...{ unit: "s", advice: { explicitBucketBoundaries: BUCKETS } },
   });
 
-  const tell = (name: string, call: Call, args: readonly unknown[]): Promise<unknown> => {
+  const traceCall = (name: string, call: Call, args: readonly unknown[]): Promise<unknown> => {
     const attributes: Attributes = { "db.system.name": "ringhold", "db.operation.name": name };
     const [list] = args;
     const batch =
@@ -50,7 +49,7 @@ export function instrument(cache: Cache): Cache {
       } catch (error) {
         const type = typeOf(error);
         attributes["error.type"] = type;
-        // Not the error's message: those of the cache name keys, and those of a load can contain anything.
+        // Omit the error's message: cache errors contain keys, and a loader's error can contain anything.
         span.setStatus({ code: SpanStatusCode.ERROR, message: type });
         throw error;
       } finally {
@@ -61,20 +60,22 @@ export function instrument(cache: Cache): Cache {
     });
   };
 
-  const told = (target: Cache): Cache =>
+  const wrap = (target: Cache): Cache =>
     new Proxy(target, {
       get(_, name) {
         const member: unknown = Reflect.get(target, name, target);
         if (typeof member !== "function") return member;
         const call = member.bind(target) as Call;
-        if (name === "view") return (...args: Parameters<Cache["view"]>) => told(target.view(...args));
-        return OPERATIONS.has(name) ? (...args: readonly unknown[]) => tell(String(name), call, args) : call;
+        if (name === "view") return (...args: Parameters<Cache["view"]>) => wrap(target.view(...args));
+        return OPERATIONS.has(name)
+          ? (...args: readonly unknown[]) => traceCall(String(name), call, args)
+          : call;
       },
     });
-  return told(cache);
+  return wrap(cache);
 }
 
-/** A function to load with runs where an answer comes in: the span has to be brought there. */
+/** Binds a callback to the active span. It would otherwise run in the context of the socket's reply. */
 function inThisSpan(argument: unknown): unknown {
   return typeof argument === "function" ? context.bind(context.active(), argument) : argument;
 }

@@ -1,8 +1,7 @@
-// Rate limits of express-rate-limit, @fastify/rate-limit and rate-limiter-flexible. All of them count calls
-// in a window that begins with its first call, and ask how long it still lasts.
+// Rate limiter stores for express-rate-limit, @fastify/rate-limit and rate-limiter-flexible. All three count
+// calls in a fixed window that starts with its first call, and ask for the time left in it.
 //
-// A call is counted once, however often it had to be repeated because a node died: so no limit lets more
-// through.
+// Increments are idempotent: a call is counted exactly once, even if it is retried after a node failure.
 
 import type { Cache } from "../index.ts";
 import { Counters, msLeft, type Window } from "./internal/counters.ts";
@@ -14,11 +13,11 @@ const WINDOW_MS_MIN = 1;
 
 export interface RateLimitStoreOptions {
   readonly cache: Cache;
-  /** What the keys begin with. Each limiter needs its own. @default "rl:" */
+  /** Key prefix. Each limiter needs its own. @default "rl:" */
   readonly prefix?: string | undefined;
 }
 
-/** What express-rate-limit is told of a client. */
+/** A client's hit count and reset time, as express-rate-limit expects them. */
 export interface RateLimitInfo {
   totalHits: number;
   resetTime: Date | undefined;
@@ -33,7 +32,7 @@ export interface RateLimitInfo {
  * ```
  */
 export class RateLimitStore {
-  /** Says to express-rate-limit that other processes count too. */
+  /** Tells express-rate-limit that the counters are shared between processes. */
   readonly localKeys = false;
   readonly prefix: string;
   readonly #view: Cache;
@@ -59,7 +58,7 @@ export class RateLimitStore {
     return infoOf(await this.#counters.add(key, { by: 1, windowMs: this.#windowMs }));
   }
 
-  /** Takes a call back that shall not count. */
+  /** Refunds one call. */
   async decrement(key: string): Promise<void> {
     await this.#counters.refund(key, this.#windowMs);
   }
@@ -81,14 +80,14 @@ function infoOf({ count, endsAt }: Window): RateLimitInfo {
 
 export interface FastifyStoreOptions {
   /**
-   * What the keys begin with. Applications that share a cluster need one each. The library does not pass its
-   * `nameSpace` option to a custom store.
+   * Key prefix. Applications that share a cluster need one each. The library does not pass its `nameSpace`
+   * option to a custom store.
    * @default "fastify-rate-limit-"
    */
   readonly prefix?: string | undefined;
 }
 
-/** What @fastify/rate-limit gives a store: the options of all routes, or of one. */
+/** The options that @fastify/rate-limit passes to a store: global, or for one route. */
 export interface FastifyLimitOptions {
   readonly nameSpace?: string | undefined;
   readonly continueExceeding?: boolean | undefined;
@@ -138,17 +137,17 @@ class FastifyStore {
     this.#count(this.#prefix + key, windowMs, max).then((result) => done(null, result), done);
   }
 
-  /** As `incr`, and counts nothing. */
+  /** Like `incr`, but does not count the call. */
   read(key: string, done: Counted): void {
     report(this.#counters.read(this.#prefix + key), done);
   }
 
-  /** Takes one call back, for `refund: true`. */
+  /** Refunds one call, for `refund: true`. */
   decr(key: string, done: Counted, timeWindow: number): void {
     report(this.#counters.refund(this.#prefix + key, Math.max(WINDOW_MS_MIN, timeWindow)), done);
   }
 
-  /** The store of one route. The library's types tell of other options than it gives. */
+  /** Returns the store for one route. The library's declared parameter type differs from what it passes. */
   child(route: object): FastifyStore {
     const options: FastifyLimitOptions = route;
     const { method, url } = options.routeInfo ?? {};
@@ -162,7 +161,9 @@ class FastifyStore {
     return { current: window.count, ttl: ttl || msLeft(window) };
   }
 
-  /** For how long those are locked out who go on beyond the limit; 0 for the rest of their window. */
+  /**
+   * Returns the lockout for a client that is `beyond` calls over the limit; 0 leaves its window unchanged.
+   */
   #penaltyMs(beyond: number, timeWindow: number): number {
     if (beyond <= 0) return 0;
     if (this.#options.continueExceeding) return timeWindow;
@@ -177,12 +178,12 @@ function report(result: Promise<Window | undefined>, done: Counted): void {
   );
 }
 
-/** A year: it doubles with each call. */
+/** Caps the exponential backoff, which doubles with each call, at one year. */
 const PENALTY_MS_MAX = 365 * 24 * 3_600_000;
 
 // ---- rate-limiter-flexible
 
-/** What is used of rate-limiter-flexible. */
+/** The parts of rate-limiter-flexible that this adapter uses. */
 export interface FlexibleLibrary<Options, Limiter> {
   readonly RateLimiterRedis: new (options: Options) => Limiter;
   readonly RateLimiterRes: new (
@@ -193,7 +194,7 @@ export interface FlexibleLibrary<Options, Limiter> {
   ) => object;
 }
 
-/** The part of its stores that a store of one's own is made with. */
+/** The base class of the library's stores. */
 type StoreBase = new (options: object) => { readonly points: number };
 
 /**
@@ -212,7 +213,7 @@ export function flexibleLimiter<Options extends { readonly storeClient: unknown 
 ): new (
   options: Options,
 ) => Limiter {
-  // What all of its stores extend is not exported.
+  // The library does not export the base class of its stores.
   const Store = Object.getPrototypeOf(library.RateLimiterRedis) as StoreBase;
   class RateLimiterRinghold extends Store {
     readonly #counters: Counters;

@@ -1,20 +1,20 @@
-// A driver for unstorage, and so for Nitro and Nuxt. These import a driver by its module's name and give it
-// what the configuration says: hence the default export, and `url` in place of a cache.
+// Driver for unstorage, and so for Nitro and Nuxt. They import a driver by module name and pass it options
+// from their configuration, hence the default export and `url` as an alternative to `cache`.
 
 import { type Cache, type CacheOptions, connect } from "../index.ts";
 import { asBuffer } from "./internal/buffers.ts";
 import { LibraryStore } from "./internal/library-store.ts";
 
 export interface RingholdDriverOptions {
-  /** A connected cache; or else: */
+  /** A connected cache. Either this or `url` is required. */
   readonly cache?: Cache | undefined;
-  /** Where to connect. Until a node is found, reads find nothing and writes fail. */
+  /** The cluster's URL. Until a node is reached, reads miss and writes fail. */
   readonly url?: string | undefined;
-  /** How to connect: what `connect` takes beside the URL. */
+  /** Options for `connect`. */
   readonly connect?: CacheOptions | undefined;
-  /** What the keys begin with, without the colon after it. @default nothing */
+  /** Key prefix, without the trailing colon. @default none */
   readonly base?: string | undefined;
-  /** Seconds, for items that say nothing else. @default for ever */
+  /** Default TTL in seconds. @default no expiry */
   readonly ttl?: number | undefined;
 }
 
@@ -93,14 +93,14 @@ export default function ringholdDriver(options: RingholdDriverOptions) {
     },
     getKeys: async (below: string) => (await items()).keys(asPrefix(below)),
     clear: async (below: string) => (await items()).clear(asPrefix(below)),
-    /** Closes what it has opened itself. */
+    /** Closes the connection only if the driver opened it. */
     dispose: async (): Promise<void> => {
       await (await opened)?.close();
     },
   };
 }
 
-/** A part of the keys, with the colon that ends it. */
+/** Returns `base` as a key prefix that ends in a colon, or "" for none. */
 function asPrefix(base = ""): string {
   return base === "" || base.endsWith(":") ? base : `${base}:`;
 }

@@ -1,4 +1,5 @@
-// Fixed-window counters for the rate limiters: a window begins with its first call, and ends with its entry.
+// Fixed-window counters for the rate limiters. A window starts with its first call and ends when its entry
+// expires.
 
 import type { Cache } from "../../index.ts";
 import { nameOf } from "./key-names.ts";
@@ -13,7 +14,7 @@ export interface Window {
 /** The key generator of an application may return a user's number. */
 type Key = string | number;
 
-/** Counters by keys of any length. A `windowMs` of 0 is a window without end. */
+/** Counters for keys of any length. A `windowMs` of 0 means that the window never ends. */
 export class Counters {
   readonly #cache: Cache;
 
@@ -24,8 +25,7 @@ export class Counters {
   /** Adds to the count, and starts a window where there is none. */
   async add(key: Key, { by, windowMs }: { readonly by: number; readonly windowMs: number }): Promise<Window> {
     const name = this.#nameOf(key);
-    // Both travel together. The entry may be read before the call is counted, and then be that of no window
-    // yet.
+    // The two requests are pipelined. The read may run before the increment and so see no current window.
     const [count, entry] = await Promise.all([
       this.#cache.increment(name, by, { ttl: ttlOf(windowMs) }),
       this.#cache.getEntry<number>(name),
@@ -49,7 +49,7 @@ export class Counters {
     return entry === undefined ? undefined : { count: entry.value, endsAt: entry.expiresAt ?? 0 };
   }
 
-  /** Takes one call back. Does nothing without a window, or at a count of 0. */
+  /** Refunds one call. Does nothing without a window, or at a count of 0. */
   async refund(key: Key, windowMs: number): Promise<Window | undefined> {
     const window = await this.read(key);
     if (window === undefined || window.count <= 0) return window;
@@ -75,7 +75,7 @@ export class Counters {
   }
 }
 
-/** Returns how long a window still lasts. */
+/** Returns the milliseconds left in a window. */
 export function msLeft({ endsAt }: Window): number {
   return Math.max(0, endsAt - Date.now());
 }

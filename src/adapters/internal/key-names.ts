@@ -1,7 +1,7 @@
-// Names in the cluster for the keys of other libraries. Those allow any string as a key, such as a URL of
-// several kilobytes; the cluster takes 1 to 1,024 bytes of valid Unicode, the prefix of a view included.
+// Maps the keys of other libraries to cluster keys ("names"). Libraries allow any string as a key, such as a
+// URL of several kilobytes; the cluster accepts 1 to 1,024 bytes of valid Unicode, including a view's prefix.
 //
-// 1. A key that the cluster takes is its own name, so that other programs and releases find the entry.
+// 1. A key that the cluster accepts is its own name, so that other programs and releases find the entry.
 // 2. Any other key is named by its head and its SHA-256 digest. The head keeps the entry inside the prefixes
 //    that are listed, cleared or granted to a user.
 // 3. A key that looks like a hashed name is hashed too: no key can be chosen to reach the entry of another.

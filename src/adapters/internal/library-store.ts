@@ -1,5 +1,5 @@
-// A cache by the rules that key-value libraries expect of a store: any string is a key, and a ttl that has
-// already passed deletes the entry. An entry with a hashed name (see key-names.ts) holds its key beside its
+// Wraps a cache with the semantics that key-value libraries expect: any string is a key, and a ttl that has
+// already passed deletes the entry. An entry with a hashed name (see key-names.ts) stores its key beside its
 // value, so that listing returns the key that the library wrote.
 
 import type { Cache, Ttl } from "../../index.ts";
@@ -12,7 +12,7 @@ const PAGE_KEYS_MAX = 100;
 export interface StoreEntry {
   readonly key: string;
   readonly value: unknown;
-  /** Left out: the default of the cache. */
+  /** Defaults to the cache's own ttl. */
   readonly ttl?: Ttl | undefined;
 }
 
@@ -53,7 +53,7 @@ export class LibraryStore {
     else await this.#cache.set(key, value, { ttl });
   }
 
-  /** Of a key that comes twice, the last entry applies. */
+  /** If a key occurs twice, its last entry wins. */
   async setMany(entries: readonly StoreEntry[]): Promise<void> {
     const last = [...new Map(entries.map((entry) => [entry.key, entry])).values()];
     const passed = last.filter(({ ttl }) => hasPassed(ttl)).map(({ key }) => key);
@@ -76,7 +76,9 @@ export class LibraryStore {
     return this.#cache.deleteMany(keys.map((key) => this.#nameOf(key)));
   }
 
-  /** Deletes the keys that begin with `prefix`: in one step, unless it is longer than a head. */
+  /**
+   * Deletes the keys that begin with `prefix`: in one call, unless the prefix is longer than a key's head.
+   */
   async clear(prefix = ""): Promise<void> {
     if (prefix === "") return this.#cache.clear();
     if (headOf(prefix) === prefix) return this.#cache.view(prefix).clear();
@@ -97,7 +99,7 @@ export class LibraryStore {
     }
   }
 
-  /** The names of all keys that begin with `prefix`, and for a long prefix some others. */
+  /** Yields pages of the names of all keys that begin with `prefix`; for a long prefix, a superset. */
   async *#pages(prefix: string): AsyncGenerator<readonly string[], void> {
     let names: string[] = [];
     for await (const name of this.#cache.keys({ prefix: headOf(prefix) })) {
@@ -114,7 +116,7 @@ export class LibraryStore {
     return keys.filter((key) => key.startsWith(prefix));
   }
 
-  /** Leaves out the entries that have gone since they were listed. */
+  /** Skips entries that were removed after they were listed. */
   async #read<T>(names: readonly string[]): Promise<[key: string, value: T][]> {
     const stored = await this.#cache.getMany(names);
     return names.flatMap((name, index): [string, T][] => {

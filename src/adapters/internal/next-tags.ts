@@ -1,5 +1,5 @@
-// When the tags of Next.js were revalidated: one record for each tag, which every read of an entry consults.
-// A record has to outlive the entries that it ends, so it never expires, whatever the client's default ttl.
+// Revalidation times of Next.js tags: one record per tag, checked on every read of an entry. A record must
+// outlive the entries that it invalidates, so it never expires, whatever the client's default ttl.
 
 import { createHash } from "node:crypto";
 import type { Cache } from "../../index.ts";
@@ -7,7 +7,7 @@ import type { Cache } from "../../index.ts";
 /** Keys of Next.js contain the arguments of the function that is cached. */
 const KEY_CHARACTERS_MAX = 200;
 
-/** As many, and as long ones, as the cluster keeps with an entry. For others there are the records. */
+/** The cluster's limits on an entry's tags. Tags beyond them are invalidated through the records only. */
 const TAGS_MAX = 64;
 const TAG_BYTES_MAX = 255;
 
@@ -15,9 +15,9 @@ const UNPAIRED_SURROGATE = /\p{Surrogate}/u;
 
 /** Instants in milliseconds since 1970. */
 interface TagRecord {
-  /** The last revalidation. Older entries are served once more, and renewed. */
+  /** Time of the last revalidation. Older entries are stale: served once more, and refreshed. */
   readonly stale: number;
-  /** From then on older entries are not served any more. */
+  /** From this time on, older entries are no longer served. */
   readonly expired: number;
   /** Entries older than this have expired, by this revalidation or an earlier one. */
   readonly floor?: number;
@@ -69,13 +69,13 @@ export function nowMs(): number {
   return Math.round(performance.timeOrigin + performance.now());
 }
 
-/** Returns a key or tag of Next.js as a part of a name in the cluster. */
+/** Returns a Next.js key or tag in a form that fits into a cluster key, hashed if necessary. */
 export function shortened(key: string): string {
   const isUsable = key.length <= KEY_CHARACTERS_MAX && !UNPAIRED_SURROGATE.test(key);
   return isUsable ? key : createHash("sha256").update(key).digest("hex");
 }
 
-/** Returns those tags of an entry that the cluster can keep with it. */
+/** Returns the tags of an entry that fit the cluster's limits. */
 export function ownTags(tags: readonly string[]): readonly string[] {
   return tags.filter(isClusterTag).slice(0, TAGS_MAX);
 }

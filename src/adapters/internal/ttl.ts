@@ -1,4 +1,4 @@
-// Lifetimes of other libraries, in the range that the cluster takes.
+// Clamps the TTLs of other libraries to the range that the cluster accepts.
 
 /** The cluster's longest ttl, 8,900 years. */
 const TTL_MS_MAX = 2 ** 48;
