@@ -1,15 +1,15 @@
-// The arguments of benchmarks that the command line starts as well.
+// Argument parsing for the benchmarks that `ringhold bench` runs.
 
-/** How a benchmark reads its arguments, and what it does with them. */
+/** A benchmark's help text, argument parser and entry point. */
 export interface Benchmark<Settings> {
-  /** Printed where help was asked for, and after what was not understood. */
+  /** Printed for --help, and after a usage error. */
   readonly help: string;
-  /** `undefined` where only help was asked for. @throws {Error} for what is not understood */
+  /** Returns `undefined` for --help. @throws {Error} for invalid arguments */
   read(args: readonly string[]): Settings | undefined;
   run(settings: Settings): Promise<void>;
 }
 
-/** Runs what the arguments ask for. Returns the exit code: 2 for arguments that are not understood. */
+/** Parses the arguments and runs the benchmark. Returns the exit code: 2 for invalid arguments. */
 export async function runBenchmark<Settings>(
   { help, read, run }: Benchmark<Settings>,
   args: readonly string[],
@@ -26,21 +26,21 @@ export async function runBenchmark<Settings>(
   return 0;
 }
 
-/** @throws {Error} where it is no number above 0; the message names the option */
+/** Parses a number above 0. @throws {Error} naming the option */
 export function above0(name: string, given: string): number {
   const value = Number(given);
   if (Number.isFinite(value) && value > 0) return value;
   throw new Error(`--${name} must be a number above 0, received ${given}`);
 }
 
-/** @throws {Error} where it is no number from 0 on; the message names the option */
+/** Parses a number of at least 0. @throws {Error} naming the option */
 export function from0(name: string, given: string): number {
   const value = given.trim() === "" ? Number.NaN : Number(given);
   if (Number.isFinite(value) && value >= 0) return value;
   throw new Error(`--${name} must be a number from 0 on, received ${given}`);
 }
 
-/** @throws {Error} where it is no whole number from 1 to `max`; the message names the option */
+/** Parses an integer from 1 to `max`. @throws {Error} naming the option */
 export function wholeFrom1(name: string, given: string, max = Number.MAX_SAFE_INTEGER): number {
   const value = Number(given);
   if (Number.isSafeInteger(value) && value >= 1 && value <= max) return value;

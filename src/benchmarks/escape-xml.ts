@@ -1,6 +1,6 @@
-// Text as XML has to have it, for the pictures that benchmarks draw.
+// XML escaping for the benchmarks' SVG charts.
 
-/** The text with what XML takes for markup written out; good between tags and in attributes. */
+/** Escapes text for use in XML content and in double-quoted attributes. */
 export function escapeXml(text: string): string {
   return text
     .replaceAll("&", "&amp;")

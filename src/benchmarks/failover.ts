@@ -18,7 +18,7 @@ import type { Target, TargetSpec } from "./load/target.ts";
 import { type Servers, startRedisCluster, startRingholdNodes, versionOf } from "./peers/servers.ts";
 import { FAILOVER_USAGE } from "./usage.ts";
 
-/** What the callers saw from a moment before the kill on. */
+/** Errors and latency of the calls that ended after the kill. */
 export interface FailoverResult {
   readonly name: string;
   readonly calls: number;
@@ -30,10 +30,10 @@ export interface FailoverResult {
   readonly maxMs: number;
 }
 
-/** How long a call may take to count as undisturbed. */
-const CALM_MS_MAX = 250;
-/** Processes that have just started compile their code for some seconds, which is not what is measured. */
-const CALM_BEFORE_MS = 6_000;
+/** A slower call counts as disturbed. */
+const UNDISTURBED_MS_MAX = 250;
+/** Warm-up before the kill: new processes spend some seconds in JIT compilation. */
+const WARM_UP_MS = 6_000;
 
 /** Kills the server `victim` under load and watches for `watchMs`. */
 export async function measureFailover(
@@ -50,7 +50,7 @@ export async function measureFailover(
   const target = await openTarget({ client: options.client, addresses, pids, timeoutMs: 5_000 });
   const load = new Load(target, options.rate);
   load.start();
-  await sleep(CALM_BEFORE_MS);
+  await sleep(WARM_UP_MS);
   const killedMs = performance.now();
   load.killedMs = killedMs;
   process.kill(pids[options.victim]!, "SIGKILL");
@@ -69,7 +69,7 @@ export async function measureFailover(
   };
 }
 
-/** Calls at fixed instants: a set of a fresh key, then a get of it, in turns. */
+/** Open-loop load: alternates between a set of a fresh key and a get of that key. */
 class Load {
   readonly #target: Target;
   readonly #gapMs: number;
@@ -109,7 +109,7 @@ class Load {
     if (dueMs < this.killedMs && endMs < this.killedMs) return;
     this.histogram.record(endMs - dueMs);
     if (hasFailed) this.failed++;
-    if (hasFailed || endMs - dueMs > CALM_MS_MAX) this.lastTroubleMs = endMs;
+    if (hasFailed || endMs - dueMs > UNDISTURBED_MS_MAX) this.lastTroubleMs = endMs;
   }
 
   /** Makes no more calls; resolves when all have ended. */

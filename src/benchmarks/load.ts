@@ -1,9 +1,8 @@
-// How many calls does a cluster take, and how long do they take? One kind of call on a fresh local cluster of
-// three nodes or a running one, in a closed loop (so many callers) or an open one (so many calls a second),
-// from a client process of its own.
+// Throughput and latency benchmark. A separate client process makes one kind of call against a fresh local
+// cluster of three nodes or a running one, in a closed loop (fixed concurrency) or an open loop (fixed rate).
 //
 // Baseline: `--client ioredis+auto` and the like on servers named by `--server`. Ideal: `--client null`,
-// which asks nobody.
+// which uses no server.
 //
 // Run with `npm run bench:load -- --help`, or `ringhold bench load`.
 
@@ -16,7 +15,7 @@ import type { Work } from "./load/work.ts";
 import { type Servers, startRingholdNodes } from "./peers/servers.ts";
 import { LOAD_USAGE } from "./usage.ts";
 
-/** As many as a local cluster has. */
+/** The size limit of a local cluster. */
 const NODES_MAX = 64;
 
 const OPTIONS = {
@@ -76,7 +75,7 @@ function readSettings(args: readonly string[]): Settings | undefined {
   };
 }
 
-/** Only Ringhold's own servers are started here, and "null" asks nobody. */
+/** The benchmark starts only Ringhold servers, and the "null" client needs none. */
 function readServers(client: ClientName, given: string | undefined): readonly string[] | undefined {
   if (given === undefined) {
     if (client === "ringhold") return undefined;

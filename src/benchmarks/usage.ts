@@ -1,6 +1,5 @@
-// What the benchmarks that the command line starts as well can be told: printed for --help, and after what
-// was not understood. Apart from the benchmarks, so that help need not load them. They take no variables of
-// the environment.
+// Usage texts of `ringhold bench`, printed for --help and after a usage error. They are kept apart so that
+// help need not load the benchmarks. The benchmarks read no environment variables.
 
 import { CLIENT_NAMES, OPERATIONS } from "./load/target.ts";
 

@@ -1,6 +1,5 @@
-// One client process: connects to a target, fills it or measures one work on it, and sends back the result.
-// Every measurement runs in a process of its own, so that no client is slowed down by what another one left
-// in the heap or taught the compiler.
+// Benchmark client process: connects to a target, fills it or measures one workload, and sends back the
+// result. Each measurement has its own process, so that no client inherits another's heap or JIT state.
 
 import { fork } from "node:child_process";
 import { commandFile } from "../../local/node-process.ts";
@@ -8,15 +7,15 @@ import { openTarget } from "./clients.ts";
 import type { TargetSpec } from "./target.ts";
 import { fill, type Measurement, measure, type Work } from "./work.ts";
 
-/** What the process is to do; `fill` instead of measuring. */
+/** The task of a client process. With `isFill` it writes the keys instead of measuring. */
 export interface ClientTask {
   readonly target: TargetSpec;
   readonly work: Work;
   readonly isFill?: boolean;
 }
 
-/** A measurement that hangs is given up after its own time and this. */
-const PATIENCE_MS = 60_000;
+/** A client process is killed when it exceeds its planned duration by this much. */
+const OVERRUN_MS_MAX = 60_000;
 
 /** Runs the task in a process of its own. @throws {Error} with what it printed, when it fails */
 export function runApart(task: ClientTask): Promise<Measurement> {
@@ -30,7 +29,7 @@ export function runApart(task: ClientTask): Promise<Measurement> {
   });
   const timer = setTimeout(
     () => child.kill("SIGKILL"),
-    task.work.warmupMs + task.work.measureMs + PATIENCE_MS,
+    task.work.warmupMs + task.work.measureMs + OVERRUN_MS_MAX,
   );
   return new Promise((resolve, reject) => {
     let result: Measurement | undefined;
@@ -45,16 +44,13 @@ export function runApart(task: ClientTask): Promise<Measurement> {
   });
 }
 
-/**
- * What {@link runApart} starts, by `ringhold bench client TASK`. It ends when whoever started it is gone,
- * however that went.
- */
+/** Entry point of `ringhold bench client TASK`, which {@link runApart} starts. Exits when its parent does. */
 export async function runClient(task: string): Promise<void> {
   if (process.send === undefined) throw new Error("bench client is started by the benchmarks");
-  // Its parent, which has the result by then, or is gone: a client that dials servers which do not answer
-  // would never end by itself.
+  // On disconnect the parent has the result or has died. A client that keeps dialling unreachable servers
+  // would never exit by itself.
   process.once("disconnect", () => process.exit());
-  // While this one was loading.
+  // The parent may have died while this process was loading.
   if (!process.connected) process.exit();
   await run(JSON.parse(task) as ClientTask);
 }

@@ -1,6 +1,5 @@
-// Connects the clients that can be measured. The peers' packages are loaded only when they are asked for, in
-// a way that the compiler does not follow: they are there for comparisons, and nothing else may come to need
-// them.
+// Connects the clients that can be benchmarked. Third-party clients are loaded on demand with `require`,
+// which the compiler does not follow, so that nothing else can come to depend on them.
 
 import { createRequire } from "node:module";
 import { slotOfKey } from "../../base/hash.ts";
@@ -46,7 +45,7 @@ export function hasClient(client: TargetSpec["client"]): boolean {
   }
 }
 
-/** Answers once per turn of the event loop, from a Map: what the benchmark itself costs. */
+/** Answers from a Map once per event loop turn, to measure the benchmark's own overhead. */
 function openNull(): Target {
   const values = new Map<string, string>();
   let due: (() => void)[] = [];
@@ -119,7 +118,7 @@ async function openIoredis({ client, addresses, timeoutMs }: TargetSpec): Promis
     set: (key, value) => cluster.set(key, value),
     getMany: (keys) => Promise.all(keys.map((key) => cluster.get(key))),
     setMany: (entries) => Promise.all(entries.map(([key, value]) => cluster.set(key, value))),
-    // One round trip for both, to the master of the key: the best that can be done with it.
+    // Pipelines SET and WAIT to the key's master in one round trip, the fastest way with ioredis.
     setAndWait(key, value) {
       const [address] = cluster.slots[slotOfKey(key)] ?? [];
       const master = cluster

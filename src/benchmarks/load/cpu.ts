@@ -1,5 +1,4 @@
-// CPU time of processes: what an operation costs, which a noisy machine changes far less than how long it
-// takes.
+// CPU time of processes. On a noisy machine, CPU per operation is far more stable than latency.
 
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -7,8 +6,8 @@ import { readFileSync } from "node:fs";
 let ticksPerSecond: number | undefined;
 
 /**
- * User and system time of all the processes together, in microseconds; those that are gone count nothing. The
- * system counts in steps of 10 ms, so measure for a second at least. 0 where there is no /proc.
+ * Returns the total user and system time of the processes in microseconds; exited processes count as 0. The
+ * resolution is 10 ms, so measure for at least a second. Returns 0 without /proc.
  */
 export function cpuMicrosOf(pids: readonly number[]): number {
   ticksPerSecond ??= readTicksPerSecond();

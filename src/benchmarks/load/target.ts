@@ -1,5 +1,5 @@
-// What a benchmark calls: one cache, whoever made it, behind the few calls that all of them have. The text
-// that is set is the text that comes back, so that every client pays for turning bytes into a value.
+// The common interface of the benchmarked cache clients. Values are set and returned as strings, so that
+// every client pays for decoding.
 
 /** The kinds of call that are measured. */
 export const OPERATIONS = ["get", "set", "setAndWait", "getMany", "setMany"] as const;
@@ -12,7 +12,7 @@ export interface Target {
   /** In the order of the keys. */
   getMany(keys: readonly string[]): Promise<readonly (string | null | undefined)[]>;
   setMany(entries: readonly (readonly [string, string])[]): Promise<unknown>;
-  /** `set`, and then the peer's way of waiting for one more copy; only where there is one. */
+  /** `set`, then wait for one replica (Redis `WAIT`). Only for clients that support it. */
   setAndWait?(key: string, value: string): Promise<unknown>;
   close(): Promise<void>;
 }
@@ -22,11 +22,11 @@ export interface TargetSpec {
   readonly client: ClientName;
   /** `host:port` of the servers. */
   readonly addresses: readonly string[];
-  /** Of the servers, for their CPU time. */
+  /** The servers' process ids, for measuring their CPU time. */
   readonly pids: readonly number[];
   /** Ringhold only: the mode of writes. */
   readonly write?: "async" | "quorum" | "all";
-  /** Milliseconds a call may take, where the client has such a thing. */
+  /** Call timeout in milliseconds, for clients that support one. */
   readonly timeoutMs?: number;
 }
 

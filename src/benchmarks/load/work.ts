@@ -1,10 +1,9 @@
-// One measurement: a kind of call, made so many at a time (closed loop) or so many a second (open loop),
-// against one target.
+// One measurement: one kind of call against one target, at fixed concurrency (closed loop) or at a fixed rate
+// (open loop).
 //
-// The closed loop tells what a client can do: so many callers, each making its next call when the last one
-// has been answered. It says little about latency, because a cache that stands still is asked nothing
-// meanwhile. The open loop makes calls at fixed instants, whatever has been answered, and measures each from
-// the instant at which it was to be made.
+// The closed loop measures throughput: each caller makes its next call when the last one is answered. It says
+// little about latency, because a stalled cache receives no calls (coordinated omission). The open loop makes
+// calls on a fixed schedule and measures each from its scheduled time.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Histogram } from "../../base/histogram.ts";
@@ -15,22 +14,22 @@ import type { Operation, Target } from "./target.ts";
 export interface Work {
   readonly operation: Operation;
   readonly valueBytes: number;
-  /** Different keys, asked for with equal chances. */
+  /** Number of distinct keys, chosen uniformly. */
   readonly keys: number;
   /** Callers of the closed loop. */
   readonly outstanding: number;
   /** Keys per call of `getMany` and `setMany`. */
   readonly batch?: number;
-  /** Calls a second: makes it an open loop. */
+  /** Calls per second. Selects the open loop. */
   readonly rate?: number;
   readonly warmupMs: number;
   readonly measureMs: number;
 }
 
-/** What came out. An operation is one key, also where a call names many. */
+/** The result of a measurement. A bulk call counts as one operation per key. */
 export interface Measurement {
   readonly operationsPerSecond: number;
-  /** Of calls, in milliseconds; in an open loop from the instant each was due. */
+  /** Call latency in milliseconds; in an open loop, from each call's scheduled time. */
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly p999Ms: number;
@@ -42,8 +41,8 @@ export interface Measurement {
   readonly wrong: number;
 }
 
-/** Calls of an open loop that may wait for an answer; further ones are counted as wrong. */
-const OPEN_MAX = 50_000;
+/** Calls that an open loop may have in flight; further ones are counted as wrong. */
+const IN_FLIGHT_MAX = 50_000;
 
 /** How often {@link fill} tries each key, and the pause between. */
 const FILL_TRIES_MAX = 20;
@@ -65,13 +64,13 @@ export async function fill(target: Target, work: Pick<Work, "keys" | "valueBytes
     const end = Math.min(work.keys, start + batch);
     const calls = [];
     for (let index = start; index < end; index++)
-      calls.push(setAtLast(target, keyOf(work.valueBytes, index), value));
+      calls.push(setWithRetries(target, keyOf(work.valueBytes, index), value));
     await Promise.all(calls);
   }
 }
 
-/** Servers that have just been started may refuse for a moment. */
-async function setAtLast(target: Target, key: string, value: string): Promise<void> {
+/** Retries a set: servers that have just started may refuse writes for a moment. */
+async function setWithRetries(target: Target, key: string, value: string): Promise<void> {
   for (let tries = 1; ; tries++) {
     try {
       await target.set(key, value);
@@ -162,8 +161,7 @@ class Run {
   }
 
   /**
-   * Looks at the clock once per turn of the event loop, which never sleeps: timers of a millisecond would
-   * blur everything.
+   * Polls the clock on every event loop turn, because timers with 1 ms resolution would distort latencies.
    */
   async #openLoop(rate: number): Promise<void> {
     const startMs = performance.now();
@@ -185,7 +183,7 @@ class Run {
       const nowMs = performance.now();
       for (let dueMs = startMs + started * gapMs; dueMs <= nowMs; dueMs = startMs + started * gapMs) {
         started++;
-        if (open < OPEN_MAX) void makeCall(dueMs);
+        if (open < IN_FLIGHT_MAX) void makeCall(dueMs);
         else this.wrong++;
       }
       await turn();

@@ -1,5 +1,5 @@
-// Starts what is compared: a Ringhold cluster, Redis Clusters, memcached servers. All on free loopback ports,
-// in memory only, in temporary directories, and gone when the benchmark ends.
+// Starts the servers to compare: Ringhold, Redis Cluster, memcached. All use free loopback ports and
+// temporary directories, keep data in memory only, and are removed when the benchmark ends.
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -12,14 +12,14 @@ import { LocalCluster } from "../../local/local-cluster.ts";
 import { commandFile } from "../../local/node-process.ts";
 import { waitFor } from "../../local/wait.ts";
 
-/** Servers that run. */
+/** A set of running servers. */
 export interface Servers {
   readonly addresses: readonly string[];
   readonly pids: readonly number[];
   stop(): Promise<void>;
 }
 
-/** Servers of which each can be ended and started again; `pids` are those of the first start. */
+/** Servers that can be killed and restarted one by one; `pids` are those of the first start. */
 export interface RestartableServers extends Servers {
   end(index: number, signal: NodeJS.Signals): Promise<void>;
   startAgain(index: number): Promise<void>;
@@ -35,7 +35,7 @@ export function versionOf(program: string): string | undefined {
   }
 }
 
-/** A Ringhold cluster of real processes; a single node has nobody to copy to. */
+/** Starts a Ringhold cluster of real processes. Waits for SAFE unless it has a single node. */
 export async function startRingholdNodes(
   nodes: number,
   nodeArguments: readonly string[],
@@ -52,7 +52,7 @@ export async function startRingholdNodes(
   };
 }
 
-/** Redis servers that know nothing of each other, without persistence. */
+/** Starts standalone Redis servers without persistence. */
 export async function startRedisServers(count: number, config: readonly string[] = []): Promise<Servers> {
   const flags = (port: string) => ["--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"];
   return startEach(count, "redis-server", (port) => [...flags(port), ...config]);
@@ -133,7 +133,7 @@ export async function startMemcached(count: number): Promise<Servers> {
   return startEach(count, "memcached", (port) => ["-p", port, ...flags]);
 }
 
-/** So many servers of one program, each on a port of its own. */
+/** Starts `count` servers of one program, each on its own port. */
 async function startEach(
   count: number,
   program: string,

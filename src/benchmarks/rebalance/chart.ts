@@ -9,10 +9,7 @@ import type { Bucket } from "./timeline.ts";
 
 const BARS = "▁▂▃▄▅▆▇█";
 
-/**
- * p99 over time, one row per subject, at most as wide as asked; below it a ruler that says which step was
- * under way.
- */
+/** Draws p99 over time, one row per subject, with a ruler below that marks the steps. */
 export function terminalChart(results: readonly SubjectResult[], widthMax = 72): string[] {
   const scale = scaleOf(results);
   const lines: string[] = [];
@@ -49,7 +46,7 @@ function ruler(phases: readonly Phase[], seconds: number, width: number): string
 }
 
 interface Scale {
-  /** 0 to 1, by the logarithm. */
+  /** Position of a latency on the logarithmic axis, 0 to 1. */
   share(ms: number): number;
   readonly minMs: number;
   readonly maxMs: number;

@@ -1,6 +1,5 @@
-// Redis Cluster as the benchmark's subject: masters without replicas and without persistence, moved by the
-// tool that comes with it (`redis-cli --cluster`, default settings), called by ioredis. Node processes and
-// tool run as their distribution has them.
+// Redis Cluster as the benchmark's subject: masters without replicas or persistence, rebalanced by
+// `redis-cli --cluster` and called through ioredis. Servers and tool run with their default settings.
 
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -105,7 +104,7 @@ class RedisSubject implements Subject {
   }
 
   can(step: Step): boolean {
-    // Without replicas a killed master's keys are gone: there is nothing to make anew.
+    // Without replicas a killed master's keys are lost, so there is no recovery to measure.
     return step !== "kill";
   }
 
@@ -139,7 +138,7 @@ class RedisSubject implements Subject {
     await this.#tool("rebalance", addressOf(seed), "--cluster-weight", `${id}=0`);
     await this.#untilAgreed();
     const moved = this.#moved({ node: addressOf(gone), startMs: 0, sinceMs, keys });
-    // Their own ends are not the move: it is over when the slots are elsewhere.
+    // Stopping the node is not timed: the move ends when its slots have migrated.
     await this.#tool("del-node", addressOf(seed), id);
     this.#masters = this.#masters.filter((master) => master !== gone);
     await endOf(gone.process);
@@ -195,7 +194,7 @@ class RedisSubject implements Subject {
     });
   }
 
-  /** All masters see all slots served, and each other. */
+  /** Waits until every master knows all the others and sees all slots served. */
   async #untilAgreed(): Promise<void> {
     const isAgreed = async (): Promise<boolean> => {
       const infos = await Promise.all(this.#masters.map((master) => command(master, "cluster", "info")));
@@ -219,8 +218,7 @@ class RedisSubject implements Subject {
       set: (key, value) => client().set(key, value),
       delete: (key) => client().del(key),
       increment: (key) => client().incr(key),
-      // Keys of several slots cannot go in one command: single ones, which ioredis sends without waiting for
-      // answers.
+      // A command cannot span slots, so send single-key commands, which ioredis pipelines.
       getMany: (keys) => Promise.all(keys.map(get)),
       setMany: (entries) => Promise.all(entries.map(([key, value]) => client().set(key, value))),
     };

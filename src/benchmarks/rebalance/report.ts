@@ -5,7 +5,7 @@ import { formatBytes } from "../../base/units.ts";
 import { formatMs } from "../traffic/report.ts";
 import type { Phase, SubjectResult } from "./scenario.ts";
 
-/** What a move's disturbance is measured by. */
+/** The latency impact of one move. */
 export interface Disturbance {
   readonly step: string;
   /** p99 during the move over p99 before the first move. */
@@ -59,7 +59,7 @@ function moveRow(subject: string, { name, moved }: Phase, p99Ratio: number): str
   ];
 }
 
-/** What callers saw: one row per subject and phase. */
+/** Renders errors and latency: one row per subject and phase. */
 export function renderPhases(results: readonly SubjectResult[]): string[] {
   const right = { align: "right" as const };
   const columns = [
@@ -99,7 +99,9 @@ export function renderVerdicts(results: readonly SubjectResult[]): string[] {
   });
 }
 
-/** A sum over what every run must give again: kinds of figures, not times. */
+/**
+ * Returns whether no call failed, missed or was skipped, and no write was lost or phantom. Ignores timing.
+ */
 export function isClean({ phases, verdict, load }: SubjectResult): boolean {
   const isQuiet = phases.every(({ stats }) => stats.failed === 0 && stats.missed === 0);
   return isQuiet && verdict.lost === 0 && verdict.phantoms === 0 && load.skipped === 0;

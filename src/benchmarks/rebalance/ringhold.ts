@@ -1,5 +1,5 @@
-// Ringhold as the benchmark's subject: a local cluster of real processes. Nodes say themselves what they
-// copied (`copied` in their status), and the ring's tables say what had to move.
+// Ringhold as the benchmark's subject: a local cluster of real processes. Actual transfers come from `copied`
+// in each node's status, and planned transfers from comparing the rings.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,14 +16,11 @@ import { fetchNodeStatus } from "../../local/node-http.ts";
 import { waitFor } from "../../local/wait.ts";
 import type { Moved, Step, Subject, SubjectOptions } from "./subject.ts";
 
-/**
- * Short, so that a killed node's copies are made anew within the run; the default gives a node a minute to
- * come back.
- */
+/** Short, so that a killed node's data is re-replicated within the run; the default is one minute. */
 const DEAD_GRACE_MS = 5_000;
 const SAFE_TIMEOUT_MS = 180_000;
 const TIDY_TIMEOUT_MS = 20_000;
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 /** Starts the cluster and connects. */
 export async function startRinghold(options: SubjectOptions): Promise<Subject> {
@@ -104,7 +101,7 @@ class RingholdSubject implements Subject {
     const known = new Set(cluster.nodes().map(({ name }) => name));
     const beginMs = performance.now();
     const added = cluster.add();
-    // The node copies from its first contact on; how long its process took to come up is not the move's time.
+    // The move is timed from the node's first answer, which excludes process start-up.
     const answering = waitFor(
       async () => {
         const node = cluster.nodes().find(({ name }) => !known.has(name));
@@ -115,7 +112,7 @@ class RingholdSubject implements Subject {
               () => false,
             );
       },
-      { what: "the new process to answer", intervalMs: LOOK_MS },
+      { what: "the new process to answer", intervalMs: POLL_MS },
     );
     await Promise.race([answering, added]);
     const sinceMs = performance.now();
@@ -123,10 +120,7 @@ class RingholdSubject implements Subject {
     return { node: name, startMs: sinceMs - beginMs, sinceMs };
   }
 
-  /**
-   * Takes the latest node away: in order, or by SIGKILL. A killed one counts as moving from when the others
-   * give it up.
-   */
+  /** Removes the newest node, gracefully or by SIGKILL. A kill is timed from the start of the eviction. */
   async #lose(step: "remove" | "kill"): Promise<{ node: string; startMs: number; sinceMs: number }> {
     const { cluster } = this.#parts;
     const { name } = cluster.nodes().findLast(({ state }) => state === "running")!;
@@ -137,14 +131,13 @@ class RingholdSubject implements Subject {
     }
     await cluster.kill(name);
     await cluster.untilDead(name);
-    // Dead for the grace time, the others condemn it, rehearse the ring without it and go there: that is the
-    // move.
+    // After the grace period the other nodes evict it, pre-copy its slots and switch rings: that is the move.
     await waitFor(
       async () =>
         [...(await this.#statuses()).values()].some(({ members }) =>
           members.some(({ id, ringState }) => id === name && ringState !== "active"),
         ),
-      { what: `${name} to be given up`, timeoutMs: SAFE_TIMEOUT_MS, intervalMs: LOOK_MS },
+      { what: `${name} to be given up`, timeoutMs: SAFE_TIMEOUT_MS, intervalMs: POLL_MS },
     );
     const sinceMs = performance.now();
     await waitFor(
@@ -152,12 +145,12 @@ class RingholdSubject implements Subject {
         [...(await this.#statuses()).values()].every(
           ({ members }) => !members.some(({ id, ringState }) => id === name && isInRing(ringState)),
         ),
-      { what: `${name} to be evicted`, timeoutMs: SAFE_TIMEOUT_MS, intervalMs: LOOK_MS },
+      { what: `${name} to be evicted`, timeoutMs: SAFE_TIMEOUT_MS, intervalMs: POLL_MS },
     );
     return { node: name, startMs: sinceMs - beginMs, sinceMs };
   }
 
-  /** Until the nodes have dropped what moved away. */
+  /** Waits until the nodes have dropped the keys that moved away. */
   async untilTidy(): Promise<void> {
     const { keys } = this.#parts.options;
     const isTidy = async (): Promise<boolean> => {
@@ -168,7 +161,7 @@ class RingholdSubject implements Subject {
     await waitFor(isTidy, {
       what: "moved keys to be dropped",
       timeoutMs: TIDY_TIMEOUT_MS,
-      intervalMs: LOOK_MS,
+      intervalMs: POLL_MS,
     }).catch(() => {});
   }
 
@@ -186,7 +179,7 @@ class RingholdSubject implements Subject {
   }
 }
 
-/** The ring that the nodes are in, by the answer of the first of them that is. */
+/** Builds the current ring from the status of the first ready node. */
 async function ringOf(statuses: ReadonlyMap<string, NodeStatus>): Promise<Ring> {
   const status = [...statuses.values()].find(({ ringId, isReady }) => ringId !== "" && isReady);
   if (status === undefined) throw new Error("No node is in a ring");

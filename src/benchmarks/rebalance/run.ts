@@ -1,14 +1,12 @@
-// The rebalance benchmark, from its options to its report. Question: what does a change of the ring cost
-// those who call meanwhile, and how long does it take? A fresh local cluster of real processes is filled and
-// offered a steady open-loop load; nodes are added and removed.
-// Baseline: the same scenario on Redis Cluster in the same run (`redis-cli --cluster rebalance`), skipped
-// where it is not installed.
-// Ideal: only the newcomer's share moves, no call fails, no present key is missed, nothing acknowledged is
-// lost, and latency stays what it was before.
+// Rebalance benchmark. Question: how long does a ring change take, and what does it cost callers? A fresh
+// local cluster of real processes is filled and put under a steady open-loop load while nodes are added and
+// removed. Baseline: the same scenario on Redis Cluster (`redis-cli --cluster rebalance`), if installed.
+// Ideal: only the new node's share moves, no call fails, no present key is missed, no acknowledged write is
+// lost, and latency does not change.
 //
 // Ringhold keeps three copies of each key and Redis Cluster one here, so Ringhold moves three times as many
-// bytes for one node: compare copies per second, or run it with `--copies 1`. One machine for servers and
-// load: absolute figures are its own.
+// bytes for one node: compare copies per second, or use `--copies 1`. Servers and load share one machine, so
+// absolute figures apply to that machine only.
 
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -36,10 +34,7 @@ interface Settings extends SubjectOptions {
   readonly isJson: boolean;
 }
 
-/**
- * Runs what the arguments ask for. Returns the exit code: 0 only when Ringhold's callers noticed nothing but
- * time.
- */
+/** Runs the benchmark. Returns the exit code: 1 if a Ringhold call failed or missed, or a write was lost. */
 export async function runRebalance(args: readonly string[]): Promise<number> {
   try {
     return await runWith(args);
@@ -76,8 +71,7 @@ async function runWith(args: readonly string[]): Promise<number> {
 }
 
 /**
- * Runs one of several subjects in a process of its own: the load's heap starts empty for each, or the second
- * one's callers would wait for the garbage of the first one's.
+ * Runs a subject in its own process, so that it does not pay for collecting the previous subject's garbage.
  */
 async function runApart(name: SubjectName, args: readonly string[]): Promise<SubjectResult | undefined> {
   const own = ["--only", name, "--json", "--svg", ""];

@@ -1,39 +1,38 @@
-// The scenario: fill a cluster, offer it a steady load, look at it in peace, take the steps (add a node,
-// remove it, ...), look at it in peace again, then compare every key with what was acknowledged. The load is
-// open loop: calls are due at fixed instants whatever became of earlier ones, and are measured from then
-// (src/benchmarks/traffic/load.ts).
+// The rebalance scenario: fill a cluster, start a steady load, take the steps (add a node, remove it, ...)
+// with a quiet period before and after each, then verify every key against the acknowledged writes. The load
+// is open loop (src/benchmarks/traffic/load.ts).
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { LoadGenerator, type LoadResult, type Verdict } from "../traffic/load.ts";
 import type { Moved, Step, Subject } from "./subject.ts";
 import { type Bucket, type SpanStats, Timeline } from "./timeline.ts";
 
-/** Shape of a run. */
+/** Parameters of a run. */
 export interface ScenarioOptions {
   readonly keys: number;
   readonly valueBytes: number;
   /** Calls a second. */
   readonly rate: number;
   readonly steps: readonly Step[];
-  /** Milliseconds of peace before the first step, between steps and after the last one. */
+  /** Quiet period in milliseconds before the first step, between steps and after the last one. */
   readonly quietMs: number;
   readonly onProgress: (line: string) => void;
 }
 
-/** A stretch of the run and what callers saw of it. */
+/** A phase of the run with its call statistics. */
 export interface Phase {
   /** `before`, `add`, `after add`, ... */
   readonly name: string;
-  /** Whether a step was under way. */
+  /** Whether the phase is a step, as opposed to a quiet period. */
   readonly isMove: boolean;
   readonly fromSeconds: number;
   readonly toSeconds: number;
   readonly stats: SpanStats;
-  /** Of a move. */
+  /** Set for a step only. */
   readonly moved?: Moved;
 }
 
-/** Everything that one subject did. */
+/** The results for one subject. */
 export interface SubjectResult {
   readonly subject: string;
   readonly description: string;
@@ -46,7 +45,7 @@ export interface SubjectResult {
   readonly verdict: Verdict;
 }
 
-/** Compilation and connections settle before anything is judged. */
+/** Lets JIT compilation and connections settle before measuring. */
 const WARM_UP_MS = 3_000;
 /** One point of a chart: at 2,000 calls a second, p99 is of 500 calls. */
 const BUCKET_MS = 250;
@@ -74,14 +73,14 @@ export async function runScenario(subject: Subject, options: ScenarioOptions): P
       phases.push({ name, isMove, fromSeconds, toSeconds, stats, ...(isMove ? { moved } : {}) });
       onProgress(`${subject.name}: ${phaseLine(phases.at(-1)!)}`);
     };
-    const peace = async (): Promise<undefined> => {
+    const quietPeriod = async (): Promise<undefined> => {
       await sleep(quietMs);
     };
-    await phase("before", peace);
+    await phase("before", quietPeriod);
     for (const step of steps) {
       await phase(step, () => subject.take(step));
       await subject.untilTidy();
-      await phase(`after ${step}`, peace);
+      await phase(`after ${step}`, quietPeriod);
     }
     const endMs = performance.now();
     const result = await load.stop();

@@ -1,5 +1,5 @@
-// What the rebalance benchmark moves keys in: a cluster that nodes can be added to and removed from, and a
-// client of it. One implementation for Ringhold, one for Redis Cluster.
+// The system under test in the rebalance benchmark: a cluster whose nodes can be added and removed, and a
+// client for it. Implemented for Ringhold and for Redis Cluster.
 
 import type { LoadTarget } from "../traffic/load.ts";
 
@@ -14,31 +14,22 @@ export interface SubjectOptions {
   readonly callTimeoutMs: number;
 }
 
-/**
- * The steps a scenario can take. `kill` ends a node with SIGKILL and waits until the others made its copies
- * anew.
- */
+/** The steps of a scenario. `kill` sends a node SIGKILL and waits until its data is re-replicated. */
 export const STEPS = ["add", "remove", "kill"] as const;
 export type Step = (typeof STEPS)[number];
 
 /** What one step moved, and how long it took. */
 export interface Moved {
-  /** The node that came or went. */
+  /** The node that was added or removed. */
   readonly node: string;
-  /**
-   * Until a new process answered, or a dead one was given up: no key moves yet. 0 where there is nothing to
-   * wait for.
-   */
+  /** Time before keys start to move: until a new process answers or a dead node's eviction begins; else 0. */
   readonly startMs: number;
-  /** From then until every key had all its copies where they belong. */
+  /** Time from then until every key is on all its new replicas. */
   readonly moveMs: number;
-  /** Copies of keys that were received by nodes, repeats included; and bytes of keys and values. */
+  /** Key copies that nodes received, including repeats, and the bytes of their keys and values. */
   readonly keysMoved: number;
   readonly bytesMoved: number;
-  /**
-   * Copies of keys that change their node with this step, by the tables before and after; and the least that
-   * could.
-   */
+  /** Key copies that must move according to the rings before and after, and the theoretical minimum. */
   readonly keysPlanned: number;
   readonly keysIdeal: number;
 }
@@ -46,7 +37,7 @@ export interface Moved {
 /** A cluster under test. */
 export interface Subject {
   readonly name: string;
-  /** What runs, for people: versions and settings that matter. */
+  /** Versions and relevant settings, for the report. */
   readonly description: string;
   /** Copies of each key. */
   readonly copies: number;
@@ -57,6 +48,6 @@ export interface Subject {
   take(step: Step): Promise<Moved>;
   /** Waits until what a step leaves behind has been cleaned up, such as keys that moved away. Bounded. */
   untilTidy(): Promise<void>;
-  /** Ends everything. Idempotent. */
+  /** Stops the client and all servers. Idempotent. */
   stop(): Promise<void>;
 }

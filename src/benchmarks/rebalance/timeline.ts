@@ -4,11 +4,11 @@
 
 import type { CallEnd, CallOutcome } from "../traffic/load.ts";
 
-/** What a span of a run did to the callers; latencies in milliseconds from the instant a call was due. */
+/** Call statistics for a time span. Latencies are in milliseconds from each call's scheduled time. */
 export interface SpanStats {
   readonly calls: number;
   readonly failed: number;
-  /** Reads that found nothing where a key must be, and reads of less than was acknowledged before. */
+  /** Reads that missed a key that must exist, and reads older than an acknowledged write. */
   readonly missed: number;
   readonly stale: number;
   readonly p50Ms: number;
@@ -28,7 +28,7 @@ export interface Bucket {
   readonly maxMs: number;
 }
 
-/** See the top of the file. */
+/** Records every call of a run, and computes statistics for any time span. */
 export class Timeline {
   readonly #dueMs: number[] = [];
   readonly #tookMs: number[] = [];

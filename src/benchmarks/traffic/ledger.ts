@@ -1,13 +1,12 @@
-// The ledger of a load: what was written to each key, what was acknowledged, and what may or may not have
-// happened. From it a later look at the cluster tells whether an acknowledged write is lost.
+// Write ledger of a load: records each key's acknowledged and indeterminate writes, so that a final read can
+// detect lost writes.
 //
-// Each key has one writer that makes one write at a time, and every write carries a number that only grows.
-// So what a key may hold at the end is small: the last acknowledged write, or one of the undecided ones that
-// were issued after it (a write that failed with `applied: "maybe"`). Anything older, and nothing where
-// something must be, is a loss. A value that was never written, or whose write failed with `applied: "no"`,
-// is a phantom.
+// Each key has one writer that makes one write at a time, with increasing sequence numbers. At the end a key
+// may therefore hold only the last acknowledged write, or a later indeterminate one (a write that failed with
+// `applied: "maybe"`). An older value or a missing key is a loss. A value that was never written, or whose
+// write failed with `applied: "no"`, is a phantom.
 
-/** A write under way; hand it back to {@link Ledger.settle}. */
+/** A write in flight; pass it to {@link Ledger.settle} when it ends. */
 export interface LedgerWrite {
   readonly key: string;
   readonly sequence: number;
@@ -32,13 +31,12 @@ interface KeyRecord {
   /** Number of the last delete issued. */
   deleteIssued: number;
   acknowledged: LedgerWrite | undefined;
-  /** Undecided writes issued after the acknowledged one. */
+  /** Indeterminate writes sent after the acknowledged one. */
   maybes: LedgerWrite[];
 }
 
 /**
- * Undecided writes kept per key. At the bound the oldest is forgotten: its value would then count as a
- * phantom.
+ * Indeterminate writes kept per key. At the bound the oldest is dropped, and its value would be a phantom.
  */
 const MAYBES_MAX = 64;
 
@@ -47,7 +45,7 @@ export function ledgerValue(key: string, sequence: number, bytes: number): strin
   return `${key}|${sequence}|`.padEnd(bytes, ".");
 }
 
-/** See the top of the file. Keys are kept for the ledger's lifetime: its size is that of the load. */
+/** Records writes and checks reads against them. Keys are never dropped, so it grows with the key space. */
 export class Ledger {
   readonly #records = new Map<string, KeyRecord>();
   #acknowledgedCount = 0;
@@ -88,7 +86,7 @@ export class Ledger {
     }
   }
 
-  /** To be taken before a read is sent. */
+  /** Records the key's last acknowledged write. Call it before sending a read. */
   markRead(key: string): ReadMark {
     return { key, acknowledged: this.#records.get(key)?.acknowledged?.sequence ?? 0 };
   }
@@ -121,7 +119,7 @@ export class Ledger {
   }
 }
 
-/** The same for counters: each acknowledged increment by one counts, each undecided one may. */
+/** The ledger for counters: an acknowledged increment must be applied, and an indeterminate one may be. */
 export class CounterLedger {
   readonly #counters = new Map<string, { acknowledged: number; maybe: number }>();
   #acknowledgedCount = 0;

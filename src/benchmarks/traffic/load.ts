@@ -1,11 +1,10 @@
-// A load of mixed calls at a steady rate, made by many callers in this process, and a verdict on it
+// Load generator: many callers in this process make mixed calls at a steady rate, and the data is verified
 // afterwards.
 //
-// Open loop: calls are due at fixed instants, whether earlier ones have been answered or not, and each is
-// measured from the instant it was due. A cluster that stands still for a second therefore shows a second,
-// not one slow call ("coordinated omission", Gil Tene). Each caller makes one call at a time; what falls due
-// meanwhile waits in its queue. Every key has one writing caller, so that the ledger can say what each key
-// must hold at the end.
+// Open loop: calls are scheduled at fixed times and measured from those times, so a one-second stall shows in
+// every call due during it ("coordinated omission", Gil Tene). Each caller makes one call at a time and
+// queues the calls that fall due meanwhile. Every key has one writing caller, so that the ledger knows what
+// each key must hold at the end.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { CacheError } from "../../base/errors.ts";
@@ -28,17 +27,17 @@ export const LOAD_CALLS = ["get", "set", "delete", "increment"] as const;
 export type LoadCall = (typeof LOAD_CALLS)[number];
 
 /**
- * How one call went. `missed`: a read found nothing where a key must be; `stale`: it found less than was
- * acknowledged before.
+ * A call's outcome. `missed`: a key that must exist was absent. `stale`: the value predates an acknowledged
+ * write.
  */
 export type CallOutcome = "ok" | "failed" | "missed" | "stale";
 
-/** One call that is over. Times in milliseconds, `dueMs` on the scale of `performance.now()`. */
+/** A completed call. Times in milliseconds, `dueMs` on the scale of `performance.now()`. */
 export interface CallEnd {
   readonly dueMs: number;
-  /** From when it was due. */
+  /** Latency from the scheduled time. */
   readonly tookMs: number;
-  /** Part of that: behind earlier calls of its caller. */
+  /** The part of `tookMs` spent queued behind the caller's earlier calls. */
   readonly queuedMs: number;
   readonly outcome: CallOutcome;
 }
@@ -59,11 +58,11 @@ export interface LoadOptions {
   readonly seed?: number;
   /** Due calls that may wait behind a slow one, per caller; more are skipped and counted. @default 10000 */
   readonly queueMax?: number;
-  /** Told of every call that is over. Must not throw. */
+  /** Called for every completed call. Must not throw. */
   readonly onCall?: (end: CallEnd) => void;
 }
 
-/** What happened. Durations in milliseconds, measured from the instant each call was due. */
+/** Statistics of a load. Durations are in milliseconds from each call's scheduled time. */
 export interface LoadResult {
   readonly calls: number;
   readonly callsByKind: Readonly<Record<LoadCall, number>>;
@@ -73,15 +72,15 @@ export interface LoadResult {
   readonly failures: readonly string[];
   /** Never made, because a caller's queue was full. */
   readonly skipped: number;
-  /** Reads that returned less than what had been acknowledged before they were sent. */
+  /** Reads that returned a value older than a write acknowledged before they were sent. */
   readonly staleReads: number;
-  /** Those of them that found nothing. */
+  /** Stale reads that found no value. */
   readonly missedReads: number;
-  /** Up to ten of them, for people. */
+  /** Descriptions of up to ten stale reads. */
   readonly staleExamples: readonly string[];
   /** The longest time any caller with a call outstanding waited for a completion. */
   readonly silenceMaxMs: number;
-  /** How late the load itself was at worst: its own process was held up, and latencies include that. */
+  /** The load generator's own worst scheduling delay. The latencies include it. */
   readonly ownDelayMaxMs: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
@@ -97,19 +96,16 @@ export interface Verdict {
   readonly keysChecked: number;
   /** Keys whose last acknowledged write is gone. */
   readonly lost: number;
-  /** Keys that hold what was never written, or was said not to have been. */
+  /** Keys that hold a value that was never written, or whose write was reported as not applied. */
   readonly phantoms: number;
-  /** Up to ten findings, for people. */
+  /** Descriptions of up to ten lost or phantom keys. */
   readonly examples: readonly string[];
 }
 
 const DEFAULT_MIX: Readonly<Record<LoadCall, number>> = { get: 70, set: 25, delete: 2, increment: 3 };
 /** Keys per call of the bulk phases. */
 const BATCH = 500;
-/**
- * Bulk calls made one at a time at first: processes that have just started run their code ten times slower
- * than later.
- */
+/** The first fill rounds send one batch at a time: new processes are ten times slower before JIT warm-up. */
 const FILL_ROUNDS_SLOW = 20;
 const EXAMPLES_MAX = 10;
 
@@ -169,7 +165,10 @@ export class LoadGenerator {
     }));
   }
 
-  /** Writes every key once with bulk calls. A batch that fails counts as undecided, and is thrown. */
+  /**
+   * Writes every key once with bulk calls. A failed batch is recorded as indeterminate, and its error is
+   * thrown.
+   */
   async fill(options: { readonly onProgress?: (written: number) => void } = {}): Promise<void> {
     const { keys, valueBytes } = this.#options;
     let start = 0;
@@ -194,7 +193,7 @@ export class LoadGenerator {
   }
 
   /**
-   * Makes no new calls, waits for those under way, and says what happened since the last {@link takeResult}.
+   * Stops making calls, waits for those in flight, and returns the results since the last {@link takeResult}.
    */
   async stop(): Promise<LoadResult> {
     this.#isRunning = false;
@@ -203,10 +202,7 @@ export class LoadGenerator {
     return this.result();
   }
 
-  /**
-   * What has happened since the last time this was asked, or since the beginning: one round of several,
-   * measured alone.
-   */
+  /** Returns the results so far and resets them, so that rounds can be measured separately. */
   takeResult(): LoadResult {
     const result = this.result();
     for (const call of LOAD_CALLS) this.#callsByKind[call] = 0;
@@ -244,8 +240,7 @@ export class LoadGenerator {
   }
 
   /**
-   * The longest silence since the last time this was asked: what one phase of a run did to the callers.
-   * Results keep it too.
+   * Returns the longest wait for a completion since the last call of this method. Does not reset the results.
    */
   takeSilenceMs(): number {
     const ms = this.#phaseSilenceMaxMs;
@@ -413,9 +408,7 @@ export class LoadGenerator {
     }
   }
 
-  /**
-   * A random one of the keys that only this caller writes: those whose number is its own modulo the callers.
-   */
+  /** Picks a random key that only this caller writes: key number modulo callers equals the caller's index. */
   #ownKey(caller: Caller): string {
     const { callers, keys } = this.#options;
     const own = Math.max(1, Math.ceil((keys - caller.index) / callers));
@@ -432,7 +425,7 @@ export class LoadGenerator {
   }
 }
 
-/** A call that does not say that it was certainly not applied may have been. */
+/** A failed write is indeterminate unless its error says that it was not applied. */
 function endOf(error: unknown): WriteEnd {
   return error instanceof CacheError && error.applied === "no" ? "no" : "maybe";
 }

@@ -1,5 +1,5 @@
-// How much of the ring a change of members moves, against the least that could move: computed from the same
-// tables that nodes and clients use.
+// Computes the share of keys that a join moves, and the theoretical minimum, from the same rings that nodes
+// and clients use.
 
 import type { MemberId } from "../../base/ids.ts";
 import { isInRing } from "../../core/messages/members.ts";
@@ -14,10 +14,7 @@ export interface MovedKeys {
   readonly ideal: number;
 }
 
-/**
- * What the entry of `newcomer` into the ring of `status` moves. `status` may be from before or after the
- * entry.
- */
+/** Returns the share that the join of `newcomer` moves. `status` may be from before or after the join. */
 export async function movedByJoin(status: NodeStatus, newcomer: string): Promise<MovedKeys> {
   const hashes = await loadHashes();
   const others = status.members

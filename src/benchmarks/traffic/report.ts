@@ -1,4 +1,4 @@
-// What a load did and what it cost, as facts for a table. Pure.
+// Formats the results of a load as rows for a table. Pure.
 
 import { formatCount, formatShare } from "../../base/text-table.ts";
 import { formatDuration } from "../../base/units.ts";
@@ -8,7 +8,7 @@ import type { MovedKeys } from "./moved-keys.ts";
 /** A line of a report. */
 export type Fact = readonly [label: string, value: string];
 
-/** Calls, failures, losses, silence and latencies, in the order people ask for them. */
+/** Returns the rows for calls, failures, lost writes, latency and the longest stall. */
 export function loadFacts(result: LoadResult, verdict: Verdict): Fact[] {
   const kinds = Object.entries(result.callsByKind)
     .map(([kind, count]) => `${formatCount(count)} ${kind}`)
@@ -37,7 +37,7 @@ export function movedFact({ moved, ideal }: MovedKeys): Fact {
   return ["keys moved by the new node", `${formatShare(moved)} (ideal ${formatShare(ideal)})`];
 }
 
-/** A latency: two digits that matter. */
+/** Formats a latency with two or three significant digits. */
 export function formatMs(ms: number): string {
   if (ms >= 1000) return formatDuration(ms);
   return `${ms < 10 ? ms.toFixed(2) : ms.toFixed(ms < 100 ? 1 : 0)} ms`;
