@@ -1,21 +1,21 @@
-// Which ports the nodes of a local cluster and their Redis doors listen on: so many in a row from a first
-// one, or any free ones. The two ranges may meet, and a node that is down keeps its ports.
+// Port allocation for the nodes of a local cluster and their Redis (RESP) servers: consecutive from a base
+// port, or any free ports. The two ranges may meet, and a node that is down keeps its ports.
 
 import { PORT_MAX } from "../base/address.ts";
 import { findFreePorts, isPortFree } from "./free-port.ts";
 import { type ClusterState, LocalClusterError, type NodeEntry } from "./state-directory.ts";
 
-/** So many in a row; none where any free ones will do, or where there are none at all. */
+/** Returns `count` consecutive ports, or none if `basePort` is 0 or `undefined`. */
 export function portsFrom(basePort: number | undefined, count: number): number[] {
   if (basePort === undefined || basePort === 0) return [];
   return Array.from({ length: count }, (_, index) => basePort + index);
 }
 
 /**
- * Ports for a new cluster's nodes, or for their Redis doors.
+ * Chooses the ports for a new cluster's nodes, or for their Redis servers.
  *
- * @param flag What chooses other ones, for the error.
- * @throws {LocalClusterError} when one of them is in use, or there are not as many above the first
+ * @param flag The flag that sets the base port, for error messages.
+ * @throws {LocalClusterError} when a port is in use, or the range exceeds the highest port
  */
 export async function choosePorts(
   flag: "--port" | "--redis-port",
@@ -23,7 +23,7 @@ export async function choosePorts(
     /** The first one, the others follow; 0 for any free ones. */
     readonly basePort: number;
     readonly count: number;
-    /** Not to be chosen where any free ones will do. */
+    /** Ports to exclude when `basePort` is 0. */
     readonly besides: readonly number[];
   },
 ): Promise<number[]> {
@@ -45,7 +45,7 @@ export async function choosePorts(
 }
 
 /**
- * A port for one more node, or for its Redis door: the first free one above those of the others.
+ * Returns a port for a new node or its Redis server: the first free one above those of the other nodes.
  *
  * @param taken Ports that the cluster has already; their nodes may be down.
  * @throws {LocalClusterError} when none is left

@@ -1,21 +1,15 @@
-// Finding TCP ports on the loopback interface. A port found free can be taken by someone else before it is
-// used; a node that then fails to listen says so.
+// Finds free TCP ports on the loopback interface. Another process can take a port before it is used; the node
+// then fails to listen and reports it.
 
 import { createServer, type Server } from "node:net";
 
 const PORT_MIN = 10_000;
 const PORT_MAX = 32_000;
 const ATTEMPTS_MAX = 1_000;
-/**
- * Processes whose numbers are close to each other, as those that run tests side by side, draw from different
- * parts of the range.
- */
+/** The range is split by process id, so that parallel test processes draw from different parts. */
 const PARTS = 16;
 const PART_SIZE = Math.floor((PORT_MAX - PORT_MIN) / PARTS);
-/**
- * Ports that this process has handed out and that may not be listened on yet. Forgotten, all together, once
- * half of its part is.
- */
+/** Ports that this process has returned and that may not be bound yet. Cleared when it covers half a part. */
 const handedOut = new Set<number>();
 
 /** Whether 127.0.0.1 has this port free now. */
@@ -32,9 +26,8 @@ export async function isPortFree(port: number): Promise<boolean> {
 }
 
 /**
- * `count` different ports that are free now, chosen at random below those that systems give to outgoing
- * connections (32768 and up on Linux, 49152 on others): while a node is down, no connection may take its
- * port.
+ * Returns `count` distinct free ports, chosen at random below the ephemeral range (32768 and up on Linux,
+ * 49152 elsewhere), so that no outgoing connection takes the port of a node that is down.
  *
  * @param besides Ports that are not to be chosen, free or not.
  */

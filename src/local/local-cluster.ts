@@ -1,13 +1,12 @@
-// A cluster of real node processes on this machine: started, watched, hurt and mended by name (node-1,
-// node-2, ...). The demo, the resilience runs and `ringhold cluster` all work through this class.
+// A cluster of real node processes on this machine, which are started, killed, paused and restarted by name
+// (node-1, node-2, ...). The demo, the resilience runs and `ringhold cluster` all use this class.
 //
-// 1. The state directory is the truth (see state-directory.ts); the object itself remembers only which
-//    cluster it is, so that a command in another terminal can kill or add a node of a running cluster. When
-//    that one has been stopped and another was started in its directory, the object has no cluster any more,
-//    and does nothing to the other one.
-// 2. A process is signalled only while its start time is the remembered one.
+// 1. The state directory is the source of truth (see state-directory.ts). The object holds only the cluster's
+//    id, so a command in another terminal can kill or add a node. If another cluster has replaced this one in
+//    the directory, the object does not act on it.
+// 2. A process is signalled only if its start time matches the recorded one, which guards against pid reuse.
 // 3. A cluster that is not detached has an owner, the process that started it. Its nodes watch the owner and
-//    stop when it is gone, however it went.
+//    stop when it exits for any reason.
 
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -43,10 +42,7 @@ export interface LocalClusterOptions {
   readonly nodes?: number;
   /** The first node's port, the others follow; 0 for any free ones. @default 7400 */
   readonly basePort?: number;
-  /**
-   * The first node's port for Redis clients, the others follow; 0 for any free ones. @default none: no Redis
-   * doors
-   */
+  /** The first node's Redis port, the others follow; 0 for any free ones. @default no Redis servers */
   readonly redisBasePort?: number | undefined;
   /**
    * Where the nodes run, one place each; then `nodes` is their number, and every node has the base port
@@ -59,53 +55,52 @@ export interface LocalClusterOptions {
   /** Where the nodes keep their snapshots, each in a folder of its name. @default none: they write none */
   readonly dataDirectory?: string | undefined;
   /**
-   * The built `ringhold` command of another release, to run the nodes with: so releases are tried side by
-   * side.
+   * The built `ringhold` command of another release to run the nodes with, for mixed-version tests.
    *
    * @default this package's own
    */
   readonly command?: string;
   /** Whether the nodes outlive this process. @default false */
   readonly isDetached?: boolean;
-  /** Until a node that is not ready is given up, in ms. @default 30000; longer for more than five nodes */
+  /** Time limit for a node to become ready, in ms. @default 30000; longer for more than five nodes */
   readonly readyTimeoutMs?: number | undefined;
-  /** Told of what goes on, in words. */
+  /** Receives progress messages. */
   readonly onProgress?: (line: string) => void;
-  /** Aborting gives the start up, stops what has been started, and rejects with the signal's reason. */
+  /** Aborting cancels the start, stops the nodes started so far, and rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** One node and how it is now. */
+/** One node and its current process state. */
 export interface LocalNode {
   readonly name: string;
   readonly port: number;
   readonly address: string;
-  /** Where Redis clients reach it, if they may. */
+  /** Address of its Redis server, if it has one. */
   readonly redisAddress: string | undefined;
   readonly pid: number | undefined;
   readonly state: ProcessState;
 }
 
-/** A node process that has not become ready by then is given up. A loaded machine needs a few seconds. */
+/** Time limit for a node to become ready. A loaded machine needs a few seconds. */
 const READY_TIMEOUT_MS = 30_000;
-/** More nodes share the processors, and have that much longer. */
+/** Above this many nodes, timeouts grow in proportion, because the nodes share the CPUs. */
 const NODES_QUICK = 5;
-/** A node that joins may also wait until a dead one is evicted: a minute, as nodes are told by default. */
+/** A joining node may have to wait for a dead node's eviction, which takes a minute by default. */
 const JOIN_TIMEOUT_MS = 90_000;
-/** The system takes a moment to give the port of a killed process free. */
+/** The system needs a moment to release the port of a killed process. */
 const PORT_TIMEOUT_MS = 1_000;
 /**
  * SIGTERM is followed by SIGKILL after this long: a node that stops lets its calls finish, which takes a
  * second or two.
  */
 const STOP_TIMEOUT_MS = 10_000;
-/** One that writes its last snapshot has so much more. */
+/** Extra time for a node that writes a final snapshot. */
 const SNAPSHOT_TIMEOUT_MS = 60_000;
-/** Handing over a node's slots takes as long as its data is large. */
+/** Transferring a node's slots takes time in proportion to its data. */
 const REMOVE_TIMEOUT_MS = 120_000;
 const NODES_MAX = 64;
 
-/** See the top of the file. */
+/** Starts and controls the node processes of one local cluster. */
 export class LocalCluster {
   readonly #directory: StateDirectory;
   /** See rule 1. */
@@ -184,7 +179,7 @@ export class LocalCluster {
     return new LocalCluster(directory, state.id);
   }
 
-  /** All nodes, in the order of their making, with what their processes do now. */
+  /** Returns all nodes in creation order, with their current process states. */
   nodes(): LocalNode[] {
     return (this.#read()?.nodes ?? []).map(describeNode);
   }
@@ -196,7 +191,7 @@ export class LocalCluster {
       .join(",")}`;
   }
 
-  /** How to ask its nodes over HTTP. */
+  /** Returns the options for HTTP requests to its nodes. */
   http(): NodeHttpOptions {
     const secret = this.secrets()?.[0];
     return secret === undefined ? {} : { secret };
@@ -220,12 +215,12 @@ export class LocalCluster {
     return this.#directory.logFile(name);
   }
 
-  /** What the node sees. @throws {Error} when it does not answer */
+  /** Returns the node's status. @throws {Error} when it does not answer */
   async status(name: string): Promise<NodeStatus> {
     return fetchNodeStatus(this.#demandNode(name).address, this.http());
   }
 
-  /** What every running node sees, by name; those that do not answer are left out. */
+  /** Returns the status of every running node that answers, by name. */
   async statuses(): Promise<Map<string, NodeStatus>> {
     const running = this.nodes().filter((node) => node.state === "running");
     const answers = await Promise.allSettled(running.map((node) => this.status(node.name)));
@@ -247,7 +242,7 @@ export class LocalCluster {
       {
         what: "every node to be safe",
         timeoutMs: options.timeoutMs ?? 60_000,
-        // As for one that is to be ready.
+        // Poll larger clusters less often, as in `untilReady`.
         intervalMs: Math.max(100, 20 * this.nodes().length),
         explain: () => unsafe.join("; "),
       },
@@ -260,7 +255,7 @@ export class LocalCluster {
     options: {
       /** @default 30000; longer for more than five nodes */
       readonly timeoutMs?: number | undefined;
-      /** Told what the node waits for, once for each thing. */
+      /** Called each time that the node's reason for waiting to join changes. */
       readonly onProgress?: ((line: string) => void) | undefined;
       readonly signal?: AbortSignal | undefined;
     } = {},
@@ -268,7 +263,7 @@ export class LocalCluster {
     const { address } = this.#demandNode(name);
     let waitsFor = "";
     const look = async (): Promise<boolean> => {
-      const unready = await this.#unreadiness(name, address);
+      const unready = await this.#notReadyReason(name, address);
       if (unready !== waitsFor && unready.includes("WAITING to join"))
         options.onProgress?.(`${name} ${unready}`);
       waitsFor = unready;
@@ -276,8 +271,8 @@ export class LocalCluster {
     };
     await waitFor(look, {
       what: `${name} to be ready`,
-      timeoutMs: options.timeoutMs ?? this.#patienceMs(READY_TIMEOUT_MS),
-      // Looking costs the nodes time: the more of them there are, the less often.
+      timeoutMs: options.timeoutMs ?? this.#scaledTimeoutMs(READY_TIMEOUT_MS),
+      // Polling costs the nodes CPU time, so poll larger clusters less often.
       intervalMs: Math.max(40, 10 * this.nodes().length),
       signal: options.signal,
       explain: () => [waitsFor, `its log is ${this.logFile(name)}`].filter(Boolean).join("; "),
@@ -328,8 +323,8 @@ export class LocalCluster {
   }
 
   /**
-   * Takes the node out of the cluster for good: it hands its slots over and ends. A node whose process is
-   * gone is evicted by the word of another.
+   * Removes the node permanently: it transfers its slots and exits. If its process is gone, another node is
+   * told to evict it.
    */
   async remove(name: string): Promise<void> {
     const node = this.#demandNode(name);
@@ -359,7 +354,7 @@ export class LocalCluster {
     await waitFor(() => this.#stateOf(name) === "gone", { what: `${name} to be gone`, intervalMs: 5 });
   }
 
-  /** Freezes the node (SIGSTOP): it answers nobody, but its connections stay open. */
+  /** Freezes the node (SIGSTOP): it stops answering, but its connections stay open. */
   pause(name: string): void {
     this.#signal(name, "SIGSTOP");
   }
@@ -375,8 +370,8 @@ export class LocalCluster {
   }
 
   /**
-   * Stops the node if it runs, starts it under the same name and port, and waits until it is ready: as long
-   * as {@link add} does, because one that was evicted meanwhile joins anew.
+   * Stops the node if it runs, starts it under the same name and port, and waits until it is ready. The
+   * timeout is that of {@link add}, because a node that was evicted meanwhile joins again.
    */
   async restart(
     name: string,
@@ -414,7 +409,7 @@ export class LocalCluster {
   /** As {@link stop}, and removes the logs too. */
   async destroy(): Promise<void> {
     await this.stop();
-    // Else another cluster writes there now.
+    // A state file here would belong to another cluster.
     if (this.#directory.read() === undefined) this.#directory.removeAll();
   }
 
@@ -422,18 +417,20 @@ export class LocalCluster {
     return this.destroy();
   }
 
-  /** The state of this cluster, or `undefined` when it is no more, whatever else may run in its directory. */
+  /** Returns this cluster's state, or `undefined` if it was stopped or replaced (rule 1). */
   #read(): ClusterState | undefined {
     const state = this.#directory.read();
     return state?.id === this.#id ? state : undefined;
   }
 
-  /** As {@link #read}. @throws {LocalClusterError} when it is no more */
+  /** Like {@link #read}. @throws {LocalClusterError} if the cluster was stopped or replaced */
   #demand(): ClusterState {
     return this.#checked(this.#directory.demand());
   }
 
-  /** Changes the state in one go. @throws {LocalClusterError} when it is no more */
+  /**
+   * Reads, changes and writes the state. @throws {LocalClusterError} if the cluster was stopped or replaced
+   */
   #update(change: (state: ClusterState) => ClusterState): ClusterState {
     return this.#directory.update((state) => change(this.#checked(state)));
   }
@@ -446,8 +443,7 @@ export class LocalCluster {
   }
 
   /**
-   * Writes down a node that is to be, under a name and ports that no other command has taken while free ports
-   * were looked for.
+   * Reserves a name and ports for a new node. Retries if another command took them during the port search.
    */
   async #reserve(place: NodePlace | undefined): Promise<NodeEntry> {
     for (;;) {
@@ -471,10 +467,10 @@ export class LocalCluster {
   }
 
   /**
-   * The first node founds the cluster; the others start beside it and join as soon as it answers. With
-   * snapshots all found it together: the first one's may be lost.
+   * The first node bootstraps the cluster, and the others join as soon as it answers. With snapshots all
+   * nodes bootstrap together, because the first node's snapshot may be lost.
    */
-  async #startAll(patience: {
+  async #startAll(waitOptions: {
     readonly timeoutMs: number | undefined;
     readonly signal: AbortSignal | undefined;
   }): Promise<void> {
@@ -484,28 +480,26 @@ export class LocalCluster {
     const isTogether = dataDirectory !== undefined && others.length > 0;
     this.#spawn(founder!, { seeds: isTogether ? all : [] });
     for (const node of others) this.#spawn(node, { seeds: isTogether ? all : [addressOf(founder!)] });
-    // In turn: they are ready at about the same time, and who looks at all of them at once takes processor
-    // time from them.
-    for (const node of nodes) await this.untilReady(node.name, patience);
+    // Wait for one node at a time: they become ready together, and polling all at once would slow them down.
+    for (const node of nodes) await this.untilReady(node.name, waitOptions);
   }
 
   #untilJoined(
     name: string,
     {
-      timeoutMs = this.#patienceMs(JOIN_TIMEOUT_MS),
+      timeoutMs = this.#scaledTimeoutMs(JOIN_TIMEOUT_MS),
       onProgress,
     }: { readonly timeoutMs?: number; readonly onProgress?: (line: string) => void },
   ): Promise<void> {
     return this.untilReady(name, { timeoutMs, onProgress });
   }
 
-  #patienceMs(quickMs: number): number {
+  #scaledTimeoutMs(quickMs: number): number {
     return quickMs * Math.max(1, this.nodes().length / NODES_QUICK);
   }
 
   /**
-   * Starts the node's process. Without seeds given, it joins the nodes that run; if none does, it founds the
-   * cluster anew.
+   * Starts the node's process. Without `seeds` it joins the running nodes, or bootstraps if there are none.
    */
   #spawn(entry: NodeEntry, options: { readonly seeds?: readonly string[] } = {}): void {
     const state = this.#demand();
@@ -548,10 +542,8 @@ export class LocalCluster {
     }
   }
 
-  /**
-   * Why the node is not ready, in its own words; "" when it is. @throws {LocalClusterError} when it has ended
-   */
-  async #unreadiness(name: string, address: string): Promise<string> {
+  /** Returns the node's reason for not being ready, or "". @throws {LocalClusterError} if it has exited */
+  async #notReadyReason(name: string, address: string): Promise<string> {
     const answer = await askNode(address, "/readyz").catch(() => undefined);
     if (answer?.status === 200) return "";
     if (this.#stateOf(name) !== "gone") return answer?.body.trim() ?? "no answer";
@@ -560,7 +552,7 @@ export class LocalCluster {
     );
   }
 
-  /** What running nodes say that are not safe, with their names. */
+  /** Returns a line for each running node that does not report SAFE. */
   async #unsafeNodes(): Promise<string[]> {
     const running = this.nodes().filter((node) => node.state === "running");
     const answers = await Promise.allSettled(running.map((node) => askNode(node.address, "/safez")));
@@ -579,7 +571,7 @@ export class LocalCluster {
     const snapshotMs = state?.dataDirectory === undefined ? 0 : SNAPSHOT_TIMEOUT_MS;
     const { process: identity } = entry;
     const isGone = () => processState(identity) === "gone";
-    // A paused process takes a SIGTERM only once it goes on.
+    // A paused process handles SIGTERM only after it is resumed.
     if (processState(identity) === "paused") signalProcess(identity, "SIGCONT");
     if (!signalProcess(identity, "SIGTERM")) return;
     try {
@@ -624,8 +616,8 @@ export class LocalCluster {
 }
 
 /**
- * Nodes get their options as flags; what else this process was told by RINGHOLD_* is not meant for them, but
- * the secret is. Nor is what npm says of the script that it runs: a node does not end with it.
+ * Returns the environment for node processes. Nodes get their options as flags, so RINGHOLD_* variables are
+ * dropped, except the secret. npm's lifecycle variables are dropped so that a node does not exit with npx.
  */
 function nodeEnvironment(): NodeJS.ProcessEnv {
   const isForUs = (name: string) => name.startsWith("RINGHOLD_") || name.startsWith("npm_lifecycle_");

@@ -1,5 +1,5 @@
-// Where the local cluster of a folder is reached, for commands that were not told of any. What cannot be
-// read, belongs to somebody else or runs no more counts as none.
+// Finds the current folder's local cluster, for commands without `--server`. A state directory is ignored if
+// it is unreadable, belongs to another user, or has no running node.
 
 import { statSync } from "node:fs";
 import { processState } from "../io/os-process.ts";
@@ -16,7 +16,7 @@ export interface LocalServer {
 /** The cluster that was started in the current folder, if it runs. */
 export function localServer(path = STATE_DIRECTORY): LocalServer | undefined {
   try {
-    // Secrets are sent to where the file says: in a folder that others write to, it may be theirs.
+    // Secrets are sent to the addresses in the file, so do not trust a directory that another user owns.
     if (statSync(path).uid !== (process.getuid?.() ?? 0)) return undefined;
     const state = new StateDirectory(path).read();
     const running = (state?.nodes ?? []).filter(

@@ -1,6 +1,5 @@
-// Telling a node to leave, to evict a member that is gone for good, or to take another place in the ring.
-// Operators' commands travel on the client path; the public client does not offer them, because no
-// application has any business removing nodes.
+// Sends admin commands to a node: leave, evict a member, change weight or zone, or write a snapshot. They use
+// the client protocol, but the public client does not offer them: applications should not remove nodes.
 
 import { SNAPSHOTS } from "../core/capabilities.ts";
 import type { CommandReply, Failure } from "../core/messages/replies.ts";
@@ -9,29 +8,29 @@ import { clientIdentity, dialLink, type TlsOptions } from "../io/link.ts";
 import { clearTimeout, setTimeout } from "../io/timers.ts";
 
 /**
- * What to tell: `member` is whom to evict, and for `leave` the node itself; what is `undefined` of a place
- * stays as it is.
+ * An admin command. `member` is the member to evict, or for `leave` the node itself. An `undefined` zone or
+ * weight stays unchanged.
  */
 export type NodeCommand =
   | { readonly command: "leave" | "evict"; readonly member: string }
   | { readonly command: "snapshot" }
   | { readonly command: "place"; readonly zone: string | undefined; readonly weight: number | undefined };
 
-/** What proves that one may, and how long it may take. */
+/** Credentials and timeouts for an admin command. */
 export interface NodeCommandOptions {
-  /** One, or several of which the node knows at least one. */
+  /** One secret, or several of which the node must know at least one. */
   readonly secret?: string | readonly string[] | undefined;
-  /** Whose secret it is. @default "", the cluster's */
+  /** The user that the secret belongs to. @default "", for the cluster's secret */
   readonly user?: string | undefined;
   readonly tls?: TlsOptions | undefined;
   /** @default 5000 ms for connection and answer each */
   readonly timeoutMs?: number;
-  /** For the answer alone, where carrying it out takes longer. @default `timeoutMs` */
+  /** Timeout for the answer alone, for slow commands. @default `timeoutMs` */
   readonly answerMs?: number;
 }
 
 /**
- * Resolves once the node has taken the command. Leaving itself takes as long as handing over the slots does.
+ * Resolves once the node has accepted the command. After `leave` it may still be transferring its slots.
  *
  * @param address `host:port` of a node
  * @throws {Error} when the node cannot be reached, refuses, or does not answer
@@ -46,7 +45,7 @@ export async function sendCommand(
     resolve = onAnswer;
     reject = onError;
   });
-  // The connection may close before anybody waits for the answer.
+  // The connection may close before `answered` is awaited: avoid an unhandled rejection.
   answered.catch(() => {});
   const link = await dialLink({
     address,
@@ -84,7 +83,7 @@ function requestOf(command: NodeCommand): ClientRequest {
   return { kind: "place", id: 1, zone: command.zone, weight: command.weight };
 }
 
-/** Not 0, and most likely nobody else's. */
+/** Returns a nonzero id that is very likely unique. */
 function randomClientId(): number {
   return 1 + Math.floor(Math.random() * (Number.MAX_SAFE_INTEGER - 1));
 }

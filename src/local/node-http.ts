@@ -1,10 +1,10 @@
-// Asking a node over HTTP: is it ready, is it safe, what does it see. `node:http` and not `fetch`, because
-// loading fetch costs a short-lived command more time than the question itself.
+// HTTP requests to a node's readiness, safety and status endpoints. Uses `node:http`, because loading `fetch`
+// costs a short-lived command more time than the request itself.
 
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import type { NodeStatus } from "../core/status.ts";
 
-/** How to ask; the same for all nodes of a cluster. */
+/** Request options; the same for all nodes of a cluster. */
 export interface NodeHttpOptions {
   /** Milliseconds for the whole exchange. @default 1000 */
   readonly timeoutMs?: number;
@@ -29,7 +29,7 @@ export interface NodeAnswer {
   readonly body: string;
 }
 
-/** Bytes of an answer that are read; a longer one is no node's. */
+/** Limit on a response body. No node sends a longer one, so the request fails. */
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
@@ -69,7 +69,7 @@ export async function askNode(
 }
 
 /**
- * What the node sees of itself and the cluster.
+ * Fetches the node's `/status`.
  *
  * @throws {Error} when it does not answer, or not with a status
  */

@@ -1,6 +1,5 @@
-// One node as a process of its own, in the foreground of whoever starts it: for benches and fuzzers, which
-// want its process id, its addresses and an end. A whole cluster, remembered in a directory, is
-// `local-cluster.ts`.
+// Runs one node as a child process, for benchmarks and fuzzers that need its process id and addresses. For a
+// whole cluster with a state directory, see `local-cluster.ts`.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
@@ -14,7 +13,7 @@ export interface NodeProcess {
   readonly pid: number;
   /** `host:port`, for clients, nodes and HTTP. */
   readonly address: string;
-  /** `host:port` for Redis clients; `undefined` where they have no door. */
+  /** `host:port` of its Redis server; `undefined` if it has none. */
   readonly redisAddress: string | undefined;
   /** Ends it with SIGKILL; resolves when it is gone. */
   kill(): Promise<void>;
@@ -44,7 +43,7 @@ export async function startNodeProcess(flags: readonly string[] = []): Promise<N
   const { url, redis } = JSON.parse(line) as { url: string; redis?: string };
   return {
     child,
-    pid: child.pid!, // it has spoken
+    pid: child.pid!, // Defined: the process has printed its ready line.
     address: url.replace(/^.*\/\//, ""),
     redisAddress: redis,
     kill: () => {

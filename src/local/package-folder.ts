@@ -1,4 +1,4 @@
-// Where this package is, as its sources, its build and the tools of a developer all find it.
+// Finds this package's root folder, from the sources and from the build alike.
 
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";

@@ -1,33 +1,32 @@
-// The state directory of a local cluster: `cluster.json` says which processes belong to it, `logs/` holds
-// what they wrote. The file is the single truth: the process that started the cluster and the commands that
-// work on it later all read it, change it and write it back at once, replacing it whole, so that a reader
-// never sees half a file.
+// The state directory of a local cluster: `cluster.json` lists its processes, and `logs/` holds their output.
+// The file is the single source of truth. Every command reads it, changes it and replaces it atomically, so a
+// reader never sees a partial file.
 
 import { mkdirSync, renameSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type ProcessIdentity, processState } from "../io/os-process.ts";
 import { readText } from "../io/text-file.ts";
 
-/** Where it is unless another one is named: in the folder in which the command was typed. */
+/** The default state directory, relative to the working directory. */
 export const STATE_DIRECTORY = ".ringhold";
 
 /** Where a node runs, when not on this machine's loopback interface. */
 export interface NodePlace {
   /** The address it listens on, without a port. */
   readonly host: string;
-  /** Words that go before the node's command; what they start must keep the process id. @default none */
+  /** A command prefix for starting the node. It must exec the node, keeping the process id. @default none */
   readonly launcher?: readonly string[];
   /** Added to the node's environment. @default none */
   readonly environment?: Readonly<Record<string, string>>;
 }
 
-/** One node as the file remembers it. */
+/** One node as recorded in the file. */
 export interface NodeEntry {
   readonly name: string;
   readonly port: number;
   /** `undefined` for the loopback interface. */
   readonly place?: NodePlace | undefined;
-  /** `undefined` when the node has no Redis door. */
+  /** `undefined` when the node has no Redis server. */
   readonly redisPort?: number | undefined;
   /** The built `ringhold` command that runs it. @default this package's own */
   readonly command?: string | undefined;
@@ -40,11 +39,11 @@ export interface ClusterState {
   readonly format: 1;
   /** Tells this cluster from others that were started in the same directory before and after it; random. */
   readonly id: string;
-  /** The process whose end ends the cluster; `undefined` for a detached one. */
+  /** The owner process, whose exit stops the cluster; `undefined` for a detached cluster. */
   readonly owner?: ProcessIdentity | undefined;
   /** 0 when the operating system chose the ports. */
   readonly basePort: number;
-  /** As `basePort`, for the nodes' Redis doors; `undefined` when they have none. */
+  /** Like `basePort`, for the nodes' Redis servers; `undefined` when they have none. */
   readonly redisBasePort?: number | undefined;
   /** Flags that every node of this cluster is started with. */
   readonly nodeArguments: readonly string[];
@@ -112,7 +111,7 @@ export class StateDirectory {
   }
 
   /**
-   * Changes the state in one go.
+   * Reads, changes and writes the state.
    *
    * @throws {LocalClusterError} when there is no cluster
    */
@@ -142,7 +141,7 @@ export class StateDirectory {
     rmSync(this.#file(), { force: true });
   }
 
-  /** Removes the directory as far as it holds what a cluster put there. */
+  /** Removes the cluster's files, and the directory if it is then empty. */
   removeAll(): void {
     this.clear();
     rmSync(join(this.path, "logs"), { recursive: true, force: true });
@@ -168,7 +167,9 @@ export function livingNodes(state: ClusterState): NodeEntry[] {
   return state.nodes.filter((node) => node.process !== undefined && processState(node.process) !== "gone");
 }
 
-/** With what leads to it. Node's own recursive way never ends where nothing can be made, as under `/proc`. */
+/**
+ * Creates a directory and its parents. Node's `recursive` option hangs on paths such as those under `/proc`.
+ */
 function makeDirectory(path: string): void {
   try {
     mkdirSync(path);

@@ -1,4 +1,4 @@
-// Waiting on a condition, with a deadline and words for what was awaited.
+// Polls a condition until it holds or a deadline passes.
 
 import { monotonicMs } from "../io/clock.ts";
 import { sleep } from "../io/timers.ts";
@@ -9,18 +9,17 @@ export interface WaitOptions {
   readonly what: string;
   /** @default 30000 ms */
   readonly timeoutMs?: number;
-  /** Milliseconds between two looks. @default 50 */
+  /** Polling interval in milliseconds. @default 50 */
   readonly intervalMs?: number;
   readonly signal?: AbortSignal | undefined;
-  /** Facts added to the error when the time is over. */
+  /** Returns details for the timeout error. */
   readonly explain?: () => string;
 }
 
 /**
- * Looks again and again until `look` gives something other than `undefined` or `false`, and returns that.
+ * Polls `look` until it returns something other than `undefined` or `false`, and returns that.
  *
- * @throws {Error} when the time is over, naming what was awaited, or `signal.reason` when aborted; whatever
- * `look` throws
+ * @throws {Error} on timeout, naming what was awaited; `signal.reason` when aborted; any error of `look`
  */
 export async function waitFor<T>(
   look: () => Promise<T | undefined | false> | T | undefined | false,
