@@ -1,5 +1,5 @@
-// Puts the page's script, its style and its frame into one file, and says what a browser may do with it: run
-// this script, use this style, ask the node that it came from, and nothing else.
+// Bundles the dashboard's script, style and HTML into one file, and builds its Content Security Policy: only
+// this script, this style, and requests to the node that served it.
 
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -15,10 +15,10 @@ export interface Page {
 
 const FOLDER = join(dirname(fileURLToPath(import.meta.url)), "page");
 
-/** The page, and what is in it, for its licences. */
+/** Returns the dashboard, and its input files for collecting licences. */
 export async function buildPage(): Promise<{ readonly page: Page; readonly inputs: Metafile["inputs"] }> {
   const { outputFiles, metafile } = await build({
-    // So are the licences found.
+    // Makes the input paths relative to the package root, where the licences are looked up.
     absWorkingDir: join(FOLDER, "..", "..", ".."),
     entryPoints: ["main.ts", "page.css"].map((file) => join(FOLDER, file)),
     outdir: FOLDER,

@@ -1,4 +1,4 @@
-// The commands with which an operator changes the cluster, for the page to show: it runs none of them. Pure.
+// Builds the operator commands that the dashboard shows for a cluster change. It runs none of them. Pure.
 
 import type { MemberStatus } from "../core/status.ts";
 
@@ -19,7 +19,7 @@ export interface Step {
   readonly command: string;
 }
 
-/** What to type, the look at what would move first. */
+/** Returns the commands for a change, with the dry run first. */
 export function stepsFor({ change, member, value, members, isSecured }: ChangeInput): readonly Step[] {
   const join = members.slice(0, 3).map(({ address }) => address);
   const server = `--server ${join.join(",")}`;
@@ -53,7 +53,7 @@ export function stepsFor({ change, member, value, members, isSecured }: ChangeIn
   }
 }
 
-/** A word of a shell, whatever is in it. */
+/** Quotes a word for a POSIX shell. */
 function quoted(word: string): string {
   return /^[\w.:-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }

@@ -1,8 +1,8 @@
-// The figures that people look for, made of samples: calls a second, hit ratio, percentiles. Pure.
+// Derives the dashboard's metrics from samples: calls per second, hit ratio, percentiles. Pure.
 
 import type { Sample } from "./report.ts";
 
-/** What some samples say together. `undefined` where nothing happened that it could be told from. */
+/** Metrics of one sample. A ratio or percentile is `undefined` if there were no calls to compute it from. */
 export interface Figures {
   readonly callsPerSecond: number;
   readonly errorsPerSecond: number;
@@ -16,7 +16,7 @@ export interface Figures {
   readonly lateMs: number;
 }
 
-/** Several nodes' samples of the same time, as one of them all. */
+/** Merges simultaneous samples of several nodes into one. */
 export function sumOfNodes(samples: readonly Sample[]): Sample {
   const sum = (pick: (sample: Sample) => number) => samples.reduce((total, each) => total + pick(each), 0);
   const most = (pick: (sample: Sample) => number) =>
@@ -53,7 +53,7 @@ export function figuresOf(sample: Sample, boundsMs: readonly number[]): Figures 
   };
 }
 
-/** One node's samples that follow each other, as one that took as long as all. */
+/** Merges consecutive samples of one node into one that spans them all. */
 export function sumOfTime(samples: readonly Sample[]): Sample | undefined {
   const last = samples.at(-1);
   if (last === undefined) return undefined;
@@ -63,8 +63,8 @@ export function sumOfTime(samples: readonly Sample[]): Sample | undefined {
 }
 
 /**
- * The time that so much of the calls did not exceed, in milliseconds, as if they were spread evenly within
- * their bucket. Of the last bucket only the lower bound is known.
+ * Returns the latency quantile `part` in milliseconds, interpolating linearly within a histogram bucket. For
+ * the last bucket it returns the lower bound.
  */
 export function quantile(
   times: readonly number[],

@@ -1,25 +1,25 @@
-// What a page remembers of the last quarter of an hour: each node's samples, and one journal of what all
-// nodes saw. What several saw at about the same time is one line. Pure.
+// The dashboard's history of the last 15 minutes: each node's samples, and one merged journal of events. An
+// event that several nodes report at about the same time becomes one line. Pure.
 
 import { sumOfNodes } from "./figures.ts";
 import { type ClusterReport, type JournalEntry, SAMPLE_MS, SAMPLES_MAX, type Sample } from "./report.ts";
 
-/** Nodes do not learn of a thing at the same moment. */
+/** Equal events within this time are merged: nodes learn of an event at different moments. */
 const SAME_MS = 15_000;
 const LINES_MAX = 500;
 
 /** A line of the journal. */
 export interface Line extends JournalEntry {
-  /** The nodes that say it. */
+  /** The nodes that reported it. */
   readonly by: readonly string[];
 }
 
-/** See the top of the file. */
+/** Accumulates samples and journal entries from successive cluster reports. */
 export class History {
   readonly #samples = new Map<string, Sample[]>();
   #lines: Line[] = [];
 
-  /** Takes what is new. */
+  /** Adds a report. A full report replaces the history. */
   add({ isWhole, nodes }: Pick<ClusterReport, "isWhole" | "nodes">): void {
     if (isWhole) {
       this.#samples.clear();
@@ -46,7 +46,7 @@ export class History {
     return this.#samples.get(node) ?? [];
   }
 
-  /** Those of all nodes together. */
+  /** Returns the samples summed over all nodes, the oldest first. */
   ofAll(): readonly Sample[] {
     const byStep = new Map<number, Sample[]>();
     for (const samples of this.#samples.values()) {
@@ -58,7 +58,7 @@ export class History {
       }
     }
     const steps = [...byStep].sort(([a], [b]) => a - b);
-    // Of the last one some nodes have not told yet.
+    // Drop the last interval if some nodes have not reported it yet.
     const isHalf = steps.length > 1 && steps.at(-1)![1].length < steps.at(-2)![1].length;
     return (isHalf ? steps.slice(0, -1) : steps).map(([, samples]) => sumOfNodes(samples));
   }

@@ -1,5 +1,5 @@
-// The page as a browser gets it. In what users install this file is replaced: there the finished page is in
-// its place (`esbuild.config.ts`). From the sources it is built when it is first asked for.
+// Provides the dashboard's HTML. When run from source it is built on first request. The published package
+// replaces this file with the prebuilt page (`esbuild.config.ts`).
 
 import type { Page } from "./build-page.ts";
 

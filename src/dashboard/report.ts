@@ -1,10 +1,9 @@
-// What nodes say of themselves for the page in the browser, and what the page is told of the whole cluster.
-// Plain JSON. Nodes of different builds read each other's: what one does not say counts as nothing, and what
-// it says beyond this is skipped.
+// The dashboard's JSON reports: one from each node, and one for the whole cluster. Nodes of different builds
+// exchange them, so missing fields get empty defaults and unknown fields are ignored.
 
 import type { MemberStatus } from "../core/status.ts";
 
-/** What a node did in a few seconds. Counts are of this time alone. */
+/** One node's metrics for an interval of a few seconds. Counts cover that interval only. */
 export interface Sample {
   /** When it ended, in milliseconds since 1970. */
   readonly atMs: number;
@@ -22,41 +21,41 @@ export interface Sample {
   readonly bytes: number;
   readonly bytesMax: number;
   readonly clients: number;
-  /** The event loop's worst lateness. */
+  /** The worst event loop lag. */
   readonly lateMs: number;
-  /** Calls by how long they took: as many as the report has `boundsMs`, and one for the rest. */
+  /** Latency histogram: one bucket per entry of the report's `boundsMs`, and an overflow bucket. */
   readonly times: readonly number[];
 }
 
-/** One line of what happened. */
+/** One event in the journal. */
 export interface JournalEntry {
   readonly atMs: number;
-  /** The member that it is about; "" for the node that says it. */
+  /** The member that the event is about; "" for the reporting node. */
   readonly member: string;
-  /** Reads after the member's name: `is dead`. */
+  /** Text that follows the member's name: `is dead`. */
   readonly what: string;
   readonly degree: "good" | "news" | "bad";
 }
 
-/** Keys that begin alike, as far as samples tell. */
+/** Keys and bytes under one prefix, estimated by sampling. */
 export interface PrefixShare {
   readonly prefix: string;
   readonly keys: number;
   readonly bytes: number;
 }
 
-/** What a node says of itself. */
+/** One node's report about itself. */
 export interface NodeReport {
   readonly id: string;
-  /** Samples and journal are those after the time asked for, up to this one. */
+  /** Samples and journal cover the period from the requested time to this one. */
   readonly untilMs: number;
   readonly uptimeMs: number;
   readonly isSafe: boolean;
   readonly verdict: string;
-  /** Since when `isSafe` is as it is. */
+  /** When `isSafe` last changed. */
   readonly safeSinceMs: number;
   readonly keys: number;
-  /** Slots that it copies for the change of the ring that is under way. */
+  /** Progress of its slot transfers for the current ring change. */
   readonly slotsDone: number;
   readonly slotsTotal: number;
   readonly copyingMs: number;
@@ -78,11 +77,11 @@ export interface Move {
   readonly slots: number;
 }
 
-/** What the page is told. */
+/** The cluster report that the dashboard polls. */
 export interface ClusterReport {
-  /** To be given with the next question: the answer then has what is new. */
+  /** Cursor for the next request, whose answer then contains only new data. */
   readonly round: number;
-  /** Whether samples and journals are all there are, and not only what is new. */
+  /** Whether samples and journals are complete rather than incremental. */
   readonly isWhole: boolean;
   readonly nowMs: number;
   /** When to ask again. */
@@ -94,26 +93,26 @@ export interface ClusterReport {
   /** Whether commands need the cluster's secret. */
   readonly isSecured: boolean;
   readonly members: readonly MemberStatus[];
-  /** By owner: how many of its slots lack a copy. */
+  /** Number of under-replicated slots, by owner. */
   readonly lacking: Readonly<Record<string, number>>;
   readonly phase: "none" | "rehearsing" | "settling";
   readonly moves: readonly Move[];
-  /** Of the nodes that answered just now. */
+  /** Reports of the nodes that answered in this round. */
   readonly nodes: readonly NodeReport[];
 }
 
-/** What is known of a key. */
+/** The result of a key lookup. */
 export interface KeyReport {
   readonly key: string;
   readonly slot: number;
   /** The owner first. */
   readonly replicas: readonly string[];
-  /** What came of the look: `found`, or why there is nothing to show. */
+  /** `found`, or the reason why there is no value to show. */
   readonly outcome: "found" | "absent" | "failed" | "forbidden";
   /** Says why it failed. */
   readonly reason?: string;
   readonly version?: number;
-  /** Milliseconds left; 0 for no end. */
+  /** Remaining TTL in milliseconds; 0 for no expiry. */
   readonly ttlMs?: number;
   readonly tags?: readonly string[];
   readonly format?: "bytes" | "text" | "number" | "msgpack" | undefined;
@@ -122,9 +121,9 @@ export interface KeyReport {
   readonly value?: string;
 }
 
-/** How long a sample is. All nodes end theirs together, by their clocks. */
+/** Length of a sample. All nodes align their intervals by the wall clock. */
 export const SAMPLE_MS = 3_000;
-/** Of one node: a quarter of an hour. Older ones go. */
+/** Samples kept per node: 15 minutes. Older ones are dropped. */
 export const SAMPLES_MAX = 300;
 export const JOURNAL_MAX = 200;
 const LIST_MAX = 64;
@@ -143,8 +142,8 @@ export function packReport(report: NodeReport): string {
 }
 
 /**
- * What a node said, in good order whatever it was: missing numbers are 0, and lists and texts have their
- * bounds. `undefined` for what is no report.
+ * Parses a node's report leniently: missing numbers become 0, and lists and strings are truncated to their
+ * bounds. Returns `undefined` if the text is not a report.
  */
 export function parseReport(text: string): NodeReport | undefined {
   let raw: Raw;

@@ -1,4 +1,4 @@
-// How the cluster is, in one colour and one sentence, since when, and what to do about it. Pure.
+// The dashboard's health banner: a severity, a sentence, a start time and advice. Pure.
 
 import { isInRing } from "../core/messages/members.ts";
 import type { ClusterReport } from "./report.ts";
@@ -10,12 +10,12 @@ export interface Verdict {
   readonly advice: string;
 }
 
-/** In the words of the node that answers, or of the first other one that does not agree that all is safe. */
+/** Returns the verdict of the first node that reports the cluster as not safe, or else the serving node's. */
 export function verdictOf({ nodes, self, members, phase, replicas }: ClusterReport): Verdict | undefined {
   const own = nodes.find(({ id }) => id === self);
   if (own === undefined) return undefined;
-  const doubter = [own, ...nodes].find(({ isSafe }) => !isSafe);
-  if (doubter === undefined) {
+  const unsafeNode = [own, ...nodes].find(({ isSafe }) => !isSafe);
+  if (unsafeNode === undefined) {
     const sinceMs = nodes.reduce((latest, node) => Math.max(latest, node.safeSinceMs), 0);
     return {
       degree: "safe",
@@ -26,13 +26,13 @@ export function verdictOf({ nodes, self, members, phase, replicas }: ClusterRepo
   }
   const sinceMs = nodes
     .filter(({ isSafe }) => !isSafe)
-    .reduce((first, node) => Math.min(first, node.safeSinceMs), doubter.safeSinceMs);
-  const isUnsafe = doubter.verdict.startsWith("UNSAFE");
-  const by = doubter === own ? "" : ` (as ${doubter.id} sees it)`;
+    .reduce((first, node) => Math.min(first, node.safeSinceMs), unsafeNode.safeSinceMs);
+  const isUnsafe = unsafeNode.verdict.startsWith("UNSAFE");
+  const by = unsafeNode === own ? "" : ` (as ${unsafeNode.id} sees it)`;
   const dead = members.filter(({ liveness, ringState }) => liveness === "dead" && isInRing(ringState));
   return {
     degree: isUnsafe ? "unsafe" : "degraded",
-    sentence: `${doubter.verdict}${by}`,
+    sentence: `${unsafeNode.verdict}${by}`,
     sinceMs,
     advice: adviceFor({ dead: dead.map(({ id }) => id), isUnsafe, isChanging: phase !== "none", replicas }),
   };

@@ -1,4 +1,4 @@
-// The last quarter of an hour as small charts, one for each figure.
+// Small charts of the last 15 minutes, one per metric.
 
 import { type Figures, figuresOf } from "../figures.ts";
 import type { Sample } from "../report.ts";
@@ -7,14 +7,14 @@ import { words } from "./words.ts";
 
 const SPAN_MS = 15 * 60_000;
 const [WIDTH, HEIGHT] = [300, 56];
-/** A longer silence than this is a gap in the line. */
+/** Samples further apart than this leave a gap in the line. */
 const GAP_MS = 10_000;
 
 interface Kind {
   readonly title: string;
   pick(figures: Figures): number | undefined;
   word(value: number | undefined): string;
-  /** The top of the chart where it does not follow from what is in it. */
+  /** A fixed top for the y axis. Without it the axis scales to the data. */
   readonly top?: (figures: Figures) => number;
 }
 
@@ -41,7 +41,7 @@ const KINDS: readonly Kind[] = [
   { title: "Clients", pick: ({ clients }) => clients, word: numeric(words.count) },
 ];
 
-/** Draws them all into one element. */
+/** Draws all charts into one element. */
 export class Charts {
   readonly #charts: readonly {
     readonly kind: Kind;
@@ -98,7 +98,7 @@ interface Point {
   readonly value: number;
 }
 
-/** Points without a gap between them. */
+/** Splits the points into runs without gaps. */
 function runsOf(
   points: readonly { readonly atMs: number; readonly value: number | undefined }[],
 ): readonly (readonly Point[])[] {

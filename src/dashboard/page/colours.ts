@@ -1,7 +1,6 @@
-// A colour for each node, as different from its neighbours' as it can be. None is red: that is for what lacks
-// a copy.
+// Assigns each node a distinct colour. Red is reserved for under-replicated slots.
 
-/** After so many turns of the golden angle no two hues are alike. */
+/** Stepping by the golden ratio spreads the hues evenly for any number of nodes. */
 const GOLDEN = 0.618034;
 const HUE_MIN = 40;
 const HUE_SPAN = 270;

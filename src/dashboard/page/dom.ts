@@ -1,4 +1,4 @@
-// Elements, made and found. Text is always set as text, whatever is in it.
+// DOM helpers. Text is always set as text and never parsed as HTML.
 
 /** The element of the page with that id. */
 export function byId<E extends Element = HTMLElement>(id: string): E {
@@ -17,12 +17,12 @@ export function make<K extends keyof HTMLElementTagNameMap>(
   return element;
 }
 
-/** Changes a text only where it differs: whoever selects something keeps it. */
+/** Sets the text only if it differs, which preserves the user's selection. */
 export function say(element: Element, text: string): void {
   if (element.textContent !== text) element.textContent = text;
 }
 
-/** Fills a list anew, where what it is made of has changed. */
+/** Rebuilds a list's children if the data in `of` has changed. */
 export function fill(list: Element, of: unknown, items: () => readonly Node[]): void {
   const now = JSON.stringify(of);
   if (drawn.get(list) === now) return;
@@ -32,7 +32,7 @@ export function fill(list: Element, of: unknown, items: () => readonly Node[]): 
 
 const drawn = new WeakMap<Element, string>();
 
-/** The choices of a `select`, keeping what is chosen if it is still there. */
+/** Sets the options of a `select`, keeping the selected one if it still exists. */
 export function offer(
   select: HTMLSelectElement,
   choices: readonly (readonly [value: string, text: string])[],

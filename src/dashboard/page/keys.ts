@@ -1,4 +1,4 @@
-// Keys: look one up, and which are the busiest, the largest, and how many begin alike.
+// The dashboard's keys panel: key lookup, hot keys, largest keys and usage by prefix.
 
 import type { ClusterReport, KeyReport, NodeReport } from "../report.ts";
 import { byId, fill, make } from "./dom.ts";
@@ -7,7 +7,7 @@ import { words } from "./words.ts";
 
 const SHOWN = 8;
 
-/** Makes the form work. */
+/** Attaches the lookup form's handler. */
 export function startLookup(): void {
   const [form, input, found] = [
     byId<HTMLFormElement>("lookup"),
@@ -54,7 +54,7 @@ function factsOf(report: KeyReport): readonly Node[] {
 export function showCensus({ nodes }: ClusterReport): void {
   const reads = nodes.map(({ samples }) => samples.reduce((sum, { hits, misses }) => sum + hits + misses, 0));
   const all = reads.reduce((sum, count) => sum + count, 0);
-  // A share of a node's reads is worth what the node's reads are of all; alike while that is not known.
+  // Weight each node by its share of all reads, or equally while there are no reads.
   const weights = reads.map((count) => (all === 0 ? 1 / Math.max(1, nodes.length) : count / all));
   if (all > 0 || lastBusiest.length === 0)
     lastBusiest = summed(nodes, ({ busiest }, index) =>

@@ -1,4 +1,5 @@
-// The page: asks its node once a second what is new, and shows it. While nobody looks at it, it asks nothing.
+// The dashboard's entry point: polls its node once a second and renders the report. Polling pauses while the
+// tab is hidden.
 
 import { isInRing } from "../../core/messages/members.ts";
 import type { MemberStatus } from "../../core/status.ts";
@@ -18,9 +19,9 @@ const SLOTS = 16_384;
 const ASK_MS_MAX = 5_000;
 const AGAIN_MS = 1_000;
 const LINES_SHOWN = 100;
-/** Without scrolling. */
+/** Rows that are visible without scrolling. */
 const ROWS_SEEN = 11;
-/** A browser takes a third of a second to lay out a thousand, each time that one of them changes. */
+/** A browser needs a third of a second to lay out a thousand rows, each time that one of them changes. */
 const ROWS_MAX = 100;
 
 const history = new History();
@@ -31,9 +32,9 @@ const table = new NodeTable(colours, (member) => choose(member === chosen.value 
 const ring = new RingView(byId<HTMLCanvasElement>("ring"), (member) => describeArc(member));
 let latest: ClusterReport | undefined;
 
-async function keepAsking(): Promise<void> {
+async function poll(): Promise<void> {
   for (;;) {
-    await untilSeen();
+    await untilVisible();
     let pauseMs = AGAIN_MS;
     try {
       const answer = await fetch(`/page/cluster?since=${latest?.round ?? 0}`, {
@@ -45,13 +46,13 @@ async function keepAsking(): Promise<void> {
       show(latest);
       pauseMs = latest.nextMs;
     } catch (error) {
-      showSilence(error instanceof Error ? error.message : String(error));
+      showNoAnswer(error instanceof Error ? error.message : String(error));
     }
     await new Promise((resolve) => setTimeout(resolve, pauseMs));
   }
 }
 
-function untilSeen(): Promise<void> {
+function untilVisible(): Promise<void> {
   return new Promise((resolve) => {
     const look = () => {
       if (document.hidden) return;
@@ -76,7 +77,7 @@ function show(report: ClusterReport): void {
     report: report.nodes.find(({ id }) => id === member.id),
     last: history.of(member.id).at(-1),
   }));
-  // Among many, those that somebody should look at come first.
+  // If the table scrolls, unhealthy nodes come first.
   const order = ["bad", "news", "good"];
   if (rows.length > ROWS_SEEN)
     rows.sort((a, b) => order.indexOf(stateOf(a.member)[1]) - order.indexOf(stateOf(b.member)[1]));
@@ -104,8 +105,8 @@ function showVerdict(report: ClusterReport): void {
   say(byId("advice"), `For ${words.duration(report.nowMs - sinceMs)}. ${advice}`);
 }
 
-/** The node that answers may be the one that failed: the others have the same page. */
-function showSilence(reason: string): void {
+/** Shows that the serving node does not answer, with links to the dashboards of other nodes. */
+function showNoAnswer(reason: string): void {
   byId("verdict").dataset.degree = "silent";
   document.title = "No answer · Ringhold";
   say(byId("sentence"), `${latest?.self ?? "This node"} does not answer this page`);
@@ -192,7 +193,7 @@ function showJournal({ nodes }: ClusterReport): void {
 
 function journalItem({ atMs, member, what, degree, by }: Line, nodes: number): Node {
   const time = make("time", { datetime: new Date(atMs).toISOString() }, words.clock(atMs));
-  // What one node alone says of another one may be a matter of that node.
+  // Name the reporter if only one node saw the event: the fault may be the reporter's own.
   const isAlone = by.length === 1 && by[0] !== member && nodes > 2;
   const text = make("span", { "data-degree": degree }, make("b", {}, member), ` ${what}`);
   return make("li", {}, time, text, ...(isAlone ? [make("small", {}, `says ${by[0]}`)] : []));
@@ -223,7 +224,7 @@ function showSteps(): void {
 }
 
 async function copyText(text: string, button: HTMLElement): Promise<void> {
-  // Browsers have no clipboard for pages that are neither local nor under TLS.
+  // The clipboard API exists only in secure contexts (localhost or TLS).
   const isCopied = await navigator.clipboard?.writeText(text).then(
     () => true,
     () => false,
@@ -235,4 +236,4 @@ startLookup();
 chosen.addEventListener("change", () => choose(chosen.value));
 byId("change").addEventListener("input", showSteps);
 byId("change").addEventListener("submit", (event) => event.preventDefault());
-void keepAsking();
+void poll();

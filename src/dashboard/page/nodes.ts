@@ -1,4 +1,4 @@
-// The table of nodes: one row for each, kept while the node is there, so that whoever stands on it stays.
+// The node table. Each node's row element is reused across updates, which preserves focus.
 
 import type { MemberStatus } from "../../core/status.ts";
 import { figuresOf } from "../figures.ts";
@@ -16,7 +16,7 @@ export interface NodeRow {
   readonly last: Sample | undefined;
 }
 
-/** A member's state in one word, and how good it is. */
+/** Returns a member's state in one word, and its severity. */
 export function stateOf(member: MemberStatus): readonly [word: string, degree: "good" | "news" | "bad"] {
   const { liveness, ringState, isSettled, isReachable } = member;
   if (ringState === "left" || ringState === "evicted") return [ringState, "news"];

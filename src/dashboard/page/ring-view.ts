@@ -1,6 +1,5 @@
-// The ring as a picture. Slots lie strewn over it, so they are drawn sorted: an arc is what a node owns, the
-// nodes of a zone lie side by side, and the outer band is their zone. Red is what lacks a copy. Lines are
-// copies on their way to who will keep them.
+// Draws the ring. A node's slots are scattered, so they are drawn grouped: one arc per owner, the nodes of a
+// zone side by side, and an outer band for zones. Red marks under-replicated slots, and lines show transfers.
 
 import type { Move } from "../report.ts";
 
@@ -17,7 +16,7 @@ export interface Arc {
 export interface RingPicture {
   readonly arcs: readonly Arc[];
   readonly moves: readonly Move[];
-  /** Words in the middle, where no lines are. */
+  /** Text in the centre, shown while there are no transfers. */
   readonly centre: readonly [large: string, small: string];
 }
 
@@ -26,7 +25,7 @@ interface Placed extends Arc {
   readonly to: number;
 }
 
-/** Who comes in has nothing yet, and still a place to draw lines to. */
+/** A joining node owns no slots yet, but needs an arc for its transfer lines. */
 const SHARE_MIN = 0.004;
 const TURN = 2 * Math.PI;
 
@@ -38,15 +37,15 @@ export class RingView {
   #placed: readonly Placed[] = [];
   #chosen = "";
   #frame = 0;
-  /** All that does not move, drawn once; `undefined` when it has changed. */
+  /** Cached drawing of the static parts; `undefined` when it must be redrawn. */
   #still: HTMLCanvasElement | undefined;
 
-  /** @param onPoint is told whose arc the pointer is over */
+  /** @param onPoint Called with the member under the pointer. */
   constructor(canvas: HTMLCanvasElement, onPoint: (member: string | undefined) => void) {
     this.#canvas = canvas;
     this.#onPoint = onPoint;
-    new ResizeObserver(() => this.#anew()).observe(canvas);
-    matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.#anew());
+    new ResizeObserver(() => this.#invalidate()).observe(canvas);
+    matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.#invalidate());
     canvas.addEventListener("pointermove", (event) => this.#onPoint(this.#at(event)));
     canvas.addEventListener("pointerleave", () => this.#onPoint(undefined));
   }
@@ -54,27 +53,27 @@ export class RingView {
   show(picture: RingPicture): void {
     this.#picture = picture;
     this.#placed = placedArcs(picture.arcs);
-    this.#anew();
+    this.#invalidate();
   }
 
-  /** Makes one member stand out; "" for none. */
+  /** Highlights one member; "" for none. */
   choose(member: string): void {
     if (this.#chosen === member) return;
     this.#chosen = member;
-    this.#anew();
+    this.#invalidate();
   }
 
-  #anew(): void {
+  #invalidate(): void {
     this.#still = undefined;
-    this.#soon();
+    this.#scheduleDraw();
   }
 
-  #soon(): void {
+  #scheduleDraw(): void {
     if (this.#frame !== 0) return;
     this.#frame = requestAnimationFrame((atMs) => {
       this.#frame = 0;
       this.#draw(atMs);
-      if (this.#picture.moves.length > 0 && !this.#isStill.matches) this.#soon();
+      if (this.#picture.moves.length > 0 && !this.#isStill.matches) this.#scheduleDraw();
     });
   }
 
@@ -171,7 +170,7 @@ export class RingView {
     pen.setLineDash([]);
   }
 
-  /** Whose arc is there. */
+  /** Returns the member whose arc is under the pointer. */
   #at({ offsetX, offsetY }: PointerEvent): string | undefined {
     const radius = this.#canvas.clientWidth / 2;
     const [x, y] = [offsetX - radius, offsetY - radius];
@@ -191,13 +190,13 @@ function bandOf(size: number): Readonly<Record<"middle" | "width" | "inside" | "
   return { middle, width, inside: middle - width / 2, zone };
 }
 
-/** From now on lengths are those of the page, and the middle is at 0, 0. */
+/** Sets the transform to CSS pixels, with the origin at the centre. */
 function centre(pen: CanvasRenderingContext2D, size: number): void {
   pen.setTransform(devicePixelRatio, 0, 0, devicePixelRatio, 0, 0);
   pen.translate(size / 2, size / 2);
 }
 
-/** From the top on, clockwise: zone by zone. */
+/** Lays the arcs out clockwise from the top, grouped by zone. */
 function placedArcs(arcs: readonly Arc[]): readonly Placed[] {
   const order = [...arcs].sort((a, b) => compare(a.zone, b.zone) || compare(a.id, b.id));
   const whole = order.reduce((sum, { share }) => sum + Math.max(SHARE_MIN, share), 0);

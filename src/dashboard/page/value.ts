@@ -1,5 +1,4 @@
-// A stored value as text for people. What clients write with msgpack is read here and not in the node, which
-// never looks into values.
+// Formats a stored value for display. The browser decodes msgpack, because nodes treat values as opaque.
 
 import { addExtension, Unpackr } from "msgpackr/unpack-no-eval";
 import type { KeyReport } from "../report.ts";
@@ -14,7 +13,7 @@ addExtension({ type: 0x6f, unpack: (bytes: Uint8Array) => new TextDecoder().deco
 
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true });
 
-/** The value as text; says so where it cannot be read. */
+/** Returns the value as text, or as hex if it cannot be decoded. */
 export function textOfValue({ format, value, bytes = 0 }: KeyReport): string {
   if (value === undefined) return `${bytes} bytes: too long to be shown here`;
   const raw = Uint8Array.from(atob(value), (character) => character.charCodeAt(0));
@@ -33,7 +32,7 @@ function mapOf(entries: readonly unknown[]): Map<unknown, unknown> {
   return map;
 }
 
-/** What JSON has no word for, in words. */
+/** Converts values that JSON cannot represent into readable ones. */
 function plain(value: unknown): unknown {
   if (typeof value === "bigint") return `${value}n`;
   if (typeof value === "number" && !Number.isFinite(value)) return String(value);

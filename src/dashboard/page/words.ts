@@ -1,4 +1,4 @@
-// Figures in words, as short as a table wants them.
+// Compact number formatting for tables and charts.
 
 import { formatBytes } from "../../base/units.ts";
 
@@ -18,7 +18,7 @@ export const words = {
     return value < 10 ? `${Number(value.toFixed(value < 1 ? 2 : 1))} ms` : `${counts.format(value)} ms`;
   },
   bytes: (value: number): string => formatBytes(Math.round(value)),
-  /** In the largest unit of which there are two. */
+  /** Uses the largest unit in which the duration is at least 2. */
   duration: (ms: number): string => {
     const [size, unit] = UNITS.find(([each]) => ms >= 2 * each) ?? SECOND;
     return `${counts.format(Math.max(0, ms) / size)} ${unit}`;
