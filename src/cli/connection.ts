@@ -1,5 +1,5 @@
-// The options that every command which talks to a cluster has, and what is made of them: a client, or
-// questions over HTTP.
+// Connection options shared by all commands that contact a cluster, and the client and HTTP settings built
+// from them.
 
 import type { Command } from "commander";
 import { DEFAULT_PORT } from "../base/address.ts";
@@ -29,7 +29,7 @@ export interface ConnectionOptions {
 
 /**
  * Adds `--server`, `--timeout`, `--cluster`, `--user`, `--secret-file`, `--tls-*` and `--json` to a command.
- * Where nobody says which cluster, it is the local one that was started in this folder.
+ * Without a server, the command uses the local cluster that was started in the current folder.
  */
 export function withConnectionOptions(command: Command): Command {
   return command
@@ -88,7 +88,7 @@ export async function withCache(
   }
 }
 
-/** How to ask the nodes over HTTP. */
+/** Returns the options for HTTP requests to nodes. */
 export function httpOptions(options: ConnectionOptions): NodeHttpOptions {
   return {
     timeoutMs: options.timeout,
@@ -97,7 +97,7 @@ export function httpOptions(options: ConnectionOptions): NodeHttpOptions {
   };
 }
 
-/** How to send a node a command. */
+/** Returns the options for admin commands to nodes. */
 export function commandOptions(options: ConnectionOptions): NodeCommandOptions {
   return { timeoutMs: options.timeout, ...readLogin(options), tls: tlsFor(options) };
 }
@@ -107,7 +107,7 @@ function tlsFor(options: ConnectionOptions): NodeHttpOptions["tls"] {
   return readTls(options) ?? (options.server.isTls ? {} : undefined);
 }
 
-/** Who one is: from the flags, or from a URL in the environment. */
+/** Returns the credentials from the flags, or from a URL in the environment. */
 function readLogin({ server, user, secretFile }: ConnectionOptions): {
   readonly user: string | undefined;
   readonly secret: readonly string[] | undefined;
@@ -124,9 +124,8 @@ function httpLogin(options: ConnectionOptions): Pick<NodeHttpOptions, "user" | "
 }
 
 /**
- * The secret, or several of which the one in use comes first: from the file when one is named, else from
- * RINGHOLD_SECRET. One per line; white space around them, empty lines and lines that begin with # do not
- * count.
+ * Returns the secrets, the active one first: from the file if one is named, else from RINGHOLD_SECRET. One
+ * per line; surrounding white space, empty lines and lines that begin with # are ignored.
  *
  * @throws {UsageError} when the file cannot be read or is empty
  */

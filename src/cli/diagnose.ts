@@ -1,35 +1,35 @@
-// What is wrong with a cluster, or will be, and the cure: rules over what its nodes say of themselves and of
-// each other. Pure; `commands/doctor.ts` asks them.
+// Health checks for `ringhold doctor`: rules that turn node statuses into problems and risks, each with a
+// remedy. Pure; `commands/doctor.ts` collects the statuses.
 
 import { formatDuration } from "../base/units.ts";
 import type { MemberStatus, NodeStatus } from "../core/status.ts";
 
-/** Something that somebody should see to. */
+/** A problem or risk that needs an operator's attention. */
 export interface Finding {
-  /** `wrong` now, or it will be, or could be the next time that something fails. */
+  /** `wrong`: a problem now. `risk`: a problem later, or at the next failure. */
   readonly degree: "wrong" | "risk";
   readonly what: string;
   readonly cure: string;
 }
 
-/** What one look at the cluster saw. */
+/** The statuses of all nodes at one time. */
 export interface Look {
   readonly atMs: number;
   /** By node; those that did not answer are missing. */
   readonly answers: ReadonlyMap<string, NodeStatus>;
-  /** The longest that each node's event loop stood still lately. */
+  /** Each node's worst recent event loop lag. */
   readonly lateMs: ReadonlyMap<string, number>;
 }
 
-/** Clocks may differ by the way of a message; this is more. */
+/** Clock skew above this cannot be explained by network latency. */
 const SKEW_MS_MAX = 250;
 const LATE_MS_MAX = 500;
-/** Memory that is full sooner than this is worth a word. */
+/** Memory that is projected to fill up within this time is reported. */
 const FULL_SOON_MS = 7 * 24 * 3_600_000;
-/** Growth in a short look is a guess; so much of the budget must be in use before it is made. */
+/** Growth over a few seconds is unreliable, so it is projected only once this share of memory is used. */
 const USED_MIN = 0.5;
 
-/** Compares two looks, some seconds apart. */
+/** Returns the findings from two samples taken some seconds apart. */
 export function diagnose(before: Look, now: Look): readonly Finding[] {
   const statuses = [...now.answers.values()];
   const members = new Map(statuses.flatMap(({ members: seen }) => seen.map((member) => [member.id, member])));
@@ -57,7 +57,7 @@ function absent({ answers }: Look, members: readonly MemberStatus[]): readonly F
   });
 }
 
-/** Both ends of each link have to say that it works. */
+/** Checks that each pair of nodes is connected in both directions. */
 function links({ answers }: Look): readonly Finding[] {
   return [...answers.values()].flatMap((from) =>
     from.members.flatMap((to): readonly Finding[] => {
@@ -101,7 +101,7 @@ function zones(statuses: readonly NodeStatus[], members: readonly MemberStatus[]
   return [{ degree: "risk", what, cure }];
 }
 
-/** What must be the same everywhere. */
+/** Checks the settings that must be equal on all nodes. */
 function settings(statuses: readonly NodeStatus[]): readonly Finding[] {
   const findings: Finding[] = [];
   const counts = new Set(statuses.map(({ replicas }) => replicas));
@@ -125,7 +125,7 @@ function settings(statuses: readonly NodeStatus[]): readonly Finding[] {
   return findings;
 }
 
-/** How a node is by itself. */
+/** Checks one node's clock skew and event loop lag. */
 function condition({ id, clockSkewMs }: NodeStatus, lateMs: number): readonly Finding[] {
   const findings: Finding[] = [];
   if (Math.abs(clockSkewMs) > SKEW_MS_MAX) {

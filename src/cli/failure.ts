@@ -1,17 +1,17 @@
-// How a command ends: exit code 0 when it did what was asked, 1 when that failed, 2 when it was asked
-// wrongly. What went wrong is one line on stderr.
+// Exit codes and error output: 0 for success, 1 for failure, 2 for a usage error. An error is one line on
+// stderr.
 
 import { CacheError } from "../base/errors.ts";
 
 /** Exit codes; scripts rely on them. */
 export const EXIT = { fine: 0, failed: 1, usage: 2 } as const;
 
-/** The command was asked wrongly: exit code 2. The message names the flag and the value. */
+/** A usage error: exit code 2. The message names the flag and the value. */
 export class UsageError extends Error {
   override readonly name = "UsageError";
 }
 
-/** Ends the command with a code, and nothing more to say. */
+/** Ends the command with an exit code and no message. */
 export class QuietExit extends Error {
   override readonly name = "QuietExit";
   readonly exitCode: number;
@@ -26,7 +26,7 @@ export class QuietExit extends Error {
 export function exitCodeOf(error: unknown): number {
   if (error instanceof QuietExit) return error.exitCode;
   if (error instanceof UsageError) return EXIT.usage;
-  // With a cause, the machine refused (a port in use), not the syntax.
+  // An error with a cause comes from the system (a port in use), not from the arguments.
   const isWrongInput =
     error instanceof CacheError &&
     error.cause === undefined &&
@@ -34,15 +34,15 @@ export function exitCodeOf(error: unknown): number {
   return isWrongInput ? EXIT.usage : EXIT.failed;
 }
 
-/** One line for people; a program asks for `--json` and gets {@link describeError}. */
+/** Formats an error as one line of text. With `--json`, {@link describeError} is used instead. */
 export function errorLine(error: unknown): string {
   const { message, code, applied } = describeError(error);
-  const doubt = applied === "maybe" ? " (the write may have been applied)" : "";
-  const advice = code === "ERR_UNREACHABLE" && message.includes("ECONNREFUSED") ? NOBODY_THERE : "";
-  return `error: ${message.replaceAll("\n", " ")}${doubt}${code === undefined ? "" : ` [${code}]`}${advice}`;
+  const caveat = applied === "maybe" ? " (the write may have been applied)" : "";
+  const advice = code === "ERR_UNREACHABLE" && message.includes("ECONNREFUSED") ? NO_CLUSTER_HINT : "";
+  return `error: ${message.replaceAll("\n", " ")}${caveat}${code === undefined ? "" : ` [${code}]`}${advice}`;
 }
 
-const NOBODY_THERE = ": start a cluster with `ringhold cluster start`, or say where it is with --server";
+const NO_CLUSTER_HINT = ": start a cluster with `ringhold cluster start`, or say where it is with --server";
 
 /** An error as plain data. */
 export function describeError(error: unknown): {

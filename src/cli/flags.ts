@@ -1,6 +1,6 @@
-// Yes or no in an environment variable.
+// Boolean flags from environment variables.
 
-/** Whether an environment variable says yes for a bare flag. */
+/** Returns whether the variable is set to anything but "", "0", "false" or "no". */
 export function isFlagSet(name: string): boolean {
   const text = process.env[name] ?? "";
   return text !== "" && !["0", "false", "no"].includes(text.toLowerCase());

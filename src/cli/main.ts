@@ -9,12 +9,12 @@ import { runProgram } from "./program.ts";
 process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   // A reader that goes away (`ringhold keys | head`) is no error.
   if (error.code === "EPIPE") process.exit(EXIT.fine);
-  // A terminal that goes away sends SIGHUP: what has begun is ended in order.
+  // A closed terminal sends SIGHUP, which triggers a graceful shutdown.
   if (process.stdout.isTTY) return;
   tell(errorLine(new Error(`Cannot write to stdout (${error.code})`)));
   process.exit(EXIT.failed);
 });
-// Nobody may be there to be told any more. What is to be done is done all the same.
+// A closed stderr must not abort the command.
 process.stderr.on("error", () => {});
 
 whenNpxEnds(() => process.kill(process.pid, "SIGTERM"));

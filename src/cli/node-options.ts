@@ -1,5 +1,5 @@
-// The flags that say how a node behaves: those of `ringhold node`, and, where they make sense for all nodes
-// alike, of `ringhold cluster start`, which checks them and hands them on.
+// Node configuration flags that `ringhold node` shares with `ringhold cluster start`, which validates them
+// and passes them to every node.
 
 import type { Command } from "commander";
 import { CacheError } from "../base/errors.ts";
@@ -80,10 +80,9 @@ export function sharedNodeArguments(flags: SharedNodeFlags): string[] {
 }
 
 /**
- * Checks what the nodes will be told, so that one who was asked wrongly says so before any of them is
- * started.
+ * Validates the flags before any node is started.
  *
- * @throws {UsageError} in the words of {@link inFlagWords}
+ * @throws {UsageError} worded by {@link inFlagWords}
  */
 export async function checkSharedFlags(
   flags: SharedNodeFlags & { readonly secretFile?: string; readonly data?: string },
@@ -103,9 +102,9 @@ export async function checkSharedFlags(
 }
 
 /**
- * The error as one of usage when an option was wrong: the server speaks of options (`valueBytesMax`); whoever
- * typed the command knows flags (`--value-bytes-max`). The secret has no flag of its own: it came from the
- * file, where one is named, and else from the environment.
+ * Turns an invalid-option error into a usage error that names the flag (`--value-bytes-max`) instead of the
+ * option (`valueBytesMax`). The secret has no flag of its own: it came from the file if one is named, else
+ * from the environment.
  */
 export function inFlagWords(error: unknown, secretFile: string | undefined): unknown {
   if (!(error instanceof CacheError) || error.code !== "ERR_INVALID_OPTION") return error;

@@ -1,6 +1,6 @@
-// The parts that the commands' options are made of: one helper that gives every option its environment
-// variable, and parsers whose complaints say what would have been right. Commander adds the flag's (or the
-// variable's) name and the value received.
+// Building blocks for command options: a helper that gives every option an environment variable, and parsers
+// whose errors state the expected format. Commander adds the name of the flag or variable and the value
+// received.
 
 import { InvalidArgumentError, Option } from "commander";
 import { formatAddress, parseAddress, parseSeeds, splitLogin } from "../base/address.ts";
@@ -9,7 +9,7 @@ import { UsageError } from "./failure.ts";
 import { isFlagSet } from "./flags.ts";
 import { note } from "./output/output.ts";
 
-/** What Node's timers hold. */
+/** The longest delay that Node's timers support. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 /**
@@ -38,8 +38,8 @@ export function option<T>(
   if (details.parse !== undefined) made.argParser(details.parse as (text: string) => T);
   if (details.fallback !== undefined) made.default(details.fallback, details.fallbackText);
   const name = details.env ?? environmentName(made.long ?? flags);
-  // An empty variable says nothing, as where a container's file passes on what may not be set. Commander
-  // takes a bare flag as given when its variable is set to anything at all; "0" and "false" must mean no.
+  // An empty variable counts as unset, because container configurations pass unset variables on that way.
+  // Commander treats a boolean flag as given if its variable has any value; "0" and "false" must mean no.
   const text = process.env[name];
   if (text === "" || (text !== undefined && made.isBoolean() && !isFlagSet(name))) return made;
   return made.env(name);
@@ -52,7 +52,7 @@ export function environmentName(longFlag: string): string {
 
 const MULTIPLES: Readonly<Record<string, number>> = { "": 1, k: 1e3, m: 1e6, b: 1e9, g: 1e9 };
 
-/** A count as people say it: `50m`, `200k`, `1_500`. */
+/** Parses a count such as `50m`, `200k` or `1_500`. */
 export function amount(text: string): number {
   const [, number = "", unit = ""] = /^([\d_.,]+)\s*([kmbg]?)$/i.exec(text.trim()) ?? [];
   const value = Number(number.replaceAll(/[_,]/g, "") || Number.NaN) * MULTIPLES[unit.toLowerCase()]!;
@@ -69,7 +69,7 @@ export function integer(min: number, max: number): Parse<number> {
   };
 }
 
-/** The finite number that the text is; `undefined` where it is none. */
+/** Parses a finite number; returns `undefined` for any other text. */
 export function numberIn(text: string): number | undefined {
   const value = text.trim() === "" ? Number.NaN : Number(text);
   return Number.isFinite(value) ? value : undefined;
@@ -96,8 +96,7 @@ export function duration(text: string): number {
 }
 
 /**
- * How long something lives. A bare number counts milliseconds, and most who write a small one mean seconds:
- * they are told.
+ * Parses a lifetime. A bare number is milliseconds; a small one gets a warning, as it usually means seconds.
  */
 export function lifetime(text: string): number {
   const value = duration(text);
@@ -137,7 +136,7 @@ export function redisAddress(text: string): string {
   return /:\d+$/.test(text.trim()) ? address(text) : address(`${text.trim()}:6379`);
 }
 
-/** Where a cluster is. */
+/** A cluster's seed addresses, TLS setting and credentials. */
 export interface ServerAddress {
   /** `host:port` texts. */
   readonly seeds: readonly string[];

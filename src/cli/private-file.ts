@@ -1,5 +1,5 @@
-// Files with secrets and users: read whole, replaced whole, and readable by their owner only. A node that
-// reads one while it is replaced sees the old one or the new one.
+// Writes secret and users files, which only their owner may read. A file is replaced atomically, so a node
+// that reads it sees either the old or the new contents.
 
 import { randomBytes } from "node:crypto";
 import { chmodSync, chownSync, existsSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -12,14 +12,14 @@ export function newSecret(): string {
 }
 
 /**
- * Writes the file in one step, with the rights and the owner it had, or for its owner only when it is new.
+ * Replaces the file atomically, keeping its mode and owner. A new file is readable by its owner only.
  * @throws {UsageError}
  */
 export function replaceFile(file: string, text: string): void {
   const temporary = join(dirname(file), `.ringhold-${randomBytes(6).toString("hex")}`);
   try {
     writeFileSync(temporary, text, { mode: 0o600, flag: "wx" });
-    if (existsSync(file)) giveRightsOf(file, temporary);
+    if (existsSync(file)) copyPermissions(file, temporary);
     renameSync(temporary, file);
   } catch (error) {
     rmSync(temporary, { force: true });
@@ -30,10 +30,10 @@ export function replaceFile(file: string, text: string): void {
 }
 
 /**
- * Whoever reads the one, such as a node that runs as another user, must be able to read the other. The mode
- * says what a umask would take away.
+ * Copies owner and mode, so that a node that runs as another user can still read the file. `chmod` is needed
+ * because the umask restricts the mode at creation.
  */
-function giveRightsOf(file: string, other: string): void {
+function copyPermissions(file: string, other: string): void {
   const { mode, uid, gid } = statSync(file);
   const own = statSync(other);
   if (own.uid !== uid || own.gid !== gid) chownSync(other, uid, gid);

@@ -1,6 +1,5 @@
-// The `ringhold` program: all commands in one tree, and the way from how a command ended to the exit code.
-// Commands import what they work with only when they run, so that help, mistakes and small commands are
-// quick.
+// The `ringhold` program: the command tree, and the mapping from errors to exit codes. Commands import their
+// dependencies lazily, so that help, usage errors and small commands start quickly.
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -33,17 +32,14 @@ import { userCommand } from "./commands/user.ts";
 import { describeError, EXIT, errorLine, exitCodeOf, QuietExit } from "./failure.ts";
 import { isJsonAsked, tell } from "./output/output.ts";
 
-/**
- * Runs the command that the arguments name, to its end. Returns the exit code; what went wrong has been said
- * on stderr.
- */
+/** Runs the command that the arguments name, prints any error on stderr, and returns the exit code. */
 export async function runProgram(args: readonly string[]): Promise<number> {
   const isJson = isJsonAsked(args);
   try {
     await buildProgram(isJson).parseAsync([...args], { from: "user" });
     return Number(process.exitCode ?? EXIT.fine);
   } catch (error) {
-    // Commander has said already what was wrong; help and version are not wrong.
+    // Commander has already printed the message. Help and version also arrive here, with exit code 0.
     if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.fine : EXIT.usage;
     if (!(error instanceof QuietExit)) {
       tell(isJson ? JSON.stringify({ error: describeError(error) }) : errorLine(error));
@@ -55,7 +51,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
 /**
  * The tree of commands.
  *
- * @param isJson Whether complaints about the arguments are JSON, as other errors are with `--json`.
+ * @param isJson Whether usage errors are printed as JSON, as other errors are with `--json`.
  */
 export function buildProgram(isJson = false): Command {
   const program = new Command("ringhold")
@@ -111,7 +107,7 @@ function withoutExit(command: Command, isJson: boolean): void {
   for (const child of command.commands) withoutExit(child, isJson);
 }
 
-/** One clear line: commander's suggestion stands on a line of its own. */
+/** Joins the message into one line: commander puts its suggestion on a second line. */
 function asOneLine(text: string): string {
   return `${text.trim().replaceAll(/\s*\n\s*/g, " ")}\n`;
 }

@@ -1,12 +1,12 @@
-// Numbers and JSON as people type them, whole: JavaScript rounds integers beyond 2^53, such as the ids of
-// many databases, and says nothing. They become a bigint.
+// Parses numbers and JSON without losing precision. JavaScript silently rounds integers beyond 2^53, such as
+// many database ids; here they become bigints.
 
 import { randomUUID } from "node:crypto";
 import { UsageError } from "./failure.ts";
 import { isInteger, numberIn } from "./options.ts";
 import { note } from "./output/output.ts";
 
-/** The number that the text is. @throws {UsageError} where it is none */
+/** Parses a number. @throws {UsageError} if the text is not a number */
 export function parseNumber(text: string): number | bigint {
   const value = numberIn(text);
   if (value === undefined) throw new UsageError(`VALUE is no number: ${JSON.stringify(text.slice(0, 40))}`);
@@ -17,14 +17,14 @@ export function parseNumber(text: string): number | bigint {
 }
 
 /**
- * The value that the JSON text describes.
+ * Parses JSON, with large integers as bigints.
  *
- * @param subject What an error calls the text.
- * @throws {UsageError} where it is none
+ * @param subject The name of the text in error messages.
+ * @throws {UsageError} if the text is not valid JSON
  */
 export function parseJson(text: string, subject = "VALUE"): unknown {
   const rounded = parsedJson(text, subject);
-  // Stands before the large integers while they are texts. No text of the user's can begin so.
+  // Large integers are quoted with this random prefix, which no string in the input can have.
   const mark = randomUUID();
   let marked = "";
   let copied = 0;
@@ -78,7 +78,7 @@ function exactInteger(text: string): number | bigint {
   return Number.isSafeInteger(value) ? value : BigInt(text.replace(/^\+/, ""));
 }
 
-/** The digits that count: without sign, point, exponent and zeros around them. */
+/** Returns the significant digits: no sign, point, exponent, or leading and trailing zeros. */
 function digitsOf(text: string): string {
   return text
     .replace(/e.*$/i, "")

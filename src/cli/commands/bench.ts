@@ -1,5 +1,5 @@
-// `ringhold bench ...`: benchmarks that start their own servers. They read their options themselves; here
-// they are only found, and their usage shown as help.
+// `ringhold bench ...`: benchmarks that start their own servers. Each parses its own options; this file only
+// dispatches to them and shows their usage as help.
 
 import { Command } from "commander";
 import { FAILOVER_USAGE, LOAD_USAGE, REBALANCE_USAGE } from "../../benchmarks/usage.ts";
@@ -36,10 +36,10 @@ const BENCHMARKS: readonly Benchmark[] = [
   },
 ];
 
-/** See the top of the file. */
+/** Builds `ringhold bench`, with one subcommand per benchmark. */
 export function benchCommand(): Command {
   const command = new Command("bench").description("measure on a fresh local cluster");
-  // The process from which a benchmark calls.
+  // Hidden subcommand: the client process that a benchmark forks.
   command.addCommand(
     new Command("client").argument("<task>").action(async (task: string) => {
       const { runClient } = await import("../../benchmarks/load/client-process.ts");

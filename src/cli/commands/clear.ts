@@ -11,7 +11,7 @@ interface ClearOptions extends ConnectionOptions {
   readonly yes?: boolean;
 }
 
-/** See the top of the file. */
+/** Builds `ringhold clear`, which deletes every key. */
 export function clearCommand(): Command {
   return dataCommand("clear", "delete every key of the cluster")
     .addOption(option("--yes", "really"))

@@ -15,9 +15,9 @@ import {
   withSharedNodeFlags,
 } from "../node-options.ts";
 import { integer, option } from "../options.ts";
-import { collectView, processesOf } from "../output/cluster-view.ts";
+import { type ClusterView, collectView, processesOf } from "../output/cluster-view.ts";
 import { redraw } from "../output/live-view.ts";
-import { type ClusterView, renderMembers, renderVerdict, stateOf } from "../output/members-table.ts";
+import { renderMembers, renderVerdict, stateOf } from "../output/members-table.ts";
 import { paintFor, printJson, printLine, tell } from "../output/output.ts";
 import { untilInterrupted } from "../process/signals.ts";
 
@@ -33,7 +33,7 @@ interface StartOptions extends SharedNodeFlags {
   readonly json?: boolean;
 }
 
-/** See the top of the file. */
+/** Builds `ringhold cluster start`, which starts a local cluster. */
 export function clusterStartCommand(): Command {
   const command = new Command("start")
     .description("start a local cluster")
@@ -165,7 +165,7 @@ async function show(cluster: LocalCluster, options: StartOptions, interrupted: A
   });
 }
 
-/** What can change, on one line: the members' states and the verdict. */
+/** Returns the members' states and the verdict on one line. */
 function changeLine(view: ClusterView, cluster: LocalCluster, isJson: boolean): string {
   const processes = processesOf(cluster);
   const states = view.asked.members.map((member) => [member.id, stateOf(member, processes.get(member.id))]);

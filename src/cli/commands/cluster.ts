@@ -1,5 +1,5 @@
-// `ringhold cluster ...`: local clusters of real processes. `start` is in cluster-start.ts; here are the
-// commands that work on a cluster which runs already, found by its state directory.
+// `ringhold cluster ...`: local clusters of real processes. `start` is in cluster-start.ts. The commands here
+// act on a running cluster, which they find by its state directory.
 
 import { resolve } from "node:path";
 import { Command } from "commander";
@@ -23,7 +23,7 @@ interface ChangeOptions extends StateOptions {
   readonly dryRun?: boolean;
 }
 
-/** See the top of the file. */
+/** Builds `ringhold cluster` and its subcommands. */
 export function clusterCommand(): Command {
   const command = new Command("cluster").description("run a local cluster of real processes");
   command.addCommand(clusterStartCommand());
@@ -80,7 +80,7 @@ export function clusterCommand(): Command {
 const NODE_VERBS: readonly {
   readonly verb: string;
   readonly description: string;
-  /** The word for what has happened. */
+  /** The past tense of the verb, for the output. */
   readonly done: string;
   readonly act: (
     cluster: LocalCluster,
@@ -124,7 +124,7 @@ function withDryRun(command: Command): Command {
   return command.addOption(option("--dry-run", "only say what would move, and for how long"));
 }
 
-/** Says what a change would move; changes nothing. */
+/** Prints what a change would move, without applying it. */
 async function showPlan(
   options: StateOptions,
   changeOf: (cluster: LocalCluster) => Simulated,

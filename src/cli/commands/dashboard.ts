@@ -1,5 +1,4 @@
-// `ringhold dashboard`: opens the page of a node that answers in a browser, and prints its address for where
-// there is none.
+// `ringhold dashboard`: prints the dashboard URL of a reachable node and opens it in a browser.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -13,13 +12,13 @@ interface DashboardOptions extends ConnectionOptions {
   readonly print?: boolean;
 }
 
-/** What opens an address in the browser of whoever is logged in, with the address as its last argument. */
+/** Per platform, the command that opens a URL in the default browser. The URL is appended. */
 const OPENERS: Partial<Record<NodeJS.Platform, readonly [program: string, ...args: string[]]>> = {
   darwin: ["open"],
   win32: ["rundll32", "url.dll,FileProtocolHandler"],
 };
 
-/** See the top of the file. */
+/** Builds `ringhold dashboard`, which opens the dashboard in a browser. */
 export function dashboardCommand(): Command {
   return withConnectionOptions(new Command("dashboard").description("open the cluster's page in a browser"))
     .addOption(option("--print", "only print its address"))

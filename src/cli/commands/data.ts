@@ -31,7 +31,7 @@ export interface ReadOptions extends ConnectionOptions {
   readonly read?: ReadMode;
 }
 
-/** Only what was given: the public API refuses `undefined` less gladly than absence. */
+/** Drops the `undefined` properties: the public API's option types expect absent properties instead. */
 export function given<T extends object>(options: T): { [K in keyof T]: Exclude<T[K], undefined> } {
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as {
     [K in keyof T]: Exclude<T[K], undefined>;

@@ -5,7 +5,7 @@ import { withCache } from "../connection.ts";
 import { printJson, printLine } from "../output/output.ts";
 import { dataCommand, given, type WriteOptions, withWriteMode } from "./data.ts";
 
-/** See the top of the file. */
+/** Builds `ringhold del`, which deletes keys. */
 export function delCommand(): Command {
   return withWriteMode(dataCommand("del <key...>", "delete keys; print how many existed")).action(
     (keys: string[], options: WriteOptions) =>

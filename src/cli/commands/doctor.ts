@@ -1,5 +1,5 @@
-// `ringhold doctor`: asks every node twice, some seconds apart, and says what is wrong or will be, each with
-// its cure. Exit code 1 when something is wrong.
+// `ringhold doctor`: samples every node twice, some seconds apart, and prints problems and risks, each with a
+// remedy. Exits with 1 if there is a problem.
 
 import { Command } from "commander";
 import { monotonicMs } from "../../io/clock.ts";
@@ -15,7 +15,7 @@ interface DoctorOptions extends ConnectionOptions {
   readonly for: number;
 }
 
-/** See the top of the file. */
+/** Builds `ringhold doctor`, which checks the cluster's health. */
 export function doctorCommand(): Command {
   return withConnectionOptions(
     new Command("doctor").description("what is wrong with the cluster, or will be, and the cure"),
@@ -49,13 +49,13 @@ async function examine(options: DoctorOptions): Promise<void> {
 async function look({ server }: DoctorOptions, http: NodeHttpOptions): Promise<Look> {
   const { answers } = await collectView(server.seeds, http);
   const late = await Promise.all(
-    [...answers.values()].map(async ({ id, address }) => [id, await lateness(address, http)] as const),
+    [...answers.values()].map(async ({ id, address }) => [id, await eventLoopLagMs(address, http)] as const),
   );
   return { atMs: monotonicMs(), answers, lateMs: new Map(late) };
 }
 
-/** Since its metrics were last read; 0 when it does not tell. */
-async function lateness(address: string, http: NodeHttpOptions): Promise<number> {
+/** Returns the node's worst event loop lag in ms since its metrics were last read; 0 if unavailable. */
+async function eventLoopLagMs(address: string, http: NodeHttpOptions): Promise<number> {
   const { askNode } = await import("../../local/node-http.ts");
   const page = await askNode(address, "/metrics", http).catch(() => undefined);
   const [, seconds = "0"] = /^ringhold_event_loop_late_seconds_max (\S+)$/m.exec(page?.body ?? "") ?? [];

@@ -7,7 +7,7 @@ import { EXIT, QuietExit } from "../failure.ts";
 import { printJson, tell, writeValue } from "../output/output.ts";
 import { dataCommand, given, type ReadOptions, withReadMode } from "./data.ts";
 
-/** See the top of the file. */
+/** Builds `ringhold get`, which prints a key's value. */
 export function getCommand(): Command {
   return withReadMode(dataCommand("get <key>", "print a value; exit 1 when the key is absent")).action(
     (key: string, options: ReadOptions) =>

@@ -6,7 +6,7 @@ import { EXIT, QuietExit } from "../failure.ts";
 import { printJson, printLine } from "../output/output.ts";
 import { dataCommand, given, type ReadOptions, withReadMode } from "./data.ts";
 
-/** See the top of the file. */
+/** Builds `ringhold has`, which tests whether a key exists. */
 export function hasCommand(): Command {
   return withReadMode(dataCommand("has <key>", "print whether a key is there; exit 1 when it is not")).action(
     (key: string, options: ReadOptions) =>

@@ -11,7 +11,7 @@ interface IncrementOptions extends WriteOptions {
   readonly ttl?: number;
 }
 
-/** See the top of the file. */
+/** Builds `ringhold incr`, which increments a counter. */
 export function incrCommand(): Command {
   return withWriteMode(dataCommand("incr <key>", "add to a number; print the new one"))
     .addOption(option("--by <number>", "how much", { parse: finiteNumber, fallback: 1 }))

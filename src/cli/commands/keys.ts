@@ -13,7 +13,7 @@ interface KeysOptions extends ConnectionOptions {
   readonly limit?: number;
 }
 
-/** See the top of the file. */
+/** Builds `ringhold keys`, which lists keys. */
 export function keysCommand(): Command {
   return dataCommand("keys", "print the keys, one per line")
     .addOption(option("--prefix <text>", "only those that begin so"))

@@ -5,7 +5,7 @@ import { type ConnectionOptions, withCache } from "../connection.ts";
 import { printJson, printLine } from "../output/output.ts";
 import { dataCommand } from "./data.ts";
 
-/** See the top of the file. */
+/** Builds `ringhold locate`, which prints a key's slot and replicas. */
 export function locateCommand(): Command {
   return dataCommand("locate <key>", "print a key's slot and the nodes that keep it, owner first").action(
     (key: string, options: ConnectionOptions) =>

@@ -1,4 +1,4 @@
-// `ringhold lock NAME -- COMMAND`: runs a command while holding a lock of the cluster, for a job that every
+// `ringhold lock NAME -- COMMAND`: runs a command while holding a distributed lock, for a job that every
 // machine starts and only one should run. The lock is held until the command's whole process group has ended.
 
 import type { Command } from "commander";
@@ -19,10 +19,10 @@ interface LockCommandOptions extends ConnectionOptions {
 }
 
 const LEASE_MS_DEFAULT = 10_000;
-/** A holder gives up after 0.9 leases, and a waiter takes over after 1.1: the command has the difference. */
+/** A holder gives up after 0.9 leases and a waiter takes over after 1.1. The command must stop in between. */
 const KILL_AFTER_SHARE = 0.2;
 
-/** See the top of the file. */
+/** Builds `ringhold lock`, which runs a command under a distributed lock. */
 export function lockCommand(): Command {
   return dataCommand("lock <name> <command...>", "run a command while nobody else has the lock")
     .usage("[options] <name> -- <command...>")
@@ -62,7 +62,7 @@ function runLocked(name: string, command: readonly string[], options: LockComman
       const env = { ...process.env, RINGHOLD_LOCK_TOKEN: String(lock.token) };
       // Before the command starts, so that no Ctrl-Z can pause this process alone.
       const stopRelaying = relayTerminalSignals(lock, (signal) => group?.signal(signal));
-      // Commander asks for one word at least.
+      // Commander guarantees at least one word.
       group = new ProcessGroup(command[0]!, command.slice(1), { env, killAfterMs: killAfter });
       const code = await supervise(group, lock, { stop, killAfterMs: killAfter }).finally(() => {
         group = undefined;

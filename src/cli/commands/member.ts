@@ -1,6 +1,6 @@
-// `ringhold member set NAME`: another weight or zone for a node that runs. The node is told, its record
-// spreads, and the ring changes as it does for joins and leaves: once everybody has copied what it gains.
-// `--dry-run` says what that would move.
+// `ringhold member set NAME`: changes the weight or zone of a running node. The node gossips its new record,
+// and the ring changes as for a join or leave, once every node has copied the slots that it gains.
+// `--dry-run` prints what would move.
 
 import { Command } from "commander";
 import { isZone } from "../../base/ids.ts";
@@ -20,7 +20,7 @@ interface SetOptions extends ConnectionOptions {
   readonly dryRun?: boolean;
 }
 
-/** See the top of the file. */
+/** Builds `ringhold member`, which changes a member's weight or zone. */
 export function memberCommand(): Command {
   const set = namedCommand("set <name>", "give a running node another weight or zone")
     .addOption(

@@ -7,7 +7,7 @@ import { UsageError } from "../failure.ts";
 import { type SharedNodeFlags, withSharedNodeFlags } from "../node-options.ts";
 import { address, addressList, integer, option, redisAddress } from "../options.ts";
 
-/** What commander makes of the flags. */
+/** The flags as commander parses them. */
 export interface NodeFlags extends SharedNodeFlags {
   readonly name?: string;
   readonly listen?: string;
@@ -30,7 +30,7 @@ export interface NodeFlags extends SharedNodeFlags {
   readonly ownerPid?: number;
 }
 
-/** See the top of the file. */
+/** Builds `ringhold node`, which runs one node in the foreground. */
 export function nodeCommand(): Command {
   const command = new Command("node")
     .description("run one node in the foreground")
@@ -72,7 +72,7 @@ export function nodeCommand(): Command {
     .addOption(option("--leave-on-stop", "hand the slots over for good when stopped"));
   withSharedNodeFlags(command)
     .addOption(option("--json", "print the ready line as JSON"))
-    // For local clusters: end when that process does.
+    // For local clusters: the node exits when this process does.
     .addOption(new Option("--owner-pid <pid>").argParser(integer(1, 2 ** 31)).hideHelp())
     .action(async (flags: NodeFlags) => {
       checkTls(flags);

@@ -1,5 +1,5 @@
-// `ringhold plan`: how many nodes a cache needs, and how large, for so many keys and calls; or how much is
-// left of one that runs.
+// `ringhold plan`: capacity planning. Computes the number and size of nodes for given keys and call rates, or
+// the free capacity of a running cluster.
 
 import { Command } from "commander";
 import { formatCount } from "../../base/text-table.ts";
@@ -27,12 +27,12 @@ interface PlanOptions extends ConnectionOptions {
 
 const GIB = 1024 ** 3;
 /**
- * Without `--measure`: as it measured on two virtual cores of an AMD EPYC with values of 100 bytes and of 16
- * KiB, and in between.
+ * Defaults without `--measure`: measured on two virtual cores of an AMD EPYC with values of 100 bytes and 16
+ * KiB, and interpolated.
  */
 const COSTS = { readMicros: 15, writeMicros: 130, readMicrosPerKib: 1.5, writeMicrosPerKib: 2.7 } as const;
 
-/** See the top of the file. */
+/** Builds `ringhold plan`, which sizes a cluster. */
 export function planCommand(): Command {
   const given = { parse: amount };
   return withConnectionOptions(new Command("plan").description("how many nodes a cache needs, and how large"))

@@ -1,11 +1,10 @@
-// `ringhold ring`: who is in the ring with how much of it. `--simulate add N` or `--simulate remove NAME`
-// works out what such a change would move and how long it would take, and changes nothing.
+// `ringhold ring`: prints the ring's members and their shares. `--simulate add N` or `--simulate remove NAME`
+// estimates what that change would move and how long it would take, without applying it.
 
 import { Command } from "commander";
 import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { option } from "../options.ts";
-import { collectView } from "../output/cluster-view.ts";
-import type { ClusterView } from "../output/members-table.ts";
+import { type ClusterView, collectView } from "../output/cluster-view.ts";
 import { printJson, printLine } from "../output/output.ts";
 import { type RingRow, renderPlan, renderRing } from "../output/ring-text.ts";
 import { parseSimulated, ringMembersOf, simulate } from "../planning/simulate.ts";
@@ -14,7 +13,7 @@ interface RingOptions extends ConnectionOptions {
   readonly simulate?: readonly string[];
 }
 
-/** See the top of the file. */
+/** Builds `ringhold ring`, which prints the ring or simulates a change. */
 export function ringCommand(): Command {
   return withConnectionOptions(
     new Command("ring").description("the ring's members and shares, and what a change of it would move"),
@@ -39,7 +38,7 @@ async function showRing(options: RingOptions): Promise<void> {
   else for (const line of renderRing(ring)) printLine(line);
 }
 
-/** From the environment it is one text. */
+/** The option is a single string when it comes from the environment. */
 function words(simulated: readonly string[] | string): readonly string[] {
   return typeof simulated === "string" ? [simulated] : simulated;
 }

@@ -1,6 +1,6 @@
-// `ringhold secret`: makes a secret file, and changes the secret in it step by step. Each step is done on
-// every node's file before the next one; nodes read the file again by themselves within two seconds. No
-// secret is printed, only fingerprints: what `ringhold status --json` shows.
+// `ringhold secret`: creates a secret file and rotates its secret in steps. Each step must be applied to
+// every node's file before the next; nodes reload the file within two seconds. Only fingerprints are printed,
+// the same as in `ringhold status --json`.
 
 import { existsSync } from "node:fs";
 import { Command } from "commander";
@@ -12,7 +12,7 @@ import { option } from "../options.ts";
 import { printJson, printLine } from "../output/output.ts";
 import { newSecret, replaceFile } from "../private-file.ts";
 
-/** See the top of the file. */
+/** Builds `ringhold secret`, with one subcommand per rotation step. */
 export function secretCommand(): Command {
   const command = new Command("secret").description("make a secret file, and change the secret in it");
   const steps: readonly (readonly [usage: string, description: string, step: (file: string) => void])[] = [

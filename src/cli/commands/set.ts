@@ -22,7 +22,7 @@ interface SetOptions extends WriteOptions {
   readonly as?: "text" | "json" | "number" | "bytes";
 }
 
-/** See the top of the file. */
+/** Builds `ringhold set`, which stores a value. */
 export function setCommand(): Command {
   return withWriteMode(dataCommand("set <key> <value>", "store a value; VALUE - reads stdin"))
     .addOption(

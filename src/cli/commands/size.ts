@@ -5,7 +5,7 @@ import { type ConnectionOptions, withCache } from "../connection.ts";
 import { printJson, printLine } from "../output/output.ts";
 import { dataCommand } from "./data.ts";
 
-/** See the top of the file. */
+/** Builds `ringhold size`, which prints the approximate number of keys. */
 export function sizeCommand(): Command {
   return dataCommand("size", "print about how many keys there are").action((options: ConnectionOptions) =>
     withCache(options, async (cache) => {

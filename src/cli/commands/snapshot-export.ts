@@ -14,14 +14,14 @@ import { dataCommand, given } from "./data.ts";
 
 /** A read may wait behind those of large values. */
 const READ_MS_MAX = 30_000;
-/** Lines are written once they have so many characters together. */
+/** Lines are buffered until they reach this many characters. */
 const BATCH_LENGTH = 64 * 1024;
 /**
- * Keys remembered to leave out those that a listing repeats. At the bound they are forgotten, and a key may
- * be written twice, which an import takes.
+ * Keys remembered to skip duplicates in a listing. At the bound the set is cleared, and a key may be written
+ * twice, which an import accepts.
  */
 const SEEN_KEYS_MAX = 1_000_000;
-/** The size assumed of an entry before any was read, and how fast a large one is forgotten. */
+/** Initial estimate of an entry's size, and the decay of the estimate after a large entry. */
 const FIRST_ENTRY_BYTES = 4 * 1024 * 1024;
 const SIZE_DECAY = 0.95;
 
@@ -29,7 +29,7 @@ interface ExportOptions extends ConnectionOptions {
   readonly prefix?: string;
 }
 
-/** See the top of the file. */
+/** Builds `ringhold snapshot export`, which writes entries as JSON Lines. */
 export function exportCommand(): Command {
   return dataCommand("export <file>", "write all entries as lines of JSON; - is stdout")
     .addOption(option("--prefix <text>", "only those whose keys begin so"))
@@ -59,7 +59,7 @@ async function exportTo(file: string, options: ExportOptions): Promise<void> {
   tell(`${count} entries written`);
 }
 
-/** `undefined` stands for a lock, or a key that has gone since it was listed. */
+/** Yields one line per key, or `undefined` for a lock or a key that was removed after it was listed. */
 async function* exportedLines(cache: Cache, { prefix }: ExportOptions): AsyncGenerator<string | undefined> {
   const { lineOf } = await import("../import-export/entry-lines.ts");
   let recentBytes = FIRST_ENTRY_BYTES;

@@ -1,5 +1,5 @@
-// `ringhold snapshot import FILE`: stores the entries of an export, or of lines that another program wrote,
-// and says what became of them. Exit code 1 when a line was left out.
+// `ringhold snapshot import FILE`: stores entries from JSON Lines, written by an export or by another
+// program, and prints a summary. Exits with 1 if a line was rejected.
 
 import type { Command } from "commander";
 import { type ConnectionOptions, withCache } from "../connection.ts";
@@ -12,12 +12,12 @@ import { Progress } from "../output/progress.ts";
 import { withCleanUp } from "../process/signals.ts";
 import { dataCommand } from "./data.ts";
 
-/** Bad lines that are named, and different notes that are given; further bad lines are only counted. */
+/** Limit on the bad lines and on the distinct notes that are printed. Further bad lines are only counted. */
 const REMARKS_MAX = 20;
 
 type ImportOptions = ConnectionOptions & ImportPlan;
 
-/** See the top of the file. */
+/** Builds `ringhold snapshot import`, which stores entries from JSON Lines. */
 export function importCommand(): Command {
   return dataCommand("import <file>", "store the entries of such lines; - is stdin")
     .addOption(
@@ -48,7 +48,7 @@ async function importFrom(file: string, options: ImportOptions): Promise<void> {
   report.finish(options.json === true);
 }
 
-/** Counts outcomes, and tells the user of them. */
+/** Counts and reports the outcomes of lines. */
 class ImportReport {
   readonly #counts = { stored: 0, expired: 0, bad: 0, lock: 0, skipped: 0 };
   readonly #notes = new Set<string>();

@@ -12,7 +12,7 @@ import { importCommand } from "./snapshot-import.ts";
 /** Writing gigabytes to a slow disk takes minutes. */
 const WRITE_MS_MAX = 600_000;
 
-/** See the top of the file. */
+/** Builds `ringhold snapshot` and its subcommands. */
 export function snapshotCommand(): Command {
   const write = new Command("write").description("write a snapshot on every node now; may be left out");
   return new Command("snapshot")

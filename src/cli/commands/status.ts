@@ -6,9 +6,9 @@ import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../c
 import { describeError } from "../failure.ts";
 import { option } from "../options.ts";
 import { changeLine } from "../output/change-line.ts";
-import { askAny, collectView } from "../output/cluster-view.ts";
+import { askAny, type ClusterView, collectView } from "../output/cluster-view.ts";
 import { redraw } from "../output/live-view.ts";
-import { type ClusterView, renderMembers, renderVerdict } from "../output/members-table.ts";
+import { renderMembers, renderVerdict } from "../output/members-table.ts";
 import { paintFor, printJson, printLine } from "../output/output.ts";
 import { untilInterrupted } from "../process/signals.ts";
 
@@ -16,7 +16,7 @@ interface StatusOptions extends ConnectionOptions {
   readonly watch?: boolean;
 }
 
-/** See the top of the file. */
+/** Builds `ringhold status`, which prints the members and the cluster's health. */
 export function statusCommand(): Command {
   return withConnectionOptions(
     new Command("status").description("the members, and whether losing one would lose anything"),
@@ -57,13 +57,13 @@ async function watch(options: StatusOptions): Promise<void> {
   );
 }
 
-/** The verdict, and the change of the ring before it if there is one. */
+/** Returns the verdict, preceded by the ring change in progress, if any. */
 function plainLine(view: ClusterView): string {
   const change = changeLine(view);
   return change === undefined ? renderVerdict(view) : `${change}; ${renderVerdict(view)}`;
 }
 
-/** The status, or why there is none: both are JSON. */
+/** Returns the status or the error as JSON. */
 async function jsonLine(...asked: Parameters<typeof askAny>): Promise<string> {
   return JSON.stringify(await askAny(...asked).catch((error: unknown) => ({ error: describeError(error) })));
 }

@@ -1,5 +1,5 @@
-// `ringhold touch KEY DURATION`: lets a key expire that much from now, or never for `none`. Prints whether it
-// existed; exits 1 when not.
+// `ringhold touch KEY DURATION`: sets a key's TTL, or removes it for `none`. Prints whether the key existed,
+// and exits 1 if not.
 
 import type { Command } from "commander";
 import { withCache } from "../connection.ts";
@@ -8,7 +8,7 @@ import { lifetime } from "../options.ts";
 import { printJson, printLine } from "../output/output.ts";
 import { dataCommand, given, type WriteOptions, withWriteMode } from "./data.ts";
 
-/** See the top of the file. */
+/** Builds `ringhold touch`, which sets a key's TTL. */
 export function touchCommand(): Command {
   return withWriteMode(dataCommand("touch", "let a key expire that much from now; exit 1 when it is absent"))
     .argument("<key>")

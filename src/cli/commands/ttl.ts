@@ -8,7 +8,7 @@ import { EXIT, QuietExit } from "../failure.ts";
 import { printJson, printLine, tell } from "../output/output.ts";
 import { dataCommand, given, type ReadOptions, withReadMode } from "./data.ts";
 
-/** See the top of the file. */
+/** Builds `ringhold ttl`, which prints a key's remaining TTL. */
 export function ttlCommand(): Command {
   return withReadMode(
     dataCommand("ttl <key>", "print the milliseconds until a key expires, or none; exit 1 when it is absent"),

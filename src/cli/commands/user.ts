@@ -1,6 +1,6 @@
-// `ringhold user`: edits a users file. A new user's secret is printed once, on stdout, and is nowhere else:
-// the file has only keys that are derived from it. Nodes read the file again by themselves within two
-// seconds. Whoever has the cluster's secret may do everything, so no user gets that one.
+// `ringhold user`: edits a users file. A new user's secret is printed once, on stdout; the file stores only
+// keys derived from it. Nodes reload the file within two seconds. The cluster's secret grants full access, so
+// it is refused as a user's secret.
 
 import { existsSync } from "node:fs";
 import { Command, Option } from "commander";
@@ -26,13 +26,13 @@ interface UserFlags extends FileFlags {
   readonly secretFile?: string;
 }
 
-/** An entry as it stands in the file. */
+/** A user as stored in the file. */
 interface Entry {
   readonly name: string;
   readonly keys: readonly string[];
 }
 
-/** See the top of the file. */
+/** Builds `ringhold user` and its subcommands. */
 export function userCommand(): Command {
   const command = new Command("user").description("edit a users file");
   command.addCommand(
@@ -48,7 +48,7 @@ export function userCommand(): Command {
           'keys it may use: those that begin with these; "" for all',
         ).makeOptionMandatory(),
       )
-      // Without a variable: RINGHOLD_SECRET_FILE names the cluster's secret.
+      // No environment variable for this option: RINGHOLD_SECRET_FILE names the cluster's secret.
       .addOption(new Option("--secret-file <file>", "a secret for it, instead of a new one"))
       .action(set),
   );
@@ -110,7 +110,7 @@ function set(name: string, { allow, prefix, secretFile, ...flags }: UserFlags): 
   else if (given === undefined) printLine(secrets[0]!);
 }
 
-/** @throws {UsageError} for secrets that can be guessed, or that others have */
+/** @throws {UsageError} for a secret that is too short or is the cluster's secret */
 function checkSecrets(source: string, secrets: readonly string[]): void {
   const ofCluster = clusterSecrets();
   for (const secret of secrets) {
@@ -123,7 +123,7 @@ function checkSecrets(source: string, secrets: readonly string[]): void {
   }
 }
 
-/** As far as the environment says them. */
+/** Returns the cluster's secrets, as far as the environment provides them. */
 function clusterSecrets(): readonly string[] {
   const { RINGHOLD_SECRET: text = "", RINGHOLD_SECRET_FILE: file = "" } = process.env;
   return [...secretLines(text), ...(file === "" ? [] : secretLines(readFile("RINGHOLD_SECRET_FILE", file)))];
@@ -150,14 +150,14 @@ function change(flags: FileFlags, name: string, edit: (entry: Entry) => Entry | 
   );
 }
 
-/** The file's entries as they are, once they have been checked. */
+/** Validates the file and returns its raw entries. */
 function entriesIn(file: string): readonly Entry[] {
   if (!existsSync(file)) return [];
   readUsersFile(file);
   return (JSON.parse(readText(file)) as { users: readonly Entry[] }).users;
 }
 
-/** What would not be read is not written. */
+/** Validates the users before writing, so that nodes can always read the file. */
 function write(file: string, users: readonly Entry[]): void {
   const text = `${JSON.stringify({ users }, undefined, 2)}\n`;
   try {

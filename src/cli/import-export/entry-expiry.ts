@@ -1,11 +1,11 @@
-// When an imported entry expires. Other programs write that in many ways: this file reads those that have one
-// meaning, and refuses the others with the reason. `Date.parse` alone would guess: it reads 03.04.2027 as
-// March 4, February 30 as March 2, and a time without a zone in the zone of this machine.
+// Parses the expiry of an imported entry. Other programs use many formats: this file accepts the unambiguous
+// ones and rejects the others with a reason. `Date.parse` alone would guess: it reads 03.04.2027 as March 4,
+// February 30 as March 2, and a time without a zone in the zone of this machine.
 
 import { parseDurationMs } from "../../base/units.ts";
 import { wallMs } from "../../io/clock.ts";
 
-/** What the user has said about a file, and where remarks go. */
+/** The user's options for interpreting a file, and a callback for warnings. */
 export interface ExpiryOptions {
   /** The instant from which a ttl counts. @default now */
   readonly nowMs?: number;
@@ -13,7 +13,7 @@ export interface ExpiryOptions {
   readonly ttlUnit?: "s" | "ms" | undefined;
   /** The zone of a time that names none. Without it such a line is refused. */
   readonly timeZone?: "utc" | "local" | undefined;
-  /** Told of what was ignored, or read otherwise than may have been meant. */
+  /** Called when a field is ignored or may have been misinterpreted. */
   readonly onNote?: (text: string) => void;
 }
 
@@ -23,7 +23,7 @@ export type Field = readonly [name: string, raw: unknown];
 /** Field names, in lower case and without separators. */
 const INSTANT_NAME = /^(?:expires?at|expiresatms|expires(?:on)?|expir(?:y|ation)(?:date)?)$/;
 const TTL_NAME = /^(?:pttl|(?:ttl|timetolive|expires?in)(ms|millis|milliseconds|s|secs?|seconds)?)$/;
-/** Names that speak of a lifetime: if such a field were ignored, its entry would never expire. */
+/** Names that suggest a lifetime: if such a field were ignored, its entry would never expire. */
 const LIFETIME_NAME = /^p?ttl|ttl$|expir|^(?:ex|px|exp|exat|pxat|maxage|lifetime|timeout|validuntil)$/;
 
 /** Unix time passed 1e9 seconds in 2001. From 1e11 to 1e12 it is before 2001 in ms, after 5000 in seconds. */
@@ -101,7 +101,7 @@ function endOfTtl(field: Field, { nowMs = wallMs(), ttlUnit }: ExpiryOptions): n
   const unit = unitIn(plainName(name)) ?? ttlUnit;
   if (unit === undefined)
     throw refusal(field, 'without a unit: write it as "30s", or give --ttl-unit s or ms');
-  // DynamoDB and Memcached write the instant there.
+  // DynamoDB and Memcached store a Unix time in the ttl field.
   if (unit === "s" && amount >= SECONDS_MIN) throw refusal(field, 'a Unix time: name the field "expiresAt"');
   return nowMs + (unit === "s" ? amount * 1_000 : amount);
 }
@@ -146,7 +146,7 @@ function unixTime(field: Field, count: number, { onNote }: ExpiryOptions): numbe
   return count < SECONDS_MAX ? count * 1_000 : count;
 }
 
-/** NaN for what is not in the calendar. A date without a time is its midnight. */
+/** Returns NaN for a date that does not exist. A date without a time means midnight. */
 function calendarTime(parts: Readonly<Record<string, string | undefined>>, isLocal: boolean): number {
   const { year = "", month = "", day = "", clock = "00:00", zone } = parts;
   const monthNumber =

@@ -1,5 +1,5 @@
-// Stores the entries of lines of JSON in a cluster. A wrong line is named and left out; a failure of the
-// cluster stops the import, and the lines before it are all done.
+// Imports JSON Lines into a cluster. An invalid line is reported and skipped. A cluster failure stops the
+// import, with all earlier lines complete.
 
 import type { Cache } from "../../index.ts";
 import { wallMs } from "../../io/clock.ts";
@@ -14,15 +14,15 @@ const WRITE_MS_MAX = 30_000;
 
 /** How the lines are read. */
 export interface ImportPlan extends Pick<ExpiryOptions, "ttlUnit" | "timeZone"> {
-  /** Lines at the beginning that are passed over. */
+  /** Number of lines to skip at the start. */
   readonly skip: number;
 }
 
-/** What became of a line. */
+/** The outcome of importing one line. */
 export interface LineOutcome {
   readonly number: number;
   readonly kind: "stored" | "expired" | "lock" | "skipped" | "bad";
-  /** Of a bad line, why; of others, what was ignored. */
+  /** For a bad line, the reason; for other lines, warnings. */
   readonly remarks: readonly string[];
 }
 
@@ -47,7 +47,7 @@ export function importEntries(
       const options = { ttlUnit, timeZone, onNote: (text: string) => remarks.push(text) };
       return { number, kind: await store(parseLine(line.text, options)), remarks };
     } catch (error) {
-      if (!isOfLine(error)) throw error;
+      if (!isLineError(error)) throw error;
       return { number, kind: "bad", remarks: [error.message] };
     }
   };
@@ -85,8 +85,8 @@ async function storeEntry(cache: Cache, entry: LineEntry): Promise<LineOutcome["
   return "stored";
 }
 
-/** Whether the line is to blame, and not the cluster. */
-function isOfLine(error: unknown): error is Error {
+/** Returns whether the error was caused by the line rather than by the cluster. */
+function isLineError(error: unknown): error is Error {
   const { code } = error as { code?: string };
   return code === undefined || code === "ERR_INVALID_ARGUMENT" || code === "ERR_TOO_LARGE";
 }

@@ -1,9 +1,10 @@
-// Entries as lines of JSON, one a line, for people and for programs:
+// The JSON Lines format of exports and imports, one entry per line:
 //
 //   {"key":"user:1","value":{"name":"Ada"},"expiresAt":"2027-01-01T00:00:00.000Z","tags":["users"]}
 //
-// JSON cannot say all that a cache holds. Bytes stand as base64 in `bytes` instead of `value`, and what would
-// come back as something else (a Map, a Date, an integer beyond 2^53) in `packed`, which only Ringhold reads.
+// JSON cannot represent every cached value. Bytes are written as base64 in `bytes` instead of `value`. Values
+// that would not survive a JSON round trip (a Map, a Date, an integer beyond 2^53) go into `packed`, which
+// only Ringhold reads.
 //
 // `packed` has two formats. Format 1 is V8's serialization, which every release reads. It drops the
 // properties of errors, so a value that it would change is written in the cache's own msgpack encoding, and
@@ -26,7 +27,7 @@ const KNOWN_NAMES: ReadonlySet<string> = new Set([
   ...["key", "packedFormat", "tags", "pinned", "found", "version"],
 ]);
 
-/** What a line tells. */
+/** The entry that a line describes. */
 export interface LineEntry {
   readonly key: string;
   readonly value: unknown;
@@ -59,7 +60,7 @@ function isPlain(value: unknown): boolean {
     const json = JSON.stringify(value);
     return json.length <= READABLE_MAX && isDeepStrictEqual(parseJson(json), value);
   } catch {
-    // No JSON at all, as `undefined` or a bigint.
+    // The value has no JSON form, such as `undefined` or a bigint.
     return false;
   }
 }

@@ -1,5 +1,5 @@
-// Where an export goes: stdout, a pipe or device, or a new file. A file is written under a temporary name and
-// gets its own once it is complete, so a file of that name is never a part of an export.
+// The destination of an export: stdout, a pipe or device, or a new file. A file is written under a temporary
+// name and published atomically, so the final name never holds a partial export.
 
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -9,7 +9,7 @@ import { dirname, join } from "node:path";
 import { UsageError } from "../failure.ts";
 import { withCleanUp } from "../process/signals.ts";
 
-/** Resolves when the text was taken. Calls must not overlap. */
+/** Resolves when the destination has accepted the text. Calls must not overlap. */
 export type Write = (text: string) => Promise<void>;
 
 /**
@@ -44,7 +44,9 @@ async function writeStdout(text: string): Promise<void> {
   if (!process.stdout.write(text)) await once(process.stdout, "drain");
 }
 
-/** Whether the name is that of a pipe or a terminal. @throws {UsageError} when anything else has it */
+/**
+ * Returns whether the path is a pipe or a device. @throws {UsageError} if another kind of file exists there
+ */
 function isStream(file: string): boolean {
   try {
     if (lstatSync(file, { throwIfNoEntry: false }) === undefined) return false;
@@ -56,7 +58,9 @@ function isStream(file: string): boolean {
   throw unwritable(file, { code: "EEXIST" });
 }
 
-/** A link fails where a file has appeared meanwhile. File systems without links get a rename. */
+/**
+ * A hard link fails if the target has appeared meanwhile. Falls back to rename where links are unsupported.
+ */
 function publish(part: string, file: string): void {
   try {
     linkSync(part, file);

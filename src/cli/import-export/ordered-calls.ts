@@ -6,7 +6,7 @@ const CALLS_MAX = 256;
 /** Bytes that these calls may hold together; a single larger one runs alone. */
 const BYTES_MAX = 32 * 1024 * 1024;
 
-/** What is done with each item. */
+/** The call to make for each item. */
 export interface OrderedCalls<Item, Result> {
   call(item: Item): Promise<Result>;
   /** Roughly the memory that the item's call will hold. */

@@ -1,12 +1,11 @@
-// The change of the ring that is under way, on one line: who comes and goes, how much has been copied, and
-// about how long the rest will take. Pure. Each node tells of its own slots; the line adds up what the nodes
-// said that answered.
+// Formats the ring change in progress as one line: the members that join or leave, the slots copied, and the
+// estimated time left. Pure. Each node reports its own slots; the line sums over the nodes that answered.
 
 import { formatCount } from "../../base/text-table.ts";
 import { formatDuration } from "../../base/units.ts";
 import type { ChangeStatus } from "../../core/rebalance/change-status.ts";
 import type { NodeStatus } from "../../core/status.ts";
-import type { ClusterView } from "./members-table.ts";
+import type { ClusterView } from "./cluster-view.ts";
 
 /** The line, or `undefined` when the ring does not change. */
 export function changeLine(view: Pick<ClusterView, "asked" | "answers">): string | undefined {
@@ -28,15 +27,15 @@ export function changeLine(view: Pick<ClusterView, "asked" | "answers">): string
 }
 
 /**
- * The asked node's, or the first other node's that sees a change: one node may know of it before the others.
+ * Returns the first change that any node reports, the asked node first: nodes learn of it at different times.
  */
 function leadingChange({ asked, answers }: Pick<ClusterView, "asked" | "answers">): ChangeStatus | undefined {
   const all: readonly NodeStatus[] = [asked, ...answers.values()];
-  // Nodes of an earlier version do not tell.
+  // Nodes of an earlier version do not report `change`.
   return all.map(({ change }) => change).find((change) => change !== undefined && change.phase !== "none");
 }
 
-/** The slowest node decides when a phase ends: its slots left at the pace that it had so far. */
+/** Estimates the time left from the slowest node's remaining slots and its rate so far. */
 function leftText(changes: readonly ChangeStatus[]): string {
   let leftMs = 0;
   for (const { slotsDone, slotsTotal, elapsedMs } of changes) {

@@ -1,13 +1,28 @@
-// Collects what the members table shows: one node's view, and every member's own answer.
+// Collects a `ClusterView`: one node's view of the cluster, and every member's own status.
 
 import { CacheError } from "../../base/errors.ts";
 import type { NodeStatus } from "../../core/status.ts";
 import type { LocalCluster } from "../../local/local-cluster.ts";
 import type { NodeHttpOptions } from "../../local/node-http.ts";
-import type { ClusterView, MemberProcess } from "./members-table.ts";
 
 /** A member that does not answer its status this fast is shown without keys, memory and uptime. */
 const OWN_ANSWER_TIMEOUT_MS = 500;
+
+/** The statuses of a cluster's nodes at one time. */
+export interface ClusterView {
+  /** The status of the node that was asked. */
+  readonly asked: NodeStatus;
+  /** Each member's own status by id, including the asked node's. */
+  readonly answers: ReadonlyMap<string, NodeStatus>;
+  /** For a local cluster: the processes by name. */
+  readonly processes?: ReadonlyMap<string, MemberProcess>;
+}
+
+/** A local node's process. */
+export interface MemberProcess {
+  readonly pid: number | undefined;
+  readonly state: "running" | "paused" | "gone";
+}
 
 /**
  * Asks the servers in turn until one answers, then every alive member it names.

@@ -3,7 +3,7 @@
 
 import { sleep } from "../../io/timers.ts";
 
-/** Milliseconds between two drawings: often enough to see a death, seldom enough to read. */
+/** Milliseconds between redraws: short enough to show a failure promptly, long enough to read. */
 const REDRAW_MS = 500;
 
 /**
@@ -51,10 +51,7 @@ export function replaceLines(drawn: number, lines: readonly string[]): string {
   return `${up}${lines.map((line) => `\r\x1b[2K${line}\n`).join("")}\x1b[J`;
 }
 
-/**
- * A wrapped line would spoil the count of lines to move up: cuts to the terminal's width, colours not
- * counted.
- */
+/** Cuts a line to the terminal's width, ignoring colour codes. A wrapped line would break the redraw. */
 export function clip(line: string, columns: number): string {
   let visible = 0;
   let clipped = "";

@@ -1,34 +1,19 @@
-// The members table and the verdict line, as text. Pure: what is known comes in, lines go out.
+// Renders the members table and the verdict line. Pure.
 //
-// One node is asked how it sees the cluster; that gives the members, their states and shares. What only a
-// node itself knows (keys, memory, uptime) comes from the other nodes' own answers, as far as they gave any.
+// Members, states and shares come from the node that was asked. Keys, memory and uptime come from each
+// member's own status, if it answered.
 
 import { formatCount, formatShare, type Paint, plainPaint, renderTable } from "../../base/text-table.ts";
 import { formatBytes, formatDuration } from "../../base/units.ts";
-import type { MemberStatus, NodeStatus, TrafficStatus } from "../../core/status.ts";
+import type { MemberStatus, TrafficStatus } from "../../core/status.ts";
 import { changeLine } from "./change-line.ts";
-
-/** What is known of a cluster at one time. */
-export interface ClusterView {
-  /** The answer of the node that was asked. */
-  readonly asked: NodeStatus;
-  /** Own answers by member id; the asked node's included. */
-  readonly answers: ReadonlyMap<string, NodeStatus>;
-  /** Of a local cluster: the processes by name. */
-  readonly processes?: ReadonlyMap<string, MemberProcess>;
-}
-
-/** A local node's process. */
-export interface MemberProcess {
-  readonly pid: number | undefined;
-  readonly state: "running" | "paused" | "gone";
-}
+import type { ClusterView, MemberProcess } from "./cluster-view.ts";
 
 const UNKNOWN = "-";
 
 /**
- * The table, an empty line, the change of the ring that is under way, and the verdict. One row per member in
- * the order of their ids, then processes that are no members.
+ * Returns the table, an empty line, the ring change in progress, and the verdict. One row per member in id
+ * order, then the processes that are not members.
  */
 export function renderMembers(view: ClusterView, paint: Paint = plainPaint): string[] {
   const { processes } = view;
@@ -68,15 +53,15 @@ export function renderMembers(view: ClusterView, paint: Paint = plainPaint): str
   ];
 }
 
-/** What users know by these names of capabilities. */
-const OFF: Readonly<Record<string, string>> = {
+/** User-facing names of capabilities. */
+const FEATURE_NAMES: Readonly<Record<string, string>> = {
   loads: "loading, tags and stale values",
   exact: "exact changes",
   purges: "pinned entries",
   transactions: "transactions",
 };
 
-/** While a cluster is upgraded: who runs what, and what is off until who has been upgraded. */
+/** During a rolling upgrade: each member's build, and the features that wait for members to be upgraded. */
 function buildLines({ asked }: ClusterView): string[] {
   const there = asked.members.filter((member) => !isOut(member) && member.isReachable);
   const builds = grouped(there, ({ build }) => build ?? "an earlier build");
@@ -84,9 +69,9 @@ function buildLines({ asked }: ClusterView): string[] {
   const waits = grouped(Object.entries(asked.lacking ?? {}), ([, ids]) => ids.filter(isThere).join(", "));
   waits.delete("");
   return [
-    ...(builds.size < 2 ? [] : [`BUILDS: ${[...builds].map(sayBuild).join("; ")}`]),
+    ...(builds.size < 2 ? [] : [`BUILDS: ${[...builds].map(formatBuild).join("; ")}`]),
     ...[...waits].map(
-      ([members, off]) => `UPGRADE ${members}: without ${off.map(sayOff).join(", ")} until then`,
+      ([members, off]) => `UPGRADE ${members}: without ${off.map(featureName).join(", ")} until then`,
     ),
   ];
 }
@@ -97,33 +82,30 @@ function grouped<T>(items: readonly T[], by: (item: T) => string): Map<string, T
   return groups;
 }
 
-function sayBuild([build, members]: readonly [string, readonly MemberStatus[]]): string {
+function formatBuild([build, members]: readonly [string, readonly MemberStatus[]]): string {
   return `${members.map(({ id }) => id).join(", ")} on ${build}`;
 }
 
-function sayOff([capability]: readonly [string, unknown]): string {
-  return OFF[capability] ?? capability;
+function featureName([capability]: readonly [string, unknown]): string {
+  return FEATURE_NAMES[capability] ?? capability;
 }
 
-/** A line for each member that a change of the secret has not reached, or not wholly. */
+/** Returns a line for each member that lags behind in a secret rotation. */
 function secretLines({ asked }: ClusterView): string[] {
   const behind = asked.secrets?.behind ?? [];
   return behind.map(({ member, difference }) => `SECRETS: ${member} ${difference}`);
 }
 
-/**
- * `SAFE: ...` in the words of the asked node, or of the first other node that does not agree that all is
- * safe.
- */
+/** Returns the verdict of the first node that reports the cluster as not safe, or else the asked node's. */
 export function renderVerdict(view: ClusterView, paint: Paint = plainPaint): string {
   const { asked, answers } = view;
-  const doubter = [asked, ...answers.values()].find((status) => !status.isSafe);
-  if (doubter === undefined) return paint("green", withPrefix("SAFE", asked.verdict));
-  const verdict = withPrefix("DEGRADED", doubter.verdict);
-  return paint("yellow", doubter === asked ? verdict : `${verdict} (as ${doubter.id} sees it)`);
+  const unsafeNode = [asked, ...answers.values()].find((status) => !status.isSafe);
+  if (unsafeNode === undefined) return paint("green", withPrefix("SAFE", asked.verdict));
+  const verdict = withPrefix("DEGRADED", unsafeNode.verdict);
+  return paint("yellow", unsafeNode === asked ? verdict : `${verdict} (as ${unsafeNode.id} sees it)`);
 }
 
-/** A member's state in one word: what a person must know first. */
+/** Returns a member's most important state, in one word. */
 export function stateOf(member: MemberStatus, process?: MemberProcess): string {
   if (process?.state === "paused") return "paused";
   if (isOut(member)) return member.ringState;
@@ -133,7 +115,7 @@ export function stateOf(member: MemberStatus, process?: MemberProcess): string {
 
 function memberRow(member: MemberStatus, view: ClusterView): string[] {
   const process = view.processes?.get(member.id);
-  // Only an alive member's own answer is news; a dead one has none.
+  // Only alive members were asked for their own status.
   const own = view.answers.get(member.id);
   const pid =
     view.processes === undefined ? [] : [process?.pid === undefined ? UNKNOWN : String(process.pid)];
@@ -153,7 +135,7 @@ function memberRow(member: MemberStatus, view: ClusterView): string[] {
   ];
 }
 
-/** Calls of clients in the last seconds; nodes of the first build do not tell. */
+/** Client traffic of the last seconds. Nodes of the first build do not report it. */
 function trafficCells(traffic: TrafficStatus | undefined): string[] {
   const { callsPerSecond, hitRatio, p99Ms } = traffic ?? {};
   return [

@@ -1,5 +1,5 @@
-// What commands write: data on stdout, words on stderr, colour only on a terminal (NO_COLOR and FORCE_COLOR
-// are honoured).
+// Command output: data on stdout, messages on stderr, colour only on a terminal (NO_COLOR and FORCE_COLOR are
+// honoured).
 
 import { styleText } from "node:util";
 import { type Paint, plainPaint } from "../../base/text-table.ts";
@@ -21,17 +21,17 @@ export function printKey(key: string): void {
   printLine(process.stdout.isTTY ? escapeControls(key) : key);
 }
 
-/** Writes one line for people. Messages quote keys and input, so control characters are escaped. */
+/** Writes a message to stderr. Messages quote keys and input, so control characters are escaped. */
 export function tell(text: string): void {
   process.stderr.write(`${escapeWithinLines(text)}\n`);
 }
 
-/** Whether a program asked, and wants JSON on stderr as well. */
+/** Returns whether JSON output was requested, which applies to stderr too. */
 export function isJsonAsked(args: readonly string[] = process.argv): boolean {
   return args.includes("--json") || isFlagSet("RINGHOLD_JSON");
 }
 
-/** Says that something was done otherwise than may have been meant. */
+/** Warns that the input may have been interpreted differently than intended. */
 export function note(text: string): void {
   tell(isJsonAsked() ? JSON.stringify({ note: text }) : `note: ${text}`);
 }
@@ -43,8 +43,8 @@ export function paintFor(stream: NodeJS.WriteStream): Paint {
 }
 
 /**
- * A value as a person wants to see it: text and numbers as they are, everything else as JSON. Bytes are not
- * for this: see {@link writeValue}.
+ * Formats a value for display: text and numbers as they are, everything else as JSON. For bytes, use {@link
+ * writeValue}.
  */
 export function valueText(value: unknown): string {
   if (typeof value === "string") return value;
@@ -63,9 +63,8 @@ export function writeValue(value: unknown): void {
 }
 
 /**
- * JSON has no bytes, no bigint, no Map and no Set: bytes become `{ "base64": ... }`, the others what comes
- * closest. Bytes are looked for where they stand, because a Buffer has turned itself into an object before a
- * replacer is given it.
+ * JSON replacer: bytes become `{ "base64": ... }`, a bigint a string, a Map an object and a Set an array.
+ * Bytes are read from the holder, because `Buffer.toJSON` runs before the replacer.
  */
 function jsonValue(this: Readonly<Record<string, unknown>>, key: string, value: unknown): unknown {
   const held = this[key];

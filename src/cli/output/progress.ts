@@ -1,4 +1,4 @@
-// One line on stderr that says how far a long command has come. Only a terminal gets it.
+// A progress line on stderr for long commands, shown only on a terminal.
 
 import { monotonicMs } from "../../io/clock.ts";
 

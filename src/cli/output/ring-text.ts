@@ -7,7 +7,7 @@ import type { ChangePlan, MemberPlan, Place } from "../planning/ring-plan.ts";
 const right = { align: "right" as const };
 const ABSENT = "-";
 
-/** What a plan would do: a sentence, a row per member, and what moves in how much time. */
+/** Renders a plan: a summary, a row per member, the data to move and the estimated time. */
 export function renderPlan(plan: ChangePlan): string[] {
   const comes = plan.members.filter(({ before }) => before === undefined).map(({ id }) => id);
   const goes = plan.members.filter(({ after }) => after === undefined).map(({ id }) => id);
@@ -92,7 +92,7 @@ export interface RingRow {
   readonly bytes: number | undefined;
 }
 
-/** The present ring: its name, a row per member, and how even it is. */
+/** Renders the current ring: its ID, a row per member, and its imbalance. */
 export function renderRing(ring: {
   readonly ringId: string;
   readonly replicas: number;

@@ -1,12 +1,12 @@
-// How many nodes a cache needs, and of what size: from what the store takes for an entry, and what a call
-// costs the nodes. Pure.
+// Capacity planning: computes the number and size of nodes from the memory per entry and the CPU time per
+// call. Pure.
 
 import { type Entry, VALUE_FORMAT } from "../../core/messages/values.ts";
 import { RING_MEMBERS_MAX } from "../../core/ring/ring.ts";
 import { entrySize, INLINE_BYTES_MAX } from "../../core/store/record.ts";
 import type { StoreStats } from "../../core/store/store.ts";
 
-/** Processor time that one call takes of all nodes together, in microseconds. */
+/** CPU time of one call, summed over all nodes, in microseconds. */
 export interface CallCosts {
   readonly readMicros: number;
   readonly writeMicros: number;
@@ -14,39 +14,39 @@ export interface CallCosts {
 
 export interface Demand {
   readonly keys: number;
-  /** Of one key and one value, on average. */
+  /** Average sizes of a key and of a value. */
   readonly keyBytes: number;
   readonly valueBytes: number;
   readonly readsPerSecond: number;
   readonly writesPerSecond: number;
-  /** So many nodes may fail at once, and every call still finds a majority. */
+  /** Number of simultaneous node failures after which every call must still reach a quorum. */
   readonly survive: number;
-  /** The most that one node is to keep. */
+  /** Upper limit for one node's memory budget. */
   readonly memoryBytesMax: number;
   readonly costs: CallCosts;
 }
 
-/** What one node needs when all are there but those that may fail. */
+/** The cluster's size, and the resources that each node needs while `survive` nodes are down. */
 export interface Capacity {
   readonly nodes: number;
   readonly replicas: number;
-  /** What decides how many nodes there have to be. */
+  /** The constraint that determines the number of nodes. */
   readonly because: "copies" | "memory" | "calls";
-  /** Of the store, for one copy of an entry. */
+  /** Store memory for one copy of an entry. */
   readonly entryBytes: number;
   /** For `--memory`. */
   readonly memoryBytes: number;
-  /** For the whole process. */
+  /** Memory of the whole process. */
   readonly processBytes: number;
-  /** Of one core, for calls. */
+  /** Share of one core spent on calls. */
   readonly coreShare: number;
   readonly inBytesPerSecond: number;
   readonly outBytesPerSecond: number;
 }
 
-/** A node has one thread for calls; the rest of it is for peaks, copies and garbage collection. */
+/** A node serves calls on one thread. The rest of its core is headroom for peaks, repair and GC. */
 const CORE_SHARE_MAX = 0.6;
-/** For full slots of the ring (4 %), deleted keys, and free segments. */
+/** Headroom for ring imbalance (4 %), tombstones and free segments. */
 const MEMORY_SPARE = 1.15;
 const MEMORY_STEP = 64 * 1024 * 1024;
 /** As `docs/operations.md` says. */
@@ -54,24 +54,24 @@ const PROCESS_BYTES = 192 * 1024 * 1024;
 /** An entry's place in the index: 8 bytes in a table that is two thirds full. */
 const INDEX_BYTES = 12;
 /**
- * What a request or an answer has on the wire beside its key and value, TCP's part included: measured with 32
- * callers. A lone one has more.
+ * Wire overhead of a request or reply beyond its key and value, including TCP. Measured with 32 callers; a
+ * single caller has more.
  */
 const MESSAGE_BYTES = 25;
 
-/** An entry as clients write it. What it says does not change its size, but for key and value. */
+/** A typical entry. Only its key and value affect its size. */
 const ANY_ENTRY: Entry = {
   ...{ key: "", version: 1, origin: 1, expiresAt: 1 },
   ...{ format: VALUE_FORMAT.msgpack, value: undefined, opClient: 1, opSeq: 1, opAttempt: 1 },
 };
 
-/** See the top of the file. `undefined` when no ring is large enough. */
+/** Returns the smallest cluster that meets the demand, or `undefined` if it would exceed the ring's limit. */
 export function planCapacity(demand: Demand): Capacity | undefined {
   const { keys, keyBytes, valueBytes, readsPerSecond, writesPerSecond, survive, costs } = demand;
   const replicas = 2 * survive + 1;
   const entryBytes = storedBytes(keyBytes, valueBytes);
   const cores = (readsPerSecond * costs.readMicros + writesPerSecond * costs.writeMicros) / 1e6;
-  /** With so many nodes gone the others have all that there is. */
+  /** After `survive` failures, the remaining nodes must hold all the data. */
   const memoryWith = (nodes: number) => {
     const left = nodes - survive;
     const bytes = (keys * entryBytes * MEMORY_SPARE * Math.min(replicas, left)) / left;
@@ -83,7 +83,7 @@ export function planCapacity(demand: Demand): Capacity | undefined {
   if (nodes > RING_MEMBERS_MAX) return undefined;
   const left = nodes - survive;
   const written = keyBytes + valueBytes + MESSAGE_BYTES;
-  // A write comes in once, and goes to the other replicas, which say that they have it.
+  // Replication traffic: each write goes to the other replicas, which acknowledge it.
   const between = writesPerSecond * (replicas - 1) * (written + MESSAGE_BYTES);
   return {
     ...{ nodes, replicas, entryBytes },
@@ -98,21 +98,21 @@ export function planCapacity(demand: Demand): Capacity | undefined {
   };
 }
 
-/** What one node of a running cluster says of its memory. */
+/** The memory statistics of one running node. */
 export type Filling = Pick<StoreStats, "entries" | "bytes" | "bytesMax">;
 
 export interface Room {
   /** Used of all nodes' budgets, 0 to 1. */
   readonly usedShare: number;
-  /** Keys there, and how many more like them there can be before values are evicted. */
+  /** Keys stored, and how many more of the same size fit before eviction starts. */
   readonly keys: number;
   readonly moreKeys: number;
 }
 
-/** Below it what the store takes for a key is mostly room for others. */
+/** Below this share, the store's memory is mostly preallocated space and overstates the size of a key. */
 const USED_SHARE_MIN = 0.01;
 
-/** What is left of a running cluster. `undefined` while it holds too little to go by. */
+/** Returns the free capacity of a running cluster, or `undefined` if it holds too little for an estimate. */
 export function roomIn(nodes: readonly Filling[], replicas: number): Room | undefined {
   const total = (read: (node: Filling) => number) => nodes.reduce((sum, node) => sum + read(node), 0);
   const copies = total(({ entries }) => entries);
@@ -127,10 +127,10 @@ export function roomIn(nodes: readonly Filling[], replicas: number): Room | unde
   };
 }
 
-/** What the store takes for one entry that expires. */
+/** Returns the store memory for one entry with a TTL. */
 function storedBytes(keyBytes: number, valueBytes: number): number {
   const inlineBytes = Math.min(valueBytes, INLINE_BYTES_MAX);
   const placement = { dueMs: 1, chunkCount: 0, keyBytes: Math.ceil(keyBytes), inlineBytes };
-  // The pieces of a larger value cost less than a thousandth of it.
+  // Chunk overhead of a larger value is below 0.1 %, and is ignored.
   return entrySize(ANY_ENTRY, placement) + valueBytes - inlineBytes + INDEX_BYTES;
 }

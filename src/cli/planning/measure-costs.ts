@@ -1,5 +1,5 @@
-// What a call costs the nodes on this machine: three of them are started, called as fast as they answer, and
-// asked how much processor time it took them.
+// Measures the CPU cost of a call on this machine: starts three nodes, saturates them with calls, and reads
+// their CPU time.
 
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -13,17 +13,17 @@ import type { CallCosts } from "./capacity.ts";
 
 const KEYS = 2_000;
 const CALLERS = 64;
-/** So many calls, or for so long. */
+/** Each phase ends after this many calls or this much time. */
 const WARM_UP = { calls: 30_000, ms: 10_000 } as const;
 const MEASURED = { calls: 60_000, ms: 10_000 } as const;
-/** What calls end with where nodes come to nothing. */
+/** Error codes that overloaded nodes cause. */
 const BUSY: ReadonlySet<string> = new Set([
   "ERR_OVERLOADED",
   "ERR_TIMEOUT",
   "ERR_NO_QUORUM",
   "ERR_UNREACHABLE",
 ]);
-/** After that. */
+/** Backoff after such an error. */
 const PAUSE_MS = 250;
 
 interface MeasureOptions {
@@ -31,11 +31,11 @@ interface MeasureOptions {
   readonly onProgress: (line: string) => void;
 }
 
-/** See the top of the file. Takes half a minute. */
+/** Returns the nodes' CPU time per read and per write. Takes half a minute. */
 export async function measureCosts(valueBytes: number, options: MeasureOptions): Promise<CallCosts> {
   const folder = await mkdtemp(join(tmpdir(), "ringhold-plan-"));
   const stateDirectory = join(folder, "state");
-  // When that fails the folder stays: the error names a log in it.
+  // If the start fails, the folder is kept: the error names a log in it.
   const cluster = await LocalCluster.start({ stateDirectory, nodes: 3, basePort: 0, ...options });
   try {
     return await measureOn(cluster, valueBytes, options);
@@ -104,7 +104,7 @@ function isBusy(error: unknown): boolean {
   return error instanceof CacheError && BUSY.has(error.code);
 }
 
-/** Of all nodes together, since they started. */
+/** Returns the total CPU time of all nodes since they started. */
 async function processorSeconds(cluster: LocalCluster): Promise<number> {
   const pages = await Promise.all(
     cluster

@@ -1,7 +1,5 @@
-// What a change of the ring would move, worked out before anything is done: the ring of now and the ring of
-// then, both built as every node builds them, compared slot by slot. Pure. Keys and bytes per slot come from
-// what the nodes said that they hold (a node's entries over the slots that it keeps), so they are estimates;
-// slots and shares are exact.
+// Dry run of a ring change: builds the current and the new ring as nodes do, and compares them slot by slot.
+// Pure. Slots and shares are exact. Keys and bytes are estimates, from each node's mean per replicated slot.
 
 import type { Hashes } from "../../base/hash.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
@@ -9,12 +7,12 @@ import type { CopyPace } from "../../core/repair/copy.ts";
 import { Ring, type RingMember, ringParameters } from "../../core/ring/ring.ts";
 import { idealMovedCopiesShare, movedCopiesShare, ringDiff } from "../../core/ring/ring-diff.ts";
 
-/** What a member said of itself; `undefined` for one that did not answer. */
+/** The data that a member reports holding. */
 export interface MemberLoad {
   readonly entries: number;
-  /** Of memory: keys, values and what is kept about them. */
+  /** Memory for keys, values and metadata. */
   readonly bytes: number;
-  /** Its largest finished copy; zeros when it has copied nothing yet. */
+  /** Its largest completed transfer; zeros if it has copied nothing yet. */
   readonly pace: CopyPace;
 }
 
@@ -22,14 +20,14 @@ export interface MemberLoad {
 export interface RingPlanInput {
   readonly members: readonly RingMember[];
   readonly replicas: number;
-  /** Who comes, and who goes. Who does both gets another place. */
+  /** Members to add and to remove. A member in both lists changes its weight or zone. */
   readonly add: readonly RingMember[];
   readonly remove: readonly MemberId[];
   /** By member. */
   readonly loads: ReadonlyMap<MemberId, MemberLoad>;
 }
 
-/** A member in one ring. Entries and bytes are estimates for the ring of then. */
+/** A member's share of one ring. Entries and bytes are estimates for the new ring. */
 export interface Place {
   readonly slotsOwned: number;
   readonly slotsReplicated: number;
@@ -45,32 +43,32 @@ export interface MemberPlan {
   /** `undefined` for one that is not in the ring before, or after. */
   readonly before: Place | undefined;
   readonly after: Place | undefined;
-  /** Copies of slots that it receives and may drop, and what is in those that it receives. */
+  /** Slot replicas that it gains and loses, and the data in those that it gains. */
   readonly slotsGained: number;
   readonly slotsLost: number;
   readonly entriesReceived: number;
   readonly bytesReceived: number;
 }
 
-/** On which measurement an estimate of time rests. */
+/** The transfer rate on which the time estimate is based. */
 export interface CopyRate {
   /** Entries a second that one node receives. */
   readonly entriesPerSecond: number;
-  /** The node that copied so fast; `undefined` where none of the cluster has copied enough to tell. */
+  /** The node on which the rate was measured; `undefined` if no node has copied enough. */
   readonly measuredAt: MemberId | undefined;
   readonly pace: CopyPace;
 }
 
-/** See the top of the file. */
+/** The data that a ring change would move, and the estimated time. */
 export interface ChangePlan {
   readonly replicas: number;
   readonly ringIdBefore: string;
   readonly ringIdAfter: string;
-  /** By id: everybody who is in one of the two rings. */
+  /** The members of either ring, in id order. */
   readonly members: readonly MemberPlan[];
-  /** Those of them that stay, with another weight or zone than now. */
+  /** Members that stay with a different weight or zone. */
   readonly moved: readonly RingMember[];
-  /** Copies of slots that move, of so many in the ring of then; and the least that could. */
+  /** Slot replicas that move, the theoretical minimum, and the total in the new ring. */
   readonly slotsMoved: number;
   readonly slotsMovedIdeal: number;
   readonly slotCopies: number;
@@ -80,7 +78,7 @@ export interface ChangePlan {
   readonly seconds: number;
 }
 
-/** A copy of fewer entries tells more of its beginning than of its pace. */
+/** A smaller transfer is dominated by its start-up cost, and gives no usable rate. */
 const PACE_ENTRIES_MIN = 5_000;
 /**
  * What `npm run bench:rebalance` measured with keys of 100 bytes and all nodes on two cores: a cautious
@@ -109,7 +107,7 @@ export function planChange(input: RingPlanInput, hashes: Hashes): ChangePlan {
     entriesMoved: plans.reduce((sum, { entriesReceived }) => sum + entriesReceived, 0),
     bytesMoved: plans.reduce((sum, { bytesReceived }) => sum + bytesReceived, 0),
     rate,
-    // Nodes copy at the same time: the one that receives the most decides.
+    // Nodes copy in parallel, so the one that receives the most determines the time.
     seconds: Math.max(0, ...plans.map(({ entriesReceived }) => entriesReceived)) / rate.entriesPerSecond,
   };
 }
@@ -122,7 +120,7 @@ interface PerSlot {
 interface Comparison {
   readonly from: Ring;
   readonly to: Ring;
-  /** Means of a slot by member, and of all. */
+  /** Mean size of a slot for each member, and under "" for the whole cluster. */
   readonly perSlot: ReadonlyMap<MemberId | "", PerSlot>;
   readonly loads: ReadonlyMap<MemberId, MemberLoad>;
 }
@@ -185,7 +183,7 @@ function meansPerSlot(
   return means;
 }
 
-/** The slowest of the cluster's own large copies; the benchmark's when there is none. */
+/** Returns the slowest rate among the cluster's large transfers, or the benchmark's rate if there is none. */
 function rateOf(loads: ReadonlyMap<MemberId, MemberLoad>): CopyRate {
   let slowest: CopyRate | undefined;
   for (const [id, { pace }] of loads) {

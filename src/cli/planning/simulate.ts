@@ -1,6 +1,5 @@
-// A change of the ring that is only asked about: from what nodes say of themselves to the plan. Used by
-// `ringhold ring --simulate` and by the `--dry-run` of `ringhold cluster add` and `remove`, and of
-// `ringhold member set`.
+// Turns node statuses and a hypothetical ring change into a plan. Used by `ringhold ring --simulate` and by
+// `--dry-run` of `ringhold cluster add`, `ringhold cluster remove` and `ringhold member set`.
 
 import type { MemberId } from "../../base/ids.ts";
 import { isInRing } from "../../core/messages/members.ts";
@@ -8,20 +7,20 @@ import type { CopyPace } from "../../core/repair/copy.ts";
 import type { RingMember } from "../../core/ring/ring.ts";
 import type { MemberStatus } from "../../core/status.ts";
 import { UsageError } from "../failure.ts";
-import type { ClusterView } from "../output/members-table.ts";
+import type { ClusterView } from "../output/cluster-view.ts";
 import type { ChangePlan, MemberLoad } from "./ring-plan.ts";
 
-/** Nodes that a simulated change adds. */
+/** The most nodes that a simulated change may add. */
 export const SIMULATED_NODES_MAX = 256;
 
-/** What is asked about: so many new nodes, named or not, the end of one, or another place for one. */
+/** The change to simulate: adding nodes, removing one, or changing a node's weight or zone. */
 export type Simulated =
   | { readonly verb: "add"; readonly count: number; readonly names?: readonly string[] }
   | { readonly verb: "remove"; readonly name: string }
   | {
       readonly verb: "set";
       readonly name: string;
-      /** What is `undefined` stays. */
+      /** `undefined` leaves a property unchanged. */
       readonly zone: string | undefined;
       readonly weight: number | undefined;
     };
@@ -66,7 +65,7 @@ export async function simulate(view: ClusterView, change: Simulated): Promise<Ch
     {
       members: members.map(({ id, weight, zone }) => ({ id, weight, zone })),
       replicas: view.asked.replicas,
-      add: comers(view, change),
+      add: membersToAdd(view, change),
       remove: change.verb === "add" ? [] : [change.name as MemberId],
       loads: loadsOf(view, noCopies().largest),
     },
@@ -80,8 +79,8 @@ function checkPresence(members: readonly MemberStatus[], name: string): void {
   throw new UsageError(`${name} is not in the ring: its members are ${names}`);
 }
 
-/** Who comes: new nodes, or the node with its new place. */
-function comers(view: ClusterView, change: Simulated): readonly RingMember[] {
+/** Returns the members to add: new nodes, or the changed node with its new weight and zone. */
+function membersToAdd(view: ClusterView, change: Simulated): readonly RingMember[] {
   if (change.verb === "remove") return [];
   if (change.verb === "add") return newNames(view, change).map((id) => ({ id, weight: 1, zone: "" }));
   return ringMembersOf(view)
@@ -98,7 +97,7 @@ function newNames(view: ClusterView, { count, names }: Extract<Simulated, { verb
   return Array.from({ length: count }, (_, index) => `node-${first + index}` as MemberId);
 }
 
-/** Nodes of an earlier version do not tell what they copied: `unknown` stands for that. */
+/** Nodes of an earlier version do not report their transfers, and get the pace `unknown`. */
 function loadsOf(view: ClusterView, unknown: CopyPace): Map<MemberId, MemberLoad> {
   const loads = new Map<MemberId, MemberLoad>();
   for (const { id, store, copied } of view.answers.values()) {

@@ -1,11 +1,11 @@
-// What `npx ringhold` cannot do: hand on the signal that ends it. npx runs commands in a shell, and a signal
-// to npx ends that shell and nothing else; a node started so would keep its port after whoever started it had
-// stopped it. Nodes of a detached cluster are not told of npx (`nodeEnvironment` in local/local-cluster.ts).
+// Workaround for npx not forwarding signals. npx runs a command in a shell, and a signal to npx ends only
+// that shell, so a node would keep running and hold its port. Nodes of a detached cluster do not inherit
+// npx's variables (`nodeEnvironment` in local/local-cluster.ts).
 
 import { clearInterval, setInterval } from "../../io/timers.ts";
 
-/** How often it is looked: the most that this process outlives its shell. */
-const LOOK_MS = 250;
+/** Polling interval, and so the longest that this process outlives its shell. */
+const POLL_MS = 250;
 
 /**
  * Calls `onEnd` once when npx has started this process and its shell has ended. Does not keep the process
@@ -13,13 +13,13 @@ const LOOK_MS = 250;
  */
 export function whenNpxEnds(onEnd: () => void, environment: NodeJS.ProcessEnv = process.env): void {
   const { npm_lifecycle_event: event, npm_lifecycle_script: script } = environment;
-  // Every process below npx has the first; only what it runs itself is named by the second.
+  // Every descendant of npx inherits the event; the script name identifies the command that npx ran itself.
   if (event !== "npx" || script?.replaceAll("'", "") !== "ringhold") return;
   const shell = process.ppid;
   const timer = setInterval(() => {
     if (process.ppid === shell) return;
     clearInterval(timer);
     onEnd();
-  }, LOOK_MS);
+  }, POLL_MS);
   timer.unref();
 }

@@ -1,9 +1,9 @@
 // Runs one node until it ends: by a signal, by being told to leave, with the process that owns it, or by a
 // bug.
 //
-// The first SIGTERM, SIGINT or SIGHUP stops it in an orderly way; a second one ends the process at once, with
-// exit code 1. A node of a local cluster leaves Ctrl-C to its owner, who gets the same SIGINT and stops all
-// nodes in its own way.
+// The first SIGTERM, SIGINT or SIGHUP stops it gracefully; a second one ends the process at once, with exit
+// code 1. A node of a local cluster ignores Ctrl-C: its owner process gets the same SIGINT and stops all
+// nodes.
 
 import { identifyProcess, processState } from "../../io/os-process.ts";
 import { clearInterval, setInterval, setTimeout } from "../../io/timers.ts";
@@ -14,13 +14,13 @@ import { readFile, readSecrets } from "../connection.ts";
 import { inFlagWords } from "../node-options.ts";
 import { printJson, printLine, tell } from "../output/output.ts";
 
-/** How often a node looks whether its owner still lives: the most that it outlives it. */
+/** Interval at which a node checks that its owner process is alive. */
 const OWNER_CHECK_MS = 500;
-/** How long a node that has ended waits for whoever reads what it printed. */
+/** How long a stopped node waits for its output to be read before it exits. */
 const UNREAD_MS_MAX = 1_000;
 
 /**
- * Resolves when the node has ended as it was told to.
+ * Resolves when the node has stopped on request.
  *
  * @throws {UsageError} for flags that do not fit; the node's error when it cannot start or ends by a bug
  */
@@ -36,7 +36,7 @@ export async function runNode(flags: NodeFlags): Promise<void> {
   );
   const problem = await server.ended;
   for (const off of forget) off();
-  // Nothing but a line that nobody reads can keep the process then.
+  // Only unread output can keep the process alive now.
   setTimeout(() => process.exit(), UNREAD_MS_MAX).unref();
   if (problem !== undefined) throw problem;
 }
@@ -57,7 +57,7 @@ function nodeOptions(flags: NodeFlags): NodeOptions {
   };
 }
 
-/** A file is the node's own to read, and to read again. */
+/** Passes a secret file by name, so that the node can reload it. */
 function secretOptions(secretFile: string | undefined): Pick<NodeOptions, "secret" | "secretFile"> {
   const secret = readSecrets(secretFile);
   return secretFile === undefined ? { secret } : { secretFile };
@@ -80,7 +80,7 @@ function announce(server: RunningServer, isJson: boolean): void {
   else printLine(`ready ${id} ${url}${redis === undefined ? "" : ` redis://${redis}`}`);
 }
 
-/** Returns how to undo it. */
+/** Stops the node on a signal. Returns a function that removes the handlers. */
 function stopOnSignals(server: RunningServer, { ownerPid, leaveOnStop }: NodeFlags): () => void {
   let isStopping = false;
   const onSignal = (): void => {
@@ -97,14 +97,14 @@ function stopOnSignals(server: RunningServer, { ownerPid, leaveOnStop }: NodeFla
   return () => process.off("SIGTERM", onSignal).off("SIGHUP", onSignal).off("SIGINT", onInterrupt);
 }
 
-/** Returns how to undo it. Does nothing for a node without an owner. */
+/** Stops the node when its owner process, if any, exits. Returns a function that cancels the check. */
 function stopWithOwner(server: RunningServer, ownerPid: number | undefined): () => void {
   if (ownerPid === undefined) return () => {};
   const owner = identifyProcess(ownerPid);
   const timer = setInterval(() => {
     if (owner !== undefined && processState(owner) !== "gone") return;
     clearInterval(timer);
-    // Its cluster is ending: nobody takes its slots, and nobody waits for it to stop nicely for long.
+    // The whole cluster is stopping, so no node can take over its slots: allow only a short graceful stop.
     setTimeout(() => process.exit(0), 2_000).unref();
     server.stop().catch(() => process.exit(1));
   }, OWNER_CHECK_MS);

@@ -7,8 +7,8 @@ import { QuietExit } from "../failure.ts";
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /**
- * npm hands on the Ctrl-C that the terminal has sent to this process as well: what comes so soon is the same
- * one. Nobody presses it twice in that time.
+ * npm forwards the Ctrl-C that the terminal has already sent to this process. A second signal within this
+ * time is treated as that duplicate.
  */
 const ECHO_MS_MAX = 500;
 

@@ -2,7 +2,8 @@
 
 import { describe, expect, test } from "vitest";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
-import { type ClusterView, renderMembers, renderVerdict } from "../../../src/cli/output/members-table.ts";
+import type { ClusterView } from "../../../src/cli/output/cluster-view.ts";
+import { renderMembers, renderVerdict } from "../../../src/cli/output/members-table.ts";
 import type { MemberStatus, NodeStatus } from "../../../src/core/status.ts";
 
 function member(id: string, patch: Partial<MemberStatus> = {}): MemberStatus {
