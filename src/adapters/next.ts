@@ -108,7 +108,7 @@ export function componentCacheHandler(
 }
 
 function warn(error: unknown): void {
-  console.warn("Next.js goes on without an entry that was not kept in Ringhold:", error);
+  console.warn("Cannot store a Next.js cache entry in Ringhold; continuing without it:", error);
 }
 
 // ---- pages, routes and fetched data

@@ -8,7 +8,7 @@ export const LOAD_USAGE = `Usage: ringhold bench load [options]
 
   --operation NAME     ${OPERATIONS.join(", ")} (default get)
   --outstanding N      callers of the closed loop (default 64)
-  --rate R             open loop: so many calls a second
+  --rate R             open loop: calls per second
   --bytes N            size of a value (default 100)      --keys N     different keys (default 100000)
   --batch N            keys per getMany and setMany (default 100)
   --write MODE         async, quorum or all               --nodes N    nodes of the fresh cluster (default 3)

@@ -152,7 +152,8 @@ function readTls(options: ConnectionOptions): { ca: string; cert?: string; key?:
     throw new UsageError("--tls-cert and --tls-key go together: give both or none");
   }
   if (tlsCa === undefined) {
-    if (tlsCert !== undefined) throw new UsageError("--tls-cert needs --tls-ca, to know the nodes by");
+    if (tlsCert !== undefined)
+      throw new UsageError("--tls-cert needs --tls-ca, to verify the nodes' certificates");
     return undefined;
   }
   return {

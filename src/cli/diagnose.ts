@@ -53,7 +53,7 @@ function absent({ answers }: Look, members: readonly MemberStatus[]): readonly F
       return [{ degree: "wrong", what: `${id} is dead`, cure }];
     }
     const cure = "look at its log, and whether its port can be reached from here";
-    return [{ degree: "wrong", what: `${id} (${address}) does not say how it is`, cure }];
+    return [{ degree: "wrong", what: `${id} (${address}) does not report its status`, cure }];
   });
 }
 
@@ -138,7 +138,7 @@ function condition({ id, clockSkewMs }: NodeStatus, lateMs: number): readonly Fi
     });
   }
   if (lateMs > LATE_MS_MAX) {
-    const what = `${id} stood still for ${formatDuration(lateMs)}: its callers waited, or went elsewhere`;
+    const what = `${id} stalled for ${formatDuration(lateMs)}: its clients waited or failed over`;
     findings.push({ degree: "risk", what, cure: "give it a core of its own, and memory that does not swap" });
   }
   return findings;
@@ -147,7 +147,7 @@ function condition({ id, clockSkewMs }: NodeStatus, lateMs: number): readonly Fi
 function snapshots({ id, snapshots: status }: NodeStatus): readonly Finding[] {
   if (status?.problem === undefined) return [];
   const cure =
-    "put its data folder right, then try with `ringhold snapshot`: until then a restart loads old data";
+    "fix its data folder, then test it with `ringhold snapshot`: until then a restart loads old data";
   return [{ degree: "wrong", what: `${id} cannot write snapshots: ${status.problem}`, cure }];
 }
 

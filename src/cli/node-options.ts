@@ -28,12 +28,12 @@ export function withSharedNodeFlags(command: Command): Command {
       option("--replicas <count>", "copies of each key, 1 to 7 (default 3)", { parse: integer(1, 7) }),
     )
     .addOption(
-      option("--write <mode>", "when writes count as done unless the call says otherwise (default quorum)", {
+      option("--write <mode>", "write consistency level for calls that set none (default quorum)", {
         choices: WRITE_MODES,
       }),
     )
     .addOption(
-      option("--read <mode>", "who answers reads unless the call says otherwise (default one)", {
+      option("--read <mode>", "read consistency level for calls that set none (default one)", {
         choices: READ_MODES,
       }),
     )

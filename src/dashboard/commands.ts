@@ -37,9 +37,9 @@ export function stepsFor({ change, member, value, members, isSecured }: ChangeIn
     case "remove":
       return [
         { what: "See what would move", command: `ringhold ring --simulate remove ${name} ${server}${login}` },
-        { what: "Of a local cluster", command: `ringhold cluster remove ${name}` },
+        { what: "In a local cluster", command: `ringhold cluster remove ${name}` },
         {
-          what: "Elsewhere: start it so, and stop it (SIGTERM); it hands its slots over before it ends",
+          what: "Otherwise start it with this flag, then send SIGTERM; it transfers its slots before it exits",
           command: `ringhold node --name ${name} --leave-on-stop ...`,
         },
       ];

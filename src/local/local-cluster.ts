@@ -335,7 +335,7 @@ export class LocalCluster {
     } else {
       if (livingNodes(this.#demand()).length === 1) {
         throw new LocalClusterError(
-          `${name} is the last node and has nobody to hand its slots to: use \`ringhold cluster stop\``,
+          `${name} is the last node, so no other can take its slots: use \`ringhold cluster stop\``,
         );
       }
       await sendCommand(node.address, { command: "leave", member: name, secret: this.secrets() });

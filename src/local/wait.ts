@@ -34,7 +34,7 @@ export async function waitFor<T>(
     if (monotonicMs() >= endMs) {
       const facts = options.explain?.() ?? "";
       throw new Error(
-        `Waited ${timeoutMs / 1000} s in vain for ${options.what}${facts === "" ? "" : `: ${facts}`}`,
+        `Timed out after ${timeoutMs / 1000} s waiting for ${options.what}${facts === "" ? "" : `: ${facts}`}`,
       );
     }
     await sleep(options.intervalMs ?? 50);

@@ -68,7 +68,7 @@ describe("diagnose", () => {
     ],
     ["an earlier build", look(5_000, { n1: { lacking: { loads: [IDS[1]!] } } }), /n2 run an earlier build/],
     ["different options", look(5_000, { n1: { replicas: 2 } }), /n1 2, n2 3, n3 3/],
-    ["an event loop that stands still", look(5_000, {}, 900), /n1 stood still for 900 ms/],
+    ["an event loop that stalls", look(5_000, {}, 900), /n1 stalled for 900 ms/],
     [
       "missing copies",
       look(5_000, { n1: { isSafe: false, verdict: "UNSAFE: 5 slots lack a copy" } }),
@@ -96,6 +96,9 @@ describe("diagnose", () => {
 
     const findings = diagnose(look(0), { atMs: 1, answers, lateMs: new Map() });
 
-    expect(findings.map(({ what }) => what)).toEqual(["n2 is dead", "n3 (n3:7400) does not say how it is"]);
+    expect(findings.map(({ what }) => what)).toEqual([
+      "n2 is dead",
+      "n3 (n3:7400) does not report its status",
+    ]);
   });
 });

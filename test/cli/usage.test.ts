@@ -61,7 +61,7 @@ describe("ringhold", () => {
       "ports of nodes and of Redis doors that overlap",
       ["cluster", "start", "--nodes", "2", "--port", "7400", "--redis-port", "7401"],
       {},
-      /2 nodes from --port 7400 on and their Redis doors from --redis-port 7401 on would share ports/,
+      /2 nodes from --port 7400 on and their Redis servers from --redis-port 7401 on would share ports/,
     ],
     ["a bad name", ["node", "--name", "a b"], {}, /--name must be.*received "a b"/],
     [
@@ -92,7 +92,7 @@ describe("ringhold", () => {
     ["clear without --yes", ["clear"], {}, /say --yes/],
     ["a plan for nothing", ["plan"], {}, /Say how many keys there are to be/],
     ["a count that is none", ["plan", "--keys", "lots"], {}, /'--keys <count>' argument 'lots'.*"50m"/],
-    ["a plan beyond all rings", ["plan", "--keys", "9000b"], {}, /No ring has so many nodes/],
+    ["a plan beyond all rings", ["plan", "--keys", "9000b"], {}, /more nodes than a ring can have/],
     [
       "variables that are empty, and so not set,",
       ["node", "--memory", "1kb"],

@@ -39,7 +39,7 @@ export function runApart(task: ClientTask): Promise<Measurement> {
     child.on("close", (code) => {
       clearTimeout(timer);
       if (result !== undefined) resolve(result);
-      else reject(new Error(`The client process ended with ${code}: ${errors.trim() || "no words"}`));
+      else reject(new Error(`The client process ended with ${code}: ${errors.trim() || "no output"}`));
     });
   });
 }

@@ -14,7 +14,7 @@ interface ClearOptions extends ConnectionOptions {
 /** Builds `ringhold clear`, which deletes every key. */
 export function clearCommand(): Command {
   return dataCommand("clear", "delete every key of the cluster")
-    .addOption(option("--yes", "really"))
+    .addOption(option("--yes", "confirm the deletion"))
     .action(async (options: ClearOptions) => {
       if (!options.yes) throw new UsageError("clear deletes every key of the cluster: say --yes to do it");
       await withCache(options, async (cache) => {

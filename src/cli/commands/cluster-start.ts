@@ -47,7 +47,7 @@ export function clusterStartCommand(): Command {
     .addOption(
       option(
         "--redis-port <port>",
-        "let Redis clients in: the first node's port, the others follow; 0 for any free ones",
+        "accept Redis clients: the first node's port, the others follow; 0 for any free ones",
         {
           parse: integer(0, PORT_MAX),
         },
@@ -107,7 +107,7 @@ function checkPorts({ nodes, port, redisPort, redisCluster }: StartOptions): voi
   if (redisPort === undefined || redisPort === 0 || port === 0) return;
   if (Math.abs(port - redisPort) < nodes)
     throw new UsageError(
-      `${nodes} nodes from --port ${port} on and their Redis doors from --redis-port ${redisPort} on would share ports`,
+      `${nodes} nodes from --port ${port} on and their Redis servers from --redis-port ${redisPort} on would share ports`,
     );
 }
 

@@ -20,7 +20,7 @@ const OPENERS: Partial<Record<NodeJS.Platform, readonly [program: string, ...arg
 
 /** Builds `ringhold dashboard`, which opens the dashboard in a browser. */
 export function dashboardCommand(): Command {
-  return withConnectionOptions(new Command("dashboard").description("open the cluster's page in a browser"))
+  return withConnectionOptions(new Command("dashboard").description("open the dashboard in a browser"))
     .addOption(option("--print", "only print its address"))
     .action(open);
 }
@@ -33,8 +33,8 @@ async function open(options: DashboardOptions): Promise<void> {
   else printLine(url);
   if (options.json || options.print) return;
   if (http.secret !== undefined)
-    tell("the browser asks who you are: a user of the class admin, or `default` with the cluster's secret");
-  if (!(await opens(url))) tell("no browser could be opened here: open the address where there is one");
+    tell("log in as a user of the class admin, or `default` with the cluster's secret");
+  if (!(await opens(url))) tell("no browser could be opened here: open the address yourself");
 }
 
 async function opens(url: string): Promise<boolean> {

@@ -13,12 +13,12 @@ export function dataCommand(nameAndArguments: string, description: string): Comm
 
 /** Adds `--write`. */
 export function withWriteMode(command: Command): Command {
-  return command.addOption(option("--write <mode>", "when it counts as done", { choices: WRITE_MODES }));
+  return command.addOption(option("--write <mode>", "write consistency level", { choices: WRITE_MODES }));
 }
 
 /** Adds `--read`. */
 export function withReadMode(command: Command): Command {
-  return command.addOption(option("--read <mode>", "who answers", { choices: READ_MODES }));
+  return command.addOption(option("--read <mode>", "read consistency level", { choices: READ_MODES }));
 }
 
 /** See {@link withWriteMode}. */

@@ -18,10 +18,14 @@ interface DoctorOptions extends ConnectionOptions {
 /** Builds `ringhold doctor`, which checks the cluster's health. */
 export function doctorCommand(): Command {
   return withConnectionOptions(
-    new Command("doctor").description("what is wrong with the cluster, or will be, and the cure"),
+    new Command("doctor").description("check the cluster for problems and risks, and suggest fixes"),
   )
     .addOption(
-      option("--for <duration>", "how long to look", { parse: timeout, fallback: 5_000, fallbackText: "5s" }),
+      option("--for <duration>", "time between the two samples", {
+        parse: timeout,
+        fallback: 5_000,
+        fallbackText: "5s",
+      }),
     )
     .action(examine);
 }

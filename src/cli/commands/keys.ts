@@ -16,8 +16,10 @@ interface KeysOptions extends ConnectionOptions {
 /** Builds `ringhold keys`, which lists keys. */
 export function keysCommand(): Command {
   return dataCommand("keys", "print the keys, one per line")
-    .addOption(option("--prefix <text>", "only those that begin so"))
-    .addOption(option("--limit <count>", "at most so many", { parse: integer(1, Number.MAX_SAFE_INTEGER) }))
+    .addOption(option("--prefix <text>", "only keys with this prefix"))
+    .addOption(
+      option("--limit <count>", "maximum number of keys", { parse: integer(1, Number.MAX_SAFE_INTEGER) }),
+    )
     .action((options: KeysOptions) =>
       withCache(options, async (cache) => {
         let left = options.limit ?? Number.POSITIVE_INFINITY;

@@ -24,15 +24,15 @@ const KILL_AFTER_SHARE = 0.2;
 
 /** Builds `ringhold lock`, which runs a command under a distributed lock. */
 export function lockCommand(): Command {
-  return dataCommand("lock <name> <command...>", "run a command while nobody else has the lock")
+  return dataCommand("lock <name> <command...>", "run a command while holding a distributed lock")
     .usage("[options] <name> -- <command...>")
     .addOption(
-      option("--wait <duration>", "how long to wait for whoever has it (default not at all)", {
+      option("--wait <duration>", "how long to wait for the lock (default not at all)", {
         parse: lifetime,
       }),
     )
     .addOption(
-      option("--lease <duration>", "how long after a crash it is free again (default 10s)", {
+      option("--lease <duration>", "how long the lock stays held after a crash (default 10s)", {
         parse: lifetime,
       }),
     )

@@ -37,7 +37,8 @@ export function memberCommand(): Command {
 
 async function setPlace(name: string, options: SetOptions): Promise<void> {
   const { weight, zone } = options;
-  if (weight === undefined && zone === undefined) throw new UsageError("say what: --weight, --zone or both");
+  if (weight === undefined && zone === undefined)
+    throw new UsageError("nothing to change: give --weight, --zone or both");
   if (zone !== undefined && !isZone(zone))
     throw new UsageError(`--zone takes at most 64 characters of A-Z a-z 0-9 . _ -, received ${zone}`);
   const view = await collectView(options.server.seeds, httpOptions(options));
@@ -58,6 +59,6 @@ async function setPlace(name: string, options: SetOptions): Promise<void> {
   if (options.json) printJson({ asked: name, ...place });
   else
     printLine(
-      `${name} asks for weight ${place.weight}${place.zone && ` in zone ${place.zone}`}: it has it when all have copied what they gain (ringhold status --watch)`,
+      `${name} asks for weight ${place.weight}${place.zone && ` in zone ${place.zone}`}: it takes effect after rebalancing (ringhold status --watch)`,
     );
 }

@@ -51,7 +51,7 @@ export function nodeCommand(): Command {
         parse: addressList,
       }),
     )
-    .addOption(option("--bootstrap", "found a cluster at once although --join is given"))
+    .addOption(option("--bootstrap", "start a new cluster at once, even if --join is given"))
     .addOption(option("--cluster <name>", "the cluster's name (default ringhold)"))
     .addOption(option("--zone <name>", "failure domain, such as the machine's name"))
     .addOption(
@@ -59,7 +59,7 @@ export function nodeCommand(): Command {
         parse: integer(1, 64),
       }),
     )
-    .addOption(option("--redis <host:port>", "let Redis clients in there", { parse: redisAddress }))
+    .addOption(option("--redis <host:port>", "accept Redis clients on this address", { parse: redisAddress }))
     .addOption(option("--redis-cluster", "show Redis clients the cluster's nodes, instead of one server"))
     .addOption(option("--secret-file <file>", "file with the cluster's secret (or RINGHOLD_SECRET)"))
     .addOption(

@@ -36,20 +36,20 @@ const COSTS = { readMicros: 15, writeMicros: 130, readMicrosPerKib: 1.5, writeMi
 export function planCommand(): Command {
   const given = { parse: amount };
   return withConnectionOptions(new Command("plan").description("how many nodes a cache needs, and how large"))
-    .addOption(option("--running", "how much is left of the cluster that runs"))
+    .addOption(option("--running", "show the free capacity of the running cluster"))
     .addOption(option("--keys <count>", "how many keys, such as 50m", given))
     .addOption(
-      option("--value <size>", "of one value, on average", {
+      option("--value <size>", "average size of a value", {
         parse: size,
         fallback: 400,
         fallbackText: "400b",
       }),
     )
     .addOption(
-      option("--key <size>", "of one key, on average", { parse: size, fallback: 32, fallbackText: "32b" }),
+      option("--key <size>", "average size of a key", { parse: size, fallback: 32, fallbackText: "32b" }),
     )
-    .addOption(option("--reads <count>", "reads a second at the busiest time", { ...given, fallback: 0 }))
-    .addOption(option("--writes <count>", "writes a second then", { ...given, fallback: 0 }))
+    .addOption(option("--reads <count>", "peak reads per second", { ...given, fallback: 0 }))
+    .addOption(option("--writes <count>", "peak writes per second", { ...given, fallback: 0 }))
     .addOption(
       option("--survive <count>", "nodes that may fail at once, 0 to 3", {
         parse: integer(0, 3),
@@ -57,7 +57,7 @@ export function planCommand(): Command {
       }),
     )
     .addOption(
-      option("--memory <size>", "the most that one node is to keep", {
+      option("--memory <size>", "largest memory budget for one node", {
         parse: size,
         fallback: 16 * GIB,
         fallbackText: "16gb",
@@ -78,9 +78,7 @@ async function showRoom(options: PlanOptions): Promise<void> {
     printLine("Too little is stored to tell: fill it with some of your data, and ask again.");
   else {
     printLine(`${formatCount(room.keys)} keys take ${(100 * room.usedShare).toFixed(0)} % of the memory.`);
-    printLine(
-      `There is room for ${formatCount(room.moreKeys)} more like them; then values make room for others.`,
-    );
+    printLine(`There is room for ${formatCount(room.moreKeys)} more like them; then entries are evicted.`);
   }
 }
 
@@ -103,7 +101,9 @@ async function plan(options: PlanOptions): Promise<void> {
     ...{ survive: options.survive, memoryBytesMax: options.memory },
   });
   if (capacity === undefined)
-    throw new UsageError("No ring has so many nodes: let each keep more (--memory), or make several caches");
+    throw new UsageError(
+      "This needs more nodes than a ring can have: raise --memory, or use several clusters",
+    );
   if (options.json) printJson({ ...capacity, costs });
   else for (const line of linesOf(capacity, options, costs)) printLine(line);
 }

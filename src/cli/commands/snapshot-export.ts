@@ -32,7 +32,7 @@ interface ExportOptions extends ConnectionOptions {
 /** Builds `ringhold snapshot export`, which writes entries as JSON Lines. */
 export function exportCommand(): Command {
   return dataCommand("export <file>", "write all entries as lines of JSON; - is stdout")
-    .addOption(option("--prefix <text>", "only those whose keys begin so"))
+    .addOption(option("--prefix <text>", "only keys with this prefix"))
     .action(exportTo);
 }
 

@@ -19,9 +19,9 @@ type ImportOptions = ConnectionOptions & ImportPlan;
 
 /** Builds `ringhold snapshot import`, which stores entries from JSON Lines. */
 export function importCommand(): Command {
-  return dataCommand("import <file>", "store the entries of such lines; - is stdin")
+  return dataCommand("import <file>", "store entries from lines of JSON; - is stdin")
     .addOption(
-      option("--skip <count>", "leave out so many lines, to go on where it was interrupted", {
+      option("--skip <count>", "skip this many lines, to resume an interrupted import", {
         parse: integer(0, Number.MAX_SAFE_INTEGER),
         fallback: 0,
       }),

@@ -14,9 +14,9 @@ const WRITE_MS_MAX = 600_000;
 
 /** Builds `ringhold snapshot` and its subcommands. */
 export function snapshotCommand(): Command {
-  const write = new Command("write").description("write a snapshot on every node now; may be left out");
+  const write = new Command("write").description("write a snapshot on every node now (the default)");
   return new Command("snapshot")
-    .description("write a snapshot on every node now, or carry entries out and in")
+    .description("write a snapshot on every node now, or export or import entries")
     .addCommand(withConnectionOptions(write).action(writeAll), { isDefault: true })
     .addCommand(exportCommand())
     .addCommand(importCommand());

@@ -56,7 +56,7 @@ export function renderMembers(view: ClusterView, paint: Paint = plainPaint): str
 /** User-facing names of capabilities. */
 const FEATURE_NAMES: Readonly<Record<string, string>> = {
   loads: "loading, tags and stale values",
-  exact: "exact changes",
+  exact: "atomic conditional writes",
   purges: "pinned entries",
   transactions: "transactions",
 };

@@ -55,7 +55,7 @@ export async function simulate(view: ClusterView, change: Simulated): Promise<Ch
     throw new UsageError(`${view.asked.id} is not in a ring yet: ask again in a moment`);
   if (change.verb !== "add") checkPresence(members, change.name);
   if (change.verb === "remove" && members.length === 1)
-    throw new UsageError(`${change.name} is the only node in the ring: nobody could take its slots`);
+    throw new UsageError(`${change.name} is the only node in the ring: no other node could take its slots`);
   const [{ planChange }, { noCopies }, { loadHashes }] = await Promise.all([
     import("./ring-plan.ts"),
     import("../../core/repair/copy.ts"),

@@ -22,10 +22,10 @@ const numeric = (word: (value: number) => string) => (value: number | undefined)
   value === undefined ? "–" : word(value);
 
 const KINDS: readonly Kind[] = [
-  { title: "Calls a second", pick: ({ callsPerSecond }) => callsPerSecond, word: numeric(words.rate) },
+  { title: "Calls per second", pick: ({ callsPerSecond }) => callsPerSecond, word: numeric(words.rate) },
   { title: "Hit ratio", pick: ({ hitRatio }) => hitRatio, word: words.share, top: () => 1 },
-  { title: "Half of the calls within", pick: ({ p50Ms }) => p50Ms, word: words.ms },
-  { title: "99 % of the calls within", pick: ({ p99Ms }) => p99Ms, word: words.ms },
+  { title: "p50 latency", pick: ({ p50Ms }) => p50Ms, word: words.ms },
+  { title: "p99 latency", pick: ({ p99Ms }) => p99Ms, word: words.ms },
   {
     title: "Memory",
     pick: ({ bytes }) => bytes,
@@ -33,11 +33,11 @@ const KINDS: readonly Kind[] = [
     top: ({ bytesMax }) => bytesMax,
   },
   {
-    title: "Evictions a second",
+    title: "Evictions per second",
     pick: ({ evictionsPerSecond }) => evictionsPerSecond,
     word: numeric(words.rate),
   },
-  { title: "Event loop late by", pick: ({ lateMs }) => lateMs, word: words.ms },
+  { title: "Event loop lag", pick: ({ lateMs }) => lateMs, word: words.ms },
   { title: "Clients", pick: ({ clients }) => clients, word: numeric(words.count) },
 ];
 

@@ -34,11 +34,14 @@ async function look(key: string): Promise<KeyReport> {
 function factsOf(report: KeyReport): readonly Node[] {
   const { outcome, slot, replicas, ttlMs = 0, tags = [], version, bytes = 0, format } = report;
   if (outcome === "forbidden") return [new Text("Your user may not read this key.")];
-  const facts: (readonly [string, string])[] = [["kept by", `${replicas.join(", ")} (slot ${slot})`]];
+  const facts: (readonly [string, string])[] = [["replicas", `${replicas.join(", ")} (slot ${slot})`]];
   if (outcome === "failed") facts.push(["not read", report.reason ?? ""]);
   if (outcome === "absent") facts.push(["value", "none"]);
   if (outcome === "found") {
-    facts.push(["time left", ttlMs === 0 ? "no end" : words.duration(ttlMs)], ["version", String(version)]);
+    facts.push(
+      ["time left", ttlMs === 0 ? "no expiry" : words.duration(ttlMs)],
+      ["version", String(version)],
+    );
     if (tags.length > 0) facts.push(["tags", tags.join(", ")]);
     facts.push(["size", `${words.bytes(bytes)}, ${format}`]);
   }

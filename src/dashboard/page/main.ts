@@ -109,15 +109,15 @@ function showVerdict(report: ClusterReport): void {
 function showNoAnswer(reason: string): void {
   byId("verdict").dataset.degree = "silent";
   document.title = "No answer · Ringhold";
-  say(byId("sentence"), `${latest?.self ?? "This node"} does not answer this page`);
+  say(byId("sentence"), `${latest?.self ?? "This node"} is not responding`);
   const others =
     latest?.members.filter(({ id, liveness }) => id !== latest?.self && liveness === "alive") ?? [];
   const links = others
     .slice(0, 5)
     .flatMap(({ id, address }) => [" ", make("a", { href: `${location.protocol}//${address}/` }, id)]);
   byId("advice").replaceChildren(
-    `${reason}. It is asked again each second.`,
-    ...(links.length > 0 ? [" Others have this page too:", ...links] : []),
+    `${reason}. Retrying every second.`,
+    ...(links.length > 0 ? [" Other nodes also serve the dashboard:", ...links] : []),
   );
 }
 

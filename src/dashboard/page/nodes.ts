@@ -21,7 +21,7 @@ export function stateOf(member: MemberStatus): readonly [word: string, degree: "
   const { liveness, ringState, isSettled, isReachable } = member;
   if (ringState === "left" || ringState === "evicted") return [ringState, "news"];
   if (liveness === "dead") return ["dead", "bad"];
-  if (!isReachable) return ["not reached", "bad"];
+  if (!isReachable) return ["unreachable", "bad"];
   if (liveness === "suspect") return ["suspect", "news"];
   if (ringState === "active") return isSettled ? ["active", "good"] : ["filling", "news"];
   return [ringState, "news"];

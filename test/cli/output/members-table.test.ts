@@ -116,7 +116,7 @@ describe("renderMembers", () => {
 
     expect(lines.slice(-4, -1)).toEqual([
       "BUILDS: node-1, node-5 on 0.2.0+abc; node-2, node-3 on an earlier build",
-      "UPGRADE node-2, node-3: without loading, tags and stale values, exact changes until then",
+      "UPGRADE node-2, node-3: without loading, tags and stale values, atomic conditional writes until then",
       "UPGRADE node-2: without later until then",
     ]);
   });
