@@ -1,6 +1,5 @@
-// What the benchmarks that the command line starts as well can be told: printed for --help, and after what
-// was not understood. Apart from the benchmarks, so that help need not load them. They take no variables of
-// the environment.
+// Usage texts of `ringhold bench`, printed for --help and after a usage error. They are kept apart so that
+// help need not load the benchmarks. The benchmarks read no environment variables.
 
 import { CLIENT_NAMES, OPERATIONS } from "./load/target.ts";
 
@@ -9,7 +8,7 @@ export const LOAD_USAGE = `Usage: ringhold bench load [options]
 
   --operation NAME     ${OPERATIONS.join(", ")} (default get)
   --outstanding N      callers of the closed loop (default 64)
-  --rate R             open loop: so many calls a second
+  --rate R             open loop: calls per second
   --bytes N            size of a value (default 100)      --keys N     different keys (default 100000)
   --batch N            keys per getMany and setMany (default 100)
   --write MODE         async, quorum or all               --nodes N    nodes of the fresh cluster (default 3)

@@ -15,9 +15,9 @@ import {
   withSharedNodeFlags,
 } from "../node-options.ts";
 import { integer, option } from "../options.ts";
-import { collectView, processesOf } from "../output/cluster-view.ts";
+import { type ClusterView, collectView, processesOf } from "../output/cluster-view.ts";
 import { redraw } from "../output/live-view.ts";
-import { type ClusterView, renderMembers, renderVerdict, stateOf } from "../output/members-table.ts";
+import { renderMembers, renderVerdict, stateOf } from "../output/members-table.ts";
 import { paintFor, printJson, printLine, tell } from "../output/output.ts";
 import { untilInterrupted } from "../process/signals.ts";
 
@@ -33,7 +33,7 @@ interface StartOptions extends SharedNodeFlags {
   readonly json?: boolean;
 }
 
-/** See the top of the file. */
+/** Builds `ringhold cluster start`, which starts a local cluster. */
 export function clusterStartCommand(): Command {
   const command = new Command("start")
     .description("start a local cluster")
@@ -47,7 +47,7 @@ export function clusterStartCommand(): Command {
     .addOption(
       option(
         "--redis-port <port>",
-        "let Redis clients in: the first node's port, the others follow; 0 for any free ones",
+        "accept Redis clients: the first node's port, the others follow; 0 for any free ones",
         {
           parse: integer(0, PORT_MAX),
         },
@@ -107,7 +107,7 @@ function checkPorts({ nodes, port, redisPort, redisCluster }: StartOptions): voi
   if (redisPort === undefined || redisPort === 0 || port === 0) return;
   if (Math.abs(port - redisPort) < nodes)
     throw new UsageError(
-      `${nodes} nodes from --port ${port} on and their Redis doors from --redis-port ${redisPort} on would share ports`,
+      `${nodes} nodes from --port ${port} on and their Redis servers from --redis-port ${redisPort} on would share ports`,
     );
 }
 
@@ -165,7 +165,7 @@ async function show(cluster: LocalCluster, options: StartOptions, interrupted: A
   });
 }
 
-/** What can change, on one line: the members' states and the verdict. */
+/** Returns the members' states and the verdict on one line. */
 function changeLine(view: ClusterView, cluster: LocalCluster, isJson: boolean): string {
   const processes = processesOf(cluster);
   const states = view.asked.members.map((member) => [member.id, stateOf(member, processes.get(member.id))]);

@@ -13,12 +13,12 @@ export function dataCommand(nameAndArguments: string, description: string): Comm
 
 /** Adds `--write`. */
 export function withWriteMode(command: Command): Command {
-  return command.addOption(option("--write <mode>", "when it counts as done", { choices: WRITE_MODES }));
+  return command.addOption(option("--write <mode>", "write consistency level", { choices: WRITE_MODES }));
 }
 
 /** Adds `--read`. */
 export function withReadMode(command: Command): Command {
-  return command.addOption(option("--read <mode>", "who answers", { choices: READ_MODES }));
+  return command.addOption(option("--read <mode>", "read consistency level", { choices: READ_MODES }));
 }
 
 /** See {@link withWriteMode}. */
@@ -31,7 +31,7 @@ export interface ReadOptions extends ConnectionOptions {
   readonly read?: ReadMode;
 }
 
-/** Only what was given: the public API refuses `undefined` less gladly than absence. */
+/** Drops the `undefined` properties: the public API's option types expect absent properties instead. */
 export function given<T extends object>(options: T): { [K in keyof T]: Exclude<T[K], undefined> } {
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as {
     [K in keyof T]: Exclude<T[K], undefined>;

@@ -7,7 +7,7 @@ import { UsageError } from "../failure.ts";
 import { type SharedNodeFlags, withSharedNodeFlags } from "../node-options.ts";
 import { address, addressList, integer, option, redisAddress } from "../options.ts";
 
-/** What commander makes of the flags. */
+/** The flags as commander parses them. */
 export interface NodeFlags extends SharedNodeFlags {
   readonly name?: string;
   readonly listen?: string;
@@ -30,7 +30,7 @@ export interface NodeFlags extends SharedNodeFlags {
   readonly ownerPid?: number;
 }
 
-/** See the top of the file. */
+/** Builds `ringhold node`, which runs one node in the foreground. */
 export function nodeCommand(): Command {
   const command = new Command("node")
     .description("run one node in the foreground")
@@ -51,7 +51,7 @@ export function nodeCommand(): Command {
         parse: addressList,
       }),
     )
-    .addOption(option("--bootstrap", "found a cluster at once although --join is given"))
+    .addOption(option("--bootstrap", "start a new cluster at once, even if --join is given"))
     .addOption(option("--cluster <name>", "the cluster's name (default ringhold)"))
     .addOption(option("--zone <name>", "failure domain, such as the machine's name"))
     .addOption(
@@ -59,7 +59,7 @@ export function nodeCommand(): Command {
         parse: integer(1, 64),
       }),
     )
-    .addOption(option("--redis <host:port>", "let Redis clients in there", { parse: redisAddress }))
+    .addOption(option("--redis <host:port>", "accept Redis clients on this address", { parse: redisAddress }))
     .addOption(option("--redis-cluster", "show Redis clients the cluster's nodes, instead of one server"))
     .addOption(option("--secret-file <file>", "file with the cluster's secret (or RINGHOLD_SECRET)"))
     .addOption(
@@ -72,7 +72,7 @@ export function nodeCommand(): Command {
     .addOption(option("--leave-on-stop", "hand the slots over for good when stopped"));
   withSharedNodeFlags(command)
     .addOption(option("--json", "print the ready line as JSON"))
-    // For local clusters: end when that process does.
+    // For local clusters: the node exits when this process does.
     .addOption(new Option("--owner-pid <pid>").argParser(integer(1, 2 ** 31)).hideHelp())
     .action(async (flags: NodeFlags) => {
       checkTls(flags);
