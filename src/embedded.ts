@@ -1,6 +1,6 @@
-// A node inside the calling process, with a cache beside it: what `startNode` returns. The cache is an
-// ordinary client that knows the node as its seed; it goes through a socket like any other, so that it
-// behaves like any other when the node is away.
+// The embedded node that `startNode` returns: a node inside the calling process, with its own client. That
+// client is an ordinary one with the node as its seed. It connects through a socket, so it fails over like
+// any other client when the node is down.
 
 import { Cache } from "./client/api/cache.ts";
 import { type CacheOptions, resolveClientOptions } from "./client/api/options.ts";
@@ -10,7 +10,7 @@ import { loadHashes } from "./io/hashes.ts";
 import type { RunningServer } from "./server/node.ts";
 import type { NodeOptions } from "./server/options.ts";
 
-/** Options of a cache that an embedded node gives: those of `connect`, but for how the cluster is found. */
+/** Options of an embedded node's cache: those of `connect`, except the cluster name and credentials. */
 export type NodeCacheOptions = Omit<CacheOptions, "secret" | "user" | "tls" | "cluster">;
 
 /** A node that runs in this process. */
@@ -18,33 +18,34 @@ export interface EmbeddedNode {
   readonly id: string;
   /** For {@link connect}: `ringhold://host:port`. */
   readonly url: string;
-  /** `host:port` for Redis clients; `undefined` when the node has no Redis door. */
+  /** `host:port` for Redis clients; `undefined` when the node runs no Redis (RESP) server. */
   readonly redisAddress: string | undefined;
   /**
-   * A cache on the node's cluster: the same one on every call, or a new one when that was closed. Closed by
-   * {@link EmbeddedNode.stop}. With options it is another one each time, closed by that as well.
+   * Returns a cache connected to the node's cluster. Without options, every call returns the same cache, or a
+   * new one if that was closed. With options, every call returns a new cache. {@link EmbeddedNode.stop}
+   * closes them all.
    */
   cache(options?: NodeCacheOptions): Cache;
-  /** The node and the cluster as it sees it. */
+  /** Returns the node's status and its view of the cluster. */
   status(): NodeStatus;
   /**
-   * Hands the slots over to the other nodes and leaves the ring for good, then stops. Idempotent: joins a
-   * leave in progress.
+   * Transfers the node's slots to the other nodes, leaves the ring permanently, then stops. Idempotent: joins
+   * a leave in progress.
    */
   leave(): Promise<void>;
   /**
-   * Closes the cache and stops the node, so that it can come back under its name. Idempotent: joins a stop in
-   * progress.
+   * Closes the caches and stops the node, which can later rejoin under the same name. Idempotent: joins a
+   * stop in progress.
    */
   stop(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
 /**
- * Starts a node in this process and resolves once it is in the ring and answers.
+ * Starts a node in this process and resolves once it is in the ring and serves requests.
  *
  * @throws {CacheError} ERR_INVALID_OPTION naming the option; ERR_UNREACHABLE, ERR_UNAUTHORIZED, ERR_PROTOCOL
- * or ERR_TIMEOUT when the nodes to join did not take it in
+ * or ERR_TIMEOUT when it could not join the cluster
  * @example
  * ```ts
  * import { startNode } from "ringhold";
@@ -54,14 +55,13 @@ export interface EmbeddedNode {
  * ```
  */
 export async function startNode(options: NodeOptions = {}): Promise<EmbeddedNode> {
-  // Programs that only connect do not load it.
+  // Imported lazily, so that client-only programs do not load the server.
   const { startServer } = await import("./server/node.ts");
   const server = await startServer(options);
   const { credentials } = server;
   const { cluster } = options;
   const { tls, secrets } = credentials;
-  // Secrets and certificates are asked for at each connection, because the node's files may hold others by
-  // then.
+  // Secrets and certificates are read at each connection, because the node may have reloaded its files.
   const secret = secrets.length === 0 ? undefined : () => credentials.secrets as readonly string[];
   // The node keeps the process alive, not its own client.
   const own = { secret, tls, cluster };
@@ -77,12 +77,12 @@ export async function startNode(options: NodeOptions = {}): Promise<EmbeddedNode
     return new ClientDriver(clientOptions, hashes);
   };
   const node = new Embedded(server, openDriver);
-  // A node that cannot reach itself at the address it tells others still serves them; its cache keeps trying.
+  // A node that cannot reach its own advertised address still serves others; its cache keeps retrying.
   await node.cacheReady();
   return node;
 }
 
-/** The node answers already, so this takes milliseconds. */
+/** The node is already serving, so connecting normally takes milliseconds. */
 const CACHE_READY_MS_MAX = 2_000;
 
 class Embedded implements EmbeddedNode {
@@ -131,7 +131,7 @@ class Embedded implements EmbeddedNode {
     return this.#server.status();
   }
 
-  /** Whether the cache has found the node, within {@link CACHE_READY_MS_MAX}. */
+  /** Resolves to whether the cache connected to the node within {@link CACHE_READY_MS_MAX}. */
   cacheReady(): Promise<boolean> {
     return this.#driver.ready(CACHE_READY_MS_MAX);
   }
@@ -145,7 +145,7 @@ class Embedded implements EmbeddedNode {
     try {
       await this.#server.leave();
     } catch (error) {
-      // Not within its time: it may be tried again.
+      // The leave timed out; the caller may retry it.
       this.#leaving = undefined;
       throw error;
     }

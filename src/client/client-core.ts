@@ -1,11 +1,11 @@
-// A client as a pure state machine. The shell carries out its effects; the simulator runs it under virtual
+// The client as a pure state machine. The driver carries out its effects; the simulator runs it under virtual
 // time.
 //
-//   input --> calls       what callers ask for
-//         |     --> journey     which node each call goes to next, and when it is over
-//         |     --> attempts    what is under way on the links, and who waits for room there
+//   input --> calls       the open calls
+//         |     --> retry policy  which node each call tries next, and when it ends
+//         |     --> attempts      requests in flight, and the calls queued behind them
 //         --> links       connections to the nodes
-//         --> view        the cluster, as its nodes tell
+//         --> view        the cluster topology, as the nodes push it
 
 import type { CacheError } from "../base/errors.ts";
 import { type Hashes, slotOfKey } from "../base/hash.ts";
@@ -22,11 +22,11 @@ import { Calls } from "./requests/call-table.ts";
 import { Router } from "./requests/router.ts";
 import { CLIENT_TIMING, type ClientTiming } from "./requests/timing.ts";
 
-/** What a client's core is told at birth. */
+/** The fixed parameters of a client's core. */
 export interface ClientCoreOptions {
   /** `host:port` of at least one node. */
   readonly seeds: readonly string[];
-  /** Random safe integer above 0: two clients with one id would pass for each other's retries. */
+  /** A random safe integer above 0. If two clients shared it, nodes would take their writes for retries. */
   readonly clientId: number;
   readonly timing?: Partial<ClientTiming>;
 }
@@ -36,12 +36,12 @@ export interface ClientCorePorts {
   readonly prng: Prng;
 }
 
-/** By then all nodes know of a change of the ring, and have told their clients. */
+/** Within this time a ring change reaches all nodes and their clients. */
 const PUZZLE_MS = 3_000;
-/** A tick later than this means that this process stood still. */
+/** A tick later than this means that this process was paused. */
 const STALL_MS_MIN = 100;
 
-/** See the top of the file. */
+/** Dispatches each input to the calls, the links and the topology view, and returns their effects. */
 export class ClientCore implements Machine<ClientInput, ClientEffect> {
   readonly #clientId: number;
   readonly #hashes: Hashes;
@@ -72,12 +72,12 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     return this.#view;
   }
 
-  /** The wall time of the nodes, from this process's own: as the node said that was heard last. */
+  /** Converts local wall time to the cluster's, using the latest heartbeat reply. */
   clusterWallMs(wallMs: number): number {
     return wallMs + this.#clusterAheadMs;
   }
 
-  /** Calls under way. */
+  /** Calls in flight. */
   get pending(): number {
     return this.#calls.pending;
   }
@@ -92,19 +92,19 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
   }
 
   /**
-   * Connects to all members, where only some are needed as a rule. Returns whether any was not connected; the
+   * Connects to all members, not only those with persistent links. Returns whether any was not connected; the
    * next tick dials.
    */
   reachAll(nowMs: number): boolean {
     return this.#links.reachAll(nowMs);
   }
 
-  /** Whether a connection is being made for the first time, or again after it was given up as idle. */
+  /** Whether a link is being opened for the first time, or reopened after it was closed as idle. */
   get isOpening(): boolean {
     return this.#links.isOpening;
   }
 
-  /** Why the addresses that are not connected are not, as far as known; the first 16 of them. */
+  /** The known reasons why addresses are not connected; at most 16. */
   get failures(): readonly AwayAddress[] {
     return this.#links.failures;
   }
@@ -114,15 +114,14 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     return Math.min(this.#calls.deadline(), this.#links.deadlineMs);
   }
 
-  /** Whether so many calls wait that {@link ClientCore.refusalOf} may have an error for a further one. */
+  /** Whether the queues are so long that {@link ClientCore.refusalOf} may reject a new call. */
   get mayRefuse(): boolean {
     return this.#calls.queues.areLong;
   }
 
   /**
-   * The error of a call that would be refused for certain if it were made now; `undefined` to make it.
-   * Changes nothing: under overload most calls end here, and what they cost is taken from those that are
-   * served.
+   * Load shedding: returns the error for a call that would certainly be rejected now, or `undefined`. Changes
+   * no state and must be cheap: under overload most calls end here, at the expense of those that are served.
    */
   refusalOf(request: CallRequest, deadlineMs: number, nowMs: number): CacheError | undefined {
     if (!("key" in request) || !this.mayRefuse) return undefined;
@@ -190,7 +189,9 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     else this.#calls.retryPolicy.replied(link, message, now, out);
   }
 
-  /** What was missing has come from others, or the node is to tell all again. */
+  /**
+   * After a topology update that did not fit: reconnects for a full one, unless other nodes filled the gap.
+   */
   #solvePuzzle(link: NodeLink, now: Now, out: ClientEffect[]): void {
     const { puzzle } = link;
     if (puzzle === undefined) return;
@@ -221,8 +222,8 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
   }
 
   /**
-   * Links to the members of the ring. Each client has an order of its own, so that no node is in all
-   * selections.
+   * Links to the ring's members. Each client orders them differently, which spreads persistent links over the
+   * nodes.
    */
   #viewChanged(now: Now, out: ClientEffect[]): void {
     const scored = this.#view.members

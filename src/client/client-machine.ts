@@ -1,5 +1,5 @@
-// What goes into a client's core and what comes out: the contract between it and its drivers (the shell in
-// `driver.ts`, and the simulator). The rules of `core/machine.ts` hold here too.
+// The inputs and effects of a client's core: the contract between it and its drivers (`driver.ts` and the
+// simulator). The rules of `core/machine.ts` hold here too.
 
 import type { CacheError, ErrorCode } from "../base/errors.ts";
 import type { Slot } from "../base/ids.ts";
@@ -29,11 +29,11 @@ import type {
 } from "../core/messages/requests.ts";
 import type { Change, ReadMode, WriteMode } from "../core/messages/values.ts";
 
-/** Which replica is asked first: the first of the list, or one that is quick and has little to do. */
+/** Which replica a read tries first: the first of the preference list, or a fast, lightly loaded one. */
 export const READ_FROM = ["first", "any"] as const;
 export type ReadFrom = (typeof READ_FROM)[number];
 
-/** How something is to be read. A mode left out is the cluster's default. */
+/** How to read a key. An omitted mode is the cluster's default. */
 export interface GetOptions {
   readonly want: Want;
   readonly read?: ReadMode | undefined;
@@ -60,11 +60,11 @@ export type CallRequest =
       readonly after: string;
       readonly prefix: string;
       readonly limit: number;
-      /** Whether nobody else is asked about these slots. */
+      /** Whether this node is the only one asked about these slots. */
       readonly isAlone: boolean;
     }
   | { readonly kind: "clear"; readonly slots: readonly Slot[] }
-  /** As in `core/messages/requests.ts`; they need nodes that know them. */
+  /** As in `core/messages/requests.ts`; the node must have the matching capability. */
   | ({ readonly kind: "claim" } & Pick<ClaimRequest, "key" | "isEarly" | "waitMs">)
   | Omit<QueueRequest, "id" | "notAfter">
   | Omit<InvalidateUpToRequest, "id" | "notAfter">
@@ -80,7 +80,7 @@ export type CallRequest =
       readonly member: string;
     };
 
-/** How a call ends well. */
+/** The result of a successful call. */
 export type CallReply =
   | GetReply
   | WriteReply
@@ -93,14 +93,14 @@ export type CallReply =
   | AwaitReply
   | Claimed;
 
-/** With the address of the node that gave the right: only there it can be given back. */
+/** A claim reply with the address of the node that granted the load lease: only that node can release it. */
 export interface Claimed extends ClaimReply {
   readonly address: string;
 }
 
 export type ClientInput =
   /**
-   * `callId` is the caller's, above 0, unique among those under way. It is settled at `deadlineMs`
+   * `callId` is the caller's, above 0, unique among those in flight. It is settled at `deadlineMs`
    * (monotonic) at the latest.
    */
   | {
@@ -108,10 +108,10 @@ export type ClientInput =
       readonly callId: number;
       readonly request: CallRequest;
       readonly deadlineMs: number;
-      /** Not to be refused because others wait: its caller has a window of its own. @default false */
+      /** Exempt from load shedding, because its caller limits its own concurrency. @default false */
       readonly isPatient?: boolean;
     }
-  /** Reads of one moment: as many calls, of which `callId` is the first and the others follow. */
+  /** A batch of reads: one call per key, with consecutive IDs starting at `callId`. */
   | {
       readonly kind: "gets";
       readonly callId: number;
@@ -121,18 +121,18 @@ export type ClientInput =
       /** As for `call`. @default false */
       readonly isPatient?: boolean;
     }
-  /** Whoever made the calls lost interest: no `settle` follows for them. */
+  /** The caller cancelled these calls: no `settle` follows for them. */
   | { readonly kind: "cancel"; readonly callIds: readonly number[] }
-  /** The calls may take until then. Does nothing for those that have ended. */
+  /** Moves the deadline of these calls. Does nothing for those that have ended. */
   | { readonly kind: "extend"; readonly callIds: readonly number[]; readonly deadlineMs: number }
-  /** `ownMs`: how much of a round trip that ends now this process may have taken itself. @default 0 */
+  /** `ownMs`: how much of a round trip that ends now may be this process's own delay. @default 0 */
   | {
       readonly kind: "message";
       readonly address: string;
       readonly message: ClientReply;
       readonly ownMs?: number;
     }
-  /** What one frame held, in order. */
+  /** The messages of one frame, in order. */
   | {
       readonly kind: "messages";
       readonly address: string;
@@ -144,13 +144,13 @@ export type ClientInput =
       readonly kind: "link";
       readonly address: string;
       readonly isUp: boolean;
-      /** What both ends can do, of a connection that came up. @default all that this build can */
+      /** The capabilities that both ends of a new connection share. @default all of this version */
       readonly capabilities?: readonly string[] | "all";
       readonly reason?: string;
       readonly code?: ErrorCode;
     }
   | { readonly kind: "tick" }
-  /** For good: links are dropped, calls under way end with ERR_CLOSED. */
+  /** Final: links are dropped, and calls in flight end with ERR_CLOSED. */
   | { readonly kind: "close" };
 
 export type ClientEffect =
@@ -169,5 +169,5 @@ export type ClientEffect =
       /** Which node has answered a read. */
       readonly address?: string;
     }
-  /** Another view was taken. */
+  /** The topology view has changed. */
   | { readonly kind: "topology" };

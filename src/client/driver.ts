@@ -1,5 +1,5 @@
-// Drives a client's core on real time: hands messages in, keeps one timer for its deadline, and turns calls
-// into promises. The connections are made in connections.ts.
+// Runs a client's core in real time: feeds it messages, keeps one timer for its deadline, and turns calls
+// into promises. connections.ts owns the sockets.
 //
 // Invariants: 1. Effects of a step are carried out before the next step, also when an effect causes an input.
 // 2. After a stall of this process, waiting input goes in before overdue ticks: answers may lie unread while
@@ -43,7 +43,7 @@ export interface CallLimits {
   readonly isPatient?: boolean;
 }
 
-/** Reads that callers asked for one after the other, and that enter the core together. */
+/** Consecutive reads that enter the core as one batch. */
 interface Gathering {
   readonly get: GetOptions;
   readonly timeoutMs: number;
@@ -55,14 +55,14 @@ type ClientGets = Extract<ClientInput, { kind: "gets" }>;
 
 /** Inputs that effects of one step may cause: at most one per call and link. More is a loop, hence a bug. */
 const PENDING_MAX = 1_000_000;
-/** A timer this late means that the process stood still. */
+/** A timer this late means that the process was paused. */
 const LATE_MS_MAX = 50;
 
 export class ClientDriver {
   readonly options: ResolvedClientOptions;
   readonly hashes: Hashes;
   readonly core: ClientCore;
-  /** Values that were read a moment ago; `undefined` unless it was asked for. */
+  /** The near cache; `undefined` unless enabled. */
   readonly near: NearCache | undefined;
   #follower: Follower | undefined;
   /** Loads and transactions; their requests are parts (`isPart`). */
@@ -77,16 +77,16 @@ export class ClientDriver {
   #lastCallId = 0;
   /** The first of the calls that enter the core in this step. */
   #enteringId = Number.POSITIVE_INFINITY;
-  /** Calls that were refused as they were made, and whose callers are about to be told. */
+  /** Calls that were rejected at their start, and are settled in the next turn of the event loop. */
   #refused: { readonly waiter: Waiter; readonly refusal: CacheError }[] = [];
   #gathering: Gathering | undefined;
   readonly #increments = new Increments((...call) => this.startWithin(...call));
   #isStepping = false;
   #closing: Promise<void> | undefined;
-  /** From the last step on. */
+  /** Set just before the core's last step. */
   #isLeaving = false;
   #isOver = false;
-  /** Calls of many parts under way: see {@link ClientDriver.hold}. */
+  /** Multi-part calls in flight: see {@link ClientDriver.hold}. */
   #held = 0;
   #toldMs = Number.NEGATIVE_INFINITY;
   #onIdle: (() => void) | undefined;
@@ -140,8 +140,8 @@ export class ClientDriver {
   }
 
   /**
-   * What this client's user may do, as the node told that was connected last; `undefined` for everything, and
-   * while none was.
+   * The user's grants, as reported by the last node connected; `undefined` for unrestricted access, and
+   * before the first connection.
    */
   get grants(): Grants | undefined {
     return this.#connections.grants;
@@ -153,8 +153,8 @@ export class ClientDriver {
   }
 
   /**
-   * Begins to connect. Resolves to whether a node has told the ring and can be sent calls; `false` as soon as
-   * every seed has refused for good, or after `timeoutMs`. The driver goes on trying either way.
+   * Starts connecting. Resolves to `true` once the ring is known and a node accepts calls; to `false` as soon
+   * as every seed has refused permanently, or after `timeoutMs`. The driver keeps trying either way.
    */
   async ready(timeoutMs: number): Promise<boolean> {
     let timer: NodeJS.Timeout | undefined;
@@ -186,8 +186,8 @@ export class ClientDriver {
   }
 
   /**
-   * ERR_UNAUTHORIZED where the nodes have refused this client from the start. The first time it is also a
-   * warning of the process: `getOrSet` goes on without the cache, and would hide it.
+   * Returns ERR_UNAUTHORIZED if the nodes have refused this client from the start. The first time it also
+   * emits a process warning, because `getOrSet` falls back to loading and would hide the error.
    */
   refusal(): CacheError | undefined {
     if (this.#toldMs >= 0 || !this.core.failures.some(({ code }) => code === "ERR_UNAUTHORIZED"))
@@ -198,7 +198,7 @@ export class ClientDriver {
     return error;
   }
 
-  /** When a node first told the ring, on the clock of {@link ClientDriver.nowMs}; minus infinity before. */
+  /** When the first ring arrived, on the clock of {@link ClientDriver.nowMs}; minus infinity before. */
   get toldMs(): number {
     return this.#toldMs;
   }
@@ -233,9 +233,8 @@ export class ClientDriver {
   }
 
   /**
-   * A read, together with those that follow in the same task. They enter the core when the task has ended, or
-   * before another call does; their deadline is `timeoutMs` from then, so that a long task does not take it
-   * from them.
+   * Adds a read to the batch of the current task. The batch enters the core when the task ends, or before
+   * another call does. Its timeout starts then, so that a long task does not use it up.
    */
   gather(key: string, get: GetOptions, timeoutMs: number, caller: Waiter): void {
     if (this.#closing !== undefined) {
@@ -267,7 +266,7 @@ export class ClientDriver {
     if (keys.length > 0) this.#enterGets({ keys, get, deadlineMs, isPatient: false }, waiters, now);
   };
 
-  /** Returns what is left of them. */
+  /** Sheds the reads that would be rejected, and returns the others. */
   #refuseSome(
     { get, keys, waiters }: Gathering,
     deadlineMs: number,
@@ -287,8 +286,8 @@ export class ClientDriver {
   }
 
   /**
-   * Makes many reads, each on behalf of its waiter, which is to be patient. Returns the id of the first; the
-   * others follow. 0 when it is too late.
+   * Starts one read per waiter, exempt from load shedding. Returns the first of their consecutive call IDs,
+   * or 0 if the client is closed.
    */
   startGets(gets: Pick<ClientGets, "keys" | "get" | "deadlineMs">, callers: readonly Waiter[]): number {
     this.#endGathering();
@@ -309,7 +308,7 @@ export class ClientDriver {
     return callId;
   }
 
-  /** An increment, together with those of the same key that follow in the same task. */
+  /** Starts an increment, coalesced with those of the same key in the same task. */
   gatherIncrement(request: IncrementRequest, timeoutMs: number, caller: Waiter): void {
     if (this.#gathering !== undefined) this.#endGathering();
     this.#increments.add(request, timeoutMs, caller);
@@ -336,8 +335,8 @@ export class ClientDriver {
   }
 
   /**
-   * In the next turn of the event loop. A program that tries again at once would otherwise keep this process
-   * from everything else, the answers that it waits for included.
+   * Rejects in the next turn of the event loop. Otherwise a caller that retries immediately would starve the
+   * event loop, including the replies that it waits for.
    */
   #refuse(waiter: Waiter, refusal: CacheError): void {
     this.#refused.push({ waiter, refusal });
@@ -371,7 +370,7 @@ export class ClientDriver {
     return callId;
   }
 
-  /** Whoever made the calls lost interest. Does nothing for those that have ended. */
+  /** Cancels calls. Does nothing for those that have ended. */
   cancel(callIds: readonly number[]): void {
     const open = callIds.filter((callId) => {
       const waiter = this.#waiters.take(callId);
@@ -389,8 +388,8 @@ export class ClientDriver {
   }
 
   /**
-   * A call of many parts begins: `close` waits for it as for any call under way, and its parts (`isPart`) may
-   * begin meanwhile. Each of them has a deadline, so it ends. Returns what is to be called once, when it has.
+   * Begins a multi-part call: `close` waits for it, and its parts (`isPart`) may still start while closing.
+   * Each part has a deadline, so the wait is bounded. Returns a function to call once, when the call ends.
    */
   hold(): () => void {
     this.#held += 1;
@@ -409,7 +408,7 @@ export class ClientDriver {
     return this.#closing !== undefined;
   }
 
-  /** Lets the calls under way end, then closes the links. Idempotent: joins a close in progress. */
+  /** Lets the calls in flight end, then closes the links. Idempotent: joins a close in progress. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -434,8 +433,8 @@ export class ClientDriver {
   }
 
   /**
-   * Feeds one input, at this moment unless another is named. When called by an effect of a step, it waits
-   * until that step's effects are done.
+   * Feeds one input to the core, at the current time unless `now` is given. An input caused by an effect is
+   * queued until that step's effects are done.
    */
   feed(input: ClientInput, now?: Now): void {
     if (this.#isOver) return;
@@ -520,8 +519,8 @@ export class ClientDriver {
 }
 
 /**
- * Not every refusal says when to try again: one of this client itself, or of a node that was handed the
- * request, does not. Callers rely on it.
+ * Callers rely on `retryAfterMs` in every ERR_OVERLOADED. This adds it where it is missing: in rejections by
+ * this client itself, or by a node to which the request was forwarded.
  */
 function withRetryAfter(error: CacheError): CacheError {
   const { code, message, details, cause, applied } = error;
@@ -530,7 +529,7 @@ function withRetryAfter(error: CacheError): CacheError {
   return cacheErrorWithoutStack(code, message, applied === undefined ? more : { ...more, applied });
 }
 
-/** The same error, saying that of a write. */
+/** Returns the same error with `applied` set. */
 export function withApplied(error: CacheError, applied: Applied | undefined): CacheError {
   const { code, message, details } = error;
   return applied === undefined ? error : new CacheError(code, message, { details, applied });
@@ -540,7 +539,7 @@ function isSameRead(a: GetOptions, b: GetOptions): boolean {
   return a === b || (a.want === b.want && a.read === b.read && a.readFrom === b.readFrom);
 }
 
-/** @param applied What it says of a write; left out for a read. */
+/** @param applied The error's `applied` field for a write; omitted for a read. */
 export function closedError(applied?: Applied): CacheError {
   return new CacheError("ERR_CLOSED", "The cache is closed", applied === undefined ? {} : { applied });
 }

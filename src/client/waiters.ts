@@ -1,4 +1,4 @@
-// Who waits for the end of a call: one promise for one call, or one promise for many.
+// Waiters: callbacks that receive the result of a call and settle the caller's promise.
 
 import type { CacheError } from "../base/errors.ts";
 import type { Outcome } from "../core/messages/values.ts";
@@ -9,25 +9,25 @@ import type { Decode } from "./values/values.ts";
 /** How a call ended. */
 export type CallResult = CallReply | CacheError;
 
-/** Told once, unless the call was cancelled. */
+/** Receives the result of a call once, unless the call was cancelled. */
 export interface Waiter {
   /**
-   * Waits as long as its deadline allows rather than be refused: for who bounds by itself what is under way.
+   * Exempt from load shedding: waits until its deadline. For callers that limit their own concurrency.
    * @default false
    */
   readonly isPatient?: boolean;
   /**
-   * Part of a call that holds the driver open (`ClientDriver.hold`): may begin while it closes. @default
-   * false
+   * Part of a call that holds the driver open (`ClientDriver.hold`): may start while it closes.
+   * @default false
    */
   readonly isPart?: boolean;
   /** @param address which node has answered a read */
   settle(result: CallResult, address?: string): void;
-  /** Told instead, where somebody must know that the call was given up. */
+  /** Called instead of `settle` when the call is cancelled. */
   cancelled?(): void;
 }
 
-/** The end of one call as a promise. */
+/** Settles a promise with the reply of one call. */
 export class SingleWaiter implements Waiter {
   readonly isPart: boolean;
   readonly isPatient: boolean;
@@ -61,7 +61,7 @@ export interface Reader {
   readonly decode: Decode;
 }
 
-/** The end of one `get` as a promise of its value. */
+/** Settles a promise with the decoded value of one `get`. */
 export class ValueWaiter implements Waiter {
   readonly #resolve: (value: unknown) => void;
   readonly #reject: (error: unknown) => void;
@@ -87,7 +87,7 @@ export class ValueWaiter implements Waiter {
   }
 }
 
-/** The end of one write as a promise of its outcome. */
+/** Settles a promise with the outcome of one write. */
 export class OutcomeWaiter implements Waiter {
   readonly #resolve: (outcome: Outcome) => void;
   readonly #reject: (error: unknown) => void;

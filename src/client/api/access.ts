@@ -1,13 +1,13 @@
-// What a client of a user knows of its own rights: enough to refuse a call on many keys before any of it was
-// sent, and to list keys under those prefixes that it may. The nodes decide; this only spares half-done work.
+// Client-side ACL checks: reject a bulk call before any part is sent, and list keys only under granted
+// prefixes. The nodes enforce access; these checks only avoid partly applied calls.
 
 import { CacheError } from "../../base/errors.ts";
 import { type CommandClass, type Grants, isWithin, mayUse, mayUseKey } from "../../base/grants.ts";
 
-/** Who asks. */
+/** The user that makes a call. */
 export interface Caller {
   readonly user: string;
-  /** `undefined` for everything. */
+  /** `undefined` for unrestricted access. */
   readonly grants: Grants | undefined;
 }
 
@@ -35,8 +35,8 @@ export function checkMany(
 }
 
 /**
- * The prefixes to list so that all keys with `prefix` that may be known come once: itself, when all its keys
- * may, otherwise those of the grants that are within it.
+ * Returns the prefixes to scan so that each readable key under `prefix` is listed once: `prefix` itself if it
+ * is fully granted, otherwise the granted prefixes within it.
  *
  * @throws {CacheError} ERR_FORBIDDEN when no key may be listed at all
  */

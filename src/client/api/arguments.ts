@@ -1,5 +1,5 @@
-// Checks what callers pass, before anything is sent: a call with a bad argument changes nothing. Every
-// refusal names the argument, what it must be, and what it was.
+// Option types and argument validation. Arguments are checked before anything is sent, so a call with a bad
+// argument changes nothing. Each error names the argument, the expected value and the received one.
 
 import { CacheError } from "../../base/errors.ts";
 import { nearestName } from "../../base/suggest.ts";
@@ -16,11 +16,11 @@ import { KEY_BYTES_MAX } from "../../wire/limits.ts";
 import { READ_FROM, type ReadFrom } from "../client-machine.ts";
 import { isWellFormed } from "../values/check.ts";
 
-/** What every call takes. */
+/** Options that every call accepts. */
 export interface CallOptions {
   /**
-   * Milliseconds until the call fails with ERR_TIMEOUT or ERR_UNREACHABLE, 1 to 2^31 - 1. Reads of one key
-   * leave together when the task that makes them has ended (or waits): what that task takes is not counted.
+   * Milliseconds until the call fails with ERR_TIMEOUT or ERR_UNREACHABLE, 1 to 2^31 - 1. Single-key reads
+   * are batched until the calling task ends or awaits, and their timeout starts then.
    *
    * @default the client's `timeout`
    */
@@ -35,10 +35,10 @@ export interface ReadOptions extends CallOptions {
    * @default the client's, then the cluster's
    */
   readonly read?: ReadMode | undefined;
-  /** Whom a read of mode `one` asks: the key's `first` replica, or `any` of them. @default the client's */
+  /** Which replica serves a read of mode `one`: the key's `first`, or `any`. @default the client's */
   readonly readFrom?: ReadFrom | undefined;
   /**
-   * Whether a value that this process has read a moment ago will do (option `near` of `connect`).
+   * Whether the near cache may answer (option `near` of `connect`).
    * @default true
    */
   readonly near?: boolean | undefined;
@@ -55,37 +55,37 @@ export interface DeleteOptions extends WriteOptions {
   readonly ifVersion?: number | undefined;
 }
 
-/** Milliseconds, or a text such as `"30s"`, `"5m"`, `"2h"`. */
+/** Milliseconds, or a string such as `"30s"`, `"5m"`, `"2h"`. */
 export type Ttl = number | string;
 
-/** With what a value is kept. Options of calls, and of views and the whole client as defaults. */
+/** How a value is stored. Accepted per call, and as defaults of a view or of the client. */
 export interface KeepOptions {
   /**
-   * The entry is never evicted: it goes only by a delete, an invalidation or its `ttl`. Pinned entries take
-   * at most half of a node's memory; past that the write fails with ERR_FULL.
+   * Exempts the entry from eviction: only a delete, an invalidation or its `ttl` removes it. Pinned entries
+   * may use at most half of a node's memory; beyond that the write fails with ERR_FULL.
    * @default false
    */
   readonly pinned?: boolean | undefined;
   /**
-   * How long the value is fresh. `Infinity`: for ever, where a default says otherwise.
+   * Time to live: how long the value is fresh. `Infinity` overrides a default with no expiry.
    *
-   * @default for ever (until it is evicted for space)
+   * @default no expiry (the entry can still be evicted)
    */
   readonly ttl?: Ttl | undefined;
   /**
-   * How much longer `getOrSet` may serve it, at once, while one caller renews it, and while that fails. Other
-   * reads never see it after its `ttl`.
+   * Stale-while-revalidate: how long after its `ttl` `getOrSet` may still return the value immediately, while
+   * one caller reloads it or while reloading fails. Other reads never see it after its `ttl`.
    * @default not at all
    */
   readonly staleFor?: Ttl | undefined;
-  /** For `invalidateTags`: at most 64 texts of 1 to 255 bytes in UTF-8. Added to those of the defaults. */
+  /** For `invalidateTags`: at most 64 strings of 1 to 255 bytes in UTF-8. Added to the default tags. */
   readonly tags?: readonly string[] | undefined;
 }
 
 export interface SetOptions extends WriteOptions, KeepOptions {
   /**
-   * Leaves alone when an entry that is there expires; `ttl` is for one that this call creates. Costs a read
-   * more, so a user needs that right as well.
+   * Keeps the expiry of an existing entry; `ttl` applies only if this call creates the entry. Costs an extra
+   * read, so the user also needs read access.
    * @default false
    */
   readonly keepTtl?: boolean | undefined;
@@ -93,14 +93,14 @@ export interface SetOptions extends WriteOptions, KeepOptions {
   readonly ifAbsent?: boolean | undefined;
   /** Store only when the key is present. */
   readonly ifPresent?: boolean | undefined;
-  /** Store only when the entry has this version (see `getEntry`). */
+  /** Compare-and-set: store only when the entry has this version (see `getEntry`). */
   readonly ifVersion?: number | undefined;
 }
 
 export interface IncrementOptions extends WriteOptions {
-  /** Pins the counter, as for `set`. A counter that is pinned stays so. @default false */
+  /** Pins the counter, as for `set`. A pinned counter stays pinned. @default false */
   readonly pinned?: boolean | undefined;
-  /** How long the entry lives when this call creates it. @default for ever */
+  /** Time to live, if this call creates the entry. @default no expiry */
   readonly ttl?: Ttl | undefined;
 }
 
@@ -110,16 +110,15 @@ export interface SetManyOptions extends WriteOptions, KeepOptions {}
 /** See `Cache.lock`. */
 export interface LockOptions extends CallOptions {
   /**
-   * How long to wait for whoever has it. `Infinity`: until `signal` aborts. A call that finds the lock of a
-   * holder that died makes sure of that for one lease, whatever this says.
+   * How long to wait for the current holder. `Infinity`: until `signal` aborts. A call that finds the lock of
+   * a dead holder waits one lease to confirm that, regardless of this option.
    *
    * @default not at all
    */
   readonly wait?: Ttl | undefined;
   /**
-   * After this time without a sign of life the holder counts as gone; at least a second. The lock renews
-   * itself three times as often. A short lease frees it soon after a crash; a long one outlives longer
-   * outages.
+   * How long the lock survives without a renewal; at least one second. It is renewed automatically three
+   * times per lease. A short lease frees the lock soon after a crash; a long one survives longer outages.
    *
    * @default "10s"
    */
@@ -128,14 +127,14 @@ export interface LockOptions extends CallOptions {
 
 /** See `Cache.election`. */
 export interface ElectionOptions {
-  /** What the others see as the leader's name. @default the host's name and the process' number */
+  /** The leader's name as other clients see it. @default the host name and the process ID */
   readonly as?: string | undefined;
   /** As for {@link LockOptions}. */
   readonly lease?: Ttl | undefined;
 }
 
 export interface KeysOptions extends CallOptions {
-  /** Only keys that begin with it. @default "" */
+  /** Lists only keys with this prefix. @default "" */
   readonly prefix?: string | undefined;
 }
 
@@ -164,7 +163,7 @@ export const OPTION_NAMES = {
   election: ["as", "lease"],
 } as const satisfies Record<string, readonly string[]>;
 
-/** @throws {CacheError} ERR_INVALID_ARGUMENT unless `key` is a text of 1 to 1,024 bytes in UTF-8 */
+/** @throws {CacheError} ERR_INVALID_ARGUMENT unless `key` is a string of 1 to 1,024 bytes in UTF-8 */
 export function checkKey(key: unknown): asserts key is string {
   if (typeof key !== "string") throw invalidArgument("key", "a text", key);
   if (key.length === 0) throw invalidArgument("key", "at least one character", key);
@@ -175,8 +174,9 @@ export function checkKey(key: unknown): asserts key is string {
 }
 
 /**
- * Checks all keys of an iterable and returns them as an array. @throws {CacheError} ERR_INVALID_ARGUMENT
- * naming the index
+ * Checks all keys of an iterable and returns them as an array.
+ *
+ * @throws {CacheError} ERR_INVALID_ARGUMENT naming the index
  */
 export function checkKeys(keys: unknown): readonly string[] {
   if (typeof keys === "string" || !isIterable(keys)) throw invalidArgument("keys", "an array of keys", keys);
@@ -221,8 +221,9 @@ export function checkOptions<T extends CallOptions>(options: unknown, names: rea
 const NO_OPTIONS: CallOptions = Object.freeze({});
 
 /**
- * Whole milliseconds, rounded up. @throws {CacheError} ERR_INVALID_ARGUMENT for anything but a duration above
- * 0
+ * Returns whole milliseconds, rounded up.
+ *
+ * @throws {CacheError} ERR_INVALID_ARGUMENT unless `ttl` is a duration above 0
  */
 export function checkTtl(ttl: unknown): number {
   return checkDuration("ttl", ttl);
@@ -292,7 +293,7 @@ export function checkIncrement(by: unknown): number {
   return by + 0;
 }
 
-/** @throws {CacheError} ERR_INVALID_ARGUMENT unless it is a text that a key could begin with */
+/** @throws {CacheError} ERR_INVALID_ARGUMENT unless it is a string that a key could begin with */
 export function checkPrefix(prefix: unknown): string {
   if (prefix === undefined) return "";
   const isGood =
@@ -373,7 +374,7 @@ function unknownOption(name: string, names: readonly string[]): CacheError {
   });
 }
 
-/** Never more than a glimpse: arguments may be large, or private. */
+/** Describes a value briefly: arguments may be large or sensitive. */
 function show(value: unknown): string {
   if (typeof value === "string")
     return JSON.stringify(value.length > 40 ? `${value.slice(0, 40)}...` : value);
@@ -387,7 +388,7 @@ function isIterable(value: unknown): value is Iterable<unknown> {
   return typeof value === "object" && value !== null && Symbol.iterator in value;
 }
 
-/** Also one of another make, as of a test environment: what is used of it must be there. */
+/** Checks by duck typing, to accept other AbortSignal implementations such as a test environment's. */
 function isSignal(value: unknown): boolean {
   if (typeof value !== "object" || value === null) return false;
   const { aborted, throwIfAborted, addEventListener, removeEventListener } = value as Partial<AbortSignal>;

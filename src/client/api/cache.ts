@@ -1,6 +1,5 @@
-// The cache as applications use it. Every call checks its arguments, makes one or more calls through the
-// driver, and turns replies into values; everything that is hard (routing, failover, deadlines) is in
-// `client-core.ts`.
+// The public `Cache` API. Each method validates its arguments, makes one or more calls through the driver,
+// and decodes the replies. Routing, failover and deadlines are in `client-core.ts`.
 
 import type { Applied } from "../../base/errors.ts";
 import { CacheError } from "../../base/errors.ts";
@@ -96,19 +95,19 @@ interface View {
   readonly shared: Shared;
 }
 
-/** What a cache and its views have in common beside their driver. */
+/** State that a cache shares with its views, besides the driver. */
 interface Shared {
   readonly source: ReadThrough;
   readonly locks: Locks;
   readonly transactions: KeyQueues;
 }
 
-/** A value with what the cluster knows of it. */
+/** A value with its metadata. */
 export interface CacheEntry<T = unknown> {
   readonly value: T;
   /**
-   * For `set` with `ifVersion`. Changes with every write, and sometimes without one, when a call had to be
-   * repeated: then the entry is to be read again.
+   * For compare-and-set (`set` with `ifVersion`). Changes with every write, and sometimes without one after a
+   * retried call; then read the entry again.
    */
   readonly version: number;
   /** Until when the value is fresh, in milliseconds since 1970; left out when it does not expire. */
@@ -127,29 +126,29 @@ export interface KeyLocation {
   readonly replicas: readonly string[];
 }
 
-/** One node as the client was last told. */
+/** A cluster member, as last reported to this client. */
 export interface ClusterMember {
   readonly id: string;
   /** `host:port`. */
   readonly address: string;
   readonly zone: string;
   readonly weight: number;
-  /** Its part in the ring. */
+  /** Its state in the ring. */
   readonly state: RingState;
   readonly liveness: Liveness;
-  /** Slots it owns over all slots, 0 to 1. */
+  /** The fraction of all slots that it owns, 0 to 1. */
   readonly share: number;
   /** Whether this client can send it calls now. */
   readonly isConnected: boolean;
 }
 
-/** The cluster as the client was last told. */
+/** The cluster, as last reported to this client. */
 export interface ClusterTopology {
-  /** Names the ring: the same id, the same table. */
+  /** Identifies the ring: equal IDs mean equal slot assignments. */
   readonly ringId: string;
-  /** Copies of each key. */
+  /** Replicas per key. */
   readonly replicas: number;
-  /** By id. */
+  /** Sorted by ID. */
   readonly members: readonly ClusterMember[];
 }
 
@@ -159,13 +158,12 @@ export type ManyEntries =
   | Readonly<Record<string, unknown>>;
 
 /**
- * Connects to a cluster and resolves to a ready cache. Nodes that are not named are learnt from those that
- * are.
+ * Connects to a cluster and resolves to a ready cache. The other nodes are discovered from the seeds.
  *
  * @param target A URL (`ringhold://host:port,host:port`, `ringholds://` for TLS) or an object with `seeds`.
  * @throws {CacheError} ERR_INVALID_OPTION for a bad URL or option; ERR_UNREACHABLE when no seed could be used
- * within `connectTimeout`; ERR_UNAUTHORIZED when they refused the secret; ERR_PROTOCOL when they are no nodes
- * of this cluster. Names each seed and why it failed.
+ * within `connectTimeout`; ERR_UNAUTHORIZED when the seeds refused the secret; ERR_PROTOCOL when they are not
+ * nodes of this cluster. The message names each seed and why it failed.
  * @example
  * ```ts
  * import { connect } from "ringhold";
@@ -177,7 +175,7 @@ export async function connect(target: string | ConnectTarget, options: CacheOpti
   return connectWith(target, options);
 }
 
-/** {@link connect} over links of another kind. For tests. */
+/** {@link connect} with a custom dialler, for tests. */
 export async function connectWith(target: unknown, options: unknown = {}, dial?: Dial): Promise<Cache> {
   const resolved = resolveClientOptions(target, options);
   const driver = new ClientDriver(resolved, await loadHashes(), dial);
@@ -188,7 +186,7 @@ export async function connectWith(target: unknown, options: unknown = {}, dial?:
   throw error;
 }
 
-/** Calls that ask the cluster, each with one answer. */
+/** The methods that are traced on the diagnostics channel. */
 const TOLD = [
   ...(["get", "getEntry", "getMany", "getOrSet", "has", "size", "take"] as const),
   ...(["set", "setMany", "touch", "increment", "delete", "deleteMany", "clear", "invalidateTags"] as const),
@@ -196,13 +194,13 @@ const TOLD = [
 ] satisfies (keyof Cache)[];
 
 /**
- * A connection to a cluster. All calls may be made at any time and in any number at once; those of one turn
- * of the event loop travel together. Each has one deadline (option `timeout`), by which it settles; until
- * then it is repeated on other nodes as needed.
+ * A client of a cluster. Any number of calls may run concurrently; calls made in one turn of the event loop
+ * are batched. Each call settles by its deadline (option `timeout`), and is retried on other nodes until then
+ * as needed.
  *
  * Every call rejects with a {@link CacheError}: ERR_INVALID_ARGUMENT for bad arguments (nothing is sent),
- * ERR_TIMEOUT or ERR_UNREACHABLE at its deadline, ERR_OVERLOADED when too much is asked at once, ERR_CLOSED
- * after `close`. Writes also with ERR_NO_QUORUM (certainly not done). A call that is aborted rejects with its
+ * ERR_TIMEOUT or ERR_UNREACHABLE at its deadline, ERR_OVERLOADED when load is shed, ERR_CLOSED after `close`.
+ * Writes may also reject with ERR_NO_QUORUM (certainly not applied). An aborted call rejects with its
  * signal's reason.
  */
 export class Cache {
@@ -213,14 +211,14 @@ export class Cache {
   }
 
   readonly #driver: ClientDriver;
-  /** Of gets without options. */
+  /** The resolved options of a `get` without options. */
   readonly #plainGet: GetOptions;
-  /** The keys of a view begin with it; "" for all keys. */
+  /** The key prefix of a view; "" for the root cache. */
   readonly #prefix: string;
   readonly #keep: KeepPlan;
   readonly #source: ReadThrough;
   readonly #shared: Shared;
-  /** The tags of the counters that it creates. */
+  /** The encoded tags for counters that this cache creates. */
   readonly #counterMetadata: Uint8Array | undefined;
 
   /** Use {@link connect}, or {@link Cache.view}. */
@@ -239,9 +237,9 @@ export class Cache {
   }
 
   /**
-   * The value under a key, `undefined` when there is none.
+   * Returns the value of a key, or `undefined` on a miss.
    *
-   * @throws {CacheError} ERR_PROTOCOL when the stored bytes are no value that a client of this kind writes
+   * @throws {CacheError} ERR_PROTOCOL when the stored bytes cannot be decoded
    * @example
    * ```ts
    * const user = await cache.get<{ name: string }>("user:1");
@@ -252,7 +250,7 @@ export class Cache {
       const near = this.#near(key);
       if (near !== undefined) return near as Promise<T>;
     }
-    // No async function: it would be a second promise, and two turns of the queue, for every call.
+    // Not an async function: that would cost a second promise and two microtasks per call.
     return new Promise<T | undefined>((resolve, reject) => {
       const waiter = new ValueWaiter(resolve as (value: unknown) => void, reject, this.#source);
       this.#startRead(key, "value", options, waiter, reject);
@@ -260,7 +258,7 @@ export class Cache {
   }
 
   /**
-   * The value under a key with its version and expiry, `undefined` when there is none.
+   * Returns the value of a key with its version and expiry, or `undefined` on a miss.
    *
    * @example
    * ```ts
@@ -284,7 +282,7 @@ export class Cache {
   }
 
   /**
-   * Whether there is a value under a key. Cheaper than `get`: the value does not travel.
+   * Returns whether a key exists. Cheaper than `get`, because the value is not transferred.
    *
    * @example
    * ```ts
@@ -297,16 +295,15 @@ export class Cache {
   }
 
   /**
-   * Stores a value: anything that msgpack can carry, with Map, Set, Date, BigInt, typed arrays and
-   * `undefined` within objects. Texts and byte arrays come back as they were (a Buffer as a Uint8Array,
-   * unless option `buffers`), objects of classes as plain ones, errors with their own properties and without
-   * their stack. The value is copied at once.
+   * Stores a value: anything that msgpack can encode, plus Map, Set, Date, BigInt, typed arrays and
+   * `undefined` inside objects. Strings and byte arrays are returned unchanged (a Buffer as a Uint8Array,
+   * unless option `buffers` is set), class instances as plain objects, and errors with their own properties
+   * but no stack. The value is copied immediately.
    *
    * @param options Options, or just the ttl.
    * @returns `true` if stored, `false` if the condition did not hold
    * @throws {CacheError} ERR_TOO_LARGE beyond the cluster's limit; ERR_FULL when there is no room to pin it;
-   * ERR_INVALID_ARGUMENT for functions,
-   * symbols, cycles and `undefined` itself, naming the place
+   * ERR_INVALID_ARGUMENT for functions, symbols, cycles and `undefined` itself, naming the path in the value
    * @example
    * ```ts
    * await cache.set("user:1", { name: "Ada" }, { ttl: "5m" });
@@ -323,7 +320,7 @@ export class Cache {
       if (given.keepTtl === true && change.condition !== "absent") {
         resolve(setKeepingTtl(change, this.#readThenWrite(name, given)));
       } else if (given.signal === undefined) {
-        // A set ends in true or false.
+        // The outcome of a set is always a boolean.
         const waiter = new OutcomeWaiter(resolve as (outcome: Outcome) => void, reject);
         const request = this.#writeRequest(name, change, given);
         this.#driver.startWithin(request, this.#timeoutOf(given), waiter);
@@ -334,16 +331,16 @@ export class Cache {
   }
 
   /**
-   * The value under a key, loaded and kept where the cache does not have it: once in the whole cluster,
-   * however many callers ask. Where the cache gives no answer the value is loaded all the same, and no error
-   * is thrown because of it. Each caller gets its own copy, as `get` would return it, also on a miss.
+   * Read-through with stampede protection: returns the cached value, or loads and stores it on a miss. Only
+   * one caller in the cluster loads a key, and the others wait for its result. If the cache does not answer,
+   * the value is loaded anyway and no cache error is thrown. Each caller gets its own copy, as `get` would
+   * return it, also on a miss.
    *
-   * What is not fresh any more is answered at once for as long as `staleFor` says, while one caller renews
-   * it. A value that was written, deleted or invalidated since the load began is never replaced by what was
-   * loaded.
+   * Stale-while-revalidate: within `staleFor` an expired value is returned immediately while one caller
+   * reloads it. A load never overwrites a write, delete or invalidation that happened after it began.
    *
-   * @param load Gets `{ key, signal, stale }` and returns the value, `undefined` for none. Its errors reach
-   * the callers as they are. {@link loaded} gives a value options of its own.
+   * @param load Receives `{ key, signal, stale }` and returns the value, or `undefined` for none. Its errors
+   * reach the callers unchanged. Wrap the value in {@link loaded} to give it its own options.
    * @param options Options, or just the ttl.
    * @example
    * ```ts
@@ -374,8 +371,8 @@ export class Cache {
   }
 
   /**
-   * Ends every value that was stored with one of the tags: no later read by anybody returns one. Costs the
-   * same for one value and for a million.
+   * Invalidates every value stored with any of the tags: no later read by any client returns one. The cost
+   * does not depend on the number of values.
    *
    * @example
    * ```ts
@@ -393,8 +390,8 @@ export class Cache {
   }
 
   /**
-   * The same calls on the keys below a prefix, with defaults of their own. `clear()` and `size()` are about
-   * those keys only, and `clear()` does not walk over them.
+   * Returns a namespace: a cache for the keys under a prefix, with its own defaults. Its `clear()` and
+   * `size()` cover only those keys, and `clear()` does not scan them.
    *
    * @example
    * ```ts
@@ -410,7 +407,7 @@ export class Cache {
   }
 
   /**
-   * What this client has read and loaded since it connected, its views included.
+   * Returns this client's read and load statistics since it connected, including its views.
    *
    * @example
    * ```ts
@@ -422,7 +419,7 @@ export class Cache {
   }
 
   /**
-   * Removes a key. Returns whether it existed, and with `ifVersion` whether it was still that version.
+   * Deletes a key. Returns whether it existed, and with `ifVersion` whether it still had that version.
    *
    * @example
    * ```ts
@@ -437,7 +434,8 @@ export class Cache {
   }
 
   /**
-   * Removes a key and returns its value, `undefined` for none: of all who take it at once, one gets it.
+   * Atomically deletes a key and returns its value, or `undefined` on a miss. Of several concurrent callers,
+   * only one gets the value.
    *
    * @example
    * ```ts
@@ -452,7 +450,7 @@ export class Cache {
   }
 
   /**
-   * Gives a key a new ttl, counted from now; with `Infinity` it stays. Returns whether it existed.
+   * Sets a key's TTL, counted from now; `Infinity` removes its expiry. Returns whether the key existed.
    *
    * @example
    * ```ts
@@ -467,8 +465,8 @@ export class Cache {
   }
 
   /**
-   * Adds to a number, from 0 when the key is absent, and returns the new one. Applied once per call, however
-   * often it had to be repeated.
+   * Atomically adds to a number, starting from 0 when the key is absent, and returns the result. Retries are
+   * idempotent: each call is applied once.
    *
    * @param by Any finite number. 1 unless given.
    * @param options Options, or just the ttl.
@@ -486,7 +484,7 @@ export class Cache {
       const change = this.#incrementChange(amount, given);
       const orUntagged = (error: unknown): void => {
         const { terms, ...untagged } = change;
-        // While a cluster is upgraded, it tags no counters.
+        // During a rolling upgrade the cluster cannot tag counters: retry without the tags.
         const isUnsupported = error instanceof CacheError && error.code === "ERR_UNSUPPORTED";
         if (terms !== undefined && isUnsupported)
           resolve(this.#write(name, untagged, given) as Promise<number>);
@@ -503,10 +501,10 @@ export class Cache {
   }
 
   /**
-   * Takes a lock that nobody else in the cluster has, and renews it until it is released. See
-   * `docs/locks.md`.
+   * Acquires a distributed lock and renews its lease until it is released. `lock.token` is its fencing token.
+   * See `docs/locks.md`.
    *
-   * @throws {CacheError} ERR_LOCKED when somebody else keeps it for longer than `wait`
+   * @throws {CacheError} ERR_LOCKED when another caller holds it for longer than `wait`
    * @example
    * ```ts
    * await using lock = await cache.lock("nightly-report", { wait: "5s" });
@@ -521,7 +519,7 @@ export class Cache {
   }
 
   /**
-   * One leader among all who ask for it under the same name.
+   * Leader election: elects one leader among all candidates that use the same name.
    *
    * @example
    * ```ts
@@ -544,14 +542,14 @@ export class Cache {
   }
 
   /**
-   * Changes several keys, all or none of them: others see everything that `run` has done, or nothing. It is
-   * run again when somebody else has changed what it has read, so it should do nothing but use the
-   * transaction. See `docs/transactions.md`.
+   * Changes several keys atomically: other clients see all changes that `run` made, or none. Uses optimistic
+   * concurrency control: `run` is repeated when a key that it read has changed, so it should have no side
+   * effects outside the transaction. See `docs/transactions.md`.
    *
    * @param run Gets the transaction: `get`, `set`, `delete` and `increment`, on at most 100 keys.
    * @returns what `run` returns
-   * @throws {CacheError} ERR_CONFLICT when others were faster each time; ERR_UNSUPPORTED while a node is of
-   * an earlier build
+   * @throws {CacheError} ERR_CONFLICT when every attempt conflicted; ERR_UNSUPPORTED while a node runs an
+   * older version
    * @example
    * ```ts
    * await cache.transaction(async (tx) => {
@@ -584,9 +582,9 @@ export class Cache {
   }
 
   /**
-   * The values under many keys, in their order, `undefined` for misses. Rejects when any of them cannot be
-   * read. Where nobody has set a `timeout` they have a second for each further success; one that is set is
-   * for all of them together.
+   * Returns the values of many keys in order, with `undefined` for misses. Rejects if any key cannot be read.
+   * A `timeout` set on the call or the client covers the whole call. Without one, an idle timeout applies:
+   * the call fails after one second without progress.
    *
    * @example
    * ```ts
@@ -613,8 +611,8 @@ export class Cache {
   }
 
   /**
-   * Stores many values; of a key that comes twice, the last. Not a transaction: when it rejects, with the
-   * first error, some may have been stored; `details` says how many have failed. `timeout` as for
+   * Stores many values; for a duplicate key the last one wins. Not atomic: if it rejects, with the first
+   * error, some values may have been stored, and `details` says how many failed. `timeout` as for
    * {@link Cache.getMany}.
    *
    * @example
@@ -630,7 +628,7 @@ export class Cache {
     if (this.#driver.isClosed) await this.#refuse("no");
     const names = this.#namesOf(list.map(({ key }) => key));
     checkMany(this.#caller(), "write", names);
-    // Of a key that comes twice the last value is stored: the two writes might change places.
+    // Send only the last value of a duplicate key: two writes could be reordered.
     const requests = new Map<string, CallRequest>();
     for (const [index, { value, ttl }] of list.entries()) {
       const name = names[index]!;
@@ -645,8 +643,8 @@ export class Cache {
   }
 
   /**
-   * Removes many keys. Returns how many existed. When it rejects, with the first error, some may have been
-   * removed. `timeout` as for {@link Cache.getMany}.
+   * Deletes many keys and returns how many existed. If it rejects, with the first error, some may have been
+   * deleted. `timeout` as for {@link Cache.getMany}.
    *
    * @example
    * ```ts
@@ -664,8 +662,8 @@ export class Cache {
   }
 
   /**
-   * All keys, in no particular order, a page at a time. Keys that come or go meanwhile may or may not be
-   * among them; a key that stays comes once. `timeout` is for each page.
+   * Iterates over all keys in no particular order, fetching a page at a time. Keys added or deleted during
+   * the scan may or may not appear; every other key appears once. `timeout` applies to each page.
    *
    * @example
    * ```ts
@@ -710,7 +708,7 @@ export class Cache {
   }
 
   /**
-   * About how many keys the cluster holds.
+   * Returns the approximate number of keys.
    *
    * @example
    * ```ts
@@ -735,8 +733,8 @@ export class Cache {
   }
 
   /**
-   * Where a key lives: its slot, and the nodes that keep it, its owner first. From the client's own copy of
-   * the ring; nothing is sent.
+   * Returns a key's slot and its replicas, the owner first. Uses the client's copy of the ring; nothing is
+   * sent.
    *
    * @throws {CacheError} ERR_INVALID_ARGUMENT, ERR_CLOSED
    * @example
@@ -752,8 +750,8 @@ export class Cache {
   }
 
   /**
-   * The nodes with their state, address, zone and share of the ring, as this client was last told; nothing is
-   * sent.
+   * Returns the members with their state, address, zone and share of the ring, as last reported to this
+   * client; nothing is sent.
    *
    * @throws {CacheError} ERR_CLOSED
    * @example
@@ -778,9 +776,9 @@ export class Cache {
   }
 
   /**
-   * Releases its locks and lets the calls in flight end, then closes the connections. Loads, renewals and
-   * transactions get five seconds. New calls fail with ERR_CLOSED from now on. Idempotent: joins a close in
-   * progress. Of a view it closes nothing: the cache that it is a view of goes on.
+   * Releases this client's locks, waits for calls in flight, then closes the connections. Loads, background
+   * refreshes and transactions get five seconds. New calls fail with ERR_CLOSED. Idempotent: joins a close in
+   * progress. Does nothing on a view.
    *
    * @example
    * ```ts
@@ -805,8 +803,9 @@ export class Cache {
   }
 
   /**
-   * With others of its task, in the order of the calls; by itself when it can be aborted. @throws
-   * {CacheError} ERR_INVALID_ARGUMENT
+   * Batches the read with the others of its task, in call order. A read with a signal is sent alone.
+   *
+   * @throws {CacheError} ERR_INVALID_ARGUMENT
    */
   #startRead(
     key: unknown,
@@ -864,7 +863,7 @@ export class Cache {
     return this.#nameOf(`lock:${name}`);
   }
 
-  /** The value that this process read a moment ago; `undefined` for none. */
+  /** Returns the value from the near cache; `undefined` on a miss. */
   #near(key: string): Promise<unknown> | undefined {
     try {
       const value = this.#driver.near?.value(this.#prefix + key, this.#source.decode);
@@ -876,14 +875,14 @@ export class Cache {
     }
   }
 
-  /** Whether a value of a moment ago will do. */
+  /** Whether the near cache may answer this read. */
   #isNear({ read }: GetOptions, { near }: Pick<ReadOptions, "near">): boolean {
     return this.#driver.near !== undefined && near !== false && read !== "quorum" && !this.#driver.isClosed;
   }
 
   #getOptions(wanted: Want, given: ReadOptions): GetOptions {
     const { options } = this.#driver;
-    // What is kept near has to serve every kind of read.
+    // The near cache needs whole entries, to serve every kind of read.
     const want = wanted === "value" && options.near !== undefined ? "entry" : wanted;
     return { want, read: given.read ?? options.read, readFrom: given.readFrom ?? options.readFrom };
   }
@@ -937,7 +936,7 @@ export class Cache {
     return { type: "set", value: bytes, format, ttlMs, condition: "none", ifVersion: 0 };
   }
 
-  /** The key as the cluster knows it. @throws {CacheError} ERR_INVALID_ARGUMENT */
+  /** The full key, with the view's prefix. @throws {CacheError} ERR_INVALID_ARGUMENT */
   #nameOf(key: unknown): string {
     checkKey(key);
     if (this.#prefix === "") return key;
@@ -973,10 +972,10 @@ export class Cache {
   }
 
   /**
-   * Rejects because the cache is closed, in the next turn of the event loop: a program that goes on calling
-   * must get to what ends it.
+   * Rejects with ERR_CLOSED in the next turn of the event loop, so that a caller's retry loop cannot starve
+   * the event loop.
    *
-   * @param applied What the error says of a write.
+   * @param applied The error's `applied` field, for a write.
    */
   async #refuse(applied?: Applied): Promise<void> {
     await nextTurn();

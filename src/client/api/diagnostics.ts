@@ -1,13 +1,13 @@
-// Tells Node's diagnostics channels of each call: when it starts, and its result or its error. For tools that
-// trace a program without a change of it. Where nobody listens, a call pays for a look whether anybody does.
+// Tracing: publishes the start and the result or error of each call on Node's diagnostics channels, for
+// instrumentation tools. Without subscribers, a call costs one extra check.
 
 import { tracingChannel } from "node:diagnostics_channel";
 
-/** What listeners get: the same object with each event of a call. Node adds `result` or `error` to it. */
+/** The context that subscribers receive, one object per call. Node adds `result` or `error` to it. */
 export interface CallEvent {
   /** The method: `get`. */
   readonly operation: string;
-  /** The whole key, where the call is about one. */
+  /** The full key, for single-key calls. */
   readonly key: string | undefined;
 }
 
@@ -17,9 +17,9 @@ const news = tracingChannel<unknown, CallEvent>("ringhold:call");
 type Method = (this: object, ...args: unknown[]) => Promise<unknown>;
 
 /**
- * Has the methods of a class tell.
+ * Wraps the named methods of a class so that their calls are traced.
  *
- * @param keyOf The whole key of a call's first argument.
+ * @param keyOf Returns the full key for a call's first argument.
  */
 export function tellOfCalls<Client extends object>(
   prototype: Client,

@@ -1,5 +1,5 @@
-// Work of several steps that closing a client waits for: loads, renewals and transactions. It runs the
-// application's own functions, which may hang, so the wait has a bound.
+// Tracks multi-step work that `close` waits for: loads, background refreshes and transactions. This work runs
+// application code, which may hang, so the wait is bounded.
 
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 

@@ -1,5 +1,5 @@
-// Increments of one key that a program asks for at one moment go as one write: the node adds their sum, and
-// each caller is told the number that it would have got in its turn. A thousand callers of one counter cost
+// Write coalescing for counters: increments of one key made in the same task are sent as one write of their
+// sum. Each caller gets the number that it would have got in sequence. A thousand callers of one counter cost
 // the cluster little more than one.
 
 import type { CacheError } from "../../base/errors.ts";
@@ -9,18 +9,18 @@ import type { CallResult, Waiter } from "../waiters.ts";
 
 type WriteRequest = Extract<CallRequest, { kind: "write" }>;
 
-/** One of those that can go with others. */
+/** An increment that can be coalesced. */
 export interface IncrementRequest extends WriteRequest {
   readonly change: Extract<WriteRequest["change"], { type: "increment" }>;
 }
 
-/** Makes a call that ends after so long at the latest. */
+/** Starts a call with the given timeout. */
 export type StartCall = (request: WriteRequest, timeoutMs: number, waiter: Waiter) => void;
 
-/** See the top of the file. */
+/** Collects increments and sends one write per key. */
 export class Increments {
   readonly #start: StartCall;
-  /** What has been asked for since the last {@link flush}, by key. */
+  /** The increments since the last {@link flush}, by key. */
   #groups = new Map<string, Group>();
 
   constructor(start: StartCall) {
@@ -28,9 +28,9 @@ export class Increments {
   }
 
   /**
-   * Goes with the next {@link flush}, at the end of this task at the latest.
+   * Queues an increment for the next {@link flush}, at the end of this task at the latest.
    *
-   * @param waiter Is told the number as of a write of its own.
+   * @param waiter Receives the result as if the increment had been sent alone.
    */
   add(request: IncrementRequest, timeoutMs: number, waiter: Waiter): void {
     if (this.#groups.size === 0) queueMicrotask(() => this.flush());
@@ -45,7 +45,7 @@ export class Increments {
     this.#groups.set(request.key, next);
   }
 
-  /** To be called before any other call is made: calls go in the order in which they were asked for. */
+  /** Must be called before any other call starts, to preserve call order. */
   flush(): void {
     if (this.#groups.size === 0) return;
     const groups = this.#groups;
@@ -67,7 +67,7 @@ class Group implements Waiter {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Whether one write can stand for this one as well. */
+  /** Whether this increment can join the group's write. */
   takes({ change, write }: IncrementRequest, timeoutMs: number): boolean {
     const { change: own, write: ownWrite } = this.#request;
     const isAlike =
@@ -76,8 +76,7 @@ class Group implements Waiter {
       change.terms === own.terms &&
       write === ownWrite &&
       timeoutMs === this.#timeoutMs;
-    // Fractions are rounded with each step; and where all go one way, none of them goes further than their
-    // sum.
+    // Fractions would be rounded at each step. With equal signs, no partial sum exceeds the total.
     const isExact = Number.isSafeInteger(this.#sum) && Number.isSafeInteger(this.#sum + change.by);
     return isAlike && isExact && this.#sum * change.by >= 0;
   }
@@ -111,7 +110,7 @@ class Group implements Waiter {
     }
   }
 
-  /** Some of them may be possible where the sum is too much. */
+  /** If the sum is out of range, single increments may still succeed, so they are retried one by one. */
   #fail(error: CacheError): void {
     for (const { by, waiter } of this.#parts) {
       if (error.code === "ERR_NOT_A_NUMBER") this.#startOne(by, waiter);
@@ -120,7 +119,7 @@ class Group implements Waiter {
   }
 }
 
-/** What subtracting leaves in the last digits of a fraction. */
+/** Removes the floating-point error that subtraction leaves in a fraction. */
 function withoutNoise(number: number): number {
   return Number.isInteger(number) ? number : Number(number.toPrecision(15));
 }

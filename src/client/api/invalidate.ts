@@ -1,5 +1,5 @@
-// Invalidates tags or prefixes in two requests: one for a version above all that is stored, and one that
-// ends the entries up to it. However late an attempt arrives, it ends nothing that was stored after the call.
+// Invalidates tags or prefixes in two requests: the first gets a version above all stored ones, and the
+// second invalidates entries up to it. So a delayed attempt cannot invalidate values stored after the call.
 
 import { CacheError } from "../../base/errors.ts";
 import type { InvalidateRequest } from "../../core/messages/requests.ts";
@@ -18,7 +18,7 @@ export async function invalidate(
     await upTo(Number(outcomeIn(await upTo(0))));
   } catch (error) {
     if (!(error instanceof CacheError) || error.code !== "ERR_UNSUPPORTED") throw error;
-    // Released nodes do both steps in one request.
+    // Older nodes do both steps in one request.
     await driver.call({ kind: "invalidateAll", ...rules }, limits);
   } finally {
     release();

@@ -20,7 +20,7 @@ interface Place {
 export class KeyQueues {
   readonly #last = new Map<string, Place>();
 
-  /** Whether a caller has its turn on the key, or waits for it. */
+  /** Whether the key's queue has any caller in it. */
   has(key: string): boolean {
     return this.#last.has(key);
   }

@@ -1,5 +1,5 @@
-// What a client is told: where the cluster is, and how to behave. `resolveClientOptions` is the only place
-// with defaults and checks.
+// Client options: the cluster's address and the client's behaviour. `resolveClientOptions` is the only place
+// with defaults and validation.
 
 import { types } from "node:util";
 import { parseSeeds, SEEDS_MAX, splitLogin } from "../../base/address.ts";
@@ -17,11 +17,11 @@ import { decodeWithBuffers } from "../values/buffers.ts";
 import { type Decode, decodeValue } from "../values/values.ts";
 import type { KeepOptions, Ttl } from "./arguments.ts";
 
-/** How a client behaves. Everything has a default. */
+/** Options of {@link connect}. All have defaults. */
 export interface CacheOptions extends KeepOptions {
   /**
-   * Milliseconds that a call may take unless it says otherwise, 1 to 2^31 - 1. Less fails sooner when a node
-   * fails over.
+   * The default timeout of a call in milliseconds, 1 to 2^31 - 1. With a lower one, calls fail sooner during
+   * a failover.
    * @default 1000
    */
   readonly timeout?: number | undefined;
@@ -31,41 +31,40 @@ export interface CacheOptions extends KeepOptions {
    */
   readonly connectTimeout?: number | undefined;
   /**
-   * The cluster's shared secret, or, with `user`, that user's own. While it is being changed, a list: the one
-   * in use first. A function is asked at each connection, so that a new secret is picked up without a
-   * restart.
+   * The cluster's shared secret or, with `user`, that user's secret. During secret rotation, a list with the
+   * current one first. A function is called at each connection, so a new secret needs no restart.
    * @default none
    */
   readonly secret?: ClientSecret | undefined;
   /**
-   * The user that this client is, and whose `secret` it has.
-   * @default none: a holder of the cluster's secret
+   * The user to authenticate as, with `secret`.
+   * @default none: authenticate with the cluster's secret
    */
   readonly user?: string | undefined;
   /**
-   * `true`, or certificates in PEM: every connection is TLS. A `ringholds://` URL says `true`.
+   * `true`, or certificates in PEM, to use TLS for every connection. A `ringholds://` URL implies `true`.
    * @default false
    */
   readonly tls?: boolean | TlsOptions | undefined;
   /** When writes are acknowledged unless the call says otherwise. @default the cluster's */
   readonly write?: WriteMode | undefined;
-  /** What answers reads unless the call says otherwise. @default the cluster's */
+  /** The consistency of reads unless the call says otherwise. @default the cluster's */
   readonly read?: ReadMode | undefined;
   /**
-   * Whom reads of mode `one` ask unless the call says otherwise: the key's `first` replica, which sees this
-   * client's own writes, or `any` one of them, by latency and load. Another one than the first may lack what
-   * was written in the last milliseconds.
+   * Which replica serves reads of mode `one` unless the call says otherwise: the key's `first` replica, which
+   * sees this client's own writes, or `any` replica, chosen by latency and load. Replicas other than the
+   * first may lack writes of the last few milliseconds.
    * @default "first"
    */
   readonly readFrom?: ReadFrom | undefined;
   /** The cluster's name; nodes of another one are refused. @default "ringhold" */
   readonly cluster?: string | undefined;
-  /** Whether the process may end although the cache is open. Calls under way keep it alive. @default false */
+  /** Whether the process may exit while the cache is open. Calls in flight keep it alive. @default false */
   readonly unref?: boolean | undefined;
   /**
-   * Whether {@link connect} resolves at once and connects behind, so that a program starts although its cache
-   * has not. The first calls wait for the first attempt to connect. After that, until a node is found, reads
-   * miss, writes fail, and `getOrSet` loads.
+   * Whether {@link connect} resolves immediately and connects in the background, so that a program can start
+   * while the cluster is down. The first calls wait for the first connection attempt. After that, until a
+   * node is reached, reads miss, writes fail, and `getOrSet` loads.
    * @default false
    */
   readonly lazy?: boolean | undefined;
@@ -75,8 +74,8 @@ export interface CacheOptions extends KeepOptions {
    */
   readonly buffers?: boolean | undefined;
   /**
-   * Keeps what this process reads, and answers with it for a moment. `memory`: how much of it, 64 MiB unless
-   * given. `staleFor`: how old an answer may be, a second unless given. `true` for both.
+   * Enables the near cache, which serves recently read values from this process's memory. `memory`: its size,
+   * 64 MiB by default. `staleFor`: its maximum staleness, one second by default. `true` uses both defaults.
    * @default false
    */
   readonly near?: boolean | { readonly memory?: number | string; readonly staleFor?: Ttl } | undefined;
@@ -85,9 +84,9 @@ export interface CacheOptions extends KeepOptions {
 /** A secret, or several of which the nodes know at least one, or a function that returns them. */
 export type ClientSecret = string | readonly string[] | (() => string | readonly string[]);
 
-/** The form of {@link connect}'s first argument that is no URL: seeds, and options if one likes. */
+/** The object form of {@link connect}'s first argument: seeds, and optionally other options. */
 export interface ConnectTarget extends CacheOptions {
-  /** `host:port` of some nodes; the others are learnt from them. Port 7400 unless given. */
+  /** `host:port` of some nodes; the others are discovered from them. The default port is 7400. */
   readonly seeds: string | readonly string[];
 }
 
@@ -95,7 +94,7 @@ export interface ConnectTarget extends CacheOptions {
 export interface ResolvedClientOptions {
   readonly seeds: readonly string[];
   readonly timeoutMs: number;
-  /** Whether somebody chose it. */
+  /** Whether the application set `timeout` explicitly. */
   readonly isTimeoutGiven: boolean;
   readonly connectTimeoutMs: number;
   /** Read at each connection. Neither `inspect` nor `JSON.stringify` shows what it returns. */
@@ -203,7 +202,7 @@ function resolveNear(value: unknown): NearOptions | undefined {
   return { bytesMax: Number(bytesMax), staleMs };
 }
 
-/** What calls check as arguments are options here. */
+/** Validates the storage defaults like call arguments, but reports errors as ERR_INVALID_OPTION. */
 function resolveDefaults({ ttl, staleFor, tags, pinned }: Record<string, unknown>): KeepPlan {
   try {
     return resolveKeep({ ttl, staleFor, tags, pinned } as KeepOptions, NO_KEEP);
@@ -245,8 +244,8 @@ function resolveSeeds(input: unknown): Seeds {
 }
 
 /**
- * Takes `user:secret@` out of a single URL; both parts may be percent-encoded. Anything else with an @ is
- * refused, unseen: it may hold a secret.
+ * Extracts `user:secret@` from a single URL; both parts may be percent-encoded. Any other address with an @
+ * is rejected without being shown, because it may contain a secret.
  */
 function withoutLogin(texts: readonly string[]): {
   readonly texts: readonly string[];
@@ -299,7 +298,7 @@ function resolveTls(value: unknown, isTlsUrl: boolean): TlsOptions | undefined {
     if (!["ca", "cert", "key"].includes(name))
       throw invalidOption("tls", "an object { ca, cert, key }", name);
     const isGiven = pem === undefined || typeof pem === "string" || (types.isUint8Array(pem) && isPem(pem));
-    // It may be half a key: only its type is shown.
+    // The value may be part of a private key: only its type is shown.
     if (!isGiven) throw invalidOption(`tls.${name}`, "a PEM text or bytes", typeof pem);
   }
   const { cert, key } = value as TlsOptions;

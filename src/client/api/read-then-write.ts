@@ -1,6 +1,6 @@
-// Writes that need to know what is there: a `set` that leaves alone when its entry expires, and `take`. Nodes
-// have no such write: the entry is read first, and just that version replaced. If somebody else was faster it
-// begins anew. So it works with the nodes of every release, and costs a read more.
+// Read-modify-write operations built on compare-and-set: `set` with `keepTtl`, and `take`. Nodes have no such
+// writes, so the client reads the entry, replaces exactly that version, and retries on a conflict. This works
+// with nodes of every release and costs an extra read.
 
 import { CacheError } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
@@ -9,8 +9,7 @@ import { freshUntil, hasMetadata, staleMsOf } from "../../core/metadata.ts";
 import { sleep } from "../../io/timers.ts";
 
 /**
- * Rounds without a pause. After them somebody writes the key all the time, and others do the same as this
- * call.
+ * Rounds without backoff. More conflicts mean that the key is contended and other callers are retrying too.
  */
 const ROUNDS_AT_ONCE = 3;
 const PAUSE_MS_MAX = 50;
@@ -20,7 +19,7 @@ type Set = Extract<Change, { type: "set" }>;
 
 const DELETE_IF_ABSENT: Put = Object.freeze({ ...deleteOf(0), condition: "absent" });
 
-/** The two calls that they are made of. Their deadline ends it. */
+/** The two calls that these operations use. Their deadline ends the retry loop. */
 export interface ReadThenWritePorts {
   /** Reads the entry under the key. */
   read(mode: ReadMode | undefined): Promise<GetReply>;
@@ -29,15 +28,15 @@ export interface ReadThenWritePorts {
 }
 
 /**
- * Stores a value that is fresh until the entry that is there would have been. `change.ttlMs` is for a key
- * that is absent.
+ * Stores a value with the freshness deadline of the existing entry. `change.ttlMs` applies if the key is
+ * absent.
  *
  * @returns `false` when the condition of `change` did not hold
  */
 export async function setKeepingTtl(change: Set, { read, write }: ReadThenWritePorts): Promise<boolean> {
   const { condition, ifVersion } = change;
   for (let round = 0; ; round++) {
-    // The first replica is quick, and may be behind: it does not decide that there is nothing to be done.
+    // The first replica is fast but may lag, so only a quorum read may conclude that the condition fails.
     const isSure = round > 0;
     const held = await read(isSure ? "quorum" : undefined).catch(nothingWritten);
     const isMet = condition === "version" ? held.found && held.version === ifVersion : held.found;
@@ -52,7 +51,7 @@ export async function setKeepingTtl(change: Set, { read, write }: ReadThenWriteP
   }
 }
 
-/** Removes the entry, and returns it: nobody else is given the same one. `undefined` when there is none. */
+/** Deletes the entry and returns it; no other caller gets the same one. `undefined` on a miss. */
 export async function take({ read, write }: ReadThenWritePorts): Promise<GetReply | undefined> {
   for (let round = 0; ; round++) {
     const held = await read(round === 0 ? undefined : "quorum").catch(nothingWritten);
@@ -80,7 +79,7 @@ function over(held: GetReply, { value, format }: Set): Put {
   return { type: "put", value, format, expiresAt, condition: "version", ifVersion: held.version };
 }
 
-/** The error of a read on the way to a write. */
+/** Rethrows the error of the preliminary read with `applied: "no"`. */
 function nothingWritten(error: unknown): never {
   if (!(error instanceof CacheError)) throw error;
   const { code, message, details, cause } = error;

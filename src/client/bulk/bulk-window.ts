@@ -1,12 +1,11 @@
-// Many calls as one: a window of them is under way at a time, whose size the links' own limits govern further
+// Runs a bulk call as many single calls, with bounded concurrency. Each link's own window limits them further
 // (window.ts).
 //
-// Reads enter the core by the slice, so that those for one node go there together. The next slice follows
-// when half of the window is free: one that followed every answer would be a slice of one. Writes go one by
-// one.
+// Reads enter the core in slices, so that those for one node are batched. The next slice starts when half of
+// the window is free; starting one after every reply would make slices of one. Writes start one by one.
 //
-// The time that a caller sets is for all of it. Where nobody set one it grows with the work: the calls under
-// way have as long again whenever one of them has succeeded.
+// An explicit timeout covers the whole call. Otherwise an idle timeout applies: each success extends the
+// deadline of the calls in flight.
 
 import { shareSignal } from "../../io/shared-signal.ts";
 import type { CallRequest, GetOptions } from "../client-machine.ts";
@@ -14,18 +13,18 @@ import type { ClientDriver } from "../driver.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
 
 /**
- * Calls under way for one bulk call: enough to fill the frames of some ten nodes, few enough that each is
+ * Calls in flight for one bulk call: enough to fill the frames of some ten nodes, few enough that each is
  * answered soon.
  */
 const WINDOW = 256;
-/** What each key adds to the longest that a call without a time of its own may take, and the most of that. */
+/** With an idle timeout, the overall limit grows by this much per key, up to the maximum. */
 const KEY_MS = 100;
 const TOTAL_MS_MAX = 600_000;
 
-/** The time of a call on many keys. */
+/** The time limits of a bulk call. */
 export interface ManyLimits {
   readonly timeoutMs: number;
-  /** Whether `timeoutMs` is for all of it. Otherwise it is for the next success. */
+  /** Whether `timeoutMs` covers the whole call. Otherwise it is an idle timeout. */
   readonly isExact: boolean;
   readonly signal: AbortSignal | undefined;
 }
@@ -70,13 +69,13 @@ export function getMany(
   );
 }
 
-/** What is to be done so many times. */
+/** How to run the parts of a bulk call. */
 interface ManyPlan {
   readonly count: number;
   readonly isAllOrNothing: boolean;
-  /** Calls under way at a time. */
+  /** Calls in flight at a time. */
   readonly window: number;
-  /** Calls that begin together, but for the last. */
+  /** The smallest slice, except for the last. */
   readonly sliceMin: number;
   /** Begins a slice of the calls, each on behalf of its waiter, and tells the waiters their calls' ids. */
   readonly start: (from: number, waiters: readonly ManyWaiter[], deadlineMs: number) => void;
@@ -104,13 +103,13 @@ interface ManyEnd {
   reject(error: unknown): void;
 }
 
-/** How long the calls under way may take. */
+/** How long the calls in flight may take. */
 class ManyTime {
   readonly #limits: ManyLimits;
   readonly #endMs: number;
   /** When a call last succeeded, or the first began. */
   #successMs: number;
-  /** Until when those under way have been told that they may take. */
+  /** The deadline last given to the calls in flight. */
   #toldMs: number;
 
   constructor(limits: ManyLimits, count: number, nowMs: number) {
@@ -126,8 +125,8 @@ class ManyTime {
   }
 
   /**
-   * Returns whether those under way are to be told of the new deadline: four times at most in the time that
-   * they have.
+   * Records a success. Returns whether to extend the calls in flight, which happens at most four times per
+   * timeout.
    */
   succeeded(nowMs: number): boolean {
     this.#successMs = nowMs;
@@ -143,7 +142,7 @@ class ManyCalls {
   readonly #time: ManyTime;
   readonly #end: ManyEnd;
   readonly #results: CallResult[];
-  /** Of the calls under way, and of some that have ended: those go when there are many. */
+  /** The waiters of the calls in flight, and of some finished ones, which are pruned in batches. */
   #begun: ManyWaiter[] = [];
   #next = 0;
   #settled = 0;
@@ -171,7 +170,7 @@ class ManyCalls {
       if (this.#begun.length > 2 * this.#plan.window) this.#begun = this.#open();
       this.#begun.push(...waiters);
       start(from, waiters, this.#time.deadlineMs);
-      // One that failed at once did not know of the others yet.
+      // A call that failed synchronously could not cancel the rest of its slice.
       if (this.#isOver) this.#cancel();
     }
     this.#isLaunching = false;
@@ -202,7 +201,7 @@ class ManyCalls {
     else if (this.#hasRoom()) this.launch();
   }
 
-  /** Gives up what is under way. */
+  /** Gives up what is in flight. */
   fail(error: unknown): void {
     if (this.#isOver) return;
     this.#isOver = true;

@@ -1,4 +1,4 @@
-// Calls on many keys, as the cache offers them: what they ask of the driver, and what their errors say.
+// The bulk operations of the cache, and the errors that summarise their partial failures.
 
 import { type Applied, CacheError } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
@@ -9,8 +9,8 @@ import { callMany, getMany, type ManyLimits } from "./bulk-window.ts";
 import { allSlots } from "./slot-walk.ts";
 
 /**
- * Slots that one call clears, and such calls under way. Each is as much work as hundreds of writes: were
- * there more at once, all would take long, and be repeated.
+ * Slots per clear request, and such requests in flight. Each costs as much as hundreds of writes; with more
+ * at once, all would be slow and get retried.
  */
 const CLEARED_TOGETHER = 256;
 const CLEARS = 8;
@@ -32,8 +32,9 @@ export async function readMany(
 }
 
 /**
- * The replies in the order of the requests. @throws the first error once all have ended, with how many have
- * failed
+ * Returns the replies in request order.
+ *
+ * @throws the first error once all have ended, with the number of failures
  */
 export async function writeMany(
   driver: ClientDriver,
@@ -71,7 +72,7 @@ export async function clearAll(driver: ClientDriver, limits: ManyLimits): Promis
   throw withApplied(first, isCertain ? "no" : "maybe", { slotsCleared });
 }
 
-/** The same error with what is known of a whole call. */
+/** The same error with the `applied` and details of the whole bulk call. */
 function withApplied(
   error: CacheError,
   applied: Applied,
@@ -85,9 +86,7 @@ function withApplied(
   });
 }
 
-/**
- * The parts have less and less time, the later they begin: it is the time of the whole that its caller knows.
- */
+/** Describes the timeout of the whole call, which the caller knows, not the shorter one of a late part. */
 function timeOf({ timeoutMs, isExact }: ManyLimits): string {
   return isExact ? `within ${timeoutMs} ms` : `in time: none was for ${timeoutMs} ms`;
 }

@@ -1,11 +1,11 @@
-// A walk over all slots, one question at a time: which node to ask next, about which slots, and what its
-// answer leaves to be asked. Pure: whoever walks makes the calls and keeps the time.
+// The cursor of a key scan over all slots: which node to ask next, and about which slots. Pure: the caller
+// sends the requests and keeps the time.
 //
-// What was acknowledged may be missing on one replica of three for a while. So a slot is asked of its first
-// replica, which knows whether it may answer alone (as for reads of mode `one`, and in touch with all the
-// others); where that one cannot be asked or may not, of N - W + 1 replicas that count, one of which has
-// whatever was acknowledged. The walk leaves out the keys that come again. What was acknowledged since a cut
-// that the first replica has not noticed yet may be missed.
+// One replica of three may briefly lack an acknowledged write. So a slot is scanned on its first replica,
+// which knows whether it may answer alone (as for reads of mode `one`, and in contact with all other
+// replicas). Otherwise the slot is scanned on N - W + 1 in-sync replicas, one of which has each acknowledged
+// write, and duplicate keys are dropped. Writes acknowledged during a partition that the first replica has
+// not yet noticed may be missed.
 
 import { batchesOf } from "../../base/batches.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
@@ -23,10 +23,10 @@ export interface SlotBatch {
   readonly slots: readonly Slot[];
 }
 
-/** The next question of a walk: its batch, of which the first slot is begun after a key ("" for none). */
+/** The next request of a scan: a batch whose first slot resumes after the key `after` ("" for its start). */
 export interface SlotQuestion extends SlotBatch {
   readonly after: string;
-  /** Whether nobody else is asked about these slots. */
+  /** Whether this node is the only one asked about these slots. */
   readonly isAlone: boolean;
 }
 
@@ -38,12 +38,12 @@ export function allSlots(): Slot[] {
   return Array.from({ length: SLOT_COUNT }, (_, slot) => slot as Slot);
 }
 
-/** See the top of the file. Ends when there is no question left. Bounded by the replicas of all slots. */
+/** The state of one scan. It ends when no request is left, and is bounded by the replicas of all slots. */
 export class SlotWalk {
   readonly #routing: SlotRouting;
   readonly #avoided = new Set<string>();
   #batches: (SlotBatch & { readonly isAlone: boolean })[];
-  /** Of slots that several are asked about: who has been, or will be. */
+  /** For slots that are scanned on several replicas: the addresses chosen so far. */
   readonly #chosen = new Map<Slot, Set<string>>();
   /** Keys of the slots that may be asked about again. */
   readonly #seen = new Set<string>();
@@ -82,8 +82,8 @@ export class SlotWalk {
   }
 
   /**
-   * The node could not answer, or may not alone: enough others are asked. The slot that is half done begins
-   * anew.
+   * The node failed or may not answer alone: plans requests to enough other replicas. A partly scanned slot
+   * starts again.
    */
   failed(): void {
     const batch = this.#batches.shift();
@@ -99,12 +99,12 @@ export class SlotWalk {
     }
   }
 
-  /** One is asked, in vain, also where no replica is known. */
+  /** At least one, so that a slot with no known replica yields an error. */
   #needed(slot: Slot): number {
     return Math.max(1, sourcesNeeded(this.#routing.view.preferenceList(slot).length));
   }
 
-  /** A further replica. When there is none that can be asked, whoever is asked in vain says so. */
+  /** Picks another replica. If none is usable, the request to the returned address reports the error. */
   #choose(slot: Slot): string {
     const chosen = this.#chosen.get(slot) ?? new Set();
     this.#chosen.set(slot, chosen);
@@ -120,8 +120,8 @@ export class SlotWalk {
 }
 
 /**
- * Which node to ask about which slots: for each slot the first of its replicas that is connected, not avoided
- * and filled, as far as there is one. The batches are in the order of their first slots.
+ * Assigns each slot to its first replica that is connected, not avoided and not warming, if there is one. The
+ * batches are ordered by their first slots.
  */
 export function planSlots(
   routing: SlotRouting,

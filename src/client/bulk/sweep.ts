@@ -1,5 +1,5 @@
-// Calls about all keys: they ask, for every slot, one of its replicas, grouped so that each node gets few
-// requests. What a node could not answer is asked of the slots' other replicas, until the deadline.
+// Scatter-gather over all slots, for `size` and `keys`: asks one replica per slot, batched by node. Slots
+// whose node fails are retried on their other replicas until the deadline.
 
 import { CacheError } from "../../base/errors.ts";
 import type { Slot } from "../../base/ids.ts";
@@ -9,15 +9,12 @@ import type { CallLimits, ClientDriver } from "../driver.ts";
 import { storyOf } from "../requests/call.ts";
 import { allSlots, planSlots, type SlotBatch, type SlotQuestion, SlotWalk } from "./slot-walk.ts";
 
-/** Between two rounds over what has failed: long enough for a link to be noticed as broken or made again. */
+/** The pause between retry rounds: long enough to notice a broken link or to reconnect. */
 const ROUND_PAUSE_MS = 20;
-/**
- * How long the next link may take of those that are being opened: in one machine room each takes a few
- * milliseconds.
- */
+/** How long to wait for the next link to open. Within a data centre each takes a few milliseconds. */
 const OPENING_MS_MAX = 500;
 const FIRST_SLOT = 0 as Slot;
-/** How often it is looked whether there are links, or a ring. */
+/** The polling interval while waiting for links or a ring. */
 const LOOK_MS = 2;
 
 /**
@@ -85,7 +82,7 @@ function isCurableElsewhere(error: unknown): boolean {
   return error.code === "ERR_UNREACHABLE" || error.details.elsewhere === true;
 }
 
-/** Each question was for one node. Where none can be reached, the error is about all of them. */
+/** Each request was for one node. If no node is reachable, the error names all addresses. */
 function withAllAddresses({ core }: ClientDriver, error: unknown): unknown {
   const isUnreachable = error instanceof CacheError && error.code === "ERR_UNREACHABLE";
   if (!isUnreachable || core.connected.length > 0) return error;
@@ -102,9 +99,7 @@ export interface ScanOptions {
   readonly signal: AbortSignal | undefined;
 }
 
-/**
- * All keys, a page at a time, in no particular order. A key that is there throughout is yielded once.
- */
+/** All keys, a page at a time, in no particular order. A key that is there throughout is yielded once. */
 export async function* scanKeys(
   driver: ClientDriver,
   options: ScanOptions,
@@ -122,7 +117,7 @@ export async function* scanKeys(
       const keys = walk.unseen(page);
       walk.answered(page);
       if (keys.length > 0) yield keys;
-      // Whoever reads the keys may take their time.
+      // Restart the timeout: the consumer may have been slow.
       deadlineMs = driver.nowMs() + options.timeoutMs;
     } catch (error) {
       const isOutOfTime = driver.nowMs() + ROUND_PAUSE_MS >= deadlineMs;
@@ -134,8 +129,8 @@ export async function* scanKeys(
 }
 
 /**
- * While no node is connected, waits for one as long as other calls do (outage.ts): any node may answer this
- * one.
+ * While no node is connected, waits for one as other calls do (outage.ts), with a request that any node can
+ * answer.
  */
 async function reachAny(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
   if (driver.core.connected.length > 0) return;
@@ -144,8 +139,8 @@ async function reachAny(driver: ClientDriver, { deadlineMs, signal }: CallLimits
 }
 
 /**
- * A cache of a node that has just been opened anew does not know yet who has which slots, and whoever has
- * none of them would count none.
+ * Waits for the ring. An embedded node's reopened cache does not know it yet, and a node that lacks a slot
+ * would count it as empty.
  */
 async function firstRing(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
   if (driver.core.view.ring !== undefined) return;
@@ -156,9 +151,8 @@ async function firstRing(driver: ClientDriver, { deadlineMs, signal }: CallLimit
 }
 
 /**
- * Only the first replica of a slot lists it alone, and only a replica counts it: all nodes are asked. A
- * client that has just been made is connected to whoever answered first, and one of a large cluster to some:
- * that moment is waited for.
+ * Waits briefly for links to all members. Only a slot's first replica can list it alone, and only a replica
+ * can count it, but a new client, or one in a large cluster, is connected to only some nodes.
  */
 async function allLinks(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
   const { core } = driver;
@@ -175,8 +169,9 @@ async function allLinks(driver: ClientDriver, { deadlineMs, signal }: CallLimits
 }
 
 /**
- * A question for one node would wait for it until the deadline, and others may be asked. @throws {CacheError}
- * ERR_UNREACHABLE
+ * Fails fast, because a request to a disconnected node would wait until the deadline instead of failing over.
+ *
+ * @throws {CacheError} ERR_UNREACHABLE
  */
 function checkConnected({ core }: ClientDriver, { address }: SlotBatch): void {
   if (!core.isConnected(address)) throw new CacheError("ERR_UNREACHABLE", `${address} is not connected`);

@@ -1,21 +1,20 @@
-// The cluster's wall time, as a client can know it: the middle one of its nodes' clocks, which is how they
-// tell it themselves (`core/node/heartbeats.ts`). One clock that is wrong, this process's own included,
-// changes nothing.
+// A client's estimate of the cluster's wall time: the median of the nodes' clocks, as the nodes themselves
+// compute it (`core/node/heartbeats.ts`). One wrong clock, including this process's, has no effect.
 
-/** Clocks that run alike drift by less than this much of the time since a measurement. */
+/** The assumed maximum drift between clocks, as a fraction of the time since a sample. */
 const DRIFT = 0.0005;
 
 interface Sample {
-  /** The node's wall clock less this process's monotonic one, and by how much it may be off. */
+  /** The node's wall clock minus this process's monotonic clock, and its error bound. */
   readonly offsetMs: number;
   readonly errorMs: number;
   readonly atMs: number;
 }
 
-/** See the top of the file. Fed with monotonic milliseconds. */
+/** Keeps the best clock sample of each node. Times are monotonic milliseconds. */
 export class ClusterClock {
   readonly #samples = new Map<string, Sample>();
-  /** The one that tells the time. */
+  /** The median sample. */
   #middle: Sample | undefined;
 
   /** A heartbeat was answered. */
@@ -40,17 +39,17 @@ export class ClusterClock {
     if (this.#samples.delete(address)) this.#decide();
   }
 
-  /** Whole milliseconds, as clocks tell them; `undefined` until a node has told the time. */
+  /** In whole milliseconds; `undefined` before the first sample. */
   wallMs(nowMs: number): number | undefined {
     return this.#middle === undefined ? undefined : Math.floor(nowMs + this.#middle.offsetMs);
   }
 
-  /** By how much that may be off: a heartbeat that took long does not say which way took long. */
+  /** The error bound of {@link wallMs}: a round trip does not show which direction was slow. */
   errorMs(nowMs: number): number {
     return this.#middle === undefined ? Number.POSITIVE_INFINITY : errorOf(this.#middle, nowMs);
   }
 
-  /** Of two the one that is behind: nobody refuses its versions for being ahead. */
+  /** Takes the lower median, so that no node rejects this client's versions as being in the future. */
   #decide(): void {
     const samples = [...this.#samples.values()].sort((a, b) => a.offsetMs - b.offsetMs);
     this.#middle = samples[(samples.length - 1) >> 1];

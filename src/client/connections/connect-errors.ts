@@ -1,4 +1,4 @@
-// A client's first attempt to reach the cluster, and what is said when it fails.
+// Evaluates a client's first attempt to connect, and builds the error when it fails.
 
 import { CacheError } from "../../base/errors.ts";
 import type { ClientCore } from "../client-core.ts";
@@ -25,7 +25,7 @@ export function connectError({ connected, failures: away }: Contact): CacheError
   );
 }
 
-/** Whether every seed has said that it will not have this client: trying again changes nothing. */
+/** Whether every seed has refused this client permanently, so that retrying is pointless. */
 export function isHopeless({ connected, failures }: Contact): boolean {
   return (
     connected.length === 0 &&

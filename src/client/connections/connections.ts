@@ -1,7 +1,7 @@
-// The connections of a client: dials nodes, hands on what they say, and tells when a connection comes up,
-// fails or ends.
+// A client's sockets: dials nodes, delivers their messages, and reports when a connection opens, fails or
+// closes.
 //
-// Invariant: nothing is told of a connection that was dropped.
+// Invariant: nothing is reported about a connection after it was dropped.
 
 import { randomInt } from "node:crypto";
 import { CacheError } from "../../base/errors.ts";
@@ -20,10 +20,10 @@ import { CLIENT_TIMING } from "../requests/timing.ts";
 /** Opens links; tests put another in its place. */
 export type Dial = (options: DialOptions) => Promise<Link>;
 
-/** Who is told what becomes of the connections. */
+/** Receives connection events and messages. */
 export interface ConnectionsPorts {
   feed(input: Extract<ClientInput, { kind: "link" | "message" }>): void;
-  /** What one frame held. */
+  /** The replies of one frame. */
   receive(address: string, replies: readonly ClientReply[]): void;
 }
 
@@ -34,13 +34,13 @@ interface Connection {
   isDropped: boolean;
 }
 
-/** An attempt ends so long before the core gives it up. */
+/** A dial times out this long before the core would give it up. */
 const DIAL_MARGIN_MS = 50;
-/** How long links may take to close; they cut themselves after a second. */
+/** How long links may take to close; they terminate themselves after a second. */
 const CLOSE_MS_MAX = 1_500;
 const CLIENT_ID_MAX = 2 ** 48 - 1;
 
-/** See the top of the file. */
+/** Carries out the core's `dial`, `send` and `drop` effects, with one connection per address. */
 export class Connections {
   readonly clientId = randomInt(1, CLIENT_ID_MAX);
   readonly #options: ResolvedClientOptions;
@@ -50,7 +50,7 @@ export class Connections {
   /** Closed, but not gone yet. */
   readonly #leaving = new Set<Link>();
   #onGone: (() => void) | undefined;
-  /** What links are made for. */
+  /** The value size limit with which links are opened. */
   #valueBytesMax = VALUE_BYTES_MAX_DEFAULT;
   #grants: Grants | undefined;
 
@@ -60,7 +60,9 @@ export class Connections {
     this.#ports = ports;
   }
 
-  /** As the node told that was connected last; `undefined` for everything, and while none was. */
+  /**
+   * As reported by the last node connected; `undefined` for unrestricted access, and before any connection.
+   */
   get grants(): Grants | undefined {
     return this.#grants;
   }
@@ -102,7 +104,7 @@ export class Connections {
     this.#connections.get(address)?.link?.send(message);
   }
 
-  /** @param isPolite Whether to send first what may be queued; see {@link Connections.gone} */
+  /** @param isPolite Whether to flush buffered messages first; see {@link Connections.gone} */
   drop(address: string, isPolite: boolean): void {
     const connection = this.#connections.get(address);
     if (connection === undefined) return;
@@ -117,7 +119,7 @@ export class Connections {
     }
   }
 
-  /** Waits until those that were dropped politely have closed, and cuts them when they take too long. */
+  /** Waits for gracefully dropped links to close, and terminates those that take too long. */
   async gone(): Promise<void> {
     if (this.#leaving.size === 0) return;
     let timer: NodeJS.Timeout | undefined;
@@ -129,7 +131,7 @@ export class Connections {
     for (const link of this.#leaving) link.terminate("closed");
   }
 
-  /** A cluster with larger values than usual: links made before that was known are made anew. */
+  /** Reopens all links when the cluster turns out to allow larger values than they were opened for. */
   adoptLimits(valueBytesMax: number): void {
     if (valueBytesMax <= this.#valueBytesMax) return;
     this.#valueBytesMax = valueBytesMax;
@@ -138,8 +140,8 @@ export class Connections {
   }
 
   /**
-   * While any node is connected, only others of the same cluster are. When all were gone, a cluster begun
-   * anew is fine.
+   * The cluster ID that new connections must match. With no open connection, any ID is accepted, so the
+   * client can join a cluster that was bootstrapped again.
    */
   #genesisId(): string {
     for (const { link } of this.#connections.values()) {
@@ -169,7 +171,7 @@ export class Connections {
 
   #failed(address: string, connection: Connection, error: unknown): void {
     const known = error instanceof CacheError ? error : undefined;
-    // The bare reason, where there is one: whoever shows it names the address as well.
+    // Prefer the bare reason: the error message that shows it adds the address.
     const bare = known?.details.reason;
     this.#lost(address, connection, {
       reason: typeof bare === "string" ? bare : error instanceof Error ? error.message : String(error),
@@ -188,7 +190,7 @@ export class Connections {
     this.#ports.feed({ kind: "link", address, isUp: false, ...why });
   }
 
-  /** What was too large for a frame never left: a certain "no". */
+  /** A request that exceeds the frame limit was never sent, so it fails with `applied: "no"`. */
   #oversized(address: string, message: Message, reason: string): void {
     if (!("id" in message) || typeof message.id !== "number") return;
     const failure = { kind: "failed", id: message.id, applied: "no", elsewhere: false } as const;

@@ -1,5 +1,4 @@
-// What a client learns about one node from its answers: how its clock runs against ours, how long it takes,
-// how large its answers are. Plain arithmetic on samples, deterministic.
+// Per-node estimators, fed by replies: clock offset, latency and reply size. All are deterministic.
 
 /**
  * Samples kept: four seconds of heartbeats. More would let clock drift into the maximum, fewer would lose the
@@ -12,10 +11,9 @@ const DRIFT_MARGIN_MS = 1;
 /**
  * Translates our monotonic clock into a node's, never late.
  *
- * A pong carries the node's clock when it answered. At our receipt that reading is old by the way back, so
- * (reading - receipt) is at most the true offset, and the largest of several samples, that of the fastest
- * answer, is the best that never errs on the late side. A `notAfter` computed with it may refuse an attempt a
- * little early, but cannot let one run late.
+ * A pong carries the node's clock at the time of its reply. That reading ages on the way back, so (reading -
+ * receipt) is at most the true offset, and the largest sample, from the fastest reply, is the best lower
+ * bound. A `notAfter` computed with it may reject an attempt slightly early, but never lets one run late.
  */
 export class ClockOffset {
   readonly #samples: number[] = [];
@@ -28,8 +26,7 @@ export class ClockOffset {
 
   /** @param sentMs When the node was asked */
   sample(remoteMs: number, { sentMs, receivedMs }: { sentMs: number; receivedMs: number }): void {
-    // The true offset is at most this. What was known before is not: the node has stood still, and its clock
-    // too.
+    // The true offset is at most this. A higher estimate means that the node was paused along with its clock.
     if (this.#offsetMs > remoteMs - sentMs + DRIFT_MARGIN_MS) this.reset();
     this.#samples[this.#next] = remoteMs - receivedMs;
     this.#next = (this.#next + 1) % OFFSET_SAMPLES_MAX;
@@ -51,9 +48,8 @@ export class ClockOffset {
 }
 
 /**
- * A slow latency of a node, near its 99th percentile: goes up by a quarter of the difference, comes down by a
- * hundredth. An attempt that is given up counts as a sample of the time waited, so that a node that has
- * become slow is given more time.
+ * A node's tail latency, roughly p99: rises by a quarter of the difference and falls by a hundredth. A
+ * timed-out attempt counts as a sample of the time waited, so a node that has become slow gets more time.
  */
 export class SlowLatency {
   #ms: number;
@@ -71,9 +67,7 @@ export class SlowLatency {
   }
 }
 
-/**
- * What an attempt at a node takes on average. Nothing until the first one: what is not known is worth trying.
- */
+/** A node's moving average latency. It is 0 before the first sample, so that unmeasured nodes get tried. */
 export class MeanLatency {
   #ms = 0;
 
@@ -87,8 +81,8 @@ export class MeanLatency {
 }
 
 /**
- * Expected bytes of an answer. Starts high, so that the first answers are asked for a few at a time, and is
- * quick to grow.
+ * The expected reply size in bytes. Starts high, so that few of the first reads are in flight at once, and
+ * rises quickly.
  */
 export class AnswerBytes {
   #bytes = 256 * 1024;

@@ -1,18 +1,18 @@
-// The connections of a client: which addresses it keeps links to, heartbeats on them, and dialling again.
+// A client's connection pool: which addresses it keeps links to, their heartbeats, and reconnection.
 //
-// Wanted are the members of the view. The seeds are wanted as well while no member is up: at the start, when
-// everything was down, and for good where members advertise addresses that this client cannot reach.
+// The pool holds links to the members of the view. It also holds links to the seeds while no member is up: at
+// the start, after a full outage, and permanently if members advertise addresses that this client cannot
+// reach.
 //
-// Up to `standingLinksMax` members all links stand: they are opened at once, dialled again when they are
-// lost, and have heartbeats. In a larger cluster so many of them do. The others are opened when a call would
-// like to go there (it goes by another node meanwhile), and closed when none did for a minute; and a link on
-// which nothing is under way rests: a heartbeat now and then.
+// With up to `standingLinksMax` members, all links are persistent (standing): opened immediately, redialled
+// when lost, and monitored by heartbeats. In a larger cluster only that many are. The others are opened on
+// demand (the call uses another node meanwhile) and closed after a minute without calls. In such a cluster a
+// link with nothing in flight also rests: it sends heartbeats less often.
 //
 // Invariants:
 // 1. A link is in `up`, sorted by address, exactly while its phase is `up`.
-// 2. A link that is up, does not rest, and is silent for `silenceMsMax` is dropped: TCP takes seconds to
-// notice.
-// 3. Only standing links are dialled without a call that needs them.
+// 2. A link that is up, not resting, and silent for `silenceMsMax` is dropped: TCP takes seconds to notice.
+// 3. Only persistent links are dialled without a call that needs them.
 
 import { compareIds } from "../../base/ids.ts";
 import { interned } from "../../base/interned.ts";
@@ -37,9 +37,9 @@ export const NO_ANSWER_YET = "not answered yet";
 /** Seeds that are dialled at a time. */
 const SEEDS_MAX = 64;
 /**
- * A first heartbeat that took longer is followed by a second one before the link carries calls. A program
- * that starts is busy. For as long as it lets the answer lie it takes the node's clock for behind, and the
- * node would refuse its writes as late. Half of what an attempt has at least.
+ * If the first heartbeat takes longer than this, a second one is sent before the link carries calls. A
+ * starting program is busy and reads the reply late, so it underestimates the node's clock, and the node
+ * would reject its writes as late. Half of the minimum attempt timeout.
  */
 const FIRST_ANSWER_MS_MAX = 60;
 
@@ -77,7 +77,7 @@ export class LinkTable {
     return this.#links.get(address);
   }
 
-  /** The link that a call would like to take. One that is not in use is opened for those that follow. */
+  /** Returns the link to an address. An unused link is opened for later calls. */
   reach(address: string, nowMs: number): NodeLink | undefined {
     const link = this.#links.get(address);
     if (link?.phase === "unused") this.#open(link, nowMs);
@@ -109,9 +109,7 @@ export class LinkTable {
     return this.#deadlineMs;
   }
 
-  /**
-   * The median of the slow latencies of the links that are up, some heartbeats old; of two the larger one.
-   */
+  /** The median tail latency of the links that are up (the upper of two), as of the last tick. */
   get usualLatencyMs(): number {
     return this.#usualLatencyMs;
   }
@@ -121,7 +119,7 @@ export class LinkTable {
     return this.#awaySinceMs;
   }
 
-  /** When the latest of the dials under way began; minus infinity for none. */
+  /** When the latest of the dials in flight began; minus infinity for none. */
   get lastDialMs(): number {
     let latestMs = Number.NEGATIVE_INFINITY;
     for (const { phase, dialledMs } of this.#links.values())
@@ -129,7 +127,7 @@ export class LinkTable {
     return latestMs;
   }
 
-  /** Why the addresses that are not connected are not, as far as known; the first 16 of them. */
+  /** The known reasons why addresses are not connected; at most 16. */
   get failures(): readonly AwayAddress[] {
     const failures = [];
     for (const link of this.#links.values()) {
@@ -150,8 +148,8 @@ export class LinkTable {
   }
 
   /**
-   * Whether others are to be asked before a node that is slow. A third of the nodes at most: slowness of more
-   * is that of the load, or of this process.
+   * Whether a slow node is ejected, so that others are tried first. At most a third of the nodes are: if more
+   * are slow, the cause is the load or this process.
    */
   isEjected(link: NodeLink, nowMs: number): boolean {
     const { circuitBreaker } = link;
@@ -162,18 +160,18 @@ export class LinkTable {
     return (worse + 1) * 3 <= this.#up.length;
   }
 
-  /** Replaces the members' addresses. Of many, the first of them have standing links. */
+  /** Replaces the members' addresses. The first `standingLinksMax` get persistent links. */
   setMembers(addresses: readonly string[], now: Now, out: ClientEffect[]): void {
     this.#members = new Set(addresses);
     this.#standing = addresses.slice(0, this.#timing.standingLinksMax);
     this.reconcile(now, out);
   }
 
-  /** Dials what is due, sends heartbeats, gives up the silent. */
+  /** Dials links that are due, sends heartbeats, and drops silent links. */
   tick(now: Now, out: ClientEffect[]): void {
     if (now.monoMs < this.#deadlineMs) return;
     for (const link of [...this.#links.values()]) {
-      // What came before may have removed it.
+      // Handling an earlier link may have removed this one.
       if (this.#links.get(link.address) !== link) continue;
       if (link.phase === "waiting") this.#maybeDial(link, now, out);
       else if (link.phase === "up") this.#beat(link, now, out);
@@ -189,7 +187,7 @@ export class LinkTable {
   opened(address: string, capabilities: NodeLink["capabilities"], now: Now, out: ClientEffect[]): void {
     const link = this.#links.get(address);
     if (link?.phase !== "dialling") {
-      // Given up meanwhile: nobody is to think that it is in use.
+      // The dial was given up meanwhile, so close the connection.
       out.push({ kind: "drop", address });
       return;
     }
@@ -236,8 +234,7 @@ export class LinkTable {
   }
 
   /**
-   * Connects anew: the node tells then all that it tells its clients. Does nothing while calls are on the
-   * link.
+   * Reconnects, which makes the node send its full topology again. Does nothing while calls are on the link.
    */
   renew(link: NodeLink, now: Now, out: ClientEffect[]): void {
     if (link.phase !== "up" || !isFree(link)) return;
@@ -260,8 +257,8 @@ export class LinkTable {
   }
 
   /**
-   * This process stood still for `ms`: what the links said meanwhile may lie unread, so their silence does
-   * not count.
+   * This process was paused for `ms`. Messages may be unread in the sockets, so that time does not count as
+   * silence.
    */
   forgive(ms: number, now: Now): void {
     for (const link of this.#up) link.lastHeardMs = Math.min(now.monoMs, link.lastHeardMs + ms);
@@ -277,7 +274,7 @@ export class LinkTable {
     this.#deadlineMs = Number.POSITIVE_INFINITY;
   }
 
-  /** Brings the links in line with what is wanted. */
+  /** Adds and removes links to match the members and seeds. */
   reconcile(now: Now, out: ClientEffect[]): void {
     this.#awaySinceMs =
       this.#up.length > 0 ? Number.POSITIVE_INFINITY : Math.min(this.#awaySinceMs, now.monoMs);
@@ -289,7 +286,7 @@ export class LinkTable {
     for (const link of [...this.#links.values()]) {
       link.isStanding = standing.has(link.address);
       const isWanted = link.isStanding || this.#members.has(link.address);
-      // What is on one that is not comes to its end first.
+      // An unwanted link is removed only after its calls have ended.
       if (!isWanted && isFree(link)) this.#remove(link, out);
       else if (link.isStanding && link.phase === "unused") {
         link.phase = "waiting";
@@ -332,8 +329,8 @@ export class LinkTable {
       link.isResting = false;
       link.lastHeardMs = now.monoMs;
     }
-    // The same sum as in the deadline: a difference may round to the other side of it, and the tick would do
-    // nothing for ever.
+    // Use the same sum as the deadline: a difference may round the other way, and the tick would spin
+    // forever.
     if (now.monoMs >= link.lastHeardMs + this.#timing.silenceMsMax) {
       this.#giveUp(link, `no answer to heartbeats for ${this.#timing.silenceMsMax} ms`, now, out);
     } else if (link.nextMs <= now.monoMs) {
@@ -346,14 +343,16 @@ export class LinkTable {
     return this.#members.size > this.#timing.standingLinksMax;
   }
 
-  /** When to look after a link again. In a large cluster after all of them together: most need nothing. */
+  /** When to check a link next. In a large cluster all checks are aligned, since most links need nothing. */
   #nextLookMs(nowMs: number): number {
     const { pingIntervalMs } = this.#timing;
     if (!this.#isLarge()) return nowMs + pingIntervalMs;
     return (Math.floor(nowMs / pingIntervalMs) + 1) * pingIntervalMs;
   }
 
-  /** Whether nobody would miss a heartbeat. A node takes the right to load from whoever says nothing. */
+  /**
+   * Whether heartbeats may be skipped. Not after a recent load lease: nodes revoke those of silent clients.
+   */
   #mayRest(link: NodeLink, nowMs: number): boolean {
     const { linkIdleMsMax, restMsMax } = this.#timing;
     if (!this.#isLarge() || !isFree(link) || !link.isResponsive) return false;
@@ -361,7 +360,7 @@ export class LinkTable {
     return link.lastHeardMs > link.pingedMs && nowMs < link.pingedMs + restMsMax;
   }
 
-  /** Ends the connection of a link that is up, and on which nothing is under way. */
+  /** Ends the connection of a link that is up, and on which nothing is in flight. */
   #hangUp(link: NodeLink, phase: "unused" | "waiting", out: ClientEffect[]): void {
     out.push({ kind: "drop", address: link.address });
     this.#up.splice(this.#up.indexOf(link), 1);
@@ -391,7 +390,7 @@ export class LinkTable {
     link.failedMs = now.monoMs;
     link.isResponsive = true;
     link.disconnected();
-    // Half to the whole of the current pause: clients that lost the same node do not come back in step.
+    // Jitter of 0.5 to 1, so that clients that lost the same node do not reconnect together.
     link.nextMs = now.monoMs + link.backoffMs * (0.5 + this.#prng.float() / 2);
     link.backoffMs = Math.min(this.#timing.redialMsMax, link.backoffMs * 2);
     if (wasUp) this.#observer.linkDown(link, now, out);

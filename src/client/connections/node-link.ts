@@ -1,5 +1,5 @@
-// One address a client talks to: how its connection stands, which `link-table.ts` changes, and what is on it,
-// which changes by the methods.
+// The state of a client's link to one address: the connection phase, which `link-table.ts` changes, and the
+// load on the link, which the methods here change.
 
 import type { ErrorCode } from "../../base/errors.ts";
 import type { RingId } from "../../base/ids.ts";
@@ -15,8 +15,8 @@ import { AnswerBytes, ClockOffset, MeanLatency, SlowLatency } from "./estimates.
 
 /**
  * `unused` until a call needs it, `waiting` to be dialled, `dialling`, `greeting` (connected, first heartbeat
- * not answered yet), `up`. Only an `up` link carries calls: from then on the node's clock is known, so every
- * write can be told until when it may start.
+ * not answered yet), `up`. Only an `up` link carries calls: the node's clock is known by then, so every write
+ * can carry a `notAfter`.
  */
 export type LinkPhase = "unused" | "waiting" | "dialling" | "greeting" | "up";
 
@@ -26,7 +26,7 @@ export interface LinkFailure {
   readonly reason: string;
 }
 
-/** What an attempt weighs on its link beside its value. */
+/** The fixed overhead of an attempt in bytes, besides its value. */
 export const ATTEMPT_BYTES = 512;
 /** Extra time for an attempt per byte of its value (1 ms per 32 KiB), and per call on the link before it. */
 const ATTEMPT_MS_PER_BYTE = 1 / 32_768;
@@ -37,7 +37,7 @@ export class NodeLink {
   readonly address: string;
   readonly #timing: ClientTiming;
   phase: LinkPhase = "unused";
-  /** Kept whether calls need it or not. */
+  /** Persistent: kept open even when no call needs it. */
   isStanding = false;
   /**
    * Unused, waiting: when to dial, at the earliest. Dialling, greeting: when to give up. Up: when to look
@@ -52,36 +52,36 @@ export class NodeLink {
   lastHeardMs = 0;
   /** When the last heartbeat was sent. */
   pingedMs = Number.NEGATIVE_INFINITY;
-  /** When the last call was sent, and when the node last gave this client the right to load a value. */
+  /** When the last call was sent, and when the node last granted this client a load lease. */
   usedMs = Number.NEGATIVE_INFINITY;
   lentMs = Number.NEGATIVE_INFINITY;
-  /** Nothing is under way, and no answer is expected: silence means nothing. */
+  /** Nothing is in flight and no heartbeat is due, so silence is not a failure. */
   isResting = false;
-  /** What the node can do, as it said when the connection opened. */
+  /** The capabilities that the node announced when the connection opened. */
   capabilities: readonly string[] | "all" = [];
 
-  /** The ring of the latest news, where they did not fit what this client knew (`topology-view.ts`). */
+  /** The ring of the latest topology update, if it did not fit this client's view (`topology-view.ts`). */
   puzzle: { readonly ringId: RingId; readonly sinceMs: number } | undefined;
 
-  /** False from an unanswered attempt on until anything is heard: tried last meanwhile. */
+  /** False from a timed-out attempt until the next message; the node is tried last meanwhile. */
   isResponsive = true;
-  /** Kept from connection to connection: a bad wire outlives them. */
+  /** Kept across reconnections, because a bad network path outlives a connection. */
   readonly circuitBreaker = new CircuitBreaker();
   /** Unanswered attempts. */
   inFlight = 0;
-  /** What they weigh, expected answers included, and copies besides. */
+  /** The bytes of those attempts and their expected replies, plus those of {@link sentAside}. */
   bytesInFlight = 0;
   /** Calls that wait here for room. */
   readonly queue = new CallQueue();
-  /** How many of them there may be. */
+  /** Limits the attempts in flight. */
   readonly window = new Window();
   readonly clock = new ClockOffset();
   readonly latency: SlowLatency;
   readonly meanLatency = new MeanLatency();
   readonly answerBytes = new AnswerBytes();
-  /** Lacking sets that were named on this connection: by that its node notices when names were lost. */
+  /** Direct writes reported as lacking on this connection. The node uses the count to detect lost reports. */
   namedCount = 0;
-  /** The group of reads that is being put together in this step; `undefined` between steps. */
+  /** The read group being filled in this step; `undefined` between steps. */
   openGroup: ReadGroup | undefined;
 
   constructor(address: string, timing: ClientTiming, nowMs: number) {
@@ -92,25 +92,25 @@ export class NodeLink {
     this.latency = new SlowLatency(timing.attemptMsStart / 4);
   }
 
-  /** The connection is over: the next one begins without what was true of it. */
+  /** Resets the per-connection state. */
   disconnected(): void {
     this.isResting = false;
     this.namedCount = 0;
     this.clock.reset();
   }
 
-  /** Whether the node knows what the request needs. */
+  /** Whether the node has the capability. */
   can(capability: string | undefined): boolean {
     return capability === undefined || this.capabilities === "all" || this.capabilities.includes(capability);
   }
 
-  /** An attempt here was answered, or given up, after so long. */
+  /** Records the latency of an attempt that was answered or timed out. */
   took(ms: number): void {
     this.latency.sample(ms);
     this.meanLatency.sample(ms);
   }
 
-  /** An attempt that weighs so much is sent here. */
+  /** Records that an attempt of this size was sent. */
   sent(bytes: number, nowMs: number): void {
     this.usedMs = nowMs;
     this.inFlight += 1;
@@ -118,15 +118,15 @@ export class NodeLink {
     this.circuitBreaker.sent(nowMs);
   }
 
-  /** An attempt needs no answer any more: its room is free for others. */
+  /** Frees the share of the window of an attempt that has ended. */
   release(bytes: number): void {
     this.inFlight -= 1;
     this.bytesInFlight -= bytes;
   }
 
   /**
-   * Something is sent here that takes no room in the window and tells nothing of the node's speed: a copy of
-   * a set that another node answers for, or a request that waits for other clients.
+   * Records a request that counts neither for the window nor for latency: a direct write to a replica other
+   * than the first, or a long poll.
    */
   sentAside(bytes: number, nowMs: number): void {
     this.usedMs = nowMs;
@@ -138,9 +138,9 @@ export class NodeLink {
   }
 
   /**
-   * An attempt was answered, and is still under way here.
+   * Records a reply. The attempt still counts as in flight until {@link release}.
    *
-   * @param ownMs how much of the round trip may have been this process's own
+   * @param ownMs how much of the round trip may be this process's own delay
    */
   answered(sentMs: number, { monoMs }: Now, ownMs: number): void {
     this.took(monoMs - sentMs);
@@ -148,7 +148,7 @@ export class NodeLink {
     this.window.answered(sentMs, this.inFlight, monoMs, ownMs);
   }
 
-  /** Whether there is room for an attempt that weighs so much. A link always takes one, however large. */
+  /** Whether there is room for an attempt of this size. An idle link always takes one, however large. */
   hasRoom(bytes: number): boolean {
     if (this.inFlight === 0) return true;
     return this.inFlight < this.window.size && this.hasRoomAside(bytes);
@@ -158,7 +158,7 @@ export class NodeLink {
     return this.bytesInFlight + bytes <= this.#timing.linkBytesMax;
   }
 
-  /** What an attempt at the request weighs here, its expected answer included. */
+  /** The bytes that an attempt counts for on this link, including its expected reply. */
   weightOf(request: CallRequest): number {
     return request.kind === "get" ? this.answerWeight(request) : ATTEMPT_BYTES + requestBytes(request);
   }
@@ -168,8 +168,8 @@ export class NodeLink {
   }
 
   /**
-   * How long an attempt may take before the next node is asked: not longer for being slow where others are
-   * not, but for being far.
+   * The attempt timeout before failover. A distant node gets more time; one that is merely slower than the
+   * others does not.
    */
   attemptMs(bytes: number, { usualLatencyMs }: { readonly usualLatencyMs: number }): number {
     const { attemptMsMin, attemptMsMax } = this.#timing;

@@ -1,18 +1,16 @@
-// The cluster as this client sees it: the ring that the nodes push, built with the same code that they use,
-// and who is well.
+// A client's view of the cluster: the ring, rebuilt from the nodes' pushes with the nodes' own code, and
+// which members are healthy.
 //
-// Which push wins: the latest to arrive, whoever sent it, unless it has no ring while we have one (a node
-// that has not joined yet). Pushes carry no order, and none is needed: any node accepts any key, so an
-// outdated view costs a forward, not a wrong answer, and the node that holds the newer view pushes it as soon
-// as it has it.
+// The latest push wins, whichever node sent it, unless it has no ring (its node has not joined yet). Pushes
+// are unordered, which is safe: any node accepts any key, so an outdated view costs a forward, not a wrong
+// answer, and a node pushes a newer view as soon as it has one.
 //
-// Later pushes of a node hold only what has changed in what it told before, which may be another view than
-// ours. So they name their ring: what they make of our view must be that ring, or of the view that we had
-// when we knew it. Else they are `puzzling`; most often others are about to tell what is missing.
+// After its first push a node sends only deltas against its own previous view, which may differ from ours. So
+// each delta names its ring ID, and applying it to our view, or to the view that we last had of that ring,
+// must yield that ring. Otherwise it is a mismatch; usually other nodes are about to send the missing part.
 //
-// Who is well is another matter: a node that takes half of the ring for gone is most likely the one that is
-// cut off, and whoever asked it first would read what it held before. So that is told by the latest push of a
-// node that has a majority.
+// Liveness is taken only from the latest push of a node that sees a majority alive. A node that sees half of
+// the ring as down is probably partitioned itself, and a client that preferred it would read stale data.
 
 import type { Hashes } from "../../base/hash.ts";
 import { compareIds, type MemberId, type RingId, type Slot } from "../../base/ids.ts";
@@ -25,10 +23,10 @@ import { withUpdate } from "../../core/topology-updates.ts";
 /** Rings kept: while the nodes change from one to the next, their pushes alternate between the two. */
 const RECENT_MAX = 3;
 
-/** What became of news: `known` when there was nothing new in them, as another node was quicker. */
+/** The outcome of a topology update: `known` when another node had already sent the same. */
 export type NewsOutcome = "taken" | "known" | "puzzling";
 
-/** A ring, and its members as they were told last. */
+/** A ring, and its members as last reported. */
 interface KnownRing {
   readonly ring: Ring;
   members: readonly TopologyMember[];
@@ -40,7 +38,7 @@ export class TopologyView {
   #ring: Ring | undefined;
   #members: ReadonlyMap<MemberId, TopologyMember> = new Map();
   #topology: Topology | undefined;
-  /** Members that are not alive, as a node with a majority told. */
+  /** Members that are not alive, according to a node that sees a majority. */
   #unwell: ReadonlySet<MemberId> = new Set();
 
   constructor(hashes: Hashes) {
@@ -56,7 +54,7 @@ export class TopologyView {
     return this.#topology?.ringId ?? "";
   }
 
-  /** All members told of, by id. */
+  /** All known members, sorted by ID. */
   get members(): readonly TopologyMember[] {
     return [...this.#members.values()];
   }
@@ -83,16 +81,15 @@ export class TopologyView {
     return this.#members.get(id);
   }
 
-  /** Whether the member is alive and done with filling up; see the rule at the top. False for strangers. */
+  /** Whether the member is alive and has finished warming. False for unknown members. */
   isWell(id: MemberId): boolean {
     const member = this.#members.get(id);
     return member !== undefined && member.ringState !== "warming" && !this.#unwell.has(id);
   }
 
   /**
-   * Takes a push; see the rule at the top. Returns false when it is no usable view: no ring, or not the ring
-   * its id names (a node that computes rings in another way). The table is built only when the ring is
-   * another.
+   * Applies a full push. Returns false when it is unusable: it has no ring, or its members do not yield its
+   * ring ID (a node that computes rings differently). The slot table is rebuilt only when the ring changes.
    */
   apply(topology: Topology): boolean {
     const inRing = topology.members.filter((member) => isInRing(member.ringState));
@@ -112,7 +109,7 @@ export class TopologyView {
     return true;
   }
 
-  /** Takes what has changed; see the rule at the top. */
+  /** Applies a delta, which must yield the ring that it names. */
   applyUpdate(news: TopologyNews): NewsOutcome {
     const topology = this.#topology;
     if (topology === undefined) return "puzzling";
@@ -120,7 +117,7 @@ export class TopologyView {
     const known = this.#recent.find(({ ring }) => ring.id === ringId);
     const before = known?.members ?? topology.members;
     const members = withUpdate(before, news);
-    // Most news are told by every node, and the first one is enough.
+    // Every node sends most updates, and the first copy is enough.
     if (members === topology.members && ringId === this.ringId) return "known";
     const isPuzzling = known !== undefined && known.ring.members.length !== members.length;
     return !isPuzzling && this.apply({ ...topology, ringId, members }) ? "taken" : "puzzling";

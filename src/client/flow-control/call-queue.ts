@@ -1,8 +1,8 @@
-// The calls that wait for room on one link: those that a node has refused already come first, or each refusal
-// would cost them the whole queue again; the others in the order in which they came.
+// The queue of calls that wait for room on one link. Retries go first, or each rejection would cost a call
+// the whole queue again; the other calls are first in, first out.
 //
-// Lists through the calls themselves: a Set that is filled at one end and emptied at the other has to be
-// walked over its holes to find its first element, and under overload thousands of calls a second ask for it.
+// The lists are intrusive. A Set used as a queue must skip its deleted slots to find the first element, and
+// under overload that happens thousands of times a second.
 
 import type { Call } from "../requests/call.ts";
 
@@ -14,7 +14,7 @@ export class CallQueue {
     return this.#fresh.size + this.#repeated.size;
   }
 
-  /** Who is next; `undefined` when nobody waits. */
+  /** The next call to send; `undefined` when the queue is empty. */
   get next(): Call | undefined {
     return this.#repeated.first ?? this.#fresh.first;
   }
@@ -46,7 +46,7 @@ export class CallQueue {
   }
 }
 
-/** A doubly linked list. A call is in one at most, and names it. */
+/** An intrusive doubly linked list. A call is in at most one, which its `queueList` points to. */
 export class List {
   first: Call | undefined;
   #last: Call | undefined;

@@ -1,26 +1,25 @@
-// Whether a node is to be spared for being slow, although its link is up: a thin wire, lost packets, a
-// starved process. Heartbeats come through where calls do not, so only calls can tell.
+// Circuit breaker for a node that is connected but slow: low bandwidth, packet loss, a starved process. Such
+// a node still answers heartbeats, so only calls reveal the problem.
 //
-// An attempt that is not answered in its time marks the node for two seconds, in which other nodes are asked
-// first. Then one call finds out: in good time, and the node is as good as any; not, or marked again soon,
-// and it is spared for twice as long, up to eight seconds. While the one call is under way the others stay
-// away. A node that waits for a slow one misses its time as well, so of the marked ones only the worst are
-// spared (link-table.ts).
+// A timed-out attempt marks the node (opens the breaker) for two seconds, during which other nodes are tried
+// first. Then a single call probes it (half-open). A timely reply closes the breaker; a timeout, then or soon
+// after, doubles the period, up to eight seconds. A node that waits for a slow peer times out too, so only
+// the worst of the marked nodes are ejected (link-table.ts).
 
-/** How long a node is spared the first time, and at most. */
+/** The first and the longest ejection period. */
 const EJECTED_MS_MIN = 2_000;
 const EJECTED_MS_MAX = 8_000;
-/** After so long without a mark it is the first time again. */
+/** After this long without a timeout, the ejection period resets to its minimum. */
 const FORGIVEN_MS = 10_000;
-/** The one call is answered by then or not at all; should it be cancelled, another one follows. */
+/** The time allowed for the probe. If the probe is cancelled, another follows after it. */
 const PROBE_MS = 1_000;
 
-/** See the top of the file. Fed with monotonic milliseconds. */
+/** The breaker state of one node. Times are monotonic milliseconds. */
 export class CircuitBreaker {
   #isInDoubt = false;
   #markedMs = Number.NEGATIVE_INFINITY;
   #ejectedMs = EJECTED_MS_MIN;
-  /** Others go first until then. */
+  /** The breaker is open until then. */
   #untilMs = Number.NEGATIVE_INFINITY;
 
   /** Whether other nodes are to be asked first, unless too many are marked. */
@@ -34,7 +33,7 @@ export class CircuitBreaker {
     return more > 0 || (more === 0 && this.#markedMs < other.#markedMs);
   }
 
-  /** An attempt was not answered in its time. What was sent before the last mark says nothing new. */
+  /** An attempt timed out. Attempts sent before the breaker last opened are ignored. */
   missed(sentMs: number, nowMs: number): void {
     if (sentMs <= this.#markedMs) return;
     const isFirst = nowMs > this.#untilMs + FORGIVEN_MS;
@@ -44,7 +43,7 @@ export class CircuitBreaker {
     this.#untilMs = nowMs + this.#ejectedMs;
   }
 
-  /** An attempt is sent: on a marked node whose time is over, the one that finds out. */
+  /** An attempt is sent. If the ejection period is over, this attempt is the probe. */
   sent(nowMs: number): void {
     if (this.#isInDoubt && nowMs >= this.#untilMs) this.#untilMs = nowMs + PROBE_MS;
   }

@@ -1,5 +1,5 @@
-// Which calls are refused as they are made. When the queue for a node stands, a further call would be
-// answered too late, and is better off knowing.
+// Load shedding: reject new calls while a node's send queue is not draining, since they would be answered too
+// late.
 
 import { type CacheError, cacheErrorWithoutStack } from "../../base/errors.ts";
 import type { CallRequest } from "../client-machine.ts";
@@ -7,17 +7,16 @@ import type { LinkTable } from "../connections/link-table.ts";
 import type { NodeLink } from "../connections/node-link.ts";
 
 /**
- * Calls that may wait here for room. A further one is refused when the first of its link's queue has waited
- * for {@link QUEUE_MS_MAX}, and the link shows signs of too much or its queue will take a quarter of the
- * call's time: then the queue stands. A closed loop of as many callers is never refused, nor is a burst that
- * is made at once.
+ * Shedding starts at this many queued calls. A new call is then rejected if the oldest call in its link's
+ * queue has waited {@link QUEUE_MS_MAX}, and the link is congested or draining the queue would take a quarter
+ * of the call's remaining time. A closed loop of this many callers is never rejected, nor is a single burst.
  */
 const QUEUED_MAX = 512;
 const QUEUE_MS_MAX = 25;
-/** When whoever is refused may try again, where no node said when. */
+/** The retry delay that is suggested to callers when no node gave one. */
 export const RETRY_AFTER_MS = 100;
 
-/** See the top of the file. */
+/** Decides whether to reject a new call, from the state of its link's queue. */
 export class LoadShedding {
   readonly #links: LinkTable;
   readonly #calls: { readonly pending: number };
@@ -37,19 +36,18 @@ export class LoadShedding {
     return queued >= QUEUED_MAX;
   }
 
-  /** Whether the calls that wait for room on the link leave this one no good prospect. */
+  /** Whether the link's queue drains too slowly for a call with this deadline. */
   isStanding(link: NodeLink, deadlineMs: number, nowMs: number): boolean {
     const { queue, window } = link;
     if (queue.size === 0 || !this.areLong) return false;
     const { oldest } = queue;
-    // A burst is no standing queue, however long it is and takes to be made: no answer could come while it
-    // was.
+    // A burst is never shed, however long it takes to submit: no reply could be processed meanwhile.
     if (oldest === undefined || oldest.queuedAfter === this.frames) return false;
     if (nowMs - oldest.queuedSinceMs < QUEUE_MS_MAX) return false;
     return window.isOverloaded(nowMs) || window.drainMs(queue.size, nowMs) > (deadlineMs - nowMs) / 4;
   }
 
-  /** The error of a call that its first replica has no room for; `undefined` when it has. */
+  /** Returns ERR_OVERLOADED if the call is to be shed at its first replica's link; otherwise `undefined`. */
   refusalOf(
     request: CallRequest,
     link: NodeLink,

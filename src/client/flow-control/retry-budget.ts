@@ -1,12 +1,12 @@
-// Keeps attempts that repeat others from making an overload worse: they are paid from a bucket that calls
-// fill (Google SRE book, "Addressing cascading failures"; finagle's RetryBudget). There is one for attempts
-// that repeat an unanswered one, and for rounds after the first; and a smaller one for reads that are asked
-// of a second replica in good time (retry-policy.ts). Moving on from a broken link, or from a node that
-// answered "not me", is free: that is not load on a node that is slow already.
+// Retry budget: a token bucket, filled by new calls, that keeps retries from worsening an overload (Google
+// SRE book, "Addressing cascading failures"; Finagle's RetryBudget). One bucket pays for retries of
+// unanswered attempts and for rounds after the first; a smaller one pays for hedged reads (retry-policy.ts).
+// Failing over from a broken link, or from a node that redirected the call, is free: it adds no load to a
+// slow node.
 
 /** How a bucket fills, in tokens; an attempt costs one. */
 export interface BudgetLimits {
-  /** What each call brings. */
+  /** Tokens added per call. */
   readonly perCall: number;
   readonly perSecond: number;
   readonly max: number;
@@ -21,13 +21,13 @@ export const RETRIES: BudgetLimits = Object.freeze({
   // What a busy client may need at once when a node falls silent: a fifth of 60,000 calls a second for one
   // attempt of 150 ms.
   max: 2_000,
-  // One for each call of a closed loop of 512 that comes upon a node that refuses.
+  // One for each caller of a closed loop of 512 that meets an overloaded node.
   start: 600,
 });
 
 /**
- * A read in twenty; nothing for time, since they are for the tail only. A stall of one node among three is
- * some hundred reads.
+ * One read in twenty, with no refill over time, since hedging is only for tail latency. A stall of one node
+ * in three affects about a hundred reads.
  */
 export const HEDGES: BudgetLimits = Object.freeze({ perCall: 0.05, perSecond: 0, max: 100, start: 10 });
 

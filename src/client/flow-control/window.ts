@@ -1,52 +1,47 @@
-// How many calls a client has under way on one link: as many as the node answers soon, and no more. The
-// others wait on this side, where waiting costs nothing and no attempt runs into its time: attempts that wait
-// at the node are repeated, and repeats are load.
+// Backpressure: a congestion window that limits the calls in flight on one link to what the node answers
+// promptly. Other calls queue in the client, where no attempt timer runs. Attempts that queue at the node
+// would time out and be retried, which adds load.
 //
-// Additive increase, multiplicative decrease (Jacobson, "Congestion avoidance and control", 1988), with three
-// signs of too much: the node refuses; an attempt is not answered in its time; or answers take longer than an
-// attempt is sure to have, beyond what an unloaded answer takes (Vegas' idea: delay tells before loss does).
-// Where calls wait, they wait in proportion to the window, so a delay says how much is too much. Each sign
-// counts once per round trip: what was sent before the last decrease says nothing of the window after it.
+// Additive increase, multiplicative decrease (AIMD; Jacobson, "Congestion avoidance and control", 1988), with
+// three congestion signals: an overload rejection, an attempt timeout, and latency far above the unloaded
+// baseline (as in TCP Vegas, delay comes before loss). Queueing delay is proportional to the window, so the
+// delay tells how far to shrink it. The window shrinks at most once per round trip: attempts sent before the
+// last decrease say nothing about the new size.
 
-/**
- * Calls under way to begin with: more than a closed loop of a few hundred callers has on one of its nodes.
- */
+/** The initial window: more than a closed loop of a few hundred callers has in flight on one node. */
 const START = 1_024;
 /**
- * But no more than these, and one for each answer that has come soon. A node that has just started answers
- * hundreds at once too late, and their repeats keep it from catching up. The window itself does not begin so
- * low, or one cut would leave a far node with little for a long time.
+ * Slow start: a second limit that begins here and grows by one per prompt reply. A node that has just started
+ * answers hundreds of concurrent calls too late, and their retries keep it from catching up. The window
+ * itself starts higher, or one decrease would throttle a distant node for a long time.
  */
 const UNPROVEN = 32;
 /**
- * The floor: on the slowest machine as many as keep a frame worth sending; the node's own bounds do the rest.
+ * The floor: enough to make a frame worth sending on the slowest machine. The node's own limits do the rest.
  */
 const SIZE_MIN = 16;
 /** The ceiling; half of what a node allows one connection. */
 export const WINDOW_MAX = 8_192;
-/** What a refusal or a silence leaves of the window; and the most and the least that a delay leaves of it. */
+/** Decrease factors: after a rejection or timeout, and the range for a decrease because of delay. */
 const AFTER_REFUSAL = 0.7;
 const AFTER_DELAY_MAX = 0.85;
 const AFTER_DELAY_MIN = 0.3;
-/** Milliseconds above the unloaded answer that are a sign: under the 120 that an attempt has at least. */
+/** Delay above the baseline that signals congestion; below the minimum attempt timeout of 120 ms. */
 const DELAY_MS = 80;
-/** Milliseconds above it from which on the window does not grow any more. */
+/** Delay above the baseline at which the window stops growing. */
 const GROWTH_MS = 40;
 /** Once it has been cut, the window grows by this per round trip. */
 const INCREASE = 8;
-/** The unloaded answer is the fastest of this time and of the one before. */
+/** The baseline is the lowest latency in the current period of this length and the previous one. */
 const BASE_LIFE_MS = 30_000;
-/**
- * However far a node is, its answers are not taken for unloaded ones above this: a long overload would pass
- * for distance.
- */
+/** The cap on the baseline, so that a long overload is not mistaken for network distance. */
 const BASE_MS_MAX = 200;
-/** Answers over which their time is averaged. */
+/** The number of replies over which latency is averaged. */
 const ANSWERS_REMEMBERED = 64;
-/** For this long after a sign of too much the link counts as overloaded. */
+/** The link counts as overloaded for this long after a congestion signal. */
 const OVERLOAD_MS = 500;
 
-/** See the top of the file. Fed with monotonic milliseconds. */
+/** The congestion window of one link. Times are monotonic milliseconds. */
 export class Window {
   #size = START;
   #proven = UNPROVEN;
@@ -60,7 +55,7 @@ export class Window {
   #baseSinceMs = Number.NEGATIVE_INFINITY;
   #answerMs = 1;
 
-  /** Calls that may be under way, from 16 to 8,192. */
+  /** Calls that may be in flight, from 16 to 8,192. */
   get size(): number {
     return Math.floor(this.#room());
   }
@@ -69,17 +64,17 @@ export class Window {
     return Math.min(this.#size, this.#proven);
   }
 
-  /** What an unloaded answer takes, at most 200 ms. */
+  /** The baseline (unloaded) latency, at most 200 ms. */
   get baseMs(): number {
     return Math.min(this.#baseMs, this.#olderBaseMs, BASE_MS_MAX);
   }
 
-  /** Whether there were signs of too much lately. */
+  /** Whether there was a recent congestion signal. */
   isOverloaded(nowMs: number): boolean {
     return nowMs - this.#signMs < OVERLOAD_MS;
   }
 
-  /** Milliseconds until as many calls as this have been answered, as things go now. */
+  /** Estimates the milliseconds needed to answer this many calls at the current rate. */
   drainMs(calls: number, nowMs: number): number {
     const windows = calls / this.#room();
     const isDoubling = this.#room() < this.#threshold && nowMs - this.#grownMs < this.baseMs + GROWTH_MS;
@@ -87,9 +82,9 @@ export class Window {
   }
 
   /**
-   * A call was answered, while so many others were under way.
+   * Records a reply that arrived with `inFlight` calls in flight.
    *
-   * @param ownMs how much of the time this process may have taken itself: a busy client must not take its
+   * @param ownMs how much of the latency may be this process's own delay: a busy client must not mistake its
    * node for a slow one
    */
   answered(sentMs: number, inFlight: number, nowMs: number, ownMs = 0): void {
@@ -103,7 +98,7 @@ export class Window {
       this.#baseMs = ms;
     }
     const excessMs = ms - this.baseMs;
-    // Its own lateness is no sign, and no reason to have more under way either.
+    // The client's own delay is no congestion signal, but no reason to grow the window either.
     if (excessMs - ownMs > DELAY_MS)
       this.#cut(
         sentMs,
@@ -113,7 +108,7 @@ export class Window {
     else if (excessMs < GROWTH_MS) this.#grow(inFlight, nowMs);
   }
 
-  /** The node refused a call because it has too much to do. */
+  /** The node rejected a call as overloaded. */
   refused(sentMs: number, nowMs: number): void {
     this.#signMs = nowMs;
     this.#cut(sentMs, AFTER_REFUSAL, nowMs);
@@ -127,7 +122,7 @@ export class Window {
   #grow(inFlight: number, nowMs: number): void {
     const isUsed = 2 * inFlight >= this.#room();
     this.#proven = Math.min(WINDOW_MAX, this.#proven + 1);
-    // A window that is not used says nothing of a larger one.
+    // An underused window is no evidence that a larger one would work.
     if (!isUsed) return;
     this.#grownMs = nowMs;
     this.#size = Math.min(

@@ -1,21 +1,21 @@
-// Asking a node for a value, or for the right to load it.
+// Claims: requests that return either a key's value or a load lease, the right to load it.
 
 import { CacheError } from "../../base/errors.ts";
 import type { ClaimRequest } from "../../core/messages/requests.ts";
 import type { Claimed } from "../client-machine.ts";
 import type { LoaderPorts, LoadPlan } from "./ports.ts";
 
-/** How long a load is waited for by others than its caller, where no `loadTimeout` says. */
+/** How long other callers wait for a load when no `loadTimeout` is set. */
 const PATIENCE_MS = 30_000;
 /**
- * How long a claim waits at the node for another client's load: the first one, and the longest. Each waits
- * twice as long as the one before, so that a slow cluster is asked less.
+ * The first and the longest long poll for another client's load. The wait doubles each time, so that a slow
+ * cluster gets fewer requests.
  */
 const WAIT_MS_MIN = 50;
 const WAIT_MS_MAX = 400;
 /**
- * A node that can neither give the right nor let the claim wait answers at once, or far too late: it has
- * no write majority, for instance. These are the pauses before it is asked again.
+ * A node that can neither grant the lease nor hold the claim, for instance without a write quorum, answers
+ * immediately or far too late. These are the backoffs before asking it again.
  */
 const REFUSAL_PAUSES_MS = [10, 30, 90];
 const LATE_MS = 1_000;
@@ -32,7 +32,7 @@ export async function claimOnce(
   { isEarly, waitMs }: Pick<ClaimRequest, "isEarly" | "waitMs">,
 ): Promise<Claimed | CacheError> {
   try {
-    // While it waits for another client's load it is not the cache that is slow.
+    // Time spent waiting for another client's load does not count against the cache's timeout.
     return (await ports.call({ kind: "claim", key, isEarly, waitMs }, timeoutMs + waitMs)) as Claimed;
   } catch (error) {
     if (error instanceof CacheError) return error;
@@ -40,16 +40,16 @@ export async function claimOnce(
   }
 }
 
-/** Who waits for the answer to claims. */
+/** The caller on whose behalf claims are made. */
 export interface Claimant {
   readonly signal: AbortSignal;
-  /** From then on it asks to load beside the client that has the right. */
+  /** From then on it asks for a lease even though another client holds one. */
   readonly untilMs: number;
-  /** Told before each claim. */
+  /** Called before each claim. */
   onAsking(): void;
 }
 
-/** Claims until there is a value, the right to load it, or an error; `undefined` when it gives up. */
+/** Repeats the claim until it yields a value, a load lease or an error; `undefined` when it gives up. */
 export async function claimUntilDecided(
   ports: LoaderPorts,
   plan: LoadPlan,

@@ -1,4 +1,4 @@
-// Values with their terms as bytes: what they are tagged with, for how long they are served past their time.
+// Encodes a value with its entry metadata, such as tags and the stale-while-revalidate period.
 
 import type { Hashes } from "../../base/hash.ts";
 import { type Metadata, withMetadata } from "../../core/metadata.ts";
@@ -7,20 +7,20 @@ import { checkTagCount, type KeepPlan, NO_KEEP } from "./options.ts";
 
 const encoder = new TextEncoder();
 
-/** What else is told about the value. */
+/** Metadata about the load that produced a value. */
 export interface Origin {
   /** What it took to load; 0 for unknown. */
   readonly loadMs: number;
   /** The version that it is to replace; 0 for any. */
   readonly since: number;
-  /** The value stands for "there is none". */
+  /** Negative caching: the entry records that the source has no value. */
   readonly isNothing?: boolean;
 }
 
 const NOT_LOADED: Origin = Object.freeze({ loadMs: 0, since: 0 });
 
 /**
- * The bytes of a value, with its terms before them where it has any, and its whole time to live.
+ * Returns the value's bytes, prefixed with its metadata if any, and its TTL including the stale period.
  *
  * @throws {CacheError} as `encodeValue` does
  */
@@ -46,7 +46,7 @@ export function encodeKept(
   return { format: 0, bytes, ttlMs: ttlMs === 0 ? 0 : ttlMs + staleMs };
 }
 
-/** The tags as terms of an empty value, for a counter; `undefined` for none. */
+/** A counter's tags, encoded as the metadata of an empty value; `undefined` for none. */
 export function counterMetadata({ tags }: KeepPlan, hashes: Hashes): Uint8Array | undefined {
   if (tags.length === 0) return undefined;
   return encodeKept("", { ...NO_KEEP, tags }, { hashes, bytesMax: 0 }).bytes;

@@ -1,4 +1,4 @@
-// Single flight: one fetch of a value, shared by the callers of one process that want it.
+// Single-flight: one fetch of a value, shared by all callers in this process that want it.
 
 import { shareSignal } from "../../io/shared-signal.ts";
 import type { Copy, LoadPlan } from "./ports.ts";
@@ -20,7 +20,7 @@ export class Flight {
   isHit = false;
   /** Whether the value was still current when it arrived. */
   isCurrent: Promise<boolean> | boolean = false;
-  /** What it waits for. A load is `claimed` when this client has the right to it. */
+  /** What the flight waits for. A load is `claimed` when this client holds the load lease. */
   phase: "cache" | "claimed load" | "lone load" = "cache";
   /** From then on the other callers stop waiting for the load; `undefined` while there are none. */
   sharedUntilMs: number | undefined;
@@ -61,7 +61,7 @@ export class Flight {
     for (const caller of this.#end()) caller.reject(error);
   }
 
-  /** The load is out of date or overdue: all callers but its own begin again. */
+  /** The load is outdated or overdue: every caller except the one that started it retries. */
   dismissOthers(): void {
     this.#detach();
     for (const caller of this.#callers) {

@@ -1,5 +1,5 @@
-// Runs one load: calls the application's function, stores what it returns in place of the version that the
-// claim named, and gives the right to load back however the load ends.
+// Runs one load: calls the application's function, stores the result by compare-and-set on the claimed
+// version, and releases the load lease however the load ends.
 
 import { CacheError } from "../../base/errors.ts";
 import { ABANDONED_REST_MS } from "../../core/messages/requests.ts";
@@ -10,14 +10,14 @@ import type { Claimed } from "../client-machine.ts";
 import { LoadStack } from "./load-stack.ts";
 import type { Copy, Encoded, LoadedValue, LoaderPorts, LoadPlan, Storable } from "./ports.ts";
 
-/** After a load that failed nobody tries again for so long, as long as there is something stale to serve. */
+/** After a failed load, no client retries for this long while a stale value can be served. */
 const REST_MS = 500;
 
-/** One load with the right to it. */
+/** A load that holds the load lease. */
 export interface ClaimedLoad {
   /** Resolves when the function has returned. Callers need not wait until the value is stored. */
   readonly result: Promise<{ readonly copy: Copy; readonly isStored: Promise<boolean> }>;
-  /** Lets others load the key. This load goes on, and is stored unless another one is faster. */
+  /** Releases the lease. This load continues, and is stored unless another one finishes first. */
   abandon(): void;
 }
 
@@ -35,7 +35,7 @@ export class LoadRunner {
     return this.#ports.encode({ ...loaded, isStorable: false }, { loadMs: 0, since: 0 }).copy;
   }
 
-  /** Loads and stores without a claim, for nodes that know none. */
+  /** Loads and stores without a lease, for older nodes that do not support claims. */
   async unclaimed(plan: LoadPlan, abort: AbortController): Promise<Copy> {
     const loaded = await this.#load(plan, abort, undefined);
     const { copy, storable } = this.#ports.encode(loaded, { loadMs: 0, since: 0 });
@@ -46,7 +46,7 @@ export class LoadRunner {
 
   claimed(plan: LoadPlan, abort: AbortController, claimed: Claimed): ClaimedLoad {
     let isReleased = false;
-    // A second release might end the right of a later load of this client.
+    // A second release might end the lease of a later load by this client.
     const release = (restMs: number): void => {
       if (!isReleased) this.release(claimed, restMs);
       isReleased = true;
@@ -88,14 +88,14 @@ export class LoadRunner {
       return { type: "put", value, format, expiresAt, condition: "version", ifVersion } as const;
     };
     const isStored = storable !== undefined && (await this.#store(key, storable, change));
-    // The source has said that the old value is out of date.
+    // The load has shown the old value to be outdated, so delete it.
     if (!isStored && found) await this.#write(key, deleteOf(ifVersion));
     if (!isStored || !this.#ports.isReplica(address, key))
       release(storable === undefined && !found ? REST_MS : 0);
     return isStored;
   }
 
-  /** Never rejects. While a cluster is upgraded it takes plain values only. */
+  /** Never rejects. Retries without metadata, which a cluster refuses during a rolling upgrade. */
   async #store(key: string, storable: Storable, changeOf: (form: Storable) => Change): Promise<boolean> {
     let outcome = await this.#write(key, changeOf(storable));
     const plain = outcome === "unsupported" ? withoutMetadata(storable) : undefined;

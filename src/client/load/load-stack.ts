@@ -1,5 +1,5 @@
-// Which loads the present code runs in, so that a load that asks for its own key fails and does not wait
-// for itself.
+// Recursion detection: tracks the loads that enclose the running code, so that a load that requests its own
+// key fails instead of deadlocking.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 

@@ -1,6 +1,6 @@
-// What a client counts of its reads and loads.
+// A client's read and load statistics.
 
-/** Counters of one client since it connected, and what follows from them. */
+/** Counters of one client since it connected, and its hit ratio. */
 export interface CacheStats {
   /** Keys that a read found, fresh. */
   readonly hits: number;
@@ -8,20 +8,19 @@ export interface CacheStats {
   readonly misses: number;
   /** Hits among all reads, from 0 to 1; 0 before the first. */
   readonly hitRatio: number;
-  /** Answers of `getOrSet` that were not fresh any more. */
+  /** Stale values that `getOrSet` returned (stale-while-revalidate). */
   readonly stale: number;
   /** Calls of `load` functions, how many failed, and how long they took in all. */
   readonly loads: number;
   readonly loadErrors: number;
   readonly loadMs: number;
-  /** Loads without the cache's help: it gave no answer, or another client's load took too long. */
+  /** Loads without a load lease: the cache did not answer, or another client's load took too long. */
   readonly loadsAlone: number;
   /**
-   * Loaded values that were not kept: something newer had come, they were too large, or the cache did not
-   * answer.
+   * Loaded values that were not stored: a newer write won, they were too large, or the cache did not answer.
    */
   readonly notKept: number;
-  /** What option `near` of `connect` keeps in this process, and the reads that it answered. */
+  /** The near cache's size and hits (option `near` of `connect`). */
   readonly near: NearStats;
 }
 

@@ -1,18 +1,18 @@
 // Stampede protection: a value that the cache lacks is loaded once in the whole cluster.
 //
 //   claim --> fresh by now: done
-//         \-> the right to load it: load, answer, store
+//         \-> a load lease: load, answer, store
 //         \-> another client loads it: claim again, until it is there
 //
-// A stale value is answered at once, and renewed in the background (`renewals.ts`). The application outlives
-// the cache: where that gives no answer in time, the value is loaded here and not stored.
+// A stale value is returned immediately and refreshed in the background (`renewals.ts`). If the cache does
+// not answer in time, the value is loaded locally and not stored, so the application survives a cache outage.
 //
-// The callers of one key in this process share a flight, and nothing else:
+// Callers of one key in this process share a fetch (single-flight), under these rules:
 // 1. Each gets its own copy of the value.
-// 2. A caller that joined late may know of a change since the load began. It takes the loaded value only if
-//    the cache stored it, which it does where nothing newer has come. Otherwise it begins again.
-// 3. No caller depends on another one's load for ever: it begins again when the key is written or deleted,
-//    and when its patience is over.
+// 2. A caller that joined late may know of a write since the load began. It accepts the loaded value only if
+//    the cache stored it, which shows that no newer write exists. Otherwise it retries.
+// 3. No caller waits forever for another's load: it retries when the key is written or deleted, and when its
+//    own wait limit has passed.
 
 import { CacheError } from "../../base/errors.ts";
 import { ABANDONED_REST_MS } from "../../core/messages/requests.ts";
@@ -29,7 +29,7 @@ const CHECK_MS = 400;
 export class Loader {
   readonly #ports: LoaderPorts;
   readonly #runner: LoadRunner;
-  /** Those that a caller may join. */
+  /** The flights that a caller may still join. */
   readonly #flights = new Map<string, Flight>();
   readonly renewals: Renewals;
 
@@ -45,8 +45,8 @@ export class Loader {
   }
 
   /**
-   * The value that a read did not find, or would not find: from the cache after all, or loaded. Rejects with
-   * what `load` rejects with, or the signal's reason.
+   * Returns the value after an actual or expected miss: from the cache after all, or loaded. Rejects with the
+   * error of `load`, or the signal's reason.
    *
    * @throws {CacheError} ERR_INVALID_ARGUMENT when called by the load of the same key
    */
@@ -136,7 +136,7 @@ export class Loader {
     flight.abort.signal.throwIfAborted();
     flight.phase = phase;
     flight.askedMs = this.#ports.nowMs();
-    // Without the cache nobody can tell whether the value has changed meanwhile.
+    // Without the cache there is no way to detect a concurrent write.
     flight.isCurrent = phase === "lone load";
   }
 

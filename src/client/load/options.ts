@@ -1,4 +1,4 @@
-// What callers say about values that are loaded or tagged, and how it is checked.
+// The options for loading and tagging values, and their validation.
 
 import { CacheError } from "../../base/errors.ts";
 import { parseDurationMs } from "../../base/units.ts";
@@ -15,11 +15,10 @@ import {
 import { isWellFormed } from "../values/check.ts";
 import type { LoadedValue } from "./ports.ts";
 
-/** What {@link Cache.getOrSet} takes. */
+/** Options of {@link Cache.getOrSet}. */
 export interface LoadOptions extends KeepOptions, CallOptions {
   /**
-   * Milliseconds for which the cache is waited for; then the value is loaded without it. What `load` takes is
-   * not counted.
+   * Milliseconds to wait for the cache before loading the value without it. Excludes the time in `load`.
    * @default the client's `timeout`
    */
   readonly timeout?: number | undefined;
@@ -28,18 +27,18 @@ export interface LoadOptions extends KeepOptions, CallOptions {
    * @default no limit
    */
   readonly loadTimeout?: Ttl | undefined;
-  /** For how long it is remembered that `load` found nothing (`undefined`). @default not at all */
+  /** Negative caching: how long to remember that `load` returned `undefined`. @default not at all */
   readonly emptyFor?: Ttl | undefined;
   /** As for `get`. @default true */
   readonly near?: boolean | undefined;
   /**
-   * Told when a renewal in the background fails, which no caller sees. What it throws is ignored.
+   * Called when a background refresh fails, which no caller would otherwise see. Its own errors are ignored.
    * @default only counted, as `loadErrors`
    */
   readonly onError?: ((error: unknown, context: { readonly key: string }) => unknown) | undefined;
 }
 
-/** How a value is kept, in numbers. */
+/** Resolved {@link KeepOptions}. */
 export interface KeepPlan {
   /** 0 for no expiry. */
   readonly ttlMs: number;
@@ -51,8 +50,9 @@ export interface KeepPlan {
 const NO_TAGS: readonly string[] = Object.freeze([]);
 
 /**
- * What is said, or else the defaults. Tags are added to those of the defaults. @throws {CacheError}
- * ERR_INVALID_ARGUMENT
+ * Merges options with their defaults. Tags are added to the default tags.
+ *
+ * @throws {CacheError} ERR_INVALID_ARGUMENT
  */
 export function resolveKeep({ ttl, staleFor, tags, pinned }: KeepOptions, defaults: KeepPlan): KeepPlan {
   if (pinned !== undefined && typeof pinned !== "boolean")
@@ -67,7 +67,7 @@ export function resolveKeep({ ttl, staleFor, tags, pinned }: KeepOptions, defaul
 
 export const NO_KEEP: KeepPlan = Object.freeze({ ttlMs: 0, staleMs: 0, tags: NO_TAGS, isPinned: false });
 
-/** What a call of `getOrSet` says. @throws {CacheError} ERR_INVALID_ARGUMENT */
+/** Resolves the options of a `getOrSet` call. @throws {CacheError} ERR_INVALID_ARGUMENT */
 export function resolveLoad(given: LoadOptions, defaults: KeepPlan) {
   const keep = resolveKeep(given, defaults);
   if (given.onError !== undefined && typeof given.onError !== "function")
@@ -109,8 +109,8 @@ class Loaded {
 }
 
 /**
- * For what `load` returns: the value, and how it is to be kept where that is known only now. What is left out
- * is as the call says. With a `ttl` of 0 or less the value is returned and not stored.
+ * Wraps the result of `load` with storage options that are known only after loading. Omitted options come
+ * from the call. With a `ttl` of 0 or less, the value is returned but not stored.
  *
  * @example
  * ```ts
@@ -128,7 +128,7 @@ export function loaded<T>(value: T, options: KeepOptions & Pick<LoadOptions, "em
   return new Loaded(value, options) as T;
 }
 
-/** What `load` returned, with everything that the call and its defaults say. */
+/** Merges the result of `load` with the call's options and defaults. */
 function completeLoaded(result: unknown, keep: KeepPlan, emptyMs: number): LoadedValue {
   if (!(result instanceof Loaded)) return { ...keep, emptyMs, value: result, isStorable: true };
   const { emptyFor, ttl } = result.options;

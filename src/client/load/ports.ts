@@ -1,4 +1,4 @@
-// What the parts of `getOrSet` tell each other, and what they need of the client.
+// The types that the parts of `getOrSet` share, and their interface to the client.
 
 import type { ClaimReply } from "../../core/messages/replies.ts";
 import type { ValueFormat } from "../../core/messages/values.ts";
@@ -6,12 +6,12 @@ import type { InFlight } from "../api/in-flight.ts";
 import type { CallReply, CallRequest } from "../client-machine.ts";
 import type { LoadStats } from "./load-stats.ts";
 
-/** What `load` is given. */
+/** The argument of `load`. */
 export interface LoadContext<T> {
   readonly key: string;
-  /** Aborts when nobody waits for the value any more, or the load takes longer than `loadTimeout`. */
+  /** Aborts when no caller waits for the value any more, or the load exceeds `loadTimeout`. */
   readonly signal: AbortSignal;
-  /** The last value, when it is not fresh any more and still there. */
+  /** The previous value, if it is stale but still stored. */
   readonly stale: T | undefined;
 }
 
@@ -28,7 +28,7 @@ export interface LoadedValue {
   readonly staleMs: number;
   readonly tags: readonly string[];
   readonly isPinned: boolean;
-  /** For how long "there is none" is remembered, when the value is `undefined`; 0 for not at all. */
+  /** Negative caching: how long an `undefined` value is remembered; 0 for not at all. */
   readonly emptyMs: number;
 }
 
@@ -39,11 +39,11 @@ export interface LoadPlan {
   readonly timeoutMs: number;
   /** 0 for no limit. */
   readonly loadTimeoutMs: number;
-  /** The cache has just let a read of this caller time out: it is not asked again. */
+  /** This caller's read has just timed out, so the cache is not asked again. */
   readonly isCacheSilent?: boolean;
   /** Runs the caller's function, and completes what it returned by the options of the call. */
   load(context: LoadContext<unknown>): Promise<LoadedValue>;
-  /** Told of a renewal that failed. Never throws. */
+  /** Called when a background refresh fails. Never throws. */
   onError(error: unknown): void;
   /** Reads the value, for users who may not load. Left out where a read has just missed, and was counted. */
   read?(): Promise<Copy | undefined>;
@@ -59,7 +59,7 @@ export interface Storable {
   readonly ttlMs: number;
 }
 
-/** What a load has brought. */
+/** The encoded result of a load. */
 export interface Encoded {
   readonly copy: Copy;
   /** `undefined` for what is not stored: nothing, a ttl of 0, or more than a value may be. */
@@ -70,21 +70,21 @@ export interface Encoded {
 export interface LoaderPorts {
   /** @param timeoutMs the client's unless given */
   call(request: CallRequest, timeoutMs?: number): Promise<CallReply>;
-  /** Gives a right to load back, however much there is to do. Nobody waits for it. */
+  /** Releases a load lease, even under overload, without waiting for the reply. */
   release(request: Extract<CallRequest, { kind: "release" }>): void;
   /** Whether the node is a replica of the key: then it sees by itself that a value was stored. */
   isReplica(address: string, key: string): boolean;
   /** The value in a reply; `undefined` for none. */
   copyOf(reply: Pick<ClaimReply, "found" | "format" | "value">): Copy | undefined;
   /**
-   * @param origin `loadMs`: what it took to load. `since`: the version that it is to replace.
+   * @param origin `loadMs`: the load's duration. `since`: the version that it replaces.
    * @throws {CacheError} ERR_INVALID_ARGUMENT for what is no value
    */
   encode(loaded: LoadedValue, origin: { readonly loadMs: number; readonly since: number }): Encoded;
   nowMs(): number;
   /** The cluster's wall time. */
   wallMs(): number;
-  /** Runs it after so long; the process stays alive for it. Returns what cancels it. */
+  /** Sets a timer that keeps the process alive. Returns a function that cancels it. */
   after(ms: number, run: () => void): () => void;
   /** As `after`, but the process may end before. */
   later(ms: number, run: () => void): () => void;

@@ -1,11 +1,11 @@
-// `getOrSet`: a read, and what follows where it finds nothing fresh.
+// Read-through caching (`getOrSet`): a read, followed by a load on a miss.
 //
-// A value that is read often is renewed shortly before it ends, by one of its readers, so that nobody ever
-// waits: each reader draws whether it is the one, the likelier the nearer the end is and the longer the value
-// takes to load (XFetch: Vattani, Chierichetti and Lowenstein 2015).
+// Probabilistic early refresh: one reader of a hot value reloads it shortly before it expires, so no caller
+// waits. Each reader decides at random, with a probability that grows as expiry nears and with the load's
+// duration (XFetch: Vattani, Chierichetti and Lowenstein 2015).
 //
-// Who would read only to find that the value has ended claims it at once: the answer to a claim says the same
-// as a read, and who may load besides.
+// A caller that expects a miss skips the read and sends a claim, whose reply carries both the value and the
+// load lease.
 
 import { CacheError } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
@@ -24,11 +24,11 @@ import type { Copy, Encoded, LoadedValue, LoadPlan } from "./ports.ts";
 
 interface ReadLimits {
   readonly signal: AbortSignal | undefined;
-  /** Whether a value of a moment ago will do. */
+  /** Whether the near cache may answer. */
   readonly isNear: boolean;
 }
 
-/** Of so many slots it is remembered when the value ends that was read there last. */
+/** The size of the table, indexed by slot, that holds the expiry of the value last read there. */
 const ENDS = 4_096;
 
 const PATIENT: Waiter = { isPatient: true, isPart: true, settle: () => {} };
@@ -40,7 +40,7 @@ const NOTHING: Copy = () => undefined;
 export class ReadThrough {
   readonly #driver: ClientDriver;
   readonly #loader: Loader;
-  /** In the cluster's wall time; `undefined` before the first call. A guess: it says what to ask first. */
+  /** In cluster wall time; `undefined` before the first call. Only a hint for choosing a read or a claim. */
   #endsMs: Float64Array | undefined;
   readonly stats = new LoadStats();
   readonly decode: Decode;
@@ -49,7 +49,7 @@ export class ReadThrough {
     this.#driver = driver;
     this.decode = driver.options.decode;
     const { stats } = this;
-    // A right that waits for a moment, and a value that is kept, spare everybody loads.
+    // Exempt from load shedding: a briefly delayed claim or store is cheaper than duplicate loads.
     const limits = (timeoutMs = driver.options.timeoutMs) => ({
       deadlineMs: driver.nowMs() + timeoutMs,
       isPatient: true,
@@ -136,7 +136,7 @@ export class ReadThrough {
       };
     } catch (error) {
       if (!(error instanceof CacheError) || error.code !== "ERR_TOO_LARGE") throw error;
-      // It has more objects than a value may have, so there is no hit to be like.
+      // Too many objects to encode, so there is no cached form that the copy has to match.
       this.stats.lostTotal++;
       return { copy: () => structuredClone(loaded.value), storable: undefined };
     }
@@ -152,7 +152,7 @@ export class ReadThrough {
     this.#endsMs[slotOfKey(key) % ENDS] = held.found ? freshUntil(held) || Number.POSITIVE_INFINITY : 0;
   }
 
-  /** An error where the cache gives no answer: then the value is loaded. */
+  /** Returns the error when the cache does not answer; the caller then loads the value. */
   async #read(key: string, timeoutMs: number): Promise<GetReply | CacheError> {
     const get = {
       want: "entry",

@@ -1,4 +1,4 @@
-// Who leads, among all who ask for it under one name: whoever has the lock of that name.
+// Leader election on top of a distributed lock: the leader is the holder of the lock of that name.
 
 import { CacheError } from "../../base/errors.ts";
 import { sleep } from "../../io/timers.ts";
@@ -6,7 +6,7 @@ import type { AskOfLock, Lock } from "./lock.ts";
 import type { LockAnswer } from "./lock-machine.ts";
 import { goneAfterMs } from "./lock-state.ts";
 
-/** Who follows the election looks this often. */
+/** The polling interval of observers. */
 const LOOK_MS = 250;
 
 interface ElectionPorts {
@@ -16,17 +16,17 @@ interface ElectionPorts {
   wallMs(): number;
 }
 
-/** The leader, as others see it. */
+/** The current leader, as other clients see it. */
 export interface Leader {
-  /** The name that it gave itself. */
+  /** The leader's `as` option. */
   readonly name: string;
-  /** Rises with every leader. */
+  /** The fencing token: increases with every leader. */
   readonly token: number;
 }
 
 /**
- * One election, for candidates and for those who only want to know. Iterate over it to hear of every change:
- * `for await (const leader of election)`, with `undefined` while nobody leads.
+ * A leader election, for candidates and observers. Iterate over it to observe changes: `for await (const
+ * leader of election)`, with `undefined` while there is no leader.
  */
 export class Election implements AsyncIterable<Leader | undefined> {
   readonly #ports: ElectionPorts;
@@ -37,14 +37,14 @@ export class Election implements AsyncIterable<Leader | undefined> {
   }
 
   /**
-   * Resolves as soon as this program leads. Its term lasts until the lock's `signal` aborts; release it to
-   * step down. Where the cluster cannot be reached it goes on trying until `signal` aborts.
+   * Resolves when this program becomes the leader. Its term lasts until the lock's `signal` aborts; release
+   * the lock to step down. While the cluster is unreachable, it keeps trying until `signal` aborts.
    */
   campaign({ signal }: { readonly signal?: AbortSignal | undefined } = {}): Promise<Lock> {
     return this.#ports.take(signal);
   }
 
-  /** Who leads now, `undefined` for nobody. One that has just died leads until its lease is over. */
+  /** Returns the current leader, or `undefined` for none. A dead leader is reported until its lease ends. */
   async leader(): Promise<Leader | undefined> {
     const answer = await this.#ports.ask({ kind: "read", from: "quorum" });
     if (answer.kind === "failed") throw answer.error;

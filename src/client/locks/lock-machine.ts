@@ -1,35 +1,35 @@
-// One call for a lock, from asking for it to giving it back: a state machine that is told the time and what
-// was answered, and says what to ask next. `lock-state.ts` has the rules of what is stored.
+// The state machine of one distributed lock call, from acquisition to release. It takes the time and replies
+// as inputs, and returns the next request. `lock-state.ts` has the rules for the stored state.
 //
-//   asking: take it --> held: count on --> lost: not renewed in time
+//   asking: take it --> held: renew it --> lost: not renewed in time
 //      |     ^                   \            |
 //      v     |                    v           v
 //   wait in the queue           leaving: release it --> over
 //
 // Invariants:
-// 1. Whoever holds the lock by its own clock (`isHeld`) is named in what is stored, and nobody has seen its
-//    latest beat for as long as a lease.
-// 2. One request is under way at a time, and what is answered to another one is ignored. So what a call has
-//    asked for before it leaves is decided before it leaves.
-// 3. A call that finds the lock abandoned watches that one beat to the end, however briefly it may wait.
-//    Otherwise callers who all wait for less than a lease would never get the lock of one that died.
+// 1. A call that holds the lock by its own clock (`isHeld`) is the stored holder, and no other caller has
+//    watched its latest beat (renewal count) for a full lease.
+// 2. One request is in flight at a time, and replies to other requests are ignored. So a call's writes are
+//    decided before it leaves.
+// 3. A call that finds the lock abandoned watches that beat for a full lease, however short its `wait`.
+//    Otherwise callers that all wait less than a lease would never get a dead holder's lock.
 
 import { FOREIGN, goneAfterMs, HOLD_SHARE, type LockState, released, seemsAbandoned } from "./lock-state.ts";
 
-/** Renewals in the time of a lease: two may fail before it is in danger. */
+/** Renewals per lease: two may fail before the lock is at risk. */
 const BEATS = 3;
-/** After a renewal that failed the next one is tried so much sooner. */
+/** After a failed renewal, the renewal interval is divided by this. */
 const RETRY_SHARE = 4;
 /**
- * The first waiter is told when the lock is free, and reads it this often all the same: the node may be
- * behind, and the holder may die. The others only renew their place in the queue.
+ * The first waiter is notified when the lock is free, but also polls at this interval: the node may lag, and
+ * the holder may die. The other waiters only renew their place in the queue.
  */
 const FIRST_WAIT_MS = 500;
 const BEHIND_WAIT_MS = 1_000;
-/** After a conflict, and where the node keeps no queue: the pause grows by so much, up to the longest. */
+/** Backoff after a conflict, or when the node keeps no queue: its step and its maximum. */
 const LOOK_MS = 10;
 const LOOK_MS_MAX = 500;
-/** Rounds of leaving a state that others change all the time. */
+/** Attempts to release a lock whose state other clients keep changing. */
 const LEAVE_ROUNDS_MAX = 100;
 
 /** A state with the version of its entry. */
@@ -39,9 +39,9 @@ export interface HeldState {
 }
 
 export type LockRequest =
-  /** `first`: as the key's first node has it, which may be older than what a majority holds. */
+  /** `first`: reads the key's first replica, which may lag behind the quorum. */
   | { readonly kind: "read"; readonly from: "quorum" | "first" }
-  /** Replaces just that version, 0 for none. `undefined` removes it. */
+  /** Compare-and-set on `version`, 0 for absent. An `undefined` state deletes the entry. */
   | { readonly kind: "write"; readonly state: LockState | undefined; readonly version: number }
   /** Waits in the node's queue until the lock is free, or for so long. 0 leaves the queue. */
   | { readonly kind: "queue"; readonly id: string; readonly arrivedAt: number; readonly waitMs: number };
@@ -50,14 +50,14 @@ export type LockAnswer =
   | { readonly kind: "read"; readonly held: HeldState | undefined }
   /** `none`: the node keeps no queue. */
   | { readonly kind: "queued"; readonly status: "free" | "first" | "behind" | "none" }
-  /** `isStored`: whether just that version was there. `version`: what is stored has; 0 for unknown. */
+  /** `isStored`: whether the compare-and-set succeeded. `version`: the new version; 0 if unknown. */
   | { readonly kind: "written"; readonly isStored: boolean; readonly version: number }
-  /** `isPassing`: asking again may help. */
+  /** `isPassing`: the error is transient, so a retry may help. */
   | { readonly kind: "failed"; readonly error: unknown; readonly isPassing: boolean };
 
-/** What a lock is asked for with. */
+/** The parameters of one lock call. */
 export interface LockParameters {
-  /** Names this call; nobody else uses it. */
+  /** Uniquely identifies this call. */
   readonly id: string;
   readonly leaseMs: number;
   /** Infinity: until it leaves. */
@@ -66,7 +66,7 @@ export interface LockParameters {
   readonly arrivedAt: number;
   /** What an election calls its candidate; "" for plain locks. */
   readonly as: string;
-  /** The cluster's time. When it is wrong, a call may take longer. */
+  /** The cluster's time. A wrong value can only delay the call. */
   wallMs(): number;
 }
 
@@ -76,14 +76,14 @@ export type LockPhase = "asking" | "held" | "lost" | "leaving" | "over";
 interface Watched {
   readonly beat: string;
   readonly sinceMs: number;
-  /** It is the first that the call saw, and seemed abandoned then. */
+  /** Whether it is the first beat that the call saw, and already looked abandoned then. */
   readonly isAbandoned: boolean;
   readonly isForeign: boolean;
 }
 
 type Then = (answer: LockAnswer, nowMs: number) => LockRequest | undefined;
 
-/** See the top of the file. All instants are of one monotonic clock. */
+/** Acquires, renews and releases one lock. All instants are of one monotonic clock. */
 export class LockMachine {
   readonly #terms: LockParameters;
   /** From 0 to 1. */
@@ -91,17 +91,17 @@ export class LockMachine {
   #phase: LockPhase = "asking";
   #request: LockRequest | undefined;
   #then: Then | undefined;
-  /** Asking: when to look again. Held: when to count on. */
+  /** Asking: when to poll again. Held: when to renew. */
   #wakeMs = Number.POSITIVE_INFINITY;
-  /** Asking: until when it waits. Held: from then on somebody else may have the lock. */
+  /** Asking: when the wait ends. Held: when the lease ends by this clock. */
   #untilMs: number;
   #watched: Watched | undefined;
   /** What is stored, as far as this call knows. */
   #stored: HeldState | undefined;
   #token = 0;
   /**
-   * How often it has tried to take the lock. Each time is another beat: whoever has seen an earlier one would
-   * count the lease from that.
+   * Acquisition attempts so far. Each writes a new beat; otherwise a watcher of an earlier attempt would
+   * count the lease from that one.
    */
   #takes = 0;
   #pauses = 0;
@@ -122,12 +122,12 @@ export class LockMachine {
     return this.#phase;
   }
 
-  /** Rises with every holder; 0 before it was held. */
+  /** The fencing token: increases with every holder; 0 until the lock is acquired. */
   get token(): number {
     return this.#token;
   }
 
-  /** Why it was not got, where that is because something failed. */
+  /** The error that prevented acquisition, if any. */
   get error(): unknown {
     return this.#error;
   }
@@ -142,7 +142,7 @@ export class LockMachine {
     return this.#watched?.isForeign === true;
   }
 
-  /** To be asked before anything is done under the lock: time may have passed unnoticed. */
+  /** Must be checked before acting under the lock, because the process may have been paused. */
   isHeld(nowMs: number): boolean {
     return this.#phase === "held" && nowMs < this.#untilMs;
   }
@@ -157,7 +157,7 @@ export class LockMachine {
 
   start(nowMs: number): LockRequest | undefined {
     if (this.#phase !== "asking") return undefined;
-    // Mostly it is free. But a caller that may wait must not overtake those that do.
+    // The lock is usually free, but a caller that can wait must not overtake queued ones.
     if (this.#terms.waitMs === 0) return this.#take(undefined, 0, nowMs);
     return nowMs < this.#untilMs ? this.#queue(nowMs) : this.#look();
   }
@@ -170,7 +170,7 @@ export class LockMachine {
     this.#error = answer.kind === "failed" ? answer.error : undefined;
     if (this.#isLeaving) return this.#leave(undefined);
     if (answer.kind !== "failed") return then(answer, nowMs);
-    // Whoever waits for a lock waits for the cluster as well.
+    // A caller that waits for the lock also waits out transient errors.
     if (answer.isPassing && nowMs < this.#untilMs) return this.#restFor(LOOK_MS_MAX, nowMs);
     return this.#leave(undefined);
   }
@@ -186,11 +186,11 @@ export class LockMachine {
     return this.#phase === "asking" ? this.#look() : undefined;
   }
 
-  /** Neither has the lock nor waits for it any more. Never fails: it is forgotten after its lease. */
+  /** Releases the lock or stops waiting. Never fails: at worst the lease expires. */
   leave(): LockRequest | undefined {
     if (this.#isLeaving) return undefined;
     this.#isLeaving = true;
-    // What is under way might take the lock after it was left.
+    // A request in flight might acquire the lock after this call has left, so wait for its reply.
     const isWriting = this.#request !== undefined && this.#request.kind !== "queue";
     if (this.#phase === "asking" && isWriting) return undefined;
     return this.#phase === "over" ? undefined : this.#leave(this.#stored);
@@ -205,10 +205,10 @@ export class LockMachine {
     const beatAt = this.#terms.wallMs();
     const state = { holder: id, leaseMs, beat, beatAt, token: 0, as, waiting: before?.waiting ?? [] };
     return this.#write(state, version, ({ isStored, version: storedAs }, nowMs) => {
-      // Mostly somebody has it. Who finds it free, and is late again, only keeps the others from it.
+      // Usually the lock is held. Back off after a repeated conflict, since more tries only delay the others.
       if (!isStored) return beat === 1 ? this.#look() : this.#backOff(nowMs);
       if (storedAs > 0) return this.#hold({ state, version: storedAs }, sinceMs, nowMs);
-      // Nobody else writes this holder, so it does not matter who tells the version.
+      // Only this call writes this holder ID, so any replica that shows it has the right version.
       return this.#read("first", (told, at) => {
         if (told?.state.holder === id) return this.#hold(told, sinceMs, at);
         return this.#read("quorum", (held, later) =>
@@ -222,7 +222,7 @@ export class LockMachine {
   #hold(held: HeldState, sinceMs: number, nowMs: number): LockRequest | undefined {
     const { leaseMs } = this.#terms;
     const untilMs = sinceMs + leaseMs * HOLD_SHARE;
-    // It took too long: somebody else may have it by now.
+    // The write took too long: another caller may hold the lock by now.
     if (nowMs >= untilMs) return this.#look();
     this.#phase = "held";
     // The version is above that of every holder before.
@@ -244,7 +244,7 @@ export class LockMachine {
     const { state, version } = held;
     const goneMs = sinceMs + goneAfterMs(state);
     if (isAbandoned) {
-      // Those who are said to wait would have taken it long ago.
+      // The waiters listed in it are gone too, or they would have taken it long ago.
       if (nowMs >= goneMs) return this.#take(undefined, version, nowMs);
       this.#wakeMs = Math.min(goneMs, nowMs + LOOK_MS_MAX);
       return undefined;
@@ -296,7 +296,7 @@ export class LockMachine {
   #renew(nowMs: number): LockRequest {
     const known = this.#stored;
     this.#stored = undefined;
-    // Where it is out of date, because a released client has begun to wait, it is read.
+    // If the known state is outdated, because an older client has queued in it, read it again.
     if (known !== undefined) return this.#countOn(known, nowMs, (at) => this.#renew(at));
     return this.#ask({ kind: "read", from: "quorum" }, (answer, at) => {
       if (answer.kind !== "read") return this.#renewSoon(at);
@@ -331,7 +331,7 @@ export class LockMachine {
 
   // ---- leaving
 
-  /** @param known What is probably stored: saves a question. */
+  /** @param known The probable stored state, which saves a read. */
   #leave(known: HeldState | undefined): LockRequest | undefined {
     this.#phase = "leaving";
     if (this.#isQueued) {
@@ -366,7 +366,7 @@ export class LockMachine {
     return request;
   }
 
-  /** While asking: `then` hears of no failures. */
+  /** Only while asking: `then` is not called for failures. */
   #read(
     from: "quorum" | "first",
     then: (held: HeldState | undefined, nowMs: number) => LockRequest | undefined,

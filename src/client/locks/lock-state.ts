@@ -1,31 +1,31 @@
-// What is stored under the key of a lock, and how it goes on: pure rules.
+// The stored state of a distributed lock, and the pure rules for changing it.
 //
-// The state names who has the lock. Whoever changes it replaces just the version that it read, so all see
-// one order of changes. Released clients also queue in it (`waiting`), and a holder passes the lock to them
-// first. Today's clients queue at the key's first node (`core/locks/lock-queues.ts`).
+// The state names the holder. Every change is a compare-and-set, so all clients see one order of changes.
+// Older clients also queue in the state (`waiting`), and a holder passes the lock to them first. Current
+// clients queue at the key's first replica (`core/locks/lock-queues.ts`).
 //
-// No clock decides who has it. The holder counts its `beat` on, a few times in each lease. Who has seen the
-// same beat for longer than the lease by its own clock takes the holder for gone (`WATCH_FACTOR`); by then
-// the holder's own clock has ended the lock (`HOLD_SHARE`), unless it stood still: for that there are tokens.
-// The cluster's time only says whether it is worth watching (`seemsAbandoned`).
+// The lease needs no synchronised clocks. The holder increments `beat` a few times per lease. A waiter that
+// sees the same beat for longer than the lease, by its own clock, considers the holder dead (`WATCH_FACTOR`).
+// By then the holder has given up the lock by its own clock (`HOLD_SHARE`), unless it was paused; fencing
+// tokens cover that case. Cluster time only decides whether watching is worthwhile (`seemsAbandoned`).
 
 /** The state that is stored. */
 export interface LockState {
-  /** Names the call that has the lock, or was given its turn. */
+  /** The ID of the call that holds the lock, or to which it was handed over. */
   readonly holder: string;
   readonly leaseMs: number;
-  /** 0 for a turn that was given and is not taken yet. */
+  /** The renewal counter; 0 after a handover that the new holder has not yet accepted. */
   readonly beat: number;
   /** The cluster's time at that beat, as far as its writer knew. */
   readonly beatAt: number;
-  /** 0 until the first beat that follows: then it is the entry's version. */
+  /** The fencing token. 0 until the first renewal; until then the token is the entry's version. */
   readonly token: number;
   /** What an election calls its candidate; "" for plain locks. */
   readonly as: string;
   readonly waiting: readonly string[];
 }
 
-/** Whose turn it is has so long to take it. */
+/** How long a waiter has to accept a handover. */
 const TURN_MS = 1_000;
 
 /** Stands for a value under the lock's key that is no lock state: held until the value is gone. */
@@ -41,9 +41,7 @@ export const FOREIGN: LockState = Object.freeze({
 
 /** The holder ends the lock after this share of the lease. */
 export const HOLD_SHARE = 0.9;
-/**
- * Others wait for this much more than the lease, and {@link WATCH_MS}: clocks do not run at quite one pace.
- */
+/** Waiters watch for the lease times this factor plus {@link WATCH_MS}, to allow for clock drift. */
 const WATCH_FACTOR = 1.1;
 const WATCH_MS = 100;
 
@@ -52,7 +50,7 @@ export function goneAfterMs({ leaseMs }: LockState): number {
   return leaseMs * WATCH_FACTOR + WATCH_MS;
 }
 
-/** Whether the holder is gone if the clocks are right, or they are so wrong that nobody can tell. */
+/** Whether the lease has expired by cluster time, or the clocks differ too much to tell. */
 export function seemsAbandoned(state: LockState, wallMs: number): boolean {
   return Math.abs(wallMs - state.beatAt) >= goneAfterMs(state);
 }

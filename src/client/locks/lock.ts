@@ -1,4 +1,4 @@
-// A lock as programs have it, and what carries out the steps of its machine (`lock-machine.ts`).
+// The public `Lock`, and the driver that runs its state machine (`lock-machine.ts`).
 
 import { CacheError } from "../../base/errors.ts";
 import { monotonicMs } from "../../io/clock.ts";
@@ -14,7 +14,7 @@ import {
 /** Reads or replaces the state of one lock. Never rejects. */
 export type AskOfLock = (request: LockRequest) => Promise<LockAnswer>;
 
-/** A machine with its requests and its timer. */
+/** Runs a lock machine: sends its requests and keeps its timer. */
 export class LockCall {
   readonly machine: LockMachine;
   readonly #ask: AskOfLock;
@@ -79,16 +79,16 @@ export class LockCall {
   }
 }
 
-/** A lock that this program has. Use it with `await using`, or call {@link Lock.release}. */
+/** A distributed lock held by this program. Use it with `await using`, or call {@link Lock.release}. */
 export class Lock {
   readonly name: string;
   /**
-   * Rises with every holder. Send it along with what you write: storage that refuses a token lower than one
-   * it has seen is safe from a holder that stood still and does not know that its time is over.
+   * The fencing token, which increases with every holder. Send it with your writes: storage that rejects a
+   * token lower than one it has seen is safe from a paused holder whose lease has expired.
    */
   readonly token: number;
   readonly #call: LockCall;
-  /** Made when somebody asks for its signal. */
+  /** Created on first use of `signal`. */
   #ended: AbortController | undefined;
   #released: Promise<void> | undefined;
 
@@ -101,19 +101,19 @@ export class Lock {
   }
 
   /**
-   * Aborts before anybody else can have the lock: when it could not be renewed in time, and when it is
+   * Aborts before another caller can acquire the lock: when it could not be renewed in time, and when it is
    * released, also by closing the cache.
    */
   get signal(): AbortSignal {
     this.#ended ??= new AbortController();
-    // A process that stood still may come here before its timers.
+    // After a pause, this may run before the overdue timers.
     if (!this.#call.machine.isHeld(monotonicMs())) this.#end();
     return this.#ended.signal;
   }
 
   /**
-   * Gives the lock to whoever waits for it. Idempotent, and never fails: where the cluster cannot be reached,
-   * the lock ends with its lease.
+   * Releases the lock to the next waiter. Idempotent, and never fails: if the cluster is unreachable, the
+   * lock expires with its lease.
    */
   release(): Promise<void> {
     this.#released ??= this.#call.leave();

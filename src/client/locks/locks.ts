@@ -1,5 +1,5 @@
-// The locks of one client. Of its callers that wait for a lock only the first talks to the cluster, so the
-// requests grow with the number of handovers, and not with the waiters. Closing the client releases all.
+// The locks of one client. Of its callers that wait for the same lock, only the first contacts the cluster,
+// so requests grow with the number of handovers, not of waiters. Closing the client releases all locks.
 
 import { randomUUID } from "node:crypto";
 import { CacheError } from "../../base/errors.ts";
@@ -14,10 +14,10 @@ import { askOfLock } from "./ports.ts";
 
 /** The longest delay of a timer. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
-/** This machine's clock orders waiters while it is so near the cluster's, whose estimate is coarser. */
+/** Waiters are ordered by the finer local clock while it is within this of the cluster's time. */
 const CLOCK_ERROR_MS_MAX = 50;
 
-/** What a lock is asked for with. */
+/** The resolved arguments of a lock call. */
 export interface LockPlan extends Pick<LockParameters, "leaseMs" | "waitMs" | "as"> {
   readonly name: string;
   readonly key: string;
@@ -37,7 +37,7 @@ export class Locks {
     driver.beforeClose(() => Promise.all([...this.#calls].map((call) => call.leave())));
   }
 
-  /** What reads and changes the state of the lock under a key. */
+  /** Returns the function that reads and writes the lock state under a key. */
   askOf({ key, timeoutMs }: Pick<LockPlan, "key" | "timeoutMs">): AskOfLock {
     const driver = this.#driver;
     return askOfLock(key, driver.hashes, (request) => {

@@ -1,4 +1,4 @@
-// What `Cache.lock` and `Cache.election` are asked for, checked and with defaults.
+// Validation and defaults for the options of `Cache.lock` and `Cache.election`.
 
 import { hostname } from "node:os";
 import { checkDuration, type ElectionOptions, invalidArgument, type LockOptions } from "../api/arguments.ts";

@@ -1,5 +1,5 @@
-// The state of a lock as an entry of the cluster. Its changes are exact because each names the version that
-// it replaces, and quorums decide whatever the client's default is.
+// Maps lock requests to cache calls. Changes are atomic because each is a compare-and-set, and they use
+// quorums regardless of the client's defaults.
 
 import { assertNever } from "../../base/assert.ts";
 import { CacheError } from "../../base/errors.ts";
@@ -15,11 +15,11 @@ import type { LockAnswer, LockRequest } from "./lock-machine.ts";
 import { FOREIGN, isLockState, type LockState } from "./lock-state.ts";
 
 /**
- * So long after its lease the entry expires of a holder that died, if nobody asks for the lock again. That is
- * by the nodes' clocks: were most of them off by more, it might expire while it is held.
+ * How long after its lease a dead holder's entry expires, if the lock is not requested again. Expiry uses the
+ * nodes' clocks: if most were off by more than this, a held lock could expire.
  */
 const KEPT_MS = 3_600_000;
-/** Far above what a state takes with all who may wait in it. */
+/** Far above the size of a state with its longest list of waiters. */
 const STATE_BYTES_MAX = 1_000_000;
 
 /** @param call Sends a request and resolves to its reply. */
@@ -32,7 +32,7 @@ export function askOfLock(
     try {
       return answerIn(await call(lockRequest(key, request, hashes)));
     } catch (error) {
-      // Then it polls.
+      // Without a queue, the machine polls.
       if (request.kind === "queue") return NO_QUEUE;
       if (request.kind !== "write" || !isOfEarlierBuild(error)) return failure(error);
     }
@@ -65,7 +65,7 @@ export function lockRequest(key: string, request: LockRequest, hashes: Hashes | 
   }
 }
 
-/** What the machine is told of a reply. */
+/** Converts a reply to the machine's input. */
 export function answerIn(reply: CallReply): LockAnswer {
   if (reply.kind === "written") {
     const { outcome } = reply;
@@ -81,7 +81,7 @@ function stateIn({ format, value }: GetReply): LockState {
     const state = decodeValue(format, value);
     return isLockState(state) ? state : FOREIGN;
   } catch {
-    // Bytes that are no value are no lock either.
+    // Undecodable bytes are not a lock state either.
     return FOREIGN;
   }
 }
@@ -106,7 +106,7 @@ function changeTo(state: LockState, ifVersion: number, hashes: Hashes | undefine
   const condition = ifVersion === 0 ? ("absent" as const) : ("version" as const);
   const ttlMs = Math.ceil(state.leaseMs + KEPT_MS);
   if (hashes === undefined) return { type: "set", value: bytes, format, ttlMs, condition, ifVersion };
-  // A released client whose turn it is waits for this tag.
+  // An older client that is handed the lock waits for this tag.
   const tags = state.beat === 0 ? [tagOf(state.holder, hashes)] : [];
   const value = withMetadata(bytes, format, { staleMs: 0, loadMs: 0, tags, isBound: true });
   const { msgpack } = VALUE_FORMAT;

@@ -1,13 +1,13 @@
-// How long values that were read may be served: the nodes that gave them are asked every so often what has
-// changed since (`core/store/change-log.ts`). What did not change was current when that question was asked.
+// Near cache invalidation by polling: the client regularly asks each node that it read from for its change
+// log (`core/store/change-log.ts`). A value that is not listed was still current when the poll was sent.
 
 import type { FollowReply } from "../../core/messages/replies.ts";
 
-/** A node whose changes are followed, from one answer that nothing is missing between to the next. */
+/** A node whose change log has been followed without a gap. */
 export interface Source {
-  /** What was read there, and has not been told as changed, was current at this moment. */
+  /** Values read from this node and not reported as changed were current at this moment. */
   currentMs: number;
-  /** When its answer before came. */
+  /** When its last reply arrived. */
   readonly heardMs: number;
 }
 
@@ -18,20 +18,20 @@ interface Followed {
   isAsked: boolean;
 }
 
-/** What a node is to be asked. */
+/** One poll of a node's change log. */
 export interface Question {
   readonly address: string;
   readonly term: number;
   readonly next: number;
 }
 
-/** See the top of the file. Instants are monotonic. */
+/** The client's position in each node's change log. Instants are monotonic. */
 export class Changes {
   readonly #nodes = new Map<string, Followed>();
 
   /**
-   * The node that a value was read from; `undefined` when it may have changed there since, without being told
-   * again.
+   * Returns the source for a value read from this node; `undefined` when a change to the value may have been
+   * reported already, and so would be missed.
    *
    * @param begunMs when the read began
    */
@@ -45,7 +45,7 @@ export class Changes {
     return node.source.heardMs < begunMs ? node.source : undefined;
   }
 
-  /** What is to be asked now. Each has to be {@link told} or {@link failed}. */
+  /** The polls to send now. Each must end in {@link told} or {@link failed}. */
   questions(): readonly Question[] {
     const questions: Question[] = [];
     for (const [address, node] of this.#nodes) {
@@ -56,9 +56,7 @@ export class Changes {
     return questions;
   }
 
-  /**
-   * A node has answered what it was asked at `askedMs`. Returns the hashes of the keys whose values are over.
-   */
+  /** Applies the reply to a poll sent at `askedMs`. Returns the hashes of the changed keys. */
   told(address: string, reply: FollowReply, askedMs: number, nowMs: number): readonly number[] {
     const node = this.#nodes.get(address);
     if (node === undefined) return reply.changed;
@@ -77,7 +75,7 @@ export class Changes {
     if (node !== undefined) node.isAsked = false;
   }
 
-  /** Keys have other first replicas now, or nobody reads any more. */
+  /** Forgets all nodes, after a ring change or when the near cache is idle. */
   clear(): void {
     this.#nodes.clear();
   }

@@ -1,5 +1,5 @@
-// Copies of values that are plain trees: objects, arrays and what cannot be changed. Several times as quick
-// as decoding their bytes again.
+// Deep copy of plain trees of objects, arrays and primitives. Several times faster than decoding the bytes
+// again.
 
 /** Deeper trees are decoded. */
 const DEPTH_MAX = 16;
@@ -13,7 +13,7 @@ export function isPlainTree(value: unknown, depth = 0): boolean {
   return Object.values(value).every((item) => isPlainTree(item, depth + 1));
 }
 
-/** The same value, of which the caller may change what it likes. */
+/** Returns a deep copy that the caller may modify. */
 export function copyOf<T>(value: T): T {
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) {

@@ -1,5 +1,5 @@
-// Asks the nodes that values were read from what has changed, as long as values are read from this process's
-// memory, and tells the cluster which keys were read here.
+// Polls the nodes' change logs while the near cache is in use, and reports the keys that it served, so that
+// the nodes do not evict them.
 
 import { CacheError } from "../../base/errors.ts";
 import type { RingId } from "../../base/ids.ts";
@@ -9,10 +9,10 @@ import type { CallRequest } from "../client-machine.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
 import { Changes } from "./changes.ts";
 
-/** The longest between two questions: a node remembers only so many changes. */
+/** The longest polling interval: a node's change log is bounded. */
 const PAUSE_MS_MAX = 1_000;
 const PAUSE_MS_MIN = 20;
-/** Nobody is asked once no value has been read for so long. */
+/** Polling stops after this long without a read. */
 const IDLE_MS_MAX = 30_000;
 
 /** A report that fails is not repeated: the keys are reported again when they are next served. */
@@ -28,23 +28,23 @@ export interface FollowerPorts {
   wasUsed(): boolean;
   /** See `NearCache.takeUsed`. */
   takeUsed(): ReadonlyMap<string, PackedKeys>;
-  /** The values of keys with these hashes are over. */
+  /** Invalidates the keys with these hashes. */
   changed(hashes: readonly number[]): void;
 }
 
-/** See the top of the file. */
+/** Runs the near cache's polling timer. */
 export class Follower {
   readonly changes = new Changes();
   readonly #ports: FollowerPorts;
-  /** Between two questions to a node. */
+  /** The polling interval. */
   readonly pauseMs: number;
   #timer: NodeJS.Timeout | undefined;
   #ringId: RingId | "" = "";
   #usedMs = 0;
 
   /**
-   * @param staleMs how old a value may be: each is asked about four times in that time. Nodes hear of each
-   * other so often that an answer may be a quarter of a second old.
+   * @param staleMs the maximum staleness. Nodes are polled four times in that period, since a reply may
+   * itself be a quarter of a second old, the interval at which nodes hear from each other.
    */
   constructor(staleMs: number, ports: FollowerPorts) {
     this.#ports = ports;

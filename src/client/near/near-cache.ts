@@ -1,17 +1,14 @@
-// Values that this process read a moment ago, so that the next read of them needs no node.
+// Near cache: an in-process LRU cache of recently read values.
 //
-// The promise is one of time. A value that the cluster gave is served for `staleMs` from the moment when that
-// read began, and not longer, unless its node says later that it has not changed (`changes.ts`). So a read
-// answers what was current at most so long ago, whatever happens to links, nodes and the ring: who hears
-// nothing forgets.
+// Bounded staleness: a value is served for `staleMs` from the start of the read that fetched it, and longer
+// only if its node confirms that it is unchanged (`changes.ts`). So the bound holds whatever happens to
+// links, nodes and the ring: without confirmations, entries expire.
 //
-// Besides, nobody who has seen or written something is served an older value after that. So nothing is served
-// while this client writes the key. And of calls of one key that overlap nobody can tell which saw the key
-// first: what a read found is kept only if it began after the last of them had ended, or is at least as new
-// as what is kept.
+// Monotonic reads and read-your-writes: a key is not served while this client writes it. The order of
+// overlapping calls on one key is unknown, so a read's result is cached only if the read began after the last
+// of them ended, or if its version is at least the cached one.
 //
-// Once the cache is half full it takes in only what is read for the second time: a walk over many keys pushes
-// nothing out.
+// Scan resistance: once half full, the cache admits a key only on its second read.
 
 import { LRUCache } from "lru-cache";
 import { slotOfKey } from "../../base/hash.ts";
@@ -31,26 +28,21 @@ import { copyOf, isPlainTree } from "./copies.ts";
 const ENTRY_BYTES = 280;
 /** Larger values are kept as bytes. */
 const TEXT_BYTES_MAX = 4_096;
-/**
- * An entry is moved to the end of those that make room so often at most: it costs more than the rest of a
- * hit.
- */
+/** The minimum interval between LRU updates of an entry: one costs more than the rest of a hit. */
 const USED_MS = 100;
 /** A key that is served is reported to the cluster so often, which keeps the nodes from evicting it. */
 const REPORT_MS = 1_000;
 /** Keys that are reported as used at a time. A further one is reported when it is served again. */
 const USED_KEYS_MAX = 16_384;
-/** Places for the hashes of keys that were read once; a key takes that of the one before. */
+/** The size of the admission filter, a table of hashes of keys read once. A collision overwrites. */
 const SEEN_MAX = 65_536;
-/**
- * Keys whose last call is remembered by itself. Past it one moment stands for the older half of them.
- */
+/** Keys whose last call is tracked individually. Beyond this, one timestamp replaces the older half. */
 const CALLED_MAX = 10_000;
 
 export interface NearOptions {
   /** Of keys and values, roughly. */
   readonly bytesMax: number;
-  /** How old an answer may be. */
+  /** The maximum staleness. */
   readonly staleMs: number;
 }
 
@@ -67,9 +59,9 @@ interface NearEntry {
   readonly format: GetReply["format"];
   readonly version: number;
   readonly expiresAt: number;
-  /** The value's bytes. Of a small one each is a character: arrays take much memory beside their bytes. */
+  /** The value's bytes. Small values are Latin-1 strings, because typed arrays have a large overhead. */
   readonly content: string | Uint8Array;
-  /** Who says whether it has changed since. */
+  /** The node whose change log covers this entry. */
   readonly source: Source | undefined;
   /** When it expires; `undefined` for never. */
   readonly endsMs: number | undefined;
@@ -78,18 +70,18 @@ interface NearEntry {
   readonly begunMs: number;
   /** The value, if it can be copied: others are decoded anew for each caller. */
   value: unknown;
-  /** When it was last moved to the end of those that make room for others. */
+  /** When its LRU position was last updated. */
   usedMs: number;
 }
 
 interface Called {
-  /** Writes under way. */
+  /** Writes in flight. */
   writes: number;
   /** When the last read or write of the key ended. */
   endedMs: number;
 }
 
-/** See the top of the file. Instants are monotonic. */
+/** Serves and admits entries, and observes this client's calls to invalidate them. Instants are monotonic. */
 export class NearCache {
   readonly #entries: LRUCache<string, NearEntry>;
   readonly #hashOf: (key: string) => number;
@@ -98,11 +90,11 @@ export class NearCache {
   readonly #byHash = new NumberMap<string>();
   readonly #options: NearOptions;
   readonly #nowMs: () => number;
-  /** In the order of the last ends. */
+  /** Ordered by `endedMs`. */
   readonly #called = new Map<string, Called>();
   /** For keys that are not remembered: nothing is kept of a read that began before this moment. */
   #floorMs = Number.NEGATIVE_INFINITY;
-  /** Changes of many keys that are under way: nothing is kept meanwhile. */
+  /** Clears and invalidations in flight: nothing is cached meanwhile. */
   #sweeping = 0;
   readonly #seen = new Uint32Array(SEEN_MAX);
   /** Keys that were served since {@link takeUsed}. */
@@ -110,7 +102,7 @@ export class NearCache {
   #hits = 0;
   #wasUsed = false;
 
-  /** @param following Without it time alone counts. */
+  /** @param following Without it, entries expire after `staleMs` and are never confirmed. */
   constructor(
     options: NearOptions,
     hashOf: (key: string) => number,
@@ -161,7 +153,7 @@ export class NearCache {
     return byAddress;
   }
 
-  /** What a read may answer at this moment. */
+  /** Returns the cached entry as a reply; `undefined` on a miss. */
   get(key: string): GetReply | undefined {
     const entry = this.#find(key);
     if (entry === undefined) return undefined;
@@ -170,7 +162,7 @@ export class NearCache {
   }
 
   /**
-   * Its value alone; `undefined` for none.
+   * Returns only the value; `undefined` on a miss.
    *
    * @throws {CacheError} ERR_PROTOCOL when the bytes are no value
    */
@@ -192,7 +184,7 @@ export class NearCache {
     const currentMs = source === undefined ? begunMs : Math.max(begunMs, source.currentMs);
     const isOver = endsMs !== undefined && nowMs >= endsMs;
     if (isOver || nowMs - currentMs >= this.#options.staleMs) {
-      // Its source may say in a moment that it has not changed.
+      // Keep an entry with a source: the next poll may confirm it.
       if (isOver || source === undefined) this.#entries.delete(key);
       return undefined;
     }
@@ -208,7 +200,7 @@ export class NearCache {
     return entry;
   }
 
-  /** The waiter of a read of the cluster, from this moment on. Only whole entries are kept. */
+  /** Wraps the waiter of a read that starts now, to cache its result. Only whole entries are cached. */
   reading(key: string, want: Want, waiter: Waiter): Waiter {
     const begunMs = this.#nowMs();
     return follow(waiter, (result, address) => {
@@ -217,7 +209,7 @@ export class NearCache {
     });
   }
 
-  /** The waiter of any other call, from this moment on. */
+  /** Wraps the waiter of any call that starts now, to invalidate the keys that it may change. */
   calling(request: CallRequest, waiter: Waiter): Waiter {
     switch (request.kind) {
       case "get":
@@ -227,7 +219,7 @@ export class NearCache {
         const keys = change.type === "commit" ? change.items.map((item) => item.key) : [key];
         return keys.reduce((outer, each) => this.#writing(each, outer), waiter);
       }
-      // It may end with a value that is newer than what is read meanwhile.
+      // A claim may return a newer value than a concurrent read does.
       case "claim":
         return this.#writing(request.key, waiter);
       case "clear":
@@ -239,7 +231,7 @@ export class NearCache {
     }
   }
 
-  /** These have changed in the cluster. */
+  /** Invalidates the keys with these hashes. */
   changed(hashes: readonly number[]): void {
     for (const hash of hashes) {
       const key = this.#byHash.get(hash);
@@ -344,7 +336,7 @@ function bytesOf({ content }: NearEntry): Uint8Array {
   return typeof content === "string" ? Buffer.from(content, "latin1") : content;
 }
 
-/** The same waiter, and `onEnd` before it is told. Without a result when nobody waits any more. */
+/** Wraps a waiter so that `onEnd` runs first. `onEnd` gets no result when the call is cancelled. */
 function follow(
   waiter: Waiter,
   onEnd: (result: CallResult | undefined, address: string | undefined) => void,

@@ -1,16 +1,14 @@
-// The attempts of a client that no node has answered yet: what was sent, to whom, and what room it takes
-// there.
+// A client's attempts in flight: which request went to which node, and how much of the link's window it uses.
 //
-// Reads that go to one node at one moment are one attempt together (read-group.ts). One of them that is not
-// simply answered becomes a call of its own, as if it had always been one.
+// Reads sent to one node in one step share their bookkeeping (read-group.ts). A read that does not get a
+// prompt answer becomes a separate call.
 //
 // Invariants:
-// 1. The attempts at one write share an operation id, number themselves, and each carries a `notAfter` at or
-//    before the moment at which the next one is sent because of silence: one that sat in a paused node cannot
-//    start after the client has moved on.
-// 2. No link has more attempts under way than its window (window.ts), but for its first. The calls behind
-//    them wait in the link's queue, and go on when there is room. Attempts that wait for other clients do not
-//    count, or they would hold up calls that the node could answer at once. The node bounds them.
+// 1. The attempts of one write share an operation ID and are numbered. Each carries a `notAfter` no later
+//    than its timeout, so an attempt that sat in a paused node cannot start after the client has retried.
+// 2. Backpressure: no link has more attempts in flight than its window (window.ts), though it always takes
+//    one. Further calls wait in the link's queue. Long polls (lock and load waits) are not counted, or they
+//    would block calls that the node could answer immediately. The node bounds them.
 
 import type { Alarms } from "../../base/alarms.ts";
 import type { IdTable } from "../../base/id-table.ts";
@@ -28,40 +26,42 @@ import { ReadGroup } from "./read-group.ts";
 import type { Router } from "./router.ts";
 
 /**
- * A read that any replica may answer is asked of a second one when it takes longer than nearly all do at the
- * usual node, within these bounds (Dean and Barroso, "The tail at scale", 2013); at most one read in twenty
- * is (`HEDGES`).
+ * Hedged reads: a read that any replica may answer is also sent to a second one once it exceeds the typical
+ * node's tail latency, within these bounds (Dean and Barroso, "The tail at scale", 2013). At most one read in
+ * twenty is hedged (`HEDGES`).
  */
 const HEDGE_MS_MIN = 2;
 const HEDGE_MS_MAX = 50;
 
-/** What marking a key takes at most on a busy node. */
+/** The longest time that a busy node takes to write a load placeholder. */
 const MARK_MS = 300;
-/** After so long a node gives a transaction up by itself. Another attempt before that would abort it. */
+/** A node aborts a transaction by itself after this time. An earlier retry would abort it. */
 const COMMIT_MS = 2_000;
 
-/** What attempts are made with. */
+/** The dependencies of {@link Attempts}. */
 export interface AttemptsParts {
   readonly clientId: number;
   readonly view: TopologyView;
   readonly links: LinkTable;
   readonly router: Router;
   readonly alarms: Alarms<Call | ReadGroup>;
-  /** By the number of each: the attempt, or the group of reads or the set that it is one of. */
+  /** By request ID: the attempt, or the read group or direct write that the request belongs to. */
   readonly table: IdTable<Attempt | ReadGroup | DirectSet>;
-  /** Makes a call of a read that was asked for in a group. */
+  /** Creates a separate call for a read that was sent in a group. */
   makeCall(callId: number, request: CallRequest, times: ReadTimes): Call;
-  /** Sends a call that waited for room to all replicas, if it is a set that may go there: then it is none. */
+  /**
+   * Sends a queued call on the fast path if it qualifies, which ends it as a `Call`. Returns whether it did.
+   */
   sendToAll(call: Call, now: Now, out: ClientEffect[]): boolean;
 }
 
-/** From when to when a call goes. */
+/** A call's start and deadline. */
 export interface ReadTimes {
   readonly startMs: number;
   readonly deadlineMs: number;
 }
 
-/** What reads of one moment have in common, whichever nodes they go to. */
+/** The parameters that all reads of one batch share, whichever nodes they go to. */
 export interface ReadsInCommon {
   readonly get: GetOptions;
   /** Which replicas may answer, as `get` and the cluster say. */
@@ -71,13 +71,13 @@ export interface ReadsInCommon {
   readonly deadlineMs: number;
 }
 
-/** See the top of the file. */
+/** Sends attempts, matches replies to them, and starts queued calls when a link has room. */
 export class Attempts {
   readonly #parts: AttemptsParts;
   readonly #table: AttemptsParts["table"];
   /** Reads that are open in groups. */
   #grouped = 0;
-  /** Links with a group that is being put together. */
+  /** Links with a group that is still being filled. */
   #grouping: NodeLink[] = [];
 
   constructor(parts: AttemptsParts) {
@@ -85,14 +85,16 @@ export class Attempts {
     this.#table = parts.table;
   }
 
-  /** Reads that are open in groups, and no calls of their own. */
+  /** The number of open reads in groups, which are not separate calls. */
   get grouped(): number {
     return this.#grouped;
   }
 
   // ---- sending
 
-  /** @param isHedge Whether the call stays where its attempt before is */
+  /**
+   * @param isHedge Whether this is a hedged read, which leaves the current attempt and its timer unchanged
+   */
   send(call: Call, link: NodeLink, now: Now, out: ClientEffect[], isHedge = false): void {
     const { clientId, links, view } = this.#parts;
     const { request } = call;
@@ -122,7 +124,7 @@ export class Attempts {
     this.#waitFor(attempt, untilMs, this.#hedgeAtMs(read, now.monoMs));
   }
 
-  /** Sends a read, in one group with the others that go there before {@link endGroups}. */
+  /** Sends a read, grouped with the others sent on this link before {@link endGroups}. */
   sendRead(
     link: NodeLink,
     { key, callId }: { readonly key: string; readonly callId: number },
@@ -171,7 +173,7 @@ export class Attempts {
     if (this.#grouping.length > 0) this.#grouping = [];
   }
 
-  /** From now on the call is where this attempt is. */
+  /** Makes this the call's current attempt and sets its timer. */
   #waitFor(attempt: Attempt, untilMs: number, hedgeAtMs: number): void {
     const { call } = attempt;
     call.phase = "sent";
@@ -180,21 +182,21 @@ export class Attempts {
     this.#parts.alarms.set(call, Math.min(untilMs, hedgeAtMs, call.deadlineMs));
   }
 
-  /** When somebody else is to be asked as well about a read that is sent now. */
+  /** When to hedge a read that is sent now. */
   #hedgeAtMs(read: ReadScope | undefined, nowMs: number): number {
     if (read !== "any") return Number.POSITIVE_INFINITY;
     return nowMs + Math.min(HEDGE_MS_MAX, Math.max(HEDGE_MS_MIN, this.#parts.links.usualLatencyMs));
   }
 
   /**
-   * A node hands a write that depends on what is there on to the first replica that it can reach, so that one
-   * node decides: the very one that is passed over here.
+   * A node forwards a conditional write to the first reachable replica, so that a single node proposes. When
+   * the client is deliberately bypassing that replica, the receiving node must decide the write itself.
    */
   #isDecidedThere(call: Call, link: NodeLink): boolean {
     return isDependent(call.request) && this.#parts.router.isPassingOver(call, link);
   }
 
-  // ---- what is under way
+  // ---- attempts in flight
 
   /** The unanswered attempt with the number, if it is on the link. */
   on(link: NodeLink, id: number): Attempt | undefined {
@@ -209,7 +211,7 @@ export class Attempts {
     return this.#table.ids().flatMap((id) => this.on(link, id) ?? []);
   }
 
-  /** Makes calls of their own of the reads in groups: of those of certain calls, when these are given. */
+  /** Turns grouped reads into separate calls: all of them, or only those in `callIds`. */
   ungroup(callIds?: ReadonlySet<number>): void {
     for (const [group, id] of this.#openReads(callIds)) this.single(group, id);
   }
@@ -220,7 +222,7 @@ export class Attempts {
     return groups.flatMap((group) => group.openIds(callIds).map((id) => [group, id] as const));
   }
 
-  /** Makes a call of its own of an open read, with this one attempt behind it. */
+  /** Turns an open read of a group into a separate call with one attempt in flight. */
   single(group: ReadGroup, id: number): Attempt {
     const { link, get, isPatient, sentMs, deadlineMs, attemptEndsMs, hedgeAtMs, bytes } = group.plan;
     const index = group.indexOf(id);
@@ -239,7 +241,7 @@ export class Attempts {
     return attempt;
   }
 
-  /** Ends what the group has to do with a read. Returns its call. */
+  /** Removes a read from its group and returns its call ID. */
   #take(group: ReadGroup, index: number): number {
     this.#grouped--;
     const callId = group.take(index);
@@ -252,7 +254,7 @@ export class Attempts {
   /**
    * Takes the answer to an open read of a group. Returns whether the message was one.
    *
-   * @param ownMs how much of the round trip may have been this process's own
+   * @param ownMs how much of the round trip may be this process's own delay
    */
   readAnswered(
     link: NodeLink,
@@ -271,7 +273,7 @@ export class Attempts {
     return true;
   }
 
-  /** Nobody waits for the reads of these calls any more. */
+  /** Cancels the grouped reads of these calls. */
   cancelReads(callIds: ReadonlySet<number>, now: Now, out: ClientEffect[]): void {
     for (const [group, id] of this.#openReads(callIds)) {
       this.#take(group, group.indexOf(id));
@@ -289,14 +291,14 @@ export class Attempts {
     this.roomOn(link, now, out);
   }
 
-  /** Its room is free for others: who waits for it goes on. */
+  /** Frees an attempt's share of the window and starts queued calls. */
   #release(id: number, link: NodeLink, bytes: number, now: Now, out: ClientEffect[]): void {
     this.#table.delete(id);
     link.release(bytes);
     this.roomOn(link, now, out);
   }
 
-  /** There may be room on the link for others. */
+  /** Sends queued calls while the link has room. */
   roomOn(link: NodeLink, now: Now, out: ClientEffect[]): void {
     if (link.phase !== "up") return;
     for (let call = link.queue.next; call !== undefined; call = link.queue.next) {
@@ -311,7 +313,7 @@ export class Attempts {
   }
 }
 
-/** Whether the call is a write that depends on what is there. */
+/** Whether the call is a conditional write, which depends on the current value. */
 export function isDependent(request: CallRequest): boolean {
   return request.kind === "write" && needsCurrent(request.change);
 }
@@ -320,7 +322,7 @@ function waitsForOthers(request: CallRequest): boolean {
   return (request.kind === "queue" || request.kind === "claim") && request.waitMs > 0;
 }
 
-/** What the node takes beside its own work: it may wait for what another client does. */
+/** Extra time for requests that the node may hold while it waits for another client. */
 function waitingMs(request: CallRequest): number {
   if (request.kind === "queue" || request.kind === "claim") return request.waitMs + MARK_MS;
   return request.kind === "write" && request.change.type === "commit" ? COMMIT_MS : 0;

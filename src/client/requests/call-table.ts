@@ -1,5 +1,5 @@
-// The calls of a client that are open: what callers ask for, and take back. Where a call goes is for its
-// journey (retry-policy.ts).
+// The table of a client's open calls: starts, cancels and extends them. retry-policy.ts decides where each
+// call goes.
 
 import { Alarms } from "../../base/alarms.ts";
 import { CacheError } from "../../base/errors.ts";
@@ -22,7 +22,7 @@ import { RetryPolicy } from "./retry-policy.ts";
 import type { Router } from "./router.ts";
 import type { ClientTiming } from "./timing.ts";
 
-/** What calls are made with. */
+/** The dependencies of {@link Calls}. */
 export interface CallsParts {
   readonly clientId: number;
   readonly timing: ClientTiming;
@@ -32,13 +32,13 @@ export interface CallsParts {
   readonly prng: Prng;
 }
 
-/** See the top of the file. */
+/** Owns the open calls and their timers. */
 export class Calls {
-  /** What becomes of each of them. */
+  /** Retries and failover. */
   readonly retryPolicy: RetryPolicy;
-  /** Which are refused as they are made. */
+  /** Load shedding of new calls. */
   readonly queues: LoadShedding;
-  /** Sets that go to all replicas at once, and are no calls unless they meet trouble. */
+  /** Fast-path writes. They become a `Call` only when they fall back to a coordinator. */
   readonly direct: DirectSets;
   readonly #timing: ClientTiming;
   readonly #view: TopologyView;
@@ -80,7 +80,7 @@ export class Calls {
     this.retryPolicy = new RetryPolicy(parts, now);
   }
 
-  /** Calls under way. */
+  /** Calls in flight. */
   get pending(): number {
     return this.#open.size + this.#attempts.grouped + this.direct.pending;
   }
@@ -119,19 +119,19 @@ export class Calls {
     return call;
   }
 
-  /** What has waited for room goes the way that it would have gone at once. */
+  /** A call that waited in a link's queue may still take the fast path. */
   #sendToAll(call: Call, now: Now, out: ClientEffect[]): boolean {
     if (call.attemptCount > 0) return false;
     const { id: callId, request, deadlineMs, isPatient } = call;
     const input = { kind: "call", callId, request, deadlineMs, isPatient } as const;
-    // Later numbers than its own have been given since, and they have to rise from set to set.
+    // Use a new sequence number: later ones were issued meanwhile, and those of direct writes must increase.
     if (!this.direct.send(input, this.#opSeq + 1, now, out)) return false;
     this.#opSeq++;
     this.retryPolicy.finish(call, now, out);
     return true;
   }
 
-  /** A coordinator does what the replicas did not take from this client. */
+  /** Falls back to a coordinator for a direct write that did not succeed. */
   #goOn(set: DirectSet, trouble: Trouble, now: Now, out: ClientEffect[]): void {
     const { callId, request, isPatient } = set.input;
     const call = new Call(callId, request, set.opSeq, { startMs: set.sentMs, deadlineMs: set.deadlineMs });
@@ -151,7 +151,9 @@ export class Calls {
     return ["ERR_OVERLOADED", `More than ${this.#timing.pendingMax} calls are under way in this client`];
   }
 
-  /** Reads, those for one node together. What takes more thought is made a call of its own at once. */
+  /**
+   * Starts a batch of reads, grouped by node. A read with no healthy link or no room becomes a separate call.
+   */
   startReads(input: Extract<ClientInput, { kind: "gets" }>, now: Now, out: ClientEffect[]): void {
     const { keys, get, deadlineMs, isPatient = false } = input;
     const read = scopeOf(get, this.#view.defaultRead);
@@ -180,7 +182,7 @@ export class Calls {
       if (call === undefined) grouped.add(callId);
       else calls.push(call);
     }
-    // First, or what is cancelled next would take the room that what is cancelled now leaves.
+    // Dequeue all first, or a call about to be cancelled would be sent into the room that another one frees.
     for (const call of calls) this.retryPolicy.unqueue(call);
     for (const call of calls) this.retryPolicy.finish(call, now, out);
     if (grouped.size === 0) return;
@@ -188,7 +190,7 @@ export class Calls {
     this.direct.cancel(grouped);
   }
 
-  /** Alarms that are set stay: they ring early, and find that there is more time. */
+  /** Existing timers are kept: they fire early and find the new deadline. */
   extend(callIds: readonly number[], deadlineMs: number): void {
     const open = new Set(callIds);
     this.#attempts.ungroup(open);
@@ -223,14 +225,14 @@ export class Calls {
       for (const item of due) {
         if (item instanceof ReadGroup) this.#dissolve(item, now, out);
         else if (!item.isSettled && item.alarmMs === Number.POSITIVE_INFINITY) {
-          // What came before may have settled it, or set its alarm anew.
+          // An earlier item may have settled this call or reset its timer.
           this.retryPolicy.wake(item, now, out);
         }
       }
     }
   }
 
-  /** The time of a group's first read has come, and perhaps that of others. */
+  /** The group's timer has fired: makes its reads separate calls and wakes those that are due. */
   #dissolve(group: ReadGroup, now: Now, out: ClientEffect[]): void {
     for (const id of group.openIds()) {
       const { call } = this.#attempts.single(group, id);

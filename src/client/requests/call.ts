@@ -1,8 +1,7 @@
-// One call on its way: what was asked, the attempts made so far, and what is known about whether it has been
-// applied.
+// The state of one call: its request, its attempts so far, and whether it may have been applied.
 //
-// `applied` never lies: "no" needs certainty. An attempt that ended in "no" leaves none; one without an
-// answer, on a broken link, or that ended in "maybe" means that the write may have happened, or may still
+// `applied` is "no" only when that is certain, that is, when every attempt ended in "no". After an attempt
+// that is unanswered, was on a broken link, or ended in "maybe", the write may have happened, or may still
 // happen until its `notAfter`.
 
 import type { Alarmed } from "../../base/alarms.ts";
@@ -53,18 +52,18 @@ export class Call implements Alarmed {
   readonly id: number;
   readonly request: CallRequest;
   readonly startMs: number;
-  /** Moved only when its caller gives it more time. */
+  /** Changes only when the caller extends it. */
   deadlineMs: number;
   /** The key's slot, or the first one asked about. */
   readonly slot: Slot;
   /** The only address to ask; "" for any. */
   readonly target: string;
   readonly isWrite: boolean;
-  /** Names the write for the nodes; the same for all its attempts. */
+  /** The operation ID, by which nodes deduplicate retries of a write; the same for all attempts. */
   readonly opSeq: number;
   phase: CallPhase = "waiting";
   isSettled = false;
-  /** When the call needs a look. */
+  /** When the call's timer fires. */
   alarmMs = Number.POSITIVE_INFINITY;
   alarmPrevious: Alarmed | undefined;
   alarmNext: Alarmed | undefined;
@@ -82,9 +81,9 @@ export class Call implements Alarmed {
   queueList: List | undefined;
   queueBefore: Call | undefined;
   queueAfter: Call | undefined;
-  /** Since when; and since the last look at it. */
+  /** When it was queued. `queuedMs` is when its wait was last checked. */
   queuedSinceMs = 0;
-  /** After how many received frames. */
+  /** The number of frames that had been received when it was queued. */
   queuedAfter = 0;
   queuedMs = 0;
   attemptCount = 0;
@@ -94,11 +93,11 @@ export class Call implements Alarmed {
   #roundFirst: NodeLink | undefined;
   #roundOthers: NodeLink[] | undefined;
   rounds = 0;
-  /** Rather waits than be refused: its caller bounds by itself what is under way. */
+  /** Exempt from load shedding: its caller limits its own concurrency. */
   isPatient = false;
-  /** The last address that had too much to do for it; "" for none. */
+  /** The last address that rejected it as overloaded; "" for none. */
   refusedBy = "";
-  /** The next round has been paid for. */
+  /** The retry budget has already been charged for the next round. */
   isPaid = false;
   lastFailure: Failure | undefined;
   #trail: { readonly address: string; readonly outcome: string }[] | undefined;
@@ -179,7 +178,7 @@ export class Call implements Alarmed {
     this.#roundOthers = undefined;
   }
 
-  /** How long it may take; 0 when this process stood still between the call and its start. */
+  /** The call's time limit; 0 if this process was paused past the deadline before the call started. */
   get allowedMs(): number {
     return Math.max(0, this.deadlineMs - this.startMs);
   }
@@ -197,7 +196,7 @@ export class Call implements Alarmed {
     if (this.#trail.length < TRAIL_MAX) this.#trail.push({ address, outcome });
   }
 
-  /** The error for the node's final word. */
+  /** The error for a node's final failure reply. */
   refused(failure: Failure): CacheError {
     return new CacheError(failure.code, failure.message, this.#facts({ elsewhere: failure.elsewhere }));
   }
@@ -217,7 +216,7 @@ export class Call implements Alarmed {
     );
   }
 
-  /** The error when there is more to do than the node can. */
+  /** The error for an overloaded node. */
   overloaded(address: string, retryAfterMs: number): CacheError {
     return cacheErrorWithoutStack(
       "ERR_OVERLOADED",
@@ -255,7 +254,7 @@ const WRITES: ReadonlySet<CallRequest["kind"]> = new Set([
   "invalidateUpTo",
 ]);
 
-/** What a node has to be able to do to be sent the request; `undefined` for what every node can. */
+/** The capability that a node needs for the request; `undefined` if every node supports it. */
 export function capabilityOf(request: CallRequest): string | undefined {
   switch (request.kind) {
     case "claim":
@@ -305,7 +304,7 @@ export function buildRequest(
     readonly clientId: number;
     readonly read: "one" | "quorum";
     readonly write: "async" | "quorum" | "all";
-    /** Whether a write is to be decided by the very node that it is sent to. */
+    /** Whether the receiving node must decide the write itself instead of forwarding it. */
     readonly isDecidedThere: boolean;
   },
 ): ClientRequest {

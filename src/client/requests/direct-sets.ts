@@ -1,23 +1,23 @@
-// Sets that this client coordinates itself: it gives the write its version, sends it to all replicas of the
-// key at once, and counts their answers. One round trip, where a coordinator takes two.
+// Fast path for plain sets (direct writes): the client assigns the version, sends the write to all replicas
+// of the key at once, and counts their acks. This takes one round trip instead of a coordinator's two.
 //
-//   sent to all --> the first replica and enough others have it: answered --> the last one has it: over
-//              \--> anything else: a coordinator goes on, with the next attempt of the same operation
+//   sent to all --> a quorum with the first replica acks: acknowledged --> the last replica acks: done
+//              \--> anything else: retry the same operation through a coordinator
 //
-// Only in calm weather: all replicas are connected, well and of this build, the first is no slower than the
-// others, and the value is small enough for three copies of it to cost less than a detour. What replicas look
-// at themselves, `core/write/direct-writes.ts` says.
+// Used only while all replicas are connected, healthy and support it, the first is no slower than the others,
+// and the value is small enough that sending three copies costs less than the extra hop.
+// `core/write/direct-writes.ts` has the checks that replicas make.
 //
-// Load is no weather. To the links such a set is what one is that the first replica coordinates: it waits for
-// room there, and goes this way when its turn comes. A coordinator costs the nodes more, so load that led to
-// it would keep itself up.
+// Overload does not disable it. For flow control, a direct write is treated like a write to the first
+// replica: it queues there, and takes the fast path when it is dequeued. The coordinator path costs the nodes
+// more, so falling back to it would sustain the overload.
 //
 // Invariants:
 // 1. Nothing is acknowledged without the key's first replica, which answers reads alone.
-// 2. Answers count only within {@link ANSWERED_MS_MAX} of the sending. A replica that restarts in between
-//    counts for nothing for longer than that (`core/replica/promises.ts`).
-// 3. Whatever a replica may have missed is named to one that has it. The replicas remember all that this
-//    client has not confirmed, so the same is done if it is gone before it says so.
+// 2. Acks are accepted only within {@link ANSWERED_MS_MAX} of sending. A replica that restarts in between
+//    stays out of quorums for longer than that (`core/replica/promises.ts`).
+// 3. A write that a replica may have missed is reported to a replica that has it. Replicas remember every
+//    write that this client has not confirmed, so it is also repaired if the client dies first.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { IdTable } from "../../base/id-table.ts";
@@ -40,49 +40,53 @@ import { ATTEMPT_BYTES, type NodeLink } from "../connections/node-link.ts";
 import type { TopologyView } from "../connections/topology-view.ts";
 import { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
 
-/** Of more copies a coordinator's cost less, for it sits next to them. */
+/** With more replicas a coordinator is cheaper, because it is closer to them. */
 const COPIES_MAX = 3;
 const ANSWERED_MS_MAX = 500;
-/** What has a time to live is left to coordinators while this client knows the time less well than this. */
+/**
+ * Writes with a TTL go to a coordinator while the client's estimate of cluster time is less exact than this.
+ */
 const CLOCK_ERROR_MS_MAX = 20;
-/** How often replicas are told what they need not remember; sooner when there is much. */
+/** Interval for confirming completed direct writes, so replicas can drop their records; sooner after many. */
 const CONFIRM_MS = 250;
 const CONFIRM_SETS_MAX = 1_024;
-/** Sets that one message names; the wire takes no more. The simulator has its own, to be here more often. */
+/**
+ * The most writes that one message may list, a wire limit. The simulator lowers it to reach it more often.
+ */
 const LACKING_MAX = 1_024;
-/** Of a key that others write as well a coordinator puts the writes in order, for so long. */
+/** How long the writes to a contended key go through a coordinator, which orders them. */
 const CONTESTED_MS = 1_000;
-/** Such keys; past it the oldest are forgotten, and cost a round trip. */
+/** Contended keys remembered. Beyond this the oldest are forgotten, which costs a round trip. */
 const CONTESTED_MAX = 1_000;
 
 type SetRequest = Extract<CallRequest, { kind: "write" }>;
 type PlainSet = Extract<Change, { type: "set" }>;
 type SetInput = Extract<ClientInput, { kind: "call" }>;
 
-/** A set on its way to the replicas of its key, or answered, with one of them still to be heard. */
+/** A direct write in flight, or acknowledged to the caller but still awaiting a replica. */
 export class DirectSet {
   readonly id: number;
   readonly opSeq: number;
   readonly sentMs: number;
-  /** Nobody is waited for any longer. */
+  /** When the client stops waiting for acks. */
   readonly endMs: number;
   readonly input: SetInput;
-  /** Moved only when its caller gives it more time. */
+  /** Changes only when the caller extends it. */
   deadlineMs: number;
-  /** To the replicas, in ring order; and what it weighs on each. */
+  /** The links to the replicas, in ring order, and the bytes that the write counts for on each. */
   readonly links: readonly NodeLink[];
   readonly bytes: number;
   // One bit for each link.
-  /** Who has not answered. */
+  /** Replicas that have not answered. */
   waiting: number;
-  /** Who has stored it; and who of them counts. */
+  /** Replicas that stored it, and those of them that are in sync. */
   stored = 0;
   counted = 0;
-  /** Who has refused it. */
+  /** Replicas that rejected it. */
   refused = 0;
-  /** The caller was told, or waits for a coordinator now. */
+  /** The caller has its result, or the write was handed to a coordinator. */
   isSettled = false;
-  /** Somebody says that nobody else will take it either. */
+  /** A replica rejected it with an error that every other node would return too. */
   isDenied = false;
 
   constructor(
@@ -117,13 +121,13 @@ export class DirectSet {
     });
   }
 
-  /** Whether nothing more is to come of it here. */
+  /** Whether it is settled and awaits no more replies. */
   get isOver(): boolean {
     return this.isSettled && this.waiting === 0;
   }
 }
 
-/** Why a coordinator has to go on. */
+/** Why a direct write falls back to a coordinator. */
 export type Trouble =
   | { readonly kind: "refused" | "silent" }
   | { readonly kind: "overloaded"; readonly link: NodeLink; readonly retryAfterMs: number };
@@ -134,40 +138,42 @@ export interface DirectSetsParts {
   readonly links: LinkTable;
   /** Shared with all other attempts, so that no two have one number. */
   readonly table: IdTable<DirectSet | object>;
-  /** The largest value that goes this way; 0 for none. */
+  /** The largest value for the fast path; 0 disables it. */
   readonly bytesMax: number;
   /** There may be room on the link again. */
   roomOn(link: NodeLink, now: Now, out: ClientEffect[]): void;
   /** A node has not answered in its time. */
   missed(link: NodeLink, sentMs: number, now: Now, out: ClientEffect[]): void;
-  /** The set is to be made by a coordinator, as its second attempt. */
+  /** Retries the write through a coordinator, as its second attempt. */
   handOver(set: DirectSet, trouble: Trouble, now: Now, out: ClientEffect[]): void;
 }
 
-/** See the top of the file. */
+/** Sends direct writes, counts their acks, and confirms completed ones to the replicas. */
 export class DirectSets {
   readonly #parts: DirectSetsParts;
   readonly #origin: number;
   readonly #clock = new HybridClock(REPLICATION_DEFAULTS.clockSkewMsMax);
   readonly #time = new ClusterClock();
   /**
-   * Of the cluster as a whole: from a refusal on, nothing goes this way for seconds, and then one set first.
+   * Circuit breaker for the whole fast path: a rejection disables it for seconds, then one write probes it.
    */
   readonly #weather = new CircuitBreaker();
   /** Keys that others write as well, and until when. */
   readonly #contested = new Map<string, number>();
-  /** In the order of their numbers; with some that are over. */
+  /** In order of sequence number; includes some that have finished. */
   #sets: DirectSet[] = [];
   #overCount = 0;
   /** Calls that wait for an answer. */
   #pending = 0;
-  /** The earliest end of any set, or before that. */
+  /** No later than the earliest timeout of any write. */
   #endsMs = Number.POSITIVE_INFINITY;
   // What the replicas remember of this client.
   #confirmMs = Number.POSITIVE_INFINITY;
   #unconfirmed = 0;
   #lastSeq = 0;
-  /** Who has anything to be confirmed, and which sets others lack that this one has. */
+  /**
+   * The replicas that are due a confirmation, each with the writes that it has and another replica may lack.
+   */
   readonly #lacking = new Map<NodeLink, number[]>();
 
   constructor(parts: DirectSetsParts) {
@@ -238,7 +244,7 @@ export class DirectSets {
     }
   }
 
-  /** `undefined` unless all replicas are well, and there is room. */
+  /** The links to the slot's replicas; `undefined` unless all are healthy and have room. */
   #linksFor(slot: Slot, bytes: number, nowMs: number): readonly NodeLink[] | undefined {
     const { view, links: table } = this.#parts;
     const list = view.preferenceList(slot);
@@ -268,7 +274,7 @@ export class DirectSets {
   /**
    * Takes the answer of one replica. Returns whether the message was one.
    *
-   * @param ownMs how much of the round trip may have been this process's own
+   * @param ownMs how much of the round trip may be this process's own delay
    */
   replied(
     link: NodeLink,
@@ -278,7 +284,7 @@ export class DirectSets {
   ): boolean {
     const set = this.#on(link, message.id);
     if (set === undefined) return false;
-    // Its time is over here as well, and the next tick sees to it.
+    // The write has timed out here too, and the next tick handles that.
     if (message.kind === "replicated" && message.status === "late") return true;
     const bit = bitOf(set, link);
     if (bit === FIRST) link.answered(set.sentMs, now, ownMs);
@@ -297,7 +303,7 @@ export class DirectSets {
     return true;
   }
 
-  /** The node begins nothing now. Returns whether it was asked for a set. */
+  /** Handles a node's overload rejection. Returns whether it was for a direct write. */
   overloaded(
     link: NodeLink,
     { id, retryAfterMs }: { readonly id: number; readonly retryAfterMs: number },
@@ -318,7 +324,7 @@ export class DirectSets {
     return found instanceof DirectSet && (found.waiting & bitOf(found, link)) !== 0 ? found : undefined;
   }
 
-  /** What was under way there may have arrived. */
+  /** Writes in flight on the link may have been stored. */
   linkDown(link: NodeLink, now: Now, out: ClientEffect[]): void {
     this.#time.forget(link.address);
     this.#lacking.delete(link);
@@ -334,7 +340,7 @@ export class DirectSets {
     this.#parts.roomOn(link, now, out);
   }
 
-  /** The node is not waited for any longer. */
+  /** Stops waiting for this replica. */
   #release(set: DirectSet, link: NodeLink): void {
     const bit = bitOf(set, link);
     set.waiting &= ~bit;
@@ -350,7 +356,7 @@ export class DirectSets {
       const result = { kind: "written", id: set.id, outcome: true } as const;
       out.push({ kind: "settle", callId: set.input.callId, result, address: set.links[0]!.address });
     } else if ((possible & FIRST) === 0 || countOf(possible) < majorityOf(set.links.length)) {
-      // Where it is not allowed, it is not allowed to anybody: who says so last makes that certain.
+      // Every replica will deny it too. Wait for the last, so that the write is certainly not applied.
       if (set.isDenied && set.waiting !== 0) return;
       this.#settle(set);
       this.#parts.handOver(set, trouble, now, out);
@@ -362,13 +368,13 @@ export class DirectSets {
     this.#pending--;
   }
 
-  /** Everybody has answered, or has had time to. */
+  /** Every replica has answered or timed out. */
   #end(set: DirectSet): void {
     this.#parts.table.delete(set.id);
     if (2 * ++this.#overCount > this.#sets.length) this.#dropOver();
     if (set.stored === set.all) return;
     const isDone = this.#hasEnough(set);
-    // Who has it, or may have it. One is enough, where that is certain.
+    // Report it to the replicas that may have it, or to just one when it is certainly stored there.
     const holding = isDone ? set.stored : set.all & ~set.refused;
     for (const link of set.links) {
       const lacking = (holding & bitOf(set, link)) === 0 ? undefined : this.#lacking.get(link);
@@ -377,7 +383,7 @@ export class DirectSets {
     }
   }
 
-  /** Soon: what outlives collections of young objects makes the engine take all its kind for old. */
+  /** Done early: when objects survive young-generation GCs, V8 starts allocating their kind as old. */
   #dropOver(): void {
     this.#sets = this.#sets.filter((set) => !set.isOver);
     this.#overCount = 0;
@@ -437,8 +443,8 @@ export class DirectSets {
   // ---- contested keys
 
   /**
-   * Somebody else writes the key, or is ahead of this client's clock: what it writes next is to be newer than
-   * that.
+   * The replica has a newer version: another client writes the key, or has a clock ahead of this one. The
+   * next version issued here must exceed it.
    */
   #contest(key: string, heldVersion: number, now: Now): void {
     this.#clock.observe(heldVersion, this.#time.wallMs(now.monoMs) ?? 0);
@@ -456,7 +462,7 @@ export class DirectSets {
 
   // ---- callers
 
-  /** Nobody waits for the sets of these calls any more. They may take effect all the same. */
+  /** Cancels the direct writes of these calls. They may still take effect. */
   cancel(callIds: ReadonlySet<number>): void {
     for (const set of this.#openOf(callIds)) this.#settle(set);
   }
@@ -470,7 +476,7 @@ export class DirectSets {
     return this.#sets.filter(({ isSettled, input }) => !isSettled && callIds.has(input.callId));
   }
 
-  /** Tells the replicas for the last time. Returns the calls that are open. */
+  /** Sends a final confirmation. Returns the IDs of the open calls. */
   close(now: Now, out: ClientEffect[]): readonly number[] {
     const open = this.#sets.filter(({ isSettled }) => !isSettled);
     for (const set of open) this.#settle(set);
@@ -481,7 +487,7 @@ export class DirectSets {
 
 const FIRST = 1;
 
-/** The change of a call that sets a value whatever is there, and is acknowledged by a majority. */
+/** Returns the change of an unconditional quorum set without metadata; otherwise `undefined`. */
 function plainSetOf(request: CallRequest, defaultWrite: WriteMode): PlainSet | undefined {
   if (request.kind !== "write" || request.change.type !== "set") return undefined;
   const { change, write = defaultWrite } = request;

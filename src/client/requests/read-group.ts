@@ -1,19 +1,17 @@
-// Reads that were asked for at one moment and go to one node together: the first attempt of each of them, as
-// one thing.
+// A batch of reads sent to one node in one step, with shared bookkeeping for their first attempts.
 //
-// Nearly every read is answered by the first node that is asked, soon, and then nothing of it matters any
-// more. So as little as possible is kept of it: its key and its number. The link, the times and the alarm are
-// the group's. A read that is not simply answered (it is refused, the link breaks, its time is over) leaves
-// the group and becomes a call like any other, with this one attempt behind it: `retry-policy.ts` knows one
-// way to deal with trouble, and one to stay out of it.
+// Nearly every read is answered promptly by the first node, so each read keeps only its key and IDs. The
+// link, the times and the timer belong to the group. A read that is rejected, loses its link or times out
+// leaves the group and becomes an ordinary call with one attempt, so `retry-policy.ts` needs only one way to
+// handle failures.
 //
-// Invariant: a read of a client is open in one group, or a call of its own, or over.
+// Invariant: a read is open in exactly one group, or is a separate call, or has ended.
 
 import type { Alarmed } from "../../base/alarms.ts";
 import type { GetOptions } from "../client-machine.ts";
 import type { NodeLink } from "../connections/node-link.ts";
 
-/** Reads of one group. More make another: one alarm that rings has as many calls to make. */
+/** Reads per group; more start a new group. Bounds the calls that one timer has to create. */
 export const GROUP_READS_MAX = 256;
 
 /** What all reads of a group have in common. */
@@ -25,9 +23,9 @@ export interface GroupPlan {
   readonly deadlineMs: number;
   /** When the attempt of the first read is over. */
   readonly attemptEndsMs: number;
-  /** When somebody else is to be asked as well; `Infinity` for never. */
+  /** When to hedge; `Infinity` for never. */
   readonly hedgeAtMs: number;
-  /** What each weighs on the link. */
+  /** The bytes that each read counts for on the link. */
   readonly bytes: number;
 }
 
@@ -46,7 +44,7 @@ export class ReadGroup implements Alarmed {
   readonly #ids: number[] = [];
   readonly #keys: string[] = [];
   readonly #callIds: number[] = [];
-  /** Behind the read that was looked for last: answers come in the order of questions. */
+  /** The index after the last lookup: replies usually arrive in request order. */
   #cursor = 0;
 
   constructor(plan: GroupPlan) {
@@ -65,7 +63,7 @@ export class ReadGroup implements Alarmed {
     this.size++;
   }
 
-  /** Which of the reads it is whose attempt has the number, from 0. */
+  /** The index of the read with this request ID. */
   indexOf(id: number): number {
     const index = this.#ids[this.#cursor] === id ? this.#cursor : this.#ids.indexOf(id);
     this.#cursor = index + 1;
@@ -76,7 +74,7 @@ export class ReadGroup implements Alarmed {
     return this.#keys[index]!;
   }
 
-  /** Ends what the group has to do with an open read. Returns its call. */
+  /** Removes an open read from the group and returns its call ID. */
   take(index: number): number {
     const callId = this.#callIds[index]!;
     this.#callIds[index] = 0;
@@ -84,7 +82,7 @@ export class ReadGroup implements Alarmed {
     return callId;
   }
 
-  /** Numbers of the attempts of the open reads; of those of certain calls, when these are given. */
+  /** The request IDs of the open reads: all of them, or only those in `callIds`. */
   openIds(callIds?: ReadonlySet<number>): number[] {
     return this.#ids.filter((_, index) => {
       const callId = this.#callIds[index]!;

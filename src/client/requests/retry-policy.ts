@@ -1,17 +1,16 @@
-// The way of a call from node to node: which is asked next, and when the call is over.
+// Retry and failover policy: which node a call tries next, and when the call ends.
 //
-// A call goes to the first replica of its key's slot that can be reached. When the attempt is not answered in
-// its time, its link breaks, or the node says that another may do better, the call goes to the next candidate
-// (router.ts). When all have been tried, the next round begins after a short pause, and so on until the
-// deadline. The first good answer to any attempt settles the call.
+// A call goes to the first reachable replica of its key's slot. When the attempt times out, its link breaks,
+// or the node replies that another may succeed, the call fails over to the next candidate (router.ts). When
+// all have been tried, a new round begins after a short backoff, until the deadline. The first successful
+// reply to any attempt settles the call.
 //
 // Invariants:
 // 1. Every call is settled exactly once, at its deadline at the latest, unless it was cancelled.
 // 2. `applied` "no" is only said when every attempt ended in "no" (call.ts).
 // 3. Only an unanswered attempt, a refused one, and a round after the first, costs a token of the retry
 //    budget.
-// 4. A read that any replica may answer is asked of a second one before its attempt is over. That changes
-//    nothing in what becomes of the first.
+// 4. Hedging sends a read to a second replica before its attempt times out, and does not affect that attempt.
 
 import type { Alarms } from "../../base/alarms.ts";
 import { CacheError } from "../../base/errors.ts";
@@ -36,7 +35,7 @@ const WAKE_MS_MAX = 500;
 /** Without a token for another attempt, the call waits for the ones it has and asks again. */
 const BUDGET_RETRY_MS = 50;
 
-/** What calls find their way with. */
+/** The dependencies of {@link RetryPolicy}. */
 export interface RetryPolicyParts {
   readonly timing: ClientTiming;
   readonly links: LinkTable;
@@ -52,14 +51,14 @@ export interface RetryPolicyParts {
   over(call: Call): void;
 }
 
-/** See the top of the file. */
+/** Drives each call through its attempts, in response to replies, timers and link changes. */
 export class RetryPolicy {
   readonly #parts: RetryPolicyParts;
   readonly #links: LinkTable;
   readonly #outage: Outage;
   /** Calls whose phase is `waiting` for any link; those for one address are woken by its link. */
   readonly #waiting = new Set<Call>();
-  /** How much of the round trips that end in this step may have been this process's own. */
+  /** How much of the round trips that end in this step may be this process's own delay. */
   #ownMs = 0;
   /** When this process last ended a stall. */
   #stalledMs = Number.NEGATIVE_INFINITY;
@@ -70,13 +69,13 @@ export class RetryPolicy {
     this.#outage = new Outage(parts.links, now.monoMs);
   }
 
-  /** A call begins, or is over at once. */
+  /** Starts a call, or expires it if its deadline has passed. */
   begin(call: Call, now: Now, out: ClientEffect[]): void {
     if (now.monoMs >= call.deadlineMs) this.#expire(call, now, out);
     else this.#attempt(call, now, out);
   }
 
-  /** A set that went to all replicas itself has met trouble: this is its next attempt. */
+  /** Starts the next attempt of a direct write that fell back to a coordinator. */
   goOn(call: Call, trouble: Trouble, now: Now, out: ClientEffect[]): void {
     if (now.monoMs >= call.deadlineMs) {
       this.#expire(call, now, out);
@@ -106,7 +105,7 @@ export class RetryPolicy {
       this.#settle(call, new CacheError("ERR_UNSUPPORTED", message, applied), now, out);
       return;
     }
-    // What is given back waits for nobody: it lets others go on.
+    // Releasing a load lease skips the queue, because other clients wait for it.
     if (call.request.kind !== "release" && !link.hasRoom(link.weightOf(call.request))) {
       if (
         call.phase === "waiting" &&
@@ -143,7 +142,7 @@ export class RetryPolicy {
     this.#arm(call, Math.min(now.monoMs + WAKE_MS_MAX, this.#outage.endsMs(call.allowedMs)));
   }
 
-  /** What the calls without a link wait for may be over sooner now. */
+  /** Moves up the timers of calls that wait for a link, since they may now fail fast. */
   hastenWaiting(): void {
     if (this.#links.up.length > 0) return;
     for (const call of this.#waiting)
@@ -152,7 +151,7 @@ export class RetryPolicy {
 
   // ---- time
 
-  /** Its time has come: the deadline, the end of an attempt, of a pause, or just a look around. */
+  /** Handles a call's timer: its deadline, an attempt timeout, the end of a backoff, or a periodic check. */
   wake(call: Call, now: Now, out: ClientEffect[]): void {
     if (now.monoMs >= call.deadlineMs) {
       this.#expire(call, now, out);
@@ -177,8 +176,8 @@ export class RetryPolicy {
   }
 
   /**
-   * Asks a second replica, and leaves the first attempt as it is. That it takes so long is remembered: its
-   * answer may not be waited for.
+   * Sends a hedged read to a second replica and leaves the first attempt in flight. Records the first node's
+   * delay now, because its reply may never be sampled.
    */
   #hedge(call: Call, now: Now, out: ClientEffect[]): void {
     if (call.current !== undefined) call.current.link.meanLatency.sample(now.monoMs - call.current.sentMs);
@@ -188,13 +187,11 @@ export class RetryPolicy {
     this.#arm(call, call.attemptEndsMs);
   }
 
-  /**
-   * Stays where the node is at work on what came before; leaves a silent node's queue for the next candidate.
-   */
+  /** Keeps the call queued while the node makes progress; fails over if the node is silent or ejected. */
   #queuedTooLong(call: Call, now: Now, out: ClientEffect[]): void {
     const link = call.queuedOn;
     if (link === undefined) return;
-    // Heartbeats come through where calls do not.
+    // A node may answer heartbeats while its calls time out.
     const mayLeave = call.target === "" && this.#links.isEjected(link, now.monoMs);
     if (link.lastHeardMs > call.queuedMs && !mayLeave) {
       call.queuedMs = now.monoMs;
@@ -220,17 +217,17 @@ export class RetryPolicy {
     else this.#arm(call, now.monoMs + BUDGET_RETRY_MS);
   }
 
-  /** A node has not answered what was sent to it in its time. */
+  /** Records that an attempt on this link timed out. */
   missed(
     link: NodeLink,
     { sentMs, isItsFault }: { readonly sentMs: number; readonly isItsFault: boolean },
     now: Now,
     out: ClientEffect[],
   ): void {
-    // Anything heard since it was sent says that the node is not gone, only slow with this one.
+    // Any message since the attempt was sent shows that the node is alive, only slow.
     if (link.lastHeardMs <= sentMs) link.isResponsive = false;
     link.took(now.monoMs - sentMs);
-    // When this process stood still, the answer may lie unread.
+    // If this process was paused, the reply may be unread in the socket.
     if (sentMs > this.#stalledMs && isItsFault) link.circuitBreaker.missed(sentMs, now.monoMs);
     if (link.queue.size > 0 && this.#links.isEjected(link, now.monoMs)) {
       for (const waiting of link.queue.takeAll()) this.#attempt(waiting, now, out);
@@ -240,8 +237,7 @@ export class RetryPolicy {
 
   #nextRound(call: Call, now: Now, out: ClientEffect[]): void {
     call.beginRound();
-    // A round in which nothing was sent costs nothing, nor does one with nobody to ask (all of them owe this
-    // call an answer).
+    // A round is free if the last one sent nothing, or if every candidate still has an attempt in flight.
     const hasCost =
       call.attemptCount > call.attemptsBefore && this.#parts.router.pick(call, now.monoMs) !== undefined;
     if (hasCost && !call.isPaid && !this.#parts.budget.take(now.monoMs)) {
@@ -254,19 +250,19 @@ export class RetryPolicy {
     this.#attempt(call, now, out);
   }
 
-  // ---- what nodes say
+  // ---- replies
 
   /**
    * A frame was received.
    *
-   * @param ownMs how much of the round trips that end with it may have been this process's own
+   * @param ownMs how much of the round trips that end with it may be this process's own delay
    */
   received(ownMs: number): void {
     this.#ownMs = ownMs;
     this.#parts.queues.frames++;
   }
 
-  /** This process has just stood still: answers may lie unread. */
+  /** This process has just resumed from a pause: replies may be unread in the sockets. */
   stalled(now: Now): void {
     this.#stalledMs = now.monoMs;
   }
@@ -293,7 +289,7 @@ export class RetryPolicy {
     } else if (isOvertakenRefusal(attempt, message)) {
       this.#parts.attempts.end(attempt, now, out);
     } else if (isReplyTo(call.request, message)) {
-      // What waits for other clients says nothing of the node.
+      // The duration of a long poll says nothing about the node's latency.
       const isWaiting = message.kind === "claimed" || message.kind === "queued";
       if (call.target === "" && !isWaiting) link.answered(attempt.sentMs, now, this.#ownMs);
       if (message.kind === "got") link.answerBytes.sample(message.value.length);
@@ -323,13 +319,13 @@ export class RetryPolicy {
     }
     call.lastFailure = failure;
     call.refusedBy = "";
-    // An older attempt's failure changes nothing while a newer one is under way.
+    // An older attempt's failure changes nothing while a newer one is in flight.
     if (call.current === attempt) this.#attempt(call, now, out);
   }
 
   /**
-   * The node begins none of these attempts. They are repeated after a pause while there are tokens for it;
-   * without, their callers are told.
+   * The node shed these attempts without starting them. They are retried after a backoff while the retry
+   * budget allows; otherwise their calls fail.
    */
   overloaded(link: NodeLink, { ids, retryAfterMs }: Overloaded, now: Now, out: ClientEffect[]): void {
     for (const id of ids) {
@@ -337,7 +333,7 @@ export class RetryPolicy {
       const attempt = this.#parts.attempts.on(link, id);
       if (attempt === undefined) continue;
       const { call } = attempt;
-      // First, so that the room that this attempt leaves is no longer there.
+      // Shrink the window first, so that a queued call does not take the room that this attempt frees.
       link.window.refused(attempt.sentMs, now.monoMs);
       this.#parts.attempts.end(attempt, now, out);
       if (call.isSettled) continue;
@@ -348,7 +344,7 @@ export class RetryPolicy {
   }
 
   #retryLater(call: Call, link: NodeLink, retryAfterMs: number, now: Now, out: ClientEffect[]): void {
-    // Half to one and a half of the pause: those that were refused together do not come back together.
+    // Jitter of 0.5 to 1.5, so that calls rejected together do not retry together.
     const atMs = now.monoMs + retryAfterMs * (0.5 + this.#parts.prng.float());
     const isAllowed = call.isPatient || this.#parts.budget.take(now.monoMs);
     if (atMs >= call.deadlineMs || !isAllowed) {
@@ -377,7 +373,7 @@ export class RetryPolicy {
     for (const call of queued) if (!call.isSettled && call.phase === "queued") this.#attempt(call, now, out);
   }
 
-  /** An attempt whose link is gone: its write may have arrived. Moving on is free. */
+  /** The attempt's link broke, so its write may have been applied. Failing over costs no retry budget. */
   #broken(attempt: Attempt, reason: string, now: Now, out: ClientEffect[]): void {
     const { call, link } = attempt;
     this.#parts.attempts.end(attempt, now, out);
@@ -409,7 +405,7 @@ export class RetryPolicy {
     this.finish(call, now, out);
   }
 
-  /** Nobody waits for the call any more. */
+  /** Removes a settled or cancelled call and ends its attempts. */
   finish(call: Call, now: Now, out: ClientEffect[]): void {
     call.isSettled = true;
     this.#parts.over(call);
@@ -432,22 +428,22 @@ export class RetryPolicy {
 }
 
 /**
- * "Nothing was done" from an attempt that a later one followed. Nodes keep no record of doing nothing, so the
- * later attempt may yet do it: only its own answer tells how the call ended.
+ * Whether this is a "nothing changed" reply to an attempt that was already retried. Nodes keep no record of
+ * no-ops, so the later attempt may still apply the write, and only its reply gives the outcome.
  */
 function isOvertakenRefusal({ call, number }: Attempt, message: ClientReply): boolean {
   return message.kind === "written" && message.outcome === false && number < call.attemptCount;
 }
 
 /**
- * What others have not answered either waits for something else, and a write that depends on what is there
- * may wait for those before it.
+ * Whether a timeout counts against the node. A retry that also times out suggests another cause, and a
+ * conditional write may be waiting for earlier ones.
  */
 function isFaultOfNode({ call, number }: Attempt): boolean {
   return number === 1 && !isDependent(call.request);
 }
 
-/** The right to load that came too late: nobody will use it, and others wait for it. */
+/** Releases a load lease that arrived too late: no caller will use it, and other clients wait for it. */
 function giveBack({ address }: NodeLink, message: ClientReply, out: ClientEffect[]): void {
   if (message.kind !== "claimed" || message.status !== "yours") return;
   const { key, version } = message;

@@ -1,12 +1,12 @@
-// Which node a call's next attempt goes to.
+// Routing: picks the node for a call's next attempt.
 //
-// The order: replicas that answer and are said to be alive, in ring order; replicas that answer although
-// others suspect them, that are slow (circuit-breaker.ts), or that are filling up after a start and would
-// have to ask the others themselves; at most two more nodes per round (any node forwards); last those that
-// are silent, unless they owe this call an answer already. A node is tried once per round. A read that any
-// replica may answer begins with the better of two drawn at random, by latency and by what is under way
-// there: so the load spreads, and nobody chases the one that was best a moment ago (Mitzenmacher, "The power
-// of two choices", 2001).
+// The order is: responsive, alive replicas, in ring order; responsive replicas that are suspected, ejected
+// (circuit-breaker.ts), or still warming and would have to forward; at most two non-replicas per round (any
+// node forwards); last, silent nodes, unless this call already has an attempt in flight there. Each node is
+// tried once per round.
+//
+// A read that any replica may answer starts with the better of two random replicas, by latency and calls in
+// flight. This spreads load and avoids herding (Mitzenmacher, "The power of two choices", 2001).
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
@@ -16,9 +16,9 @@ import type { NodeLink } from "../connections/node-link.ts";
 import type { TopologyView } from "../connections/topology-view.ts";
 import { type Call, scopeOf } from "./call.ts";
 
-/** Nodes that are no replicas, tried per round. */
+/** Non-replicas tried per round. */
 const OTHERS_PER_ROUND_MAX = 2;
-/** Of so many reads that any replica may answer one asks a replica whatever it costs. */
+/** One in this many `any` reads picks a replica at random, regardless of its cost. */
 const ANYHOW_ONE_IN = 16;
 
 export class Router {
@@ -64,9 +64,8 @@ export class Router {
   }
 
   /**
-   * What {@link Router.pick} would say of a read that nobody was asked for yet, where that takes little
-   * thought: the better of two for one that any replica may answer, else the slot's first replica when
-   * nothing is wrong with it.
+   * A shortcut of {@link Router.pick} for a read's first attempt: the better of two replicas for an `any`
+   * read, else the slot's first replica if it is healthy.
    */
   first(slot: Slot, read: ReadScope, nowMs: number): NodeLink | undefined {
     const list = this.#view.preferenceList(slot);
@@ -78,14 +77,14 @@ export class Router {
     return isWell ? link : undefined;
   }
 
-  /** A replica that is well for a read that any may answer, and that has not been tried. */
+  /** A healthy, untried replica for a hedged read. */
   another(call: Call, nowMs: number): NodeLink | undefined {
     return this.#betterOfTwo(this.#view.preferenceList(call.slot), nowMs, call);
   }
 
   /**
-   * Whether a connected replica that comes before the link in the key's list was passed over: it is slow,
-   * silent, or said to be unwell.
+   * Whether the chosen link bypasses a connected replica that is earlier in the preference list, because that
+   * one is slow, silent or reported unhealthy.
    */
   isPassingOver(call: Call, chosen: NodeLink): boolean {
     for (const id of this.#view.preferenceList(call.slot)) {
@@ -101,7 +100,7 @@ export class Router {
     return member === undefined ? undefined : this.#links.reach(member.address, nowMs);
   }
 
-  /** Of two replicas drawn at random that are well and that the call has not tried; `undefined` for none. */
+  /** The better of two random healthy replicas that the call has not tried; `undefined` for none. */
   #betterOfTwo(list: readonly MemberId[], nowMs: number, call?: Call): NodeLink | undefined {
     const links: NodeLink[] = [];
     for (const id of list) {
@@ -113,11 +112,11 @@ export class Router {
     const first = this.#prng.below(links.length);
     const second = (first + 1 + this.#prng.below(links.length - 1)) % links.length;
     const [a, b] = [links[first]!, links[second]!];
-    // Now and then whoever comes: a node that was slow once would never be seen to be quick again.
+    // Sometimes pick at random, or a node that was slow once would never be measured again.
     return this.#prng.below(ANYHOW_ONE_IN) === 0 || costOf(a) <= costOf(b) ? a : b;
   }
 
-  /** A connected node that is no replica, from a place that depends on the slot, so that the load spreads. */
+  /** A connected non-replica. The search starts at an offset that depends on the slot, to spread load. */
   #pickOther(call: Call, list: readonly MemberId[], nowMs: number): NodeLink | undefined {
     const up = this.#links.up;
     const replicas = list.map((id) => this.#view.member(id)?.address);
@@ -134,12 +133,12 @@ export class Router {
   }
 }
 
-/** Whether the node owes this call an answer already: asking it again would only add to its load. */
+/** Whether this call has an attempt in flight on the link: another would only add load. */
 function isAwaiting(call: Call, link: NodeLink): boolean {
   return call.attempts.some((attempt) => attempt.link === link);
 }
 
-/** What one more call there may have to wait for. */
+/** An estimate of the wait for one more call on the link. */
 function costOf({ meanLatency, inFlight }: NodeLink): number {
   return meanLatency.ms * (inFlight + 1);
 }

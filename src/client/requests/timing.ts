@@ -1,11 +1,11 @@
-// How long a client waits for what, and how much it holds. Users see only `timeout`; these are constants in
-// production and knobs for tests and simulations.
+// A client's internal timeouts and limits. Users see only `timeout`; these are constants in production and
+// adjustable in tests and simulations.
 
 /** Milliseconds, counts and bytes that govern a {@link ClientCore}. */
 export interface ClientTiming {
   /**
-   * An attempt is given up at four times the node's slow latency, within these bounds. A lower one fails over
-   * sooner and repeats more often.
+   * An attempt times out at four times the node's tail latency, within these bounds. Lower values fail over
+   * sooner and retry more often.
    */
   readonly attemptMsMin: number;
   readonly attemptMsMax: number;
@@ -23,24 +23,19 @@ export interface ClientTiming {
   /** A dial that has neither come up nor failed by then is given up. */
   readonly dialMsMax: number;
   /**
-   * Links that are always kept. In a larger cluster each client has a selection of its own, and opens the
-   * others when a call needs them.
+   * The number of persistent links. In a larger cluster each client keeps its own subset, and opens other
+   * links on demand.
    */
   readonly standingLinksMax: number;
-  /** A link that is not always kept is closed after so long without a call. */
+  /** An on-demand link is closed after this long without a call. */
   readonly linkIdleMsMax: number;
-  /** In a larger cluster, the pause between heartbeats on links where nothing is under way. */
+  /** In a larger cluster, the pause between heartbeats on links where nothing is in flight. */
   readonly restMsMax: number;
-  /** Calls under way; one more fails with ERR_OVERLOADED. */
+  /** Calls in flight; one more fails with ERR_OVERLOADED. */
   readonly pendingMax: number;
-  /**
-   * Unanswered bytes per link (values on their way, expected sizes of answers); further calls wait on this
-   * side.
-   */
+  /** Bytes in flight per link (values sent plus expected reply sizes); further calls queue in the client. */
   readonly linkBytesMax: number;
-  /**
-   * Sets with values up to this go to all replicas at once (direct-sets.ts); 0: all go to a coordinator.
-   */
+  /** The largest value that takes the fast path (direct-sets.ts); 0 disables it. */
   readonly directBytesMax: number;
 }
 

@@ -1,7 +1,7 @@
-// Runs a transaction until nothing that it has read was changed by others before it was done.
+// Optimistic concurrency control: reruns a transaction until it commits with its read set unchanged.
 //
-// Transactions of one client that conflict on a key take turns. Were they all run again at once, one would
-// win each round, and the work would grow with the square of their number.
+// Transactions of one client that conflict on a key are queued. If all were retried at once, one would win
+// each round, and the work would be quadratic in their number.
 
 import { randomUUID } from "node:crypto";
 import { CacheError } from "../../base/errors.ts";
@@ -14,18 +14,18 @@ import { clearTimeout, setTimeout, sleep } from "../../io/timers.ts";
 import type { KeyQueues, Ticket } from "../api/key-queues.ts";
 import { Transaction, type TransactionPorts } from "./transaction.ts";
 
-/** How often it is run. With the pauses that is some three seconds. */
+/** The most attempts. With backoff they take about three seconds. */
 const RUNS_MAX = 40;
 /** The longest pause before the next run: it doubles each time. */
 const PAUSE_MS = 2;
 const PAUSE_MS_MAX = 200;
-/** A transaction keeps the others waiting for so long at most: its function may hang. */
+/** The longest that a transaction may block the queue: its function may hang. */
 const TURN_MS_MAX = 1_000;
 
 export interface RunPorts extends TransactionPorts {
   /** Makes all changes, or none of them. Returns whether they were made. */
   commit(record: string, items: readonly TransactionItem[]): Promise<boolean>;
-  /** Of all values of a transaction together. */
+  /** The size limit for all values of a transaction together. */
   bytesMax(): number;
   /** The client's transactions that wait for each other, by key. */
   readonly queues: KeyQueues;
@@ -33,7 +33,7 @@ export interface RunPorts extends TransactionPorts {
 
 /**
  * @returns what `run` has returned the last time
- * @throws {CacheError} ERR_CONFLICT when others were faster each time; and whatever `run` throws
+ * @throws {CacheError} ERR_CONFLICT when every attempt conflicted; and whatever `run` throws
  */
 export async function runTransaction<T>(
   ports: RunPorts,
@@ -46,7 +46,7 @@ export async function runTransaction<T>(
       signal?.throwIfAborted();
       const { items, outcome } = await runOnce(ports, run);
       const keys = items.map(({ key }) => key);
-      // A newcomer that committed would make the one whose turn it is run again.
+      // A new transaction that committed now would force the one at the head of the queue to rerun.
       const mustQueue =
         turn === undefined && items.some(({ key, isRead }) => !isRead && ports.queues.has(key));
       if (outcome !== undefined && !mustQueue && (await finish(ports, items))) return outcome.result;
@@ -82,9 +82,7 @@ async function takeTurn(queues: KeyQueues, keys: readonly string[], signal?: Abo
 
 interface Run<T> {
   readonly items: readonly TransactionItem[];
-  /**
-   * `undefined` when it has failed on what was never there at one moment: one half of another transaction.
-   */
+  /** `undefined` when `run` threw after inconsistent reads, such as half of another transaction. */
   readonly outcome: { readonly result: T } | undefined;
 }
 
@@ -104,7 +102,7 @@ async function runOnce<T>(
 }
 
 async function finish(ports: RunPorts, items: readonly TransactionItem[]): Promise<boolean> {
-  // What is absent has no version that could tell whether it was there meanwhile.
+  // An absent key has no version that would reveal a write and delete in between.
   const isChecked = items.every(({ isRead, condition }) => isRead && condition === "version");
   if (items.length === 0 || isChecked) return isOneState(ports, items);
   checkSize(changeBytes({ type: "commit", items }), ports.bytesMax());
@@ -118,7 +116,7 @@ function checkSize(bytes: number, bytesMax: number): void {
   throw new CacheError("ERR_TOO_LARGE", message, { details: { bytes, bytesMax }, applied: "no" });
 }
 
-/** Whether everything that was read was there at one moment: it still is. */
+/** Whether the reads form a consistent snapshot, checked by reading their versions again. */
 async function isOneState(ports: RunPorts, items: readonly TransactionItem[]): Promise<boolean> {
   const read = items.filter(({ condition }) => condition !== "none");
   if (read.length < 2) return true;

@@ -1,8 +1,8 @@
-// What the function of a transaction is given: reads of the cluster, and changes that nobody sees before all
-// of them are made.
+// The handle that a transaction's function receives: it reads from the cluster and buffers writes until the
+// commit.
 //
-// Each key is read once, at the first call that needs to know what is there. From then on the transaction
-// goes by what it has read and done itself. What it has read has to be there still when its changes are made.
+// Each key is read once, by the first call that needs its value. After that the transaction sees its own
+// reads and writes. The commit succeeds only if the keys that it read are unchanged.
 
 import { CacheError } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
@@ -22,9 +22,9 @@ import type { Decode } from "../values/values.ts";
 
 /** The cache as a transaction sees it. */
 export interface TransactionPorts {
-  /** The key as the cluster knows it. @throws {CacheError} ERR_INVALID_ARGUMENT */
+  /** The full key, with the view's prefix. @throws {CacheError} ERR_INVALID_ARGUMENT */
   nameOf(key: string): string;
-  /** What a majority holds under the key, with its version. */
+  /** A quorum read of the key, with its version. */
   read(name: string): Promise<GetReply>;
   readonly decode: Decode;
   /** The change that stores a value. */
@@ -36,19 +36,19 @@ export interface TransactionPorts {
 
 /** One key in the transaction. */
 interface Used {
-  /** `undefined` while nobody needed to know. */
+  /** `undefined` until a call needs the key's value. */
   reading: Promise<GetReply> | undefined;
   found: GetReply | undefined;
-  /** What is there, as the transaction sees it. */
+  /** The key's value as the transaction sees it. */
   current: Current | undefined;
   isWritten: boolean;
 }
 
-/** See the top of the file. */
+/** Reads and writes keys inside `Cache.transaction`. Writes become visible together, at the commit. */
 export class Transaction {
   readonly #ports: TransactionPorts;
   readonly #used = new Map<string, Used>();
-  /** Calls under way. */
+  /** Calls in flight. */
   readonly #calls = new Set<Promise<unknown>>();
   #isOver = false;
 
@@ -57,7 +57,7 @@ export class Transaction {
     this.#ports = ports;
   }
 
-  /** The value under a key, `undefined` when there is none. */
+  /** Returns the value of a key, or `undefined` when it is absent. */
   get<T = unknown>(key: string): Promise<T | undefined> {
     return this.#call(async () => {
       const { current } = await this.#read(key);
@@ -132,7 +132,7 @@ export class Transaction {
     return decision.outcome;
   }
 
-  /** What was read and what is to be written, once all calls have ended. No more may be made. */
+  /** Waits for all calls, then returns the read and write set. Later calls fail. */
   async end(): Promise<readonly TransactionItem[]> {
     while (this.#calls.size > 0) await Promise.all(this.#calls);
     return this.abandon();

@@ -1,6 +1,6 @@
-// The look at a value before it is packed: msgpackr would drop functions in silence, follow a cycle until the
-// stack ends, and turn a forgotten `await` into an empty object. Walks without recursion, and names the place
-// of what cannot be stored.
+// Validates a value before encoding: msgpackr would silently drop functions, overflow the stack on a cycle,
+// and turn a forgotten `await` into an empty object. The walk is iterative, and errors name the path of the
+// offending part.
 
 import { types } from "node:util";
 import { CacheError } from "../../base/errors.ts";
@@ -8,7 +8,7 @@ import { partsOfError } from "./errors.ts";
 import { kindOf, type ObjectKind } from "./kinds.ts";
 import { viewNumber } from "./views.ts";
 
-/** Objects within objects. Deeper is a mistake, or a list that wants to be an array. */
+/** The maximum nesting depth. Deeper values are a mistake, or a linked list that should be an array. */
 export const VALUE_DEPTH_MAX = 128;
 /**
  * Objects, arrays, maps and sets in one value, shared ones counted each time: a decoder builds one of each.
@@ -38,7 +38,7 @@ class Frame {
   readonly container: object;
   readonly parts: readonly unknown[];
   readonly names: readonly string[] | undefined;
-  /** Of an error, so many of its parts have to be there. */
+  /** How many of its leading parts must be storable; an error's other parts may be omitted. */
   readonly required: number;
   /** How many objects came before it. */
   readonly before: number;
@@ -125,8 +125,8 @@ class ValueCheck implements ValueNeeds {
   }
 
   /**
-   * Goes on behind a part that an error can do without, if what cannot be stored is in one. Returns whether
-   * it is.
+   * If the unstorable value is inside an optional property of an error, skips that property. Returns whether
+   * it did.
    */
   #leaveOut(): boolean {
     const index = this.#frames.findLastIndex(({ next, required }) => next > required);
@@ -166,8 +166,7 @@ export function isAwkward(value: unknown): boolean {
 }
 
 /**
- * Whether the packer by itself would make something else of the object. It goes by classes, and knows those
- * of one realm.
+ * Whether msgpackr would encode the object wrongly. It dispatches on classes, and knows only this realm's.
  */
 function needsStandIn(value: object, kind: ObjectKind): boolean {
   switch (kind) {

@@ -1,6 +1,6 @@
-// Errors as values: what they are made of, and how they are made again. Their class, message and cause come
-// back, and so do properties such as `code` and `status`, and the errors of an AggregateError. The stack does
-// not: it names files of the machine that stored the error.
+// Encodes and decodes errors as values. Their class, message and cause are preserved, as are properties such
+// as `code` and `status`, and the errors of an AggregateError. The stack is not: it names files on the
+// machine that stored the error.
 
 /** What an error is made of, by the names of its properties. */
 export interface ErrorParts {
@@ -9,9 +9,9 @@ export interface ErrorParts {
   readonly cause: unknown;
   /** Of an AggregateError; `undefined` for others. */
   readonly errors: unknown;
-  /** The properties that a loop over the error shows, such as `code`. */
+  /** The enumerable own properties, such as `code`. */
   readonly fields: Readonly<Record<string, unknown>>;
-  /** The class of the language that it belongs to. */
+  /** The built-in error class that it extends. */
   readonly className: string;
 }
 
@@ -63,7 +63,7 @@ export function unpackError(packed: unknown): Error {
     className === AGGREGATE
       ? new AggregateError(errors, message, options)
       : new (CLASSES.get(className) ?? Error)(message, options);
-  // Defined, not assigned: what is stored may come from anybody, and must not reach a setter.
+  // Defined, not assigned: stored data is untrusted and must not reach a setter.
   const define = (key: string, value: unknown, enumerable: boolean): void => {
     Object.defineProperty(error, key, { value, enumerable, writable: true, configurable: true });
   };
@@ -72,7 +72,7 @@ export function unpackError(packed: unknown): Error {
   return error;
 }
 
-/** By name, since the classes of another realm are others. */
+/** Compares by name, because another realm has its own classes. */
 function classNameOf(error: Error): string {
   let prototype: { readonly constructor?: { readonly name?: unknown } } | null = Object.getPrototypeOf(error);
   for (; prototype !== null; prototype = Object.getPrototypeOf(prototype)) {

@@ -24,13 +24,13 @@ export function kindOf(value: object): ObjectKind {
   if (value instanceof Error) return "error";
   if (value instanceof Date || types.isDate(value)) return "date";
   const tag = Object.prototype.toString.call(value);
-  // The objects of an application's classes, mostly: spared the tests that follow.
+  // Usually an instance of an application's class: skip the checks below.
   if (tag === "[object Object]") return "object";
   if (value instanceof Map || types.isMap(value)) return "map";
   if (value instanceof Set || types.isSet(value)) return "set";
   if (types.isRegExp(value)) return "pattern";
   if (types.isArrayBuffer(value)) return "buffer";
-  // What `fetch` throws when it is aborted is an error to no other test.
+  // The DOMException of an aborted `fetch` passes no other test for errors.
   if (types.isNativeError(value) || tag === "[object DOMException]") return "error";
   return "object";
 }

@@ -1,8 +1,8 @@
-// The walk over the headers of a packed value that comes before it is unpacked. A stored value may come from
-// anybody with access to the cache: nothing in it may make the decoder allocate what is not there, follow
-// pointers, define records, or build more objects than an honest value has. Without recursion, and without a
-// look at the contents. Format: https://github.com/msgpack/msgpack/blob/master/spec.md; extension numbers:
-// msgpackr's, and those of `values.ts`.
+// Validates the structure of untrusted msgpack before it is decoded. Any client of the cache may have stored
+// the value, so it must not make the decoder over-allocate, follow pointers, define records, or build more
+// objects than a valid value has. The walk is iterative and reads only headers. Format:
+// https://github.com/msgpack/msgpack/blob/master/spec.md; extension numbers: msgpackr's, and those of
+// `values.ts`.
 
 import { VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./check.ts";
 

@@ -1,5 +1,5 @@
-// Values as users have them, and as bytes. Text, bytes and plain numbers travel as they are, so that other
-// clients and `increment` can read them; everything else is msgpack. Nodes never look inside.
+// Value serialisation. Strings, bytes and plain numbers are stored as they are, so that other clients and
+// `increment` can read them; everything else is msgpack, which nodes never parse.
 //
 // What msgpack cannot tell apart goes as an extension: a Map (objects are msgpack maps), a negative zero, a
 // text that begins with a byte order mark. Values that hold one are rebuilt before they are packed; the
@@ -17,7 +17,7 @@ import { kindOf } from "./kinds.ts";
 import { scanValue } from "./scan.ts";
 import { packView, unpackView } from "./views.ts";
 
-/** A value on its way. */
+/** A serialised value. */
 export interface EncodedValue {
   readonly format: ValueFormat;
   readonly bytes: Uint8Array;
@@ -80,7 +80,7 @@ addExtension({
 const packr = new Packr({ useRecords: false, moreTypes: true, variableMapSize: true });
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true, copyBuffers: true });
 
-/** Characters or bytes. Node shares out its pool to what is smaller than half of it. */
+/** In characters or bytes. Node allocates from its Buffer pool only below half of the pool's size. */
 const SHORT = 1_024;
 
 const DECIMAL = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/;
@@ -121,7 +121,7 @@ function encode(value: unknown, bytesMax: number): EncodedValue {
   return { format: VALUE_FORMAT.msgpack, bytes: pack(value) };
 }
 
-// Short values share memory with others: an array of its own takes several times as long to make.
+// Short values use the Buffer pool: allocating a separate array takes several times as long.
 
 function bytesOf(text: string): Uint8Array {
   return text.length > SHORT ? encoder.encode(text) : plain(Buffer.from(text));
@@ -157,8 +157,8 @@ function pack(value: unknown): Uint8Array {
 /**
  * The value of stored bytes. Nothing in the result shares memory with `bytes`.
  *
- * @throws {CacheError} ERR_PROTOCOL when the bytes are no value of the format: whoever wrote them was no
- * client of this kind
+ * @throws {CacheError} ERR_PROTOCOL when the bytes are not valid in that format, so another kind of client
+ * wrote them
  */
 export function decodeValue(format: ValueFormat, bytes: Uint8Array): unknown {
   if (hasMetadata(format, bytes)) {

@@ -23,7 +23,7 @@ const NUMBERS = new Map<string, number>([
   ["DataView", DATA_VIEW],
 ]);
 
-/** The byte for the kind of array; `undefined` for one that came after them. */
+/** The type byte of the array; `undefined` for an array type that msgpackr does not know. */
 export function viewNumber(view: ArrayBufferView | ArrayBuffer): number | undefined {
   return NUMBERS.get(Object.prototype.toString.call(view).slice(8, -1));
 }
@@ -40,12 +40,13 @@ export function packView(view: ArrayBufferView | ArrayBuffer): Uint8Array {
 }
 
 /**
- * What {@link packView} was given, with memory of its own. @throws {TypeError} or {RangeError} when it is no
- * such thing
+ * The inverse of {@link packView}; the result has its own memory.
+ *
+ * @throws {TypeError} or {RangeError} when the bytes are malformed
  */
 export function unpackView(packed: Uint8Array): ArrayBufferView | ArrayBuffer {
   const [number = -1] = packed;
-  // A copy also begins where elements of several bytes may begin.
+  // Copying also aligns multi-byte elements.
   const { buffer } = new Uint8Array(packed.subarray(1));
   if (number === BUFFER) return buffer;
   if (number === DATA_VIEW) return new DataView(buffer);
