@@ -37,7 +37,7 @@ export interface ClientCorePorts {
 }
 
 /** Within this time a ring change reaches all nodes and their clients. */
-const PUZZLE_MS = 3_000;
+const MISMATCH_MS = 3_000;
 /** A tick later than this means that this process was paused. */
 const STALL_MS_MIN = 100;
 
@@ -172,18 +172,18 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     const link = this.#links.get(address);
     if (link === undefined || link.phase === "waiting" || link.phase === "dialling") return;
     this.#links.heard(link, now);
-    if (message.kind === "claimed" && message.status === "yours") link.lentMs = now.monoMs;
+    if (message.kind === "claimed" && message.status === "yours") link.leaseGrantedMs = now.monoMs;
     if (message.kind === "pong") {
       this.#clusterAheadMs = message.wallMs - now.wallMs;
       this.#calls.direct.beat(address, message, now);
       this.#links.pong(link, message, now, out);
-      this.#solvePuzzle(link, now, out);
+      this.#resolveMismatch(link, now, out);
     } else if (message.kind === "topology") {
-      link.puzzle = undefined;
+      link.mismatch = undefined;
       if (this.#view.apply(message)) this.#viewChanged(now, out);
     } else if (message.kind === "topologyNews") {
       const outcome = this.#view.applyUpdate(message);
-      link.puzzle = outcome === "puzzling" ? { ringId: message.ringId, sinceMs: now.monoMs } : undefined;
+      link.mismatch = outcome === "mismatch" ? { ringId: message.ringId, sinceMs: now.monoMs } : undefined;
       if (outcome === "taken") this.#viewChanged(now, out);
     } else if (message.kind === "overloaded") this.#calls.retryPolicy.overloaded(link, message, now, out);
     else this.#calls.retryPolicy.replied(link, message, now, out);
@@ -192,11 +192,11 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
   /**
    * After a topology update that did not fit: reconnects for a full one, unless other nodes filled the gap.
    */
-  #solvePuzzle(link: NodeLink, now: Now, out: ClientEffect[]): void {
-    const { puzzle } = link;
-    if (puzzle === undefined) return;
-    if (puzzle.ringId === this.#view.ringId) link.puzzle = undefined;
-    else if (now.monoMs - puzzle.sinceMs >= PUZZLE_MS) this.#links.renew(link, now, out);
+  #resolveMismatch(link: NodeLink, now: Now, out: ClientEffect[]): void {
+    const { mismatch } = link;
+    if (mismatch === undefined) return;
+    if (mismatch.ringId === this.#view.ringId) link.mismatch = undefined;
+    else if (now.monoMs - mismatch.sinceMs >= MISMATCH_MS) this.#links.renew(link, now, out);
   }
 
   #link(input: Extract<ClientInput, { kind: "link" }>, now: Now, out: ClientEffect[]): void {

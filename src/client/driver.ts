@@ -24,7 +24,7 @@ import { type IncrementRequest, Increments } from "./api/increments.ts";
 import type { ResolvedClientOptions } from "./api/options.ts";
 import { ClientCore } from "./client-core.ts";
 import type { CallReply, CallRequest, ClientEffect, ClientInput, GetOptions } from "./client-machine.ts";
-import { connectError, hasFailedOnce, isHopeless } from "./connections/connect-errors.ts";
+import { connectError, hasFailedOnce, isRefusedByAll } from "./connections/connect-errors.ts";
 import { Connections, type Dial } from "./connections/connections.ts";
 import { RETRY_AFTER_MS } from "./flow-control/load-shedding.ts";
 import { Follower } from "./near/follower.ts";
@@ -44,7 +44,7 @@ export interface CallLimits {
 }
 
 /** Consecutive reads that enter the core as one batch. */
-interface Gathering {
+interface ReadBatch {
   readonly get: GetOptions;
   readonly timeoutMs: number;
   readonly keys: string[];
@@ -79,7 +79,7 @@ export class ClientDriver {
   #enteringId = Number.POSITIVE_INFINITY;
   /** Calls that were rejected at their start, and are settled in the next turn of the event loop. */
   #refused: { readonly waiter: Waiter; readonly refusal: CacheError }[] = [];
-  #gathering: Gathering | undefined;
+  #readBatch: ReadBatch | undefined;
   readonly #increments = new Increments((...call) => this.startWithin(...call));
   #isStepping = false;
   #closing: Promise<void> | undefined;
@@ -88,7 +88,7 @@ export class ClientDriver {
   #isOver = false;
   /** Multi-part calls in flight: see {@link ClientDriver.hold}. */
   #held = 0;
-  #toldMs = Number.NEGATIVE_INFINITY;
+  #firstRingMs = Number.NEGATIVE_INFINITY;
   #onIdle: (() => void) | undefined;
   #onChange: (() => void) | undefined;
 
@@ -162,7 +162,7 @@ export class ClientDriver {
       timer = setTimeout(() => resolve(false), timeoutMs);
       this.#onChange = () => {
         if (this.core.view.ring !== undefined && this.core.connected.length > 0) resolve(true);
-        else if (this.#isOver || isHopeless(this.core)) resolve(false);
+        else if (this.#isOver || isRefusedByAll(this.core)) resolve(false);
         else if (this.options.isLazy && hasFailedOnce(this.core)) resolve(false);
       };
       this.feed({ kind: "tick" });
@@ -173,7 +173,7 @@ export class ClientDriver {
   }
 
   /** Begins to connect for a lazy client. */
-  connectBehind(): void {
+  connectInBackground(): void {
     this.#firstAttempt = this.ready(this.options.connectTimeoutMs).then(() => {
       this.#firstAttempt = undefined;
       this.refusal();
@@ -190,7 +190,7 @@ export class ClientDriver {
    * emits a process warning, because `getOrSet` falls back to loading and would hide the error.
    */
   refusal(): CacheError | undefined {
-    if (this.#toldMs >= 0 || !this.core.failures.some(({ code }) => code === "ERR_UNAUTHORIZED"))
+    if (this.#firstRingMs >= 0 || !this.core.failures.some(({ code }) => code === "ERR_UNAUTHORIZED"))
       return undefined;
     const error = this.connectError();
     if (!this.#hasWarned) process.emitWarning(error.message, { type: "RingholdWarning", code: error.code });
@@ -199,8 +199,8 @@ export class ClientDriver {
   }
 
   /** When the first ring arrived, on the clock of {@link ClientDriver.nowMs}; minus infinity before. */
-  get toldMs(): number {
-    return this.#toldMs;
+  get firstRingMs(): number {
+    return this.#firstRingMs;
   }
 
   /** Why {@link ClientDriver.ready} was false: names each seed and what it said. */
@@ -236,42 +236,42 @@ export class ClientDriver {
    * Adds a read to the batch of the current task. The batch enters the core when the task ends, or before
    * another call does. Its timeout starts then, so that a long task does not use it up.
    */
-  gather(key: string, get: GetOptions, timeoutMs: number, caller: Waiter): void {
+  batchRead(key: string, get: GetOptions, timeoutMs: number, caller: Waiter): void {
     if (this.#closing !== undefined) {
       this.start({ kind: "get", key, ...get }, this.nowMs() + timeoutMs, caller);
       return;
     }
     const waiter = this.near?.reading(key, get.want, caller) ?? caller;
-    const last = this.#gathering;
+    const last = this.#readBatch;
     const isAlike = last !== undefined && last.timeoutMs === timeoutMs && isSameRead(last.get, get);
     if (isAlike && last.keys.length < GROUP_READS_MAX) {
       last.keys.push(key);
       last.waiters.push(waiter);
       return;
     }
-    this.#endGathering();
-    this.#gathering = { get, timeoutMs, keys: [key], waiters: [waiter] };
-    queueMicrotask(this.#endGathering);
+    this.#flushBatches();
+    this.#readBatch = { get, timeoutMs, keys: [key], waiters: [waiter] };
+    queueMicrotask(this.#flushBatches);
   }
 
-  readonly #endGathering = (): void => {
+  readonly #flushBatches = (): void => {
     this.#increments.flush();
-    const gathered = this.#gathering;
-    if (gathered === undefined) return;
-    this.#gathering = undefined;
+    const batch = this.#readBatch;
+    if (batch === undefined) return;
+    this.#readBatch = undefined;
     const now = readNow();
-    const { get, timeoutMs } = gathered;
+    const { get, timeoutMs } = batch;
     const deadlineMs = now.monoMs + timeoutMs;
-    const { keys, waiters } = this.core.mayRefuse ? this.#refuseSome(gathered, deadlineMs, now) : gathered;
+    const { keys, waiters } = this.core.mayRefuse ? this.#refuseSome(batch, deadlineMs, now) : batch;
     if (keys.length > 0) this.#enterGets({ keys, get, deadlineMs, isPatient: false }, waiters, now);
   };
 
   /** Sheds the reads that would be rejected, and returns the others. */
   #refuseSome(
-    { get, keys, waiters }: Gathering,
+    { get, keys, waiters }: ReadBatch,
     deadlineMs: number,
     now: Now,
-  ): Pick<Gathering, "keys" | "waiters"> {
+  ): Pick<ReadBatch, "keys" | "waiters"> {
     const left = { keys: [] as string[], waiters: [] as Waiter[] };
     for (const [index, key] of keys.entries()) {
       const refusal = this.core.refusalOf({ kind: "get", key, ...get }, deadlineMs, now.monoMs);
@@ -290,7 +290,7 @@ export class ClientDriver {
    * or 0 if the client is closed.
    */
   startGets(gets: Pick<ClientGets, "keys" | "get" | "deadlineMs">, callers: readonly Waiter[]): number {
-    this.#endGathering();
+    this.#flushBatches();
     const { near } = this;
     const waiters =
       near === undefined
@@ -309,14 +309,14 @@ export class ClientDriver {
   }
 
   /** Starts an increment, coalesced with those of the same key in the same task. */
-  gatherIncrement(request: IncrementRequest, timeoutMs: number, caller: Waiter): void {
-    if (this.#gathering !== undefined) this.#endGathering();
+  batchIncrement(request: IncrementRequest, timeoutMs: number, caller: Waiter): void {
+    if (this.#readBatch !== undefined) this.#flushBatches();
     this.#increments.add(request, timeoutMs, caller);
   }
 
   /** As {@link ClientDriver.start} with a deadline `timeoutMs` from now. */
   startWithin(request: CallRequest, timeoutMs: number, caller: Waiter): void {
-    this.#endGathering();
+    this.#flushBatches();
     if (this.#closing !== undefined || this.#isStepping) {
       this.start(request, this.nowMs() + timeoutMs, caller);
       return;
@@ -358,7 +358,7 @@ export class ClientDriver {
 
   /** Makes one call on behalf of `waiter`; returns the call's id for {@link ClientDriver.cancel}. */
   start(request: CallRequest, deadlineMs: number, caller: Waiter): number {
-    this.#endGathering();
+    this.#flushBatches();
     const waiter = this.near?.calling(request, caller) ?? caller;
     if (this.#isOver || (this.#closing !== undefined && waiter.isPart !== true)) {
       const isRead = request.kind === "get" || request.kind === "scan" || request.kind === "count";
@@ -415,7 +415,7 @@ export class ClientDriver {
   }
 
   async #close(): Promise<void> {
-    this.#endGathering();
+    this.#flushBatches();
 
     await Promise.all(this.#closeTasks.map((task) => task()));
     if (this.#waiters.size > 0 || this.#held > 0) {
@@ -476,7 +476,7 @@ export class ClientDriver {
         this.#connections.drop(effect.address, this.#isLeaving);
         break;
       case "topology":
-        if (this.#toldMs < 0) this.#toldMs = this.nowMs();
+        if (this.#firstRingMs < 0) this.#firstRingMs = this.nowMs();
         this.#connections.adoptLimits(this.core.view.valueBytesMax);
         break;
       default:

@@ -68,7 +68,7 @@ import {
   type Ttl,
   type WriteOptions,
 } from "./arguments.ts";
-import { tellOfCalls } from "./diagnostics.ts";
+import { traceCalls } from "./diagnostics.ts";
 import { invalidate } from "./invalidate.ts";
 import { KeyQueues } from "./key-queues.ts";
 import { type CacheOptions, type ConnectTarget, resolveClientOptions } from "./options.ts";
@@ -179,7 +179,7 @@ export async function connect(target: string | ConnectTarget, options: CacheOpti
 export async function connectWith(target: unknown, options: unknown = {}, dial?: Dial): Promise<Cache> {
   const resolved = resolveClientOptions(target, options);
   const driver = new ClientDriver(resolved, await loadHashes(), dial);
-  if (resolved.isLazy) driver.connectBehind();
+  if (resolved.isLazy) driver.connectInBackground();
   if (resolved.isLazy || (await driver.ready(resolved.connectTimeoutMs))) return new Cache(driver);
   const error = driver.connectError();
   await driver.close();
@@ -187,7 +187,7 @@ export async function connectWith(target: unknown, options: unknown = {}, dial?:
 }
 
 /** The methods that are traced on the diagnostics channel. */
-const TOLD = [
+const TRACED = [
   ...(["get", "getEntry", "getMany", "getOrSet", "has", "size", "take"] as const),
   ...(["set", "setMany", "touch", "increment", "delete", "deleteMany", "clear", "invalidateTags"] as const),
   "transaction",
@@ -205,7 +205,7 @@ const TOLD = [
  */
 export class Cache {
   static {
-    tellOfCalls(Cache.prototype, TOLD, (cache, key) =>
+    traceCalls(Cache.prototype, TRACED, (cache, key) =>
       typeof key === "string" ? cache.#prefix + key : undefined,
     );
   }
@@ -496,7 +496,7 @@ export class Cache {
         return;
       }
       const request = this.#writeRequest(name, change, given);
-      this.#driver.gatherIncrement(request, this.#timeoutOf(given), new OutcomeWaiter(done, orUntagged));
+      this.#driver.batchIncrement(request, this.#timeoutOf(given), new OutcomeWaiter(done, orUntagged));
     });
   }
 
@@ -834,7 +834,7 @@ export class Cache {
       return;
     }
     if (given.signal === undefined) {
-      this.#driver.gather(name, get, this.#timeoutOf(given), waiter);
+      this.#driver.batchRead(name, get, this.#timeoutOf(given), waiter);
     } else {
       const reply = this.#driver.call({ kind: "get", key: name, ...get }, this.#limits(given));
       reply.then((got) => waiter.settle(got), reject);

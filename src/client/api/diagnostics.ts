@@ -12,7 +12,7 @@ export interface CallEvent {
 }
 
 /** Its channels are `tracing:ringhold:call:start`, `end`, `asyncStart`, `asyncEnd` and `error`. */
-const news = tracingChannel<unknown, CallEvent>("ringhold:call");
+const channel = tracingChannel<unknown, CallEvent>("ringhold:call");
 
 type Method = (this: object, ...args: unknown[]) => Promise<unknown>;
 
@@ -21,18 +21,18 @@ type Method = (this: object, ...args: unknown[]) => Promise<unknown>;
  *
  * @param keyOf Returns the full key for a call's first argument.
  */
-export function tellOfCalls<Client extends object>(
+export function traceCalls<Client extends object>(
   prototype: Client,
   names: readonly (keyof Client & string)[],
   keyOf: (client: Client, argument: unknown) => string | undefined,
 ): void {
   for (const operation of names) {
     const plain = prototype[operation] as Method;
-    const telling = function (this: Client, ...args: unknown[]): Promise<unknown> {
-      if (!news.hasSubscribers) return plain.apply(this, args);
-      return news.tracePromise(plain, { operation, key: keyOf(this, args[0]) }, this, ...args);
+    const traced = function (this: Client, ...args: unknown[]): Promise<unknown> {
+      if (!channel.hasSubscribers) return plain.apply(this, args);
+      return channel.tracePromise(plain, { operation, key: keyOf(this, args[0]) }, this, ...args);
     };
-    Object.defineProperties(telling, { name: { value: operation }, length: { value: plain.length } });
-    (prototype as Record<string, unknown>)[operation] = telling;
+    Object.defineProperties(traced, { name: { value: operation }, length: { value: plain.length } });
+    (prototype as Record<string, unknown>)[operation] = traced;
   }
 }

@@ -132,13 +132,13 @@ export function planSlots(
   const chosen = new Map<readonly string[], string>();
   return slotBatches(slots, (slot) => {
     const list = routing.view.preferenceList(slot);
-    const address = chosen.get(list) ?? chooseAddress(routing, list, avoided, NOBODY);
+    const address = chosen.get(list) ?? chooseAddress(routing, list, avoided, NO_ADDRESSES);
     chosen.set(list, address);
     return address;
   });
 }
 
-const NOBODY: ReadonlySet<string> = new Set();
+const NO_ADDRESSES: ReadonlySet<string> = new Set();
 
 function slotBatches(slots: readonly Slot[], addressOf: (slot: Slot) => string): readonly SlotBatch[] {
   return batchesOf(slots, addressOf, SLOTS_MAX).map(({ to, items }) => ({ address: to, slots: items }));

@@ -6,7 +6,7 @@ import type { Slot } from "../../base/ids.ts";
 import { sleep } from "../../io/timers.ts";
 import { SCAN_KEYS_MAX } from "../../wire/limits.ts";
 import type { CallLimits, ClientDriver } from "../driver.ts";
-import { storyOf } from "../requests/call.ts";
+import { describeFailures } from "../requests/call.ts";
 import { allSlots, planSlots, type SlotBatch, type SlotQuestion, SlotWalk } from "./slot-walk.ts";
 
 /** The pause between retry rounds: long enough to notice a broken link or to reconnect. */
@@ -51,7 +51,7 @@ async function sweepInRounds(...[driver, limits, ask]: Parameters<typeof sweepSl
         checkConnected(driver, batch);
         await ask(batch);
       } catch (error) {
-        if (!isCurableElsewhere(error)) throw error;
+        if (!isRetryableElsewhere(error)) throw error;
         problem = error;
         avoided.add(batch.address);
         failed.push(...batch.slots);
@@ -77,7 +77,7 @@ async function allSettledOrFirstError(tries: readonly Promise<void>[]): Promise<
 }
 
 /** Whether the other replicas of the slots may do better. */
-function isCurableElsewhere(error: unknown): boolean {
+function isRetryableElsewhere(error: unknown): boolean {
   if (!(error instanceof CacheError)) return false;
   return error.code === "ERR_UNREACHABLE" || error.details.elsewhere === true;
 }
@@ -88,7 +88,9 @@ function withAllAddresses({ core }: ClientDriver, error: unknown): unknown {
   if (!isUnreachable || core.connected.length > 0) return error;
   const { failures } = core;
   const details = { ...error.details, failures };
-  return new CacheError("ERR_UNREACHABLE", `No node could be reached (${storyOf(failures)})`, { details });
+  return new CacheError("ERR_UNREACHABLE", `No node could be reached (${describeFailures(failures)})`, {
+    details,
+  });
 }
 
 /** How `scanKeys` asks. */
@@ -121,7 +123,7 @@ export async function* scanKeys(
       deadlineMs = driver.nowMs() + options.timeoutMs;
     } catch (error) {
       const isOutOfTime = driver.nowMs() + ROUND_PAUSE_MS >= deadlineMs;
-      if (!isCurableElsewhere(error) || isOutOfTime) throw withAllAddresses(driver, error);
+      if (!isRetryableElsewhere(error) || isOutOfTime) throw withAllAddresses(driver, error);
       await sleep(ROUND_PAUSE_MS);
       walk.failed();
     }
@@ -158,7 +160,7 @@ async function allLinks(driver: ClientDriver, { deadlineMs, signal }: CallLimits
   const { core } = driver;
   const isMissing = core.reachAll(driver.nowMs());
   if (isMissing) driver.feed({ kind: "tick" });
-  let sinceMs = isMissing ? driver.nowMs() : driver.toldMs;
+  let sinceMs = isMissing ? driver.nowMs() : driver.firstRingMs;
   let count = core.connected.length;
   while (core.isOpening && driver.nowMs() < Math.min(deadlineMs, sinceMs + OPENING_MS_MAX)) {
     await sleep(LOOK_MS);

@@ -2,7 +2,7 @@
 
 import { CacheError } from "../../base/errors.ts";
 import type { ClientCore } from "../client-core.ts";
-import { storyOf } from "../requests/call.ts";
+import { describeFailures } from "../requests/call.ts";
 import { NO_ANSWER_YET } from "./link-table.ts";
 
 type Contact = Pick<ClientCore, "connected" | "failures">;
@@ -20,13 +20,13 @@ export function connectError({ connected, failures: away }: Contact): CacheError
   const isForeign = codes.length > 0 && codes.every((code) => code === "ERR_PROTOCOL");
   return new CacheError(
     isRefused ? "ERR_UNAUTHORIZED" : isForeign ? "ERR_PROTOCOL" : "ERR_UNREACHABLE",
-    `Cannot connect to the cluster (${storyOf(failures)})`,
+    `Cannot connect to the cluster (${describeFailures(failures)})`,
     { details: { seeds: failures } },
   );
 }
 
 /** Whether every seed has refused this client permanently, so that retrying is pointless. */
-export function isHopeless({ connected, failures }: Contact): boolean {
+export function isRefusedByAll({ connected, failures }: Contact): boolean {
   return (
     connected.length === 0 &&
     failures.length > 0 &&

@@ -356,7 +356,7 @@ export class LinkTable {
   #mayRest(link: NodeLink, nowMs: number): boolean {
     const { linkIdleMsMax, restMsMax } = this.#timing;
     if (!this.#isLarge() || !isFree(link) || !link.isResponsive) return false;
-    if (nowMs - link.lentMs < linkIdleMsMax) return false;
+    if (nowMs - link.leaseGrantedMs < linkIdleMsMax) return false;
     return link.lastHeardMs > link.pingedMs && nowMs < link.pingedMs + restMsMax;
   }
 

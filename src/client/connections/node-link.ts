@@ -54,14 +54,14 @@ export class NodeLink {
   pingedMs = Number.NEGATIVE_INFINITY;
   /** When the last call was sent, and when the node last granted this client a load lease. */
   usedMs = Number.NEGATIVE_INFINITY;
-  lentMs = Number.NEGATIVE_INFINITY;
+  leaseGrantedMs = Number.NEGATIVE_INFINITY;
   /** Nothing is in flight and no heartbeat is due, so silence is not a failure. */
   isResting = false;
   /** The capabilities that the node announced when the connection opened. */
   capabilities: readonly string[] | "all" = [];
 
   /** The ring of the latest topology update, if it did not fit this client's view (`topology-view.ts`). */
-  puzzle: { readonly ringId: RingId; readonly sinceMs: number } | undefined;
+  mismatch: { readonly ringId: RingId; readonly sinceMs: number } | undefined;
 
   /** False from a timed-out attempt until the next message; the node is tried last meanwhile. */
   isResponsive = true;

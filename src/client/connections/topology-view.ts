@@ -24,7 +24,7 @@ import { withUpdate } from "../../core/topology-updates.ts";
 const RECENT_MAX = 3;
 
 /** The outcome of a topology update: `known` when another node had already sent the same. */
-export type NewsOutcome = "taken" | "known" | "puzzling";
+export type UpdateOutcome = "taken" | "known" | "mismatch";
 
 /** A ring, and its members as last reported. */
 interface KnownRing {
@@ -110,17 +110,17 @@ export class TopologyView {
   }
 
   /** Applies a delta, which must yield the ring that it names. */
-  applyUpdate(news: TopologyNews): NewsOutcome {
+  applyUpdate(update: TopologyNews): UpdateOutcome {
     const topology = this.#topology;
-    if (topology === undefined) return "puzzling";
-    const { ringId } = news;
+    if (topology === undefined) return "mismatch";
+    const { ringId } = update;
     const known = this.#recent.find(({ ring }) => ring.id === ringId);
     const before = known?.members ?? topology.members;
-    const members = withUpdate(before, news);
+    const members = withUpdate(before, update);
     // Every node sends most updates, and the first copy is enough.
     if (members === topology.members && ringId === this.ringId) return "known";
-    const isPuzzling = known !== undefined && known.ring.members.length !== members.length;
-    return !isPuzzling && this.apply({ ...topology, ringId, members }) ? "taken" : "puzzling";
+    const isMismatch = known !== undefined && known.ring.members.length !== members.length;
+    return !isMismatch && this.apply({ ...topology, ringId, members }) ? "taken" : "mismatch";
   }
 
   #ringOf(topology: Topology, members: readonly TopologyMember[]): Ring | undefined {

@@ -10,13 +10,13 @@
 const EJECTED_MS_MIN = 2_000;
 const EJECTED_MS_MAX = 8_000;
 /** After this long without a timeout, the ejection period resets to its minimum. */
-const FORGIVEN_MS = 10_000;
+const RESET_MS = 10_000;
 /** The time allowed for the probe. If the probe is cancelled, another follows after it. */
 const PROBE_MS = 1_000;
 
 /** The breaker state of one node. Times are monotonic milliseconds. */
 export class CircuitBreaker {
-  #isInDoubt = false;
+  #needsProbe = false;
   #markedMs = Number.NEGATIVE_INFINITY;
   #ejectedMs = EJECTED_MS_MIN;
   /** The breaker is open until then. */
@@ -36,22 +36,22 @@ export class CircuitBreaker {
   /** An attempt timed out. Attempts sent before the breaker last opened are ignored. */
   missed(sentMs: number, nowMs: number): void {
     if (sentMs <= this.#markedMs) return;
-    const isFirst = nowMs > this.#untilMs + FORGIVEN_MS;
+    const isFirst = nowMs > this.#untilMs + RESET_MS;
     this.#ejectedMs = isFirst ? EJECTED_MS_MIN : Math.min(EJECTED_MS_MAX, 2 * this.#ejectedMs);
-    this.#isInDoubt = true;
+    this.#needsProbe = true;
     this.#markedMs = nowMs;
     this.#untilMs = nowMs + this.#ejectedMs;
   }
 
   /** An attempt is sent. If the ejection period is over, this attempt is the probe. */
   sent(nowMs: number): void {
-    if (this.#isInDoubt && nowMs >= this.#untilMs) this.#untilMs = nowMs + PROBE_MS;
+    if (this.#needsProbe && nowMs >= this.#untilMs) this.#untilMs = nowMs + PROBE_MS;
   }
 
   /** An attempt was answered in its time. */
   answered(sentMs: number, nowMs: number): void {
-    if (!this.#isInDoubt || sentMs <= this.#markedMs) return;
-    this.#isInDoubt = false;
+    if (!this.#needsProbe || sentMs <= this.#markedMs) return;
+    this.#needsProbe = false;
     this.#untilMs = nowMs;
   }
 }

@@ -37,7 +37,7 @@ export class LoadShedding {
   }
 
   /** Whether the link's queue drains too slowly for a call with this deadline. */
-  isStanding(link: NodeLink, deadlineMs: number, nowMs: number): boolean {
+  isBacklogged(link: NodeLink, deadlineMs: number, nowMs: number): boolean {
     const { queue, window } = link;
     if (queue.size === 0 || !this.areLong) return false;
     const { oldest } = queue;
@@ -53,7 +53,7 @@ export class LoadShedding {
     link: NodeLink,
     { deadlineMs, nowMs }: { readonly deadlineMs: number; readonly nowMs: number },
   ): CacheError | undefined {
-    if (link.phase !== "up" || !link.isResponsive || !this.isStanding(link, deadlineMs, nowMs))
+    if (link.phase !== "up" || !link.isResponsive || !this.isBacklogged(link, deadlineMs, nowMs))
       return undefined;
     const details = { retryAfterMs: RETRY_AFTER_MS, attempts: 0, addresses: [link.address] };
     const message = `More calls wait for ${link.address} than it can answer in time; try again after ${RETRY_AFTER_MS} ms`;

@@ -34,7 +34,7 @@ export function encodeKept(
   const encoded = encodeValue(origin.isNothing === true ? null : value, bytesMax);
   const isPlain = origin === NOT_LOADED && !isPinned && tags.length === 0 && (ttlMs === 0 || staleMs === 0);
   if (isPlain && origin.isNothing !== true) return { format: encoded.format, bytes: encoded.bytes, ttlMs };
-  const terms: Metadata = {
+  const metadata: Metadata = {
     staleMs: ttlMs === 0 ? 0 : staleMs,
     loadMs: Math.round(origin.loadMs),
     since: origin.since,
@@ -42,7 +42,7 @@ export function encodeKept(
     isNothing: origin.isNothing === true,
     tags: tags.map((tag) => ({ hash: hashes.hash32(tag), text: encoder.encode(tag) })),
   };
-  const bytes = withMetadata(encoded.bytes, encoded.format, terms);
+  const bytes = withMetadata(encoded.bytes, encoded.format, metadata);
   return { format: 0, bytes, ttlMs: ttlMs === 0 ? 0 : ttlMs + staleMs };
 }
 

@@ -154,7 +154,7 @@ export class Loader {
       if (flight.isDetached) return;
       const isOverdue = this.#ports.nowMs() >= (flight.sharedUntilMs ?? 0);
       const isOver =
-        isOverdue || (flight.phase === "claimed load" && (await this.#hasLostRight(flight.plan)));
+        isOverdue || (flight.phase === "claimed load" && (await this.#hasLostLease(flight.plan)));
       if (flight.isDetached) return;
       if (isOver) flight.dismissOthers();
       else this.#checkLater(flight);
@@ -162,7 +162,7 @@ export class Loader {
     this.#ports.later(CHECK_MS, () => void check().catch((error: unknown) => flight.reject(error)));
   }
 
-  async #hasLostRight(plan: LoadPlan): Promise<boolean> {
+  async #hasLostLease(plan: LoadPlan): Promise<boolean> {
     const claimed = await claimOnce(this.#ports, plan, { isEarly: false, waitMs: 0 });
     if (claimed instanceof CacheError) return false;
     if (claimed.status === "yours") this.#runner.release(claimed, ABANDONED_REST_MS);

@@ -161,7 +161,7 @@ export class ReadThrough {
     } as const;
     try {
       const reply = await new Promise<CallReply>((resolve, reject) => {
-        this.#driver.gather(key, get, timeoutMs, new SingleWaiter(resolve, reject, PART));
+        this.#driver.batchRead(key, get, timeoutMs, new SingleWaiter(resolve, reject, PART));
       });
       this.#noteEnd(key, reply as GetReply);
       return reply as GetReply;

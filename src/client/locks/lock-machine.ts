@@ -85,7 +85,7 @@ type Then = (answer: LockAnswer, nowMs: number) => LockRequest | undefined;
 
 /** Acquires, renews and releases one lock. All instants are of one monotonic clock. */
 export class LockMachine {
-  readonly #terms: LockParameters;
+  readonly #parameters: LockParameters;
   /** From 0 to 1. */
   readonly #random: () => number;
   #phase: LockPhase = "asking";
@@ -112,10 +112,10 @@ export class LockMachine {
   #isLeaving = false;
   #error: unknown;
 
-  constructor(terms: LockParameters, random: () => number, nowMs: number) {
-    this.#terms = terms;
+  constructor(parameters: LockParameters, random: () => number, nowMs: number) {
+    this.#parameters = parameters;
     this.#random = random;
-    this.#untilMs = nowMs + terms.waitMs;
+    this.#untilMs = nowMs + parameters.waitMs;
   }
 
   get phase(): LockPhase {
@@ -158,7 +158,7 @@ export class LockMachine {
   start(nowMs: number): LockRequest | undefined {
     if (this.#phase !== "asking") return undefined;
     // The lock is usually free, but a caller that can wait must not overtake queued ones.
-    if (this.#terms.waitMs === 0) return this.#take(undefined, 0, nowMs);
+    if (this.#parameters.waitMs === 0) return this.#take(undefined, 0, nowMs);
     return nowMs < this.#untilMs ? this.#queue(nowMs) : this.#look();
   }
 
@@ -200,9 +200,9 @@ export class LockMachine {
 
   /** @param before The state that it replaces. */
   #take(before: LockState | undefined, version: number, sinceMs: number): LockRequest {
-    const { id, leaseMs, as } = this.#terms;
+    const { id, leaseMs, as } = this.#parameters;
     const beat = ++this.#takes;
-    const beatAt = this.#terms.wallMs();
+    const beatAt = this.#parameters.wallMs();
     const state = { holder: id, leaseMs, beat, beatAt, token: 0, as, waiting: before?.waiting ?? [] };
     return this.#write(state, version, ({ isStored, version: storedAs }, nowMs) => {
       // Usually the lock is held. Back off after a repeated conflict, since more tries only delay the others.
@@ -220,7 +220,7 @@ export class LockMachine {
 
   /** @param sinceMs When the write was sent that took it. */
   #hold(held: HeldState, sinceMs: number, nowMs: number): LockRequest | undefined {
-    const { leaseMs } = this.#terms;
+    const { leaseMs } = this.#parameters;
     const untilMs = sinceMs + leaseMs * HOLD_SHARE;
     // The write took too long: another caller may hold the lock by now.
     if (nowMs >= untilMs) return this.#look();
@@ -238,7 +238,7 @@ export class LockMachine {
   }
 
   #looked(held: HeldState | undefined, nowMs: number): LockRequest | undefined {
-    const { id } = this.#terms;
+    const { id } = this.#parameters;
     const { sinceMs, isAbandoned } = this.#watch(held?.state, nowMs);
     if (held === undefined) return this.#take(undefined, 0, nowMs);
     const { state, version } = held;
@@ -261,8 +261,9 @@ export class LockMachine {
   #watch(state: LockState | undefined, nowMs: number): Watched {
     const beat = state === undefined ? "" : `${state.holder} ${state.beat}`;
     if (beat === this.#watched?.beat) return this.#watched;
-    const isFirst = this.#watched === undefined && state !== undefined && state.holder !== this.#terms.id;
-    const isAbandoned = isFirst && seemsAbandoned(state, this.#terms.wallMs());
+    const isFirst =
+      this.#watched === undefined && state !== undefined && state.holder !== this.#parameters.id;
+    const isAbandoned = isFirst && seemsAbandoned(state, this.#parameters.wallMs());
     this.#watched = { beat, sinceMs: nowMs, isAbandoned, isForeign: state === FOREIGN };
     return this.#watched;
   }
@@ -283,7 +284,7 @@ export class LockMachine {
   }
 
   #queueRequest(waitMs: number): LockRequest {
-    const { id, arrivedAt } = this.#terms;
+    const { id, arrivedAt } = this.#parameters;
     return { kind: "queue", id, arrivedAt, waitMs };
   }
 
@@ -297,24 +298,24 @@ export class LockMachine {
     const known = this.#stored;
     this.#stored = undefined;
     // If the known state is outdated, because an older client has queued in it, read it again.
-    if (known !== undefined) return this.#countOn(known, nowMs, (at) => this.#renew(at));
+    if (known !== undefined) return this.#writeRenewal(known, nowMs, (at) => this.#renew(at));
     return this.#ask({ kind: "read", from: "quorum" }, (answer, at) => {
       if (answer.kind !== "read") return this.#renewSoon(at);
-      if (answer.held?.state.holder === this.#terms.id)
-        return this.#countOn(answer.held, nowMs, (later) => this.#renewSoon(later));
+      if (answer.held?.state.holder === this.#parameters.id)
+        return this.#writeRenewal(answer.held, nowMs, (later) => this.#renewSoon(later));
       this.#phase = "lost";
       return undefined;
     });
   }
 
   /** @param sinceMs When the renewal began. */
-  #countOn(
+  #writeRenewal(
     { state, version }: HeldState,
     sinceMs: number,
     outdated: (nowMs: number) => LockRequest | undefined,
   ): LockRequest {
-    const { leaseMs } = this.#terms;
-    const next = { ...state, beat: state.beat + 1, beatAt: this.#terms.wallMs(), token: this.#token };
+    const { leaseMs } = this.#parameters;
+    const next = { ...state, beat: state.beat + 1, beatAt: this.#parameters.wallMs(), token: this.#token };
     return this.#ask({ kind: "write", state: next, version }, (answer, at) => {
       if (answer.kind !== "written") return this.#renewSoon(at);
       if (!answer.isStored) return outdated(at);
@@ -326,7 +327,7 @@ export class LockMachine {
   }
 
   #renewSoon(nowMs: number): undefined {
-    this.#wakeMs = nowMs + this.#terms.leaseMs / BEATS / RETRY_SHARE;
+    this.#wakeMs = nowMs + this.#parameters.leaseMs / BEATS / RETRY_SHARE;
   }
 
   // ---- leaving
@@ -346,10 +347,12 @@ export class LockMachine {
   }
 
   #withdraw(held: HeldState | undefined): LockRequest | undefined {
-    if (held?.state.holder !== this.#terms.id || this.#leaveRounds++ >= LEAVE_ROUNDS_MAX) return this.#end();
+    if (held?.state.holder !== this.#parameters.id || this.#leaveRounds++ >= LEAVE_ROUNDS_MAX)
+      return this.#end();
     const { state, version } = held;
-    return this.#ask({ kind: "write", state: released(state, this.#terms.wallMs()), version }, (answer) =>
-      answer.kind === "written" && !answer.isStored ? this.#leave(undefined) : this.#end(),
+    return this.#ask(
+      { kind: "write", state: released(state, this.#parameters.wallMs()), version },
+      (answer) => (answer.kind === "written" && !answer.isStored ? this.#leave(undefined) : this.#end()),
     );
   }
 

@@ -24,9 +24,9 @@ export class LockCall {
   #isStarted = false;
   readonly #listeners: ((phase: LockPhase) => void)[] = [];
 
-  constructor(ask: AskOfLock, terms: LockParameters) {
+  constructor(ask: AskOfLock, parameters: LockParameters) {
     this.#ask = ask;
-    this.machine = new LockMachine(terms, Math.random, monotonicMs());
+    this.machine = new LockMachine(parameters, Math.random, monotonicMs());
   }
 
   /** Tells the listener of every new phase. */

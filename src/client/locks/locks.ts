@@ -53,8 +53,8 @@ export class Locks {
       signal?.throwIfAborted();
       if (this.#driver.isClosed) throw closedError("no");
       const { wallMs } = this.#driver;
-      const terms = { id: randomUUID(), leaseMs, waitMs, as, wallMs, arrivedAt: arrivalTime(wallMs()) };
-      const call = new LockCall(this.askOf(plan), terms);
+      const parameters = { id: randomUUID(), leaseMs, waitMs, as, wallMs, arrivedAt: arrivalTime(wallMs()) };
+      const call = new LockCall(this.askOf(plan), parameters);
       const leave = (): void => void call.leave();
       this.#calls.add(call);
       call.onPhase((phase) => {

@@ -249,7 +249,7 @@ export class NearCache {
     if (!reply.found || isWriting) return;
     if (!isAlone && (before === undefined || reply.version < before.version)) return;
     const hash = this.#hashOf(key);
-    if (before !== undefined || this.#isWelcome(hash)) this.#keep(key, hash, reply, { begunMs, address });
+    if (before !== undefined || this.#admits(hash)) this.#keep(key, hash, reply, { begunMs, address });
   }
 
   #keep(
@@ -285,7 +285,7 @@ export class NearCache {
     return this.#following?.untilMs(freshUntil(reply)) ?? Number.POSITIVE_INFINITY;
   }
 
-  #isWelcome(hash: number): boolean {
+  #admits(hash: number): boolean {
     if (this.#entries.calculatedSize < this.#options.bytesMax / 2) return true;
     const place = hash % SEEN_MAX;
     if (this.#seen[place] === hash) return true;

@@ -34,7 +34,7 @@ const HEDGE_MS_MIN = 2;
 const HEDGE_MS_MAX = 50;
 
 /** The longest time that a busy node takes to write a load placeholder. */
-const MARK_MS = 300;
+const PLACEHOLDER_MS = 300;
 /** A node aborts a transaction by itself after this time. An earlier retry would abort it. */
 const COMMIT_MS = 2_000;
 
@@ -324,6 +324,6 @@ function waitsForOthers(request: CallRequest): boolean {
 
 /** Extra time for requests that the node may hold while it waits for another client. */
 function waitingMs(request: CallRequest): number {
-  if (request.kind === "queue" || request.kind === "claim") return request.waitMs + MARK_MS;
+  if (request.kind === "queue" || request.kind === "claim") return request.waitMs + PLACEHOLDER_MS;
   return request.kind === "write" && request.change.type === "commit" ? COMMIT_MS : 0;
 }

@@ -16,7 +16,7 @@ import { LoadShedding } from "../flow-control/load-shedding.ts";
 import { HEDGES, RETRIES, RetryBudget } from "../flow-control/retry-budget.ts";
 import { Attempts, type ReadTimes } from "./attempts.ts";
 import { type Attempt, Call, scopeOf } from "./call.ts";
-import { type DirectSet, DirectSets, type Trouble } from "./direct-sets.ts";
+import { type DirectSet, DirectSets, type FallbackReason } from "./direct-sets.ts";
 import { ReadGroup } from "./read-group.ts";
 import { RetryPolicy } from "./retry-policy.ts";
 import type { Router } from "./router.ts";
@@ -68,7 +68,7 @@ export class Calls {
       ...{ clientId, view, links, table, bytesMax: timing.directBytesMax },
       roomOn: (link, at, out) => attempts.roomOn(link, at, out),
       missed: (link, sentMs, at, out) => this.retryPolicy.missed(link, { sentMs, isItsFault: true }, at, out),
-      handOver: (set, trouble, at, out) => this.#goOn(set, trouble, at, out),
+      handOver: (set, reason, at, out) => this.#fallBack(set, reason, at, out),
     });
     const over = (call: Call) => this.#open.delete(call.id);
     this.#budget = budget;
@@ -132,17 +132,17 @@ export class Calls {
   }
 
   /** Falls back to a coordinator for a direct write that did not succeed. */
-  #goOn(set: DirectSet, trouble: Trouble, now: Now, out: ClientEffect[]): void {
+  #fallBack(set: DirectSet, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
     const { callId, request, isPatient } = set.input;
     const call = new Call(callId, request, set.opSeq, { startMs: set.sentMs, deadlineMs: set.deadlineMs });
     call.isPatient = isPatient === true;
     call.attemptCount = 1;
-    for (const [link, outcome] of set.story()) {
+    for (const [link, outcome] of set.outcomes()) {
       call.note(link.address, outcome, outcome === "refused" ? "no" : "maybe");
       if (outcome === "no answer") call.tried(link);
     }
     this.#open.set(callId, call);
-    this.retryPolicy.goOn(call, trouble, now, out);
+    this.retryPolicy.fallBack(call, reason, now, out);
   }
 
   #refusal(): ["ERR_CLOSED" | "ERR_OVERLOADED", string] | undefined {

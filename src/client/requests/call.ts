@@ -70,7 +70,7 @@ export class Call implements Alarmed {
   alarmOrder = 0;
   /** The latest attempt, while it is unanswered and nothing else has become of the call. */
   current: Attempt | undefined;
-  /** When the time of that attempt is over. */
+  /** When that attempt times out. */
   attemptEndsMs = 0;
   /** The first of the unanswered attempts, and the later ones: most calls make one, and need no list. */
   #first: Attempt | undefined;
@@ -208,10 +208,10 @@ export class Call implements Alarmed {
     if (failure?.code === "ERR_NO_QUORUM" && isCertain) return this.refused(failure);
     const tried = (this.#trail ?? []).map(({ address, outcome }) => `${address}: ${outcome}`);
     const unanswered = this.attempts.map(({ link }) => `${link.address}: no answer`);
-    const story = [...tried, ...unanswered].slice(0, TRAIL_MAX).join("; ");
+    const outcomes = [...tried, ...unanswered].slice(0, TRAIL_MAX).join("; ");
     return cacheErrorWithoutStack(
       "ERR_TIMEOUT",
-      `No success within ${Math.round(this.allowedMs)} ms (${story === "" ? "never sent" : story})`,
+      `No success within ${Math.round(this.allowedMs)} ms (${outcomes === "" ? "never sent" : outcomes})`,
       this.#facts({}),
     );
   }
@@ -229,7 +229,7 @@ export class Call implements Alarmed {
   unreachable(failures: readonly AddressFailure[]): CacheError {
     return new CacheError(
       "ERR_UNREACHABLE",
-      `No node could be reached within ${Math.round(this.allowedMs)} ms (${storyOf(failures)})`,
+      `No node could be reached within ${Math.round(this.allowedMs)} ms (${describeFailures(failures)})`,
       this.#facts({ failures }),
     );
   }
@@ -399,7 +399,7 @@ export interface AddressFailure {
 }
 
 /** What happened with each address, for a message. */
-export function storyOf(failures: readonly AddressFailure[]): string {
+export function describeFailures(failures: readonly AddressFailure[]): string {
   return failures.map(({ address, reason }) => `${address}: ${reason}`).join("; ");
 }
 

@@ -113,7 +113,7 @@ export class DirectSet {
   }
 
   /** What each replica has said so far. */
-  story(): readonly (readonly [NodeLink, "stored" | "refused" | "no answer"])[] {
+  outcomes(): readonly (readonly [NodeLink, "stored" | "refused" | "no answer"])[] {
     return this.links.map((link, index) => {
       const bit = 1 << index;
       const isRefused = (this.refused & bit) !== 0;
@@ -128,7 +128,7 @@ export class DirectSet {
 }
 
 /** Why a direct write falls back to a coordinator. */
-export type Trouble =
+export type FallbackReason =
   | { readonly kind: "refused" | "silent" }
   | { readonly kind: "overloaded"; readonly link: NodeLink; readonly retryAfterMs: number };
 
@@ -145,7 +145,7 @@ export interface DirectSetsParts {
   /** A node has not answered in its time. */
   missed(link: NodeLink, sentMs: number, now: Now, out: ClientEffect[]): void;
   /** Retries the write through a coordinator, as its second attempt. */
-  handOver(set: DirectSet, trouble: Trouble, now: Now, out: ClientEffect[]): void;
+  handOver(set: DirectSet, reason: FallbackReason, now: Now, out: ClientEffect[]): void;
 }
 
 /** Sends direct writes, counts their acks, and confirms completed ones to the replicas. */
@@ -157,7 +157,7 @@ export class DirectSets {
   /**
    * Circuit breaker for the whole fast path: a rejection disables it for seconds, then one write probes it.
    */
-  readonly #weather = new CircuitBreaker();
+  readonly #circuitBreaker = new CircuitBreaker();
   /** Keys that others write as well, and until when. */
   readonly #contested = new Map<string, number>();
   /** In order of sequence number; includes some that have finished. */
@@ -198,7 +198,7 @@ export class DirectSets {
     if (change === undefined || now.monoMs >= input.deadlineMs) return false;
     const { key } = input.request as SetRequest;
     const size = change.value.length;
-    if (size > bytesMax || this.#weather.isMarked(now.monoMs) || this.#isContested(key, now.monoMs))
+    if (size > bytesMax || this.#circuitBreaker.isMarked(now.monoMs) || this.#isContested(key, now.monoMs))
       return false;
     if (change.ttlMs > 0 && this.#time.errorMs(now.monoMs) > CLOCK_ERROR_MS_MAX) return false;
     const wallMs = this.#time.wallMs(now.monoMs);
@@ -233,7 +233,7 @@ export class DirectSets {
   #sendAll({ id, links, bytes, sentMs, endMs }: DirectSet, entry: Entry, out: ClientEffect[]): void {
     const ringId = this.#parts.view.ringId as RingId; // there are replicas, so there is a ring
     const over = entry.version - 1;
-    this.#weather.sent(sentMs);
+    this.#circuitBreaker.sent(sentMs);
     for (const link of links) {
       if (link === links[0]) link.sent(bytes, sentMs);
       else link.sentAside(bytes, sentMs);
@@ -297,7 +297,7 @@ export class DirectSets {
     } else {
       set.refused |= bit;
       if (message.status === "newer") this.#contest(set.key, message.heldVersion, now);
-      else this.#weather.missed(set.sentMs, now.monoMs);
+      else this.#circuitBreaker.missed(set.sentMs, now.monoMs);
     }
     this.#answered(set, link, REFUSED, now, out);
     return true;
@@ -333,9 +333,9 @@ export class DirectSets {
     }
   }
 
-  #answered(set: DirectSet, link: NodeLink, trouble: Trouble, now: Now, out: ClientEffect[]): void {
+  #answered(set: DirectSet, link: NodeLink, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
     this.#release(set, link);
-    if (!set.isSettled) this.#progress(set, trouble, now, out);
+    if (!set.isSettled) this.#progress(set, reason, now, out);
     if (set.waiting === 0) this.#end(set);
     this.#parts.roomOn(link, now, out);
   }
@@ -348,18 +348,18 @@ export class DirectSets {
     else link.releaseAside(set.bytes);
   }
 
-  #progress(set: DirectSet, trouble: Trouble, now: Now, out: ClientEffect[]): void {
+  #progress(set: DirectSet, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
     const possible = set.counted | set.waiting;
     if (this.#hasEnough(set)) {
       this.#settle(set);
-      this.#weather.answered(set.sentMs, now.monoMs);
+      this.#circuitBreaker.answered(set.sentMs, now.monoMs);
       const result = { kind: "written", id: set.id, outcome: true } as const;
       out.push({ kind: "settle", callId: set.input.callId, result, address: set.links[0]!.address });
     } else if ((possible & FIRST) === 0 || countOf(possible) < majorityOf(set.links.length)) {
       // Every replica will deny it too. Wait for the last, so that the write is certainly not applied.
       if (set.isDenied && set.waiting !== 0) return;
       this.#settle(set);
-      this.#parts.handOver(set, trouble, now, out);
+      this.#parts.handOver(set, reason, now, out);
     }
   }
 
@@ -495,7 +495,7 @@ function plainSetOf(request: CallRequest, defaultWrite: WriteMode): PlainSet | u
   return isPlain && !hasMetadata(change.format, change.value) ? change : undefined;
 }
 
-const REFUSED: Trouble = Object.freeze({ kind: "refused" });
+const REFUSED: FallbackReason = Object.freeze({ kind: "refused" });
 
 /** 0 for a link that it was not sent on. */
 function bitOf({ links }: DirectSet, link: NodeLink): number {

@@ -24,7 +24,7 @@ import { type LoadShedding, RETRY_AFTER_MS } from "../flow-control/load-shedding
 import type { RetryBudget } from "../flow-control/retry-budget.ts";
 import { type Attempts, isDependent } from "./attempts.ts";
 import { type Attempt, type Call, capabilityOf, isReplyTo, requestBytes } from "./call.ts";
-import type { DirectSets, Trouble } from "./direct-sets.ts";
+import type { DirectSets, FallbackReason } from "./direct-sets.ts";
 import { Outage } from "./outage.ts";
 import type { ReadGroup } from "./read-group.ts";
 import type { Router } from "./router.ts";
@@ -76,13 +76,13 @@ export class RetryPolicy {
   }
 
   /** Starts the next attempt of a direct write that fell back to a coordinator. */
-  goOn(call: Call, trouble: Trouble, now: Now, out: ClientEffect[]): void {
+  fallBack(call: Call, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
     if (now.monoMs >= call.deadlineMs) {
       this.#expire(call, now, out);
-    } else if (trouble.kind === "overloaded") {
-      call.refusedBy = trouble.link.address;
-      this.#retryLater(call, trouble.link, trouble.retryAfterMs, now, out);
-    } else if (trouble.kind === "refused" || this.#parts.budget.take(now.monoMs)) {
+    } else if (reason.kind === "overloaded") {
+      call.refusedBy = reason.link.address;
+      this.#retryLater(call, reason.link, reason.retryAfterMs, now, out);
+    } else if (reason.kind === "refused" || this.#parts.budget.take(now.monoMs)) {
       this.#attempt(call, now, out);
     } else {
       call.phase = "backoff";
@@ -110,7 +110,7 @@ export class RetryPolicy {
       if (
         call.phase === "waiting" &&
         !call.isPatient &&
-        this.#parts.queues.isStanding(link, call.deadlineMs, now.monoMs)
+        this.#parts.queues.isBacklogged(link, call.deadlineMs, now.monoMs)
       ) {
         this.#settle(call, call.overloaded(link.address, RETRY_AFTER_MS), now, out);
         return;
@@ -280,7 +280,7 @@ export class RetryPolicy {
     if (message.kind === "got" && this.#parts.attempts.readAnswered(link, message, trip, out)) return;
     // None: the answer to an attempt of a call that is settled, or of a connection before this one.
     const attempt = this.#parts.attempts.on(link, message.id);
-    if (attempt === undefined || attempt.call.isSettled) giveBack(link, message, out);
+    if (attempt === undefined || attempt.call.isSettled) releaseLateLease(link, message, out);
     if (attempt === undefined) return;
     const { call } = attempt;
     if (message.kind === "failed") {
@@ -444,7 +444,7 @@ function isFaultOfNode({ call, number }: Attempt): boolean {
 }
 
 /** Releases a load lease that arrived too late: no caller will use it, and other clients wait for it. */
-function giveBack({ address }: NodeLink, message: ClientReply, out: ClientEffect[]): void {
+function releaseLateLease({ address }: NodeLink, message: ClientReply, out: ClientEffect[]): void {
   if (message.kind !== "claimed" || message.status !== "yours") return;
   const { key, version } = message;
   out.push({ kind: "send", address, message: { kind: "release", id: 0, key, version, restMs: 0 } });

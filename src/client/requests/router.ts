@@ -19,7 +19,7 @@ import { type Call, scopeOf } from "./call.ts";
 /** Non-replicas tried per round. */
 const OTHERS_PER_ROUND_MAX = 2;
 /** One in this many `any` reads picks a replica at random, regardless of its cost. */
-const ANYHOW_ONE_IN = 16;
+const EXPLORE_ONE_IN = 16;
 
 export class Router {
   readonly #view: TopologyView;
@@ -47,17 +47,17 @@ export class Router {
       const better = this.#betterOfTwo(list, nowMs, call);
       if (better !== undefined) return better;
     }
-    let doubted: NodeLink | undefined;
+    let degraded: NodeLink | undefined;
     let silent: NodeLink | undefined;
     for (const id of list) {
       const link = this.#linkTo(id, nowMs);
       if (link?.phase !== "up" || call.hasTried(link)) continue;
       if (!link.isResponsive) silent ??= link;
-      else if (!this.#view.isWell(id) || this.#links.isEjected(link, nowMs)) doubted ??= link;
+      else if (!this.#view.isWell(id) || this.#links.isEjected(link, nowMs)) degraded ??= link;
       else return link;
     }
     return (
-      doubted ??
+      degraded ??
       this.#pickOther(call, list, nowMs) ??
       (silent && isAwaiting(call, silent) ? undefined : silent)
     );
@@ -113,7 +113,7 @@ export class Router {
     const second = (first + 1 + this.#prng.below(links.length - 1)) % links.length;
     const [a, b] = [links[first]!, links[second]!];
     // Sometimes pick at random, or a node that was slow once would never be measured again.
-    return this.#prng.below(ANYHOW_ONE_IN) === 0 || costOf(a) <= costOf(b) ? a : b;
+    return this.#prng.below(EXPLORE_ONE_IN) === 0 || costOf(a) <= costOf(b) ? a : b;
   }
 
   /** A connected non-replica. The search starts at an offset that depends on the slot, to spread load. */

@@ -96,7 +96,7 @@ async function runOnce<T>(
     return { outcome: { result }, items: await transaction.end() };
   } catch (error) {
     const items = transaction.abandon();
-    if (await isOneState(ports, items)) throw error;
+    if (await isConsistent(ports, items)) throw error;
     return { outcome: undefined, items };
   }
 }
@@ -104,7 +104,7 @@ async function runOnce<T>(
 async function finish(ports: RunPorts, items: readonly TransactionItem[]): Promise<boolean> {
   // An absent key has no version that would reveal a write and delete in between.
   const isChecked = items.every(({ isRead, condition }) => isRead && condition === "version");
-  if (items.length === 0 || isChecked) return isOneState(ports, items);
+  if (items.length === 0 || isChecked) return isConsistent(ports, items);
   checkSize(changeBytes({ type: "commit", items }), ports.bytesMax());
   return ports.commit(recordKeyOf(randomUUID()), items);
 }
@@ -117,7 +117,7 @@ function checkSize(bytes: number, bytesMax: number): void {
 }
 
 /** Whether the reads form a consistent snapshot, checked by reading their versions again. */
-async function isOneState(ports: RunPorts, items: readonly TransactionItem[]): Promise<boolean> {
+async function isConsistent(ports: RunPorts, items: readonly TransactionItem[]): Promise<boolean> {
   const read = items.filter(({ condition }) => condition !== "none");
   if (read.length < 2) return true;
   const isSame = await Promise.all(

@@ -68,7 +68,7 @@ describe("TopologyView", () => {
     const view = viewOf(WITH_E);
 
     // From a node that has heard of f, and not of e.
-    expect(view.applyUpdate(news(ABCD, WITH_F))).toBe("puzzling");
+    expect(view.applyUpdate(news(ABCD, WITH_F))).toBe("mismatch");
     expect(view.ringId).toBe(WITH_E.ringId);
 
     expect(view.applyUpdate(news(WITH_E, WITH_BOTH))).toBe("taken");
