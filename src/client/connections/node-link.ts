@@ -4,12 +4,11 @@
 import type { ErrorCode } from "../../base/errors.ts";
 import type { RingId } from "../../base/ids.ts";
 import type { Now } from "../../core/machine.ts";
+import { changeBytes } from "../../core/replica/decide.ts";
 import type { CallRequest, GetOptions } from "../client-machine.ts";
 import { CallQueue } from "../flow-control/call-queue.ts";
 import { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
 import { Window } from "../flow-control/window.ts";
-import { requestBytes } from "../requests/call.ts";
-import type { ReadGroup } from "../requests/read-group.ts";
 import type { ClientTiming } from "../requests/timing.ts";
 import { AnswerBytes, ClockOffset, MeanLatency, SlowLatency } from "./estimates.ts";
 
@@ -81,8 +80,6 @@ export class NodeLink {
   readonly answerBytes = new AnswerBytes();
   /** Direct writes reported as lacking on this connection. The node uses the count to detect lost reports. */
   namedCount = 0;
-  /** The read group being filled in this step; `undefined` between steps. */
-  openGroup: ReadGroup | undefined;
 
   constructor(address: string, timing: ClientTiming, nowMs: number) {
     this.address = address;
@@ -178,4 +175,10 @@ export class NodeLink {
     const loadMs = bytes * ATTEMPT_MS_PER_BYTE + this.inFlight * ATTEMPT_MS_PER_CALL_BEFORE;
     return Math.min(ATTEMPT_MS_TOTAL_MAX, usualMs + loadMs);
   }
+}
+
+/** The bytes a request puts on the wire, near enough for limits. */
+export function requestBytes(request: CallRequest): number {
+  if (request.kind === "write") return changeBytes(request.change);
+  return "slots" in request ? request.slots.length * 2 : 0;
 }

@@ -4,7 +4,16 @@
 // The lists are intrusive. A Set used as a queue must skip its deleted slots to find the first element, and
 // under overload that happens thousands of times a second.
 
-import type { Call } from "../requests/call.ts";
+/** The part of a `Call` that the queue and load shedding use. Only calls are ever queued. */
+export interface QueuedCall {
+  readonly id: number;
+  readonly attemptCount: number;
+  readonly queuedSinceMs: number;
+  readonly queuedAfter: number;
+  queueList: List | undefined;
+  queueBefore: QueuedCall | undefined;
+  queueAfter: QueuedCall | undefined;
+}
 
 export class CallQueue {
   readonly #fresh = new List();
@@ -15,29 +24,29 @@ export class CallQueue {
   }
 
   /** The next call to send; `undefined` when the queue is empty. */
-  get next(): Call | undefined {
+  get next(): QueuedCall | undefined {
     return this.#repeated.first ?? this.#fresh.first;
   }
 
   /** Which of the calls that were never sent has waited longest; `undefined` for none. */
-  get oldest(): Call | undefined {
+  get oldest(): QueuedCall | undefined {
     return this.#fresh.first;
   }
 
   /** Does nothing for a call that is in it. */
-  add(call: Call): void {
+  add(call: QueuedCall): void {
     (call.attemptCount > 0 ? this.#repeated : this.#fresh).add(call);
   }
 
   /** Does nothing for a call that is not in it. */
-  delete(call: Call): void {
+  delete(call: QueuedCall): void {
     if (call.queueList === this.#fresh) this.#fresh.delete(call);
     else if (call.queueList === this.#repeated) this.#repeated.delete(call);
   }
 
   /** Empties it and returns what was in it. */
-  takeAll(): readonly Call[] {
-    const calls: Call[] = [];
+  takeAll(): readonly QueuedCall[] {
+    const calls: QueuedCall[] = [];
     for (let call = this.next; call !== undefined; call = this.next) {
       calls.push(call);
       this.delete(call);
@@ -48,11 +57,11 @@ export class CallQueue {
 
 /** An intrusive doubly linked list. A call is in at most one, which its `queueList` points to. */
 export class List {
-  first: Call | undefined;
-  #last: Call | undefined;
+  first: QueuedCall | undefined;
+  #last: QueuedCall | undefined;
   size = 0;
 
-  add(call: Call): void {
+  add(call: QueuedCall): void {
     if (call.queueList !== undefined) return;
     call.queueList = this;
     call.queueBefore = this.#last;
@@ -62,7 +71,7 @@ export class List {
     this.size++;
   }
 
-  delete(call: Call): void {
+  delete(call: QueuedCall): void {
     const { queueBefore: before, queueAfter: after } = call;
     if (before === undefined) this.first = after;
     else before.queueAfter = after;

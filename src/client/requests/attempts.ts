@@ -18,9 +18,14 @@ import type { ReadScope } from "../../core/messages/values.ts";
 import { needsCurrent } from "../../core/replica/decide.ts";
 import type { CallRequest, ClientEffect, GetOptions } from "../client-machine.ts";
 import type { LinkTable } from "../connections/link-table.ts";
-import { ATTEMPT_MS_PER_CALL_BEFORE, ATTEMPT_MS_TOTAL_MAX, type NodeLink } from "../connections/node-link.ts";
+import {
+  ATTEMPT_MS_PER_CALL_BEFORE,
+  ATTEMPT_MS_TOTAL_MAX,
+  type NodeLink,
+  requestBytes,
+} from "../connections/node-link.ts";
 import type { TopologyView } from "../connections/topology-view.ts";
-import { type Attempt, buildRequest, type Call, requestBytes, scopeOf } from "./call.ts";
+import { type Attempt, buildRequest, type Call, scopeOf } from "./call.ts";
 import { DirectSet } from "./direct-sets.ts";
 import { ReadGroup } from "./read-group.ts";
 import type { Router } from "./router.ts";
@@ -77,8 +82,8 @@ export class Attempts {
   readonly #table: AttemptsParts["table"];
   /** Reads that are open in groups. */
   #grouped = 0;
-  /** Links with a group that is still being filled. */
-  #grouping: NodeLink[] = [];
+  /** Each link's group that is still being filled; empty between steps. */
+  readonly #filling = new Map<NodeLink, ReadGroup>();
 
   constructor(parts: AttemptsParts) {
     this.#parts = parts;
@@ -132,11 +137,10 @@ export class Attempts {
     out: ClientEffect[],
   ): void {
     const { get, read, sentMs, deadlineMs } = common;
-    let group = link.openGroup;
+    let group = this.#filling.get(link);
     if (group === undefined || group.isFull) {
       group = this.#openGroup(link, common);
-      link.openGroup = group;
-      this.#grouping.push(link);
+      this.#filling.set(link, group);
     }
     const id = this.#table.nextId();
     this.#table.add(id, group);
@@ -169,8 +173,7 @@ export class Attempts {
 
   /** Reads that are sent from now on make other groups. */
   endGroups(): void {
-    for (const link of this.#grouping) link.openGroup = undefined;
-    if (this.#grouping.length > 0) this.#grouping = [];
+    if (this.#filling.size > 0) this.#filling.clear();
   }
 
   /** Makes this the call's current attempt and sets its timer. */
@@ -301,7 +304,8 @@ export class Attempts {
   /** Sends queued calls while the link has room. */
   roomOn(link: NodeLink, now: Now, out: ClientEffect[]): void {
     if (link.phase !== "up") return;
-    for (let call = link.queue.next; call !== undefined; call = link.queue.next) {
+    while (link.queue.size > 0) {
+      const call = link.queue.next as Call;
       if (!link.hasRoom(link.weightOf(call.request))) return;
       link.queue.delete(call);
       if (!this.#parts.sendToAll(call, now, out)) this.send(call, link, now, out);

@@ -22,10 +22,9 @@ import type { ClientReply, Failure } from "../../core/messages/replies.ts";
 import type { ClientRequest } from "../../core/messages/requests.ts";
 import { isTaggedIncrement, type ReadMode, type ReadScope } from "../../core/messages/values.ts";
 import { hasMetadata } from "../../core/metadata.ts";
-import { changeBytes } from "../../core/replica/decide.ts";
 import type { CallRequest, GetOptions } from "../client-machine.ts";
 import type { NodeLink } from "../connections/node-link.ts";
-import type { List } from "../flow-control/call-queue.ts";
+import type { List, QueuedCall } from "../flow-control/call-queue.ts";
 
 /** One request sent to one node, not answered yet. */
 export interface Attempt {
@@ -48,7 +47,7 @@ export type CallPhase = "waiting" | "queued" | "sent" | "backoff";
 /** Attempts remembered for the message of an error; more are only counted. */
 const TRAIL_MAX = 8;
 
-export class Call implements Alarmed {
+export class Call implements Alarmed, QueuedCall {
   readonly id: number;
   readonly request: CallRequest;
   readonly startMs: number;
@@ -79,8 +78,8 @@ export class Call implements Alarmed {
   queuedOn: NodeLink | undefined;
   /** Its place there; kept by call-queue.ts. */
   queueList: List | undefined;
-  queueBefore: Call | undefined;
-  queueAfter: Call | undefined;
+  queueBefore: QueuedCall | undefined;
+  queueAfter: QueuedCall | undefined;
   /** When it was queued. `queuedMs` is when its wait was last checked. */
   queuedSinceMs = 0;
   /** The number of frames that had been received when it was queued. */
@@ -280,12 +279,6 @@ export function capabilityOf(request: CallRequest): string | undefined {
     default:
       return undefined;
   }
-}
-
-/** The bytes a request puts on the wire, near enough for limits. */
-export function requestBytes(request: CallRequest): number {
-  if (request.kind === "write") return changeBytes(request.change);
-  return "slots" in request ? request.slots.length * 2 : 0;
 }
 
 /** Which replicas a read is to be answered by. */

@@ -19,11 +19,11 @@ import type { Now } from "../../core/machine.ts";
 import type { ClientReply, Failure, Overloaded } from "../../core/messages/replies.ts";
 import type { CallReply, ClientEffect } from "../client-machine.ts";
 import type { LinkTable } from "../connections/link-table.ts";
-import type { NodeLink } from "../connections/node-link.ts";
+import { type NodeLink, requestBytes } from "../connections/node-link.ts";
 import { type LoadShedding, RETRY_AFTER_MS } from "../flow-control/load-shedding.ts";
 import type { RetryBudget } from "../flow-control/retry-budget.ts";
 import { type Attempts, isDependent } from "./attempts.ts";
-import { type Attempt, type Call, capabilityOf, isReplyTo, requestBytes } from "./call.ts";
+import { type Attempt, type Call, capabilityOf, isReplyTo } from "./call.ts";
 import type { DirectSets, FallbackReason } from "./direct-sets.ts";
 import { Outage } from "./outage.ts";
 import type { ReadGroup } from "./read-group.ts";
@@ -230,7 +230,7 @@ export class RetryPolicy {
     // If this process was paused, the reply may be unread in the socket.
     if (sentMs > this.#stalledMs && isItsFault) link.circuitBreaker.missed(sentMs, now.monoMs);
     if (link.queue.size > 0 && this.#links.isEjected(link, now.monoMs)) {
-      for (const waiting of link.queue.takeAll()) this.#attempt(waiting, now, out);
+      for (const waiting of link.queue.takeAll() as readonly Call[]) this.#attempt(waiting, now, out);
     }
     link.window.timedOut(sentMs, now.monoMs);
   }
@@ -367,7 +367,7 @@ export class RetryPolicy {
   linkDown(link: NodeLink, now: Now, out: ClientEffect[]): void {
     const reason = link.failure?.reason ?? "connection lost";
     const broken = this.#parts.attempts.allOn(link);
-    const queued = link.queue.takeAll();
+    const queued = link.queue.takeAll() as readonly Call[];
     this.#parts.direct.linkDown(link, now, out);
     for (const attempt of broken) this.#broken(attempt, reason, now, out);
     for (const call of queued) if (!call.isSettled && call.phase === "queued") this.#attempt(call, now, out);
