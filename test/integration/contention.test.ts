@@ -56,7 +56,7 @@ describe("cache.lock", () => {
       for (const wait of [0, 20])
         await expect(cache.lock(name, { wait })).rejects.toMatchObject({
           code: "ERR_LOCKED",
-          message: expect.stringContaining("no lock"),
+          message: expect.stringContaining("not a lock"),
         });
       expect(await cache.election(name).leader()).toBeUndefined();
     }

@@ -88,7 +88,7 @@ function withApplied(
 
 /** Describes the timeout of the whole call, which the caller knows, not the shorter one of a late part. */
 function timeOf({ timeoutMs, isExact }: ManyLimits): string {
-  return isExact ? `within ${timeoutMs} ms` : `in time: none was for ${timeoutMs} ms`;
+  return isExact ? `within ${timeoutMs} ms` : `in time: no progress for ${timeoutMs} ms`;
 }
 
 function isReply(result: CallResult): result is CallReply {

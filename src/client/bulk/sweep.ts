@@ -193,7 +193,7 @@ async function scanPage(
     reply.slotsDone <= slots.length &&
     (reply.slotsDone > 0 || reply.after > after);
   if (reply.kind !== "scanned" || !isProgress) {
-    throw new CacheError("ERR_PROTOCOL", `${address} does not get on with a scan`);
+    throw new CacheError("ERR_PROTOCOL", `${address} made no progress in a scan`);
   }
   return reply;
 }

@@ -83,7 +83,7 @@ export class Locks {
   #refusal({ name, key, signal }: LockPlan, machine: LockMachine): unknown {
     if (signal?.aborted === true) return signal.reason;
     if (machine.isLeft) return closedError("no");
-    const why = machine.isForeign ? `: the key ${key} holds a value that is no lock of this client` : "";
+    const why = machine.isForeign ? `: the key ${key} holds a value that is not a lock` : "";
     const options = { details: { name }, applied: "no" } as const;
     return machine.error ?? new CacheError("ERR_LOCKED", `The lock ${name} is taken${why}`, options);
   }

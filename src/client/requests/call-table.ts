@@ -148,7 +148,7 @@ export class Calls {
   #refusal(): ["ERR_CLOSED" | "ERR_OVERLOADED", string] | undefined {
     if (this.#isClosed) return ["ERR_CLOSED", "The cache is closed"];
     if (this.pending < this.#timing.pendingMax) return undefined;
-    return ["ERR_OVERLOADED", `More than ${this.#timing.pendingMax} calls are under way in this client`];
+    return ["ERR_OVERLOADED", `More than ${this.#timing.pendingMax} calls are in flight in this client`];
   }
 
   /**

@@ -219,7 +219,7 @@ export class Call implements Alarmed, QueuedCall {
   overloaded(address: string, retryAfterMs: number): CacheError {
     return cacheErrorWithoutStack(
       "ERR_OVERLOADED",
-      `${address} has more to do than it can; try again after ${retryAfterMs} ms`,
+      `${address} is overloaded; try again after ${retryAfterMs} ms`,
       this.#facts({ retryAfterMs }),
     );
   }

@@ -100,7 +100,7 @@ export class RetryPolicy {
       return;
     }
     if (!link.can(capabilityOf(call.request))) {
-      const message = `Node ${link.address} is of an earlier build, which cannot do that`;
+      const message = `Node ${link.address} runs an earlier build, which does not support this request`;
       const applied = call.isWrite ? ({ applied: "no" } as const) : {};
       this.#settle(call, new CacheError("ERR_UNSUPPORTED", message, applied), now, out);
       return;

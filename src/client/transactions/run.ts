@@ -60,7 +60,7 @@ export async function runTransaction<T>(
 }
 
 function conflictError(runs: number): CacheError {
-  const message = `Others have changed what the transaction reads, each of the ${runs} times that it was run`;
+  const message = `The transaction conflicted with other writes in all ${runs} attempts`;
   return new CacheError("ERR_CONFLICT", message, { details: { runs }, applied: "no" });
 }
 

@@ -195,7 +195,7 @@ function unpack(bytes: Uint8Array): unknown {
   try {
     return unpackr.unpack(plain(bytes));
   } catch (error) {
-    throw undecodable("its contents contradict their types", error);
+    throw undecodable("its msgpack contents are malformed", error);
   }
 }
 

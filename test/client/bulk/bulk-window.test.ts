@@ -126,7 +126,7 @@ test("calls on many keys end when their time has passed without a success", asyn
     applied: "maybe",
     details: { failed: 3_500, total: COUNT },
   });
-  expect((end as CacheError).message).toContain("were not acknowledged in time: none was for 1000 ms");
+  expect((end as CacheError).message).toContain("were not acknowledged in time: no progress for 1000 ms");
   expect(ms).toBeGreaterThanOrEqual(3_900);
   expect(ms).toBeLessThanOrEqual(4_100);
 });
