@@ -1,10 +1,19 @@
-// The calls that wait for room on one link: those that a node has refused already come first, or each refusal
-// would cost them the whole queue again; the others in the order in which they came.
+// The queue of calls that wait for room on one link. Retries go first, or each rejection would cost a call
+// the whole queue again; the other calls are first in, first out.
 //
-// Lists through the calls themselves: a Set that is filled at one end and emptied at the other has to be
-// walked over its holes to find its first element, and under overload thousands of calls a second ask for it.
+// The lists are intrusive. A Set used as a queue must skip its deleted slots to find the first element, and
+// under overload that happens thousands of times a second.
 
-import type { Call } from "../requests/call.ts";
+/** The part of a `Call` that the queue and load shedding use. Only calls are ever queued. */
+export interface QueuedCall {
+  readonly id: number;
+  readonly attemptCount: number;
+  readonly queuedSinceMs: number;
+  readonly queuedAfter: number;
+  queueList: List | undefined;
+  queueBefore: QueuedCall | undefined;
+  queueAfter: QueuedCall | undefined;
+}
 
 export class CallQueue {
   readonly #fresh = new List();
@@ -14,30 +23,30 @@ export class CallQueue {
     return this.#fresh.size + this.#repeated.size;
   }
 
-  /** Who is next; `undefined` when nobody waits. */
-  get next(): Call | undefined {
+  /** The next call to send; `undefined` when the queue is empty. */
+  get next(): QueuedCall | undefined {
     return this.#repeated.first ?? this.#fresh.first;
   }
 
   /** Which of the calls that were never sent has waited longest; `undefined` for none. */
-  get oldest(): Call | undefined {
+  get oldest(): QueuedCall | undefined {
     return this.#fresh.first;
   }
 
   /** Does nothing for a call that is in it. */
-  add(call: Call): void {
+  add(call: QueuedCall): void {
     (call.attemptCount > 0 ? this.#repeated : this.#fresh).add(call);
   }
 
   /** Does nothing for a call that is not in it. */
-  delete(call: Call): void {
+  delete(call: QueuedCall): void {
     if (call.queueList === this.#fresh) this.#fresh.delete(call);
     else if (call.queueList === this.#repeated) this.#repeated.delete(call);
   }
 
   /** Empties it and returns what was in it. */
-  takeAll(): readonly Call[] {
-    const calls: Call[] = [];
+  takeAll(): readonly QueuedCall[] {
+    const calls: QueuedCall[] = [];
     for (let call = this.next; call !== undefined; call = this.next) {
       calls.push(call);
       this.delete(call);
@@ -46,13 +55,13 @@ export class CallQueue {
   }
 }
 
-/** A doubly linked list. A call is in one at most, and names it. */
+/** An intrusive doubly linked list. A call is in at most one, which its `queueList` points to. */
 export class List {
-  first: Call | undefined;
-  #last: Call | undefined;
+  first: QueuedCall | undefined;
+  #last: QueuedCall | undefined;
   size = 0;
 
-  add(call: Call): void {
+  add(call: QueuedCall): void {
     if (call.queueList !== undefined) return;
     call.queueList = this;
     call.queueBefore = this.#last;
@@ -62,7 +71,7 @@ export class List {
     this.size++;
   }
 
-  delete(call: Call): void {
+  delete(call: QueuedCall): void {
     const { queueBefore: before, queueAfter: after } = call;
     if (before === undefined) this.first = after;
     else before.queueAfter = after;

@@ -1,5 +1,5 @@
-// The locks of one client. Of its callers that wait for a lock only the first talks to the cluster, so the
-// requests grow with the number of handovers, and not with the waiters. Closing the client releases all.
+// The locks of one client. Of its callers that wait for the same lock, only the first contacts the cluster,
+// so requests grow with the number of handovers, not of waiters. Closing the client releases all locks.
 
 import { randomUUID } from "node:crypto";
 import { CacheError } from "../../base/errors.ts";
@@ -14,10 +14,10 @@ import { askOfLock } from "./ports.ts";
 
 /** The longest delay of a timer. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
-/** This machine's clock orders waiters while it is so near the cluster's, whose estimate is coarser. */
+/** Waiters are ordered by the finer local clock while it is within this of the cluster's time. */
 const CLOCK_ERROR_MS_MAX = 50;
 
-/** What a lock is asked for with. */
+/** The resolved arguments of a lock call. */
 export interface LockPlan extends Pick<LockParameters, "leaseMs" | "waitMs" | "as"> {
   readonly name: string;
   readonly key: string;
@@ -37,7 +37,7 @@ export class Locks {
     driver.beforeClose(() => Promise.all([...this.#calls].map((call) => call.leave())));
   }
 
-  /** What reads and changes the state of the lock under a key. */
+  /** Returns the function that reads and writes the lock state under a key. */
   askOf({ key, timeoutMs }: Pick<LockPlan, "key" | "timeoutMs">): AskOfLock {
     const driver = this.#driver;
     return askOfLock(key, driver.hashes, (request) => {
@@ -53,8 +53,8 @@ export class Locks {
       signal?.throwIfAborted();
       if (this.#driver.isClosed) throw closedError("no");
       const { wallMs } = this.#driver;
-      const terms = { id: randomUUID(), leaseMs, waitMs, as, wallMs, arrivedAt: arrivalTime(wallMs()) };
-      const call = new LockCall(this.askOf(plan), terms);
+      const parameters = { id: randomUUID(), leaseMs, waitMs, as, wallMs, arrivedAt: arrivalTime(wallMs()) };
+      const call = new LockCall(this.askOf(plan), parameters);
       const leave = (): void => void call.leave();
       this.#calls.add(call);
       call.onPhase((phase) => {
@@ -83,7 +83,7 @@ export class Locks {
   #refusal({ name, key, signal }: LockPlan, machine: LockMachine): unknown {
     if (signal?.aborted === true) return signal.reason;
     if (machine.isLeft) return closedError("no");
-    const why = machine.isForeign ? `: the key ${key} holds a value that is no lock of this client` : "";
+    const why = machine.isForeign ? `: the key ${key} holds a value that is not a lock` : "";
     const options = { details: { name }, applied: "no" } as const;
     return machine.error ?? new CacheError("ERR_LOCKED", `The lock ${name} is taken${why}`, options);
   }

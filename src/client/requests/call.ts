@@ -1,8 +1,7 @@
-// One call on its way: what was asked, the attempts made so far, and what is known about whether it has been
-// applied.
+// The state of one call: its request, its attempts so far, and whether it may have been applied.
 //
-// `applied` never lies: "no" needs certainty. An attempt that ended in "no" leaves none; one without an
-// answer, on a broken link, or that ended in "maybe" means that the write may have happened, or may still
+// `applied` is "no" only when that is certain, that is, when every attempt ended in "no". After an attempt
+// that is unanswered, was on a broken link, or ended in "maybe", the write may have happened, or may still
 // happen until its `notAfter`.
 
 import type { Alarmed } from "../../base/alarms.ts";
@@ -23,10 +22,9 @@ import type { ClientReply, Failure } from "../../core/messages/replies.ts";
 import type { ClientRequest } from "../../core/messages/requests.ts";
 import { isTaggedIncrement, type ReadMode, type ReadScope } from "../../core/messages/values.ts";
 import { hasMetadata } from "../../core/metadata.ts";
-import { changeBytes } from "../../core/replica/decide.ts";
 import type { CallRequest, GetOptions } from "../client-machine.ts";
 import type { NodeLink } from "../connections/node-link.ts";
-import type { List } from "../flow-control/call-queue.ts";
+import type { List, QueuedCall } from "../flow-control/call-queue.ts";
 
 /** One request sent to one node, not answered yet. */
 export interface Attempt {
@@ -49,29 +47,29 @@ export type CallPhase = "waiting" | "queued" | "sent" | "backoff";
 /** Attempts remembered for the message of an error; more are only counted. */
 const TRAIL_MAX = 8;
 
-export class Call implements Alarmed {
+export class Call implements Alarmed, QueuedCall {
   readonly id: number;
   readonly request: CallRequest;
   readonly startMs: number;
-  /** Moved only when its caller gives it more time. */
+  /** Changes only when the caller extends it. */
   deadlineMs: number;
   /** The key's slot, or the first one asked about. */
   readonly slot: Slot;
   /** The only address to ask; "" for any. */
   readonly target: string;
   readonly isWrite: boolean;
-  /** Names the write for the nodes; the same for all its attempts. */
+  /** The operation ID, by which nodes deduplicate retries of a write; the same for all attempts. */
   readonly opSeq: number;
   phase: CallPhase = "waiting";
   isSettled = false;
-  /** When the call needs a look. */
+  /** When the call's timer fires. */
   alarmMs = Number.POSITIVE_INFINITY;
   alarmPrevious: Alarmed | undefined;
   alarmNext: Alarmed | undefined;
   alarmOrder = 0;
   /** The latest attempt, while it is unanswered and nothing else has become of the call. */
   current: Attempt | undefined;
-  /** When the time of that attempt is over. */
+  /** When that attempt times out. */
   attemptEndsMs = 0;
   /** The first of the unanswered attempts, and the later ones: most calls make one, and need no list. */
   #first: Attempt | undefined;
@@ -80,11 +78,11 @@ export class Call implements Alarmed {
   queuedOn: NodeLink | undefined;
   /** Its place there; kept by call-queue.ts. */
   queueList: List | undefined;
-  queueBefore: Call | undefined;
-  queueAfter: Call | undefined;
-  /** Since when; and since the last look at it. */
+  queueBefore: QueuedCall | undefined;
+  queueAfter: QueuedCall | undefined;
+  /** When it was queued. `queuedMs` is when its wait was last checked. */
   queuedSinceMs = 0;
-  /** After how many received frames. */
+  /** The number of frames that had been received when it was queued. */
   queuedAfter = 0;
   queuedMs = 0;
   attemptCount = 0;
@@ -94,11 +92,11 @@ export class Call implements Alarmed {
   #roundFirst: NodeLink | undefined;
   #roundOthers: NodeLink[] | undefined;
   rounds = 0;
-  /** Rather waits than be refused: its caller bounds by itself what is under way. */
+  /** Exempt from load shedding: its caller limits its own concurrency. */
   isPatient = false;
-  /** The last address that had too much to do for it; "" for none. */
+  /** The last address that rejected it as overloaded; "" for none. */
   refusedBy = "";
-  /** The next round has been paid for. */
+  /** The retry budget has already been charged for the next round. */
   isPaid = false;
   lastFailure: Failure | undefined;
   #trail: { readonly address: string; readonly outcome: string }[] | undefined;
@@ -179,7 +177,7 @@ export class Call implements Alarmed {
     this.#roundOthers = undefined;
   }
 
-  /** How long it may take; 0 when this process stood still between the call and its start. */
+  /** The call's time limit; 0 if this process was paused past the deadline before the call started. */
   get allowedMs(): number {
     return Math.max(0, this.deadlineMs - this.startMs);
   }
@@ -197,7 +195,7 @@ export class Call implements Alarmed {
     if (this.#trail.length < TRAIL_MAX) this.#trail.push({ address, outcome });
   }
 
-  /** The error for the node's final word. */
+  /** The error for a node's final failure reply. */
   refused(failure: Failure): CacheError {
     return new CacheError(failure.code, failure.message, this.#facts({ elsewhere: failure.elsewhere }));
   }
@@ -209,19 +207,19 @@ export class Call implements Alarmed {
     if (failure?.code === "ERR_NO_QUORUM" && isCertain) return this.refused(failure);
     const tried = (this.#trail ?? []).map(({ address, outcome }) => `${address}: ${outcome}`);
     const unanswered = this.attempts.map(({ link }) => `${link.address}: no answer`);
-    const story = [...tried, ...unanswered].slice(0, TRAIL_MAX).join("; ");
+    const outcomes = [...tried, ...unanswered].slice(0, TRAIL_MAX).join("; ");
     return cacheErrorWithoutStack(
       "ERR_TIMEOUT",
-      `No success within ${Math.round(this.allowedMs)} ms (${story === "" ? "never sent" : story})`,
+      `No success within ${Math.round(this.allowedMs)} ms (${outcomes === "" ? "never sent" : outcomes})`,
       this.#facts({}),
     );
   }
 
-  /** The error when there is more to do than the node can. */
+  /** The error for an overloaded node. */
   overloaded(address: string, retryAfterMs: number): CacheError {
     return cacheErrorWithoutStack(
       "ERR_OVERLOADED",
-      `${address} has more to do than it can; try again after ${retryAfterMs} ms`,
+      `${address} is overloaded; try again after ${retryAfterMs} ms`,
       this.#facts({ retryAfterMs }),
     );
   }
@@ -230,7 +228,7 @@ export class Call implements Alarmed {
   unreachable(failures: readonly AddressFailure[]): CacheError {
     return new CacheError(
       "ERR_UNREACHABLE",
-      `No node could be reached within ${Math.round(this.allowedMs)} ms (${storyOf(failures)})`,
+      `No node could be reached within ${Math.round(this.allowedMs)} ms (${describeFailures(failures)})`,
       this.#facts({ failures }),
     );
   }
@@ -255,7 +253,7 @@ const WRITES: ReadonlySet<CallRequest["kind"]> = new Set([
   "invalidateUpTo",
 ]);
 
-/** What a node has to be able to do to be sent the request; `undefined` for what every node can. */
+/** The capability that a node needs for the request; `undefined` if every node supports it. */
 export function capabilityOf(request: CallRequest): string | undefined {
   switch (request.kind) {
     case "claim":
@@ -283,12 +281,6 @@ export function capabilityOf(request: CallRequest): string | undefined {
   }
 }
 
-/** The bytes a request puts on the wire, near enough for limits. */
-export function requestBytes(request: CallRequest): number {
-  if (request.kind === "write") return changeBytes(request.change);
-  return "slots" in request ? request.slots.length * 2 : 0;
-}
-
 /** Which replicas a read is to be answered by. */
 export function scopeOf({ read, readFrom }: GetOptions, defaultRead: ReadMode): ReadScope {
   const mode = read ?? defaultRead;
@@ -305,7 +297,7 @@ export function buildRequest(
     readonly clientId: number;
     readonly read: "one" | "quorum";
     readonly write: "async" | "quorum" | "all";
-    /** Whether a write is to be decided by the very node that it is sent to. */
+    /** Whether the receiving node must decide the write itself instead of forwarding it. */
     readonly isDecidedThere: boolean;
   },
 ): ClientRequest {
@@ -400,7 +392,7 @@ export interface AddressFailure {
 }
 
 /** What happened with each address, for a message. */
-export function storyOf(failures: readonly AddressFailure[]): string {
+export function describeFailures(failures: readonly AddressFailure[]): string {
   return failures.map(({ address, reason }) => `${address}: ${reason}`).join("; ");
 }
 
