@@ -1,6 +1,6 @@
-// The folder in which a node keeps its snapshots. Each is a file of its own, written under another name and
-// renamed when all of it is on the disk: a file with the right name is whole. The last two are kept. Nothing
-// else in the folder is touched.
+// The data folder, where a node keeps its snapshots. Each snapshot is written to a temporary file, synced and
+// atomically renamed, so a file with the final name is complete. The last two are kept. Other files in the
+// folder are left alone.
 
 import { constants } from "node:fs";
 import { access, type FileHandle, mkdir, open, readdir, rename, rm } from "node:fs/promises";
@@ -14,14 +14,14 @@ const KEPT = 2;
 const NAME = /^snapshot-(\d{16})\.ringhold$/;
 const UNFINISHED = /^snapshot-\d{16}\.ringhold\.part$/;
 
-/** Whose folder it is to be. */
+/** The node that uses the folder. */
 export interface FolderOwner {
   readonly node: string;
   /** The cluster's name. */
   readonly cluster: string;
 }
 
-/** See the top of the file. */
+/** A locked data folder: finds the newest snapshot, adds new ones and deletes old ones. */
 export class DataFolder {
   readonly path: string;
   readonly #lock: FolderLock;
@@ -34,10 +34,10 @@ export class DataFolder {
   }
 
   /**
-   * Takes the folder, and makes it when it is missing.
+   * Locks the folder, creating it if it is missing.
    *
-   * @throws {CacheError} ERR_INVALID_OPTION of the option `data` when it cannot be written, or another
-   * process has it
+   * @throws {CacheError} ERR_INVALID_OPTION (option `data`) when it is not writable or another process holds
+   * it
    */
   static async open(folder: string, { node }: FolderOwner): Promise<DataFolder> {
     const path = resolve(folder);
@@ -54,9 +54,9 @@ export class DataFolder {
   }
 
   /**
-   * The newest snapshot that is whole, open; `undefined` when there is none.
+   * Opens the newest complete snapshot; `undefined` when there is none.
    *
-   * @param onDamaged told of each that was passed over
+   * @param onDamaged called for each damaged file that is skipped
    * @throws {CacheError} ERR_INVALID_OPTION when the folder is another cluster's, or a newer release's
    */
   async newest(
@@ -77,7 +77,7 @@ export class DataFolder {
   /**
    * Adds a snapshot and removes the oldest ones. When `write` or the disk fails, nothing has changed.
    *
-   * @param wallMs The moment that it is of: two snapshots of one millisecond are one
+   * @param wallMs The snapshot's time, which names the file; raised if needed to follow the newest file
    * @throws {CacheError} ERR_INVALID_OPTION when another node has taken the folder
    */
   async add(wallMs: number, write: (handle: FileHandle) => Promise<void>): Promise<string> {
@@ -108,13 +108,13 @@ export class DataFolder {
     return file;
   }
 
-  /** What to tell the operator while another node has the folder; else `undefined`. */
+  /** The error to report while another node holds the folder's lock; otherwise `undefined`. */
   get loss(): CacheError | undefined {
     const { rival } = this.#lock;
     return rival === undefined ? undefined : lostTo(this.path, rival);
   }
 
-  /** Gives the folder free for others. */
+  /** Releases the folder's lock. */
   close(): Promise<void> {
     return this.#lock.release();
   }
@@ -158,7 +158,7 @@ async function openWhole(
   }
 }
 
-/** So that the new name is on the disk as well. Some systems cannot do that with a folder. */
+/** Syncs the directory to make the rename durable. Some systems cannot sync a directory. */
 async function syncFolder(path: string): Promise<void> {
   const folder = await open(path, "r").catch(() => undefined);
   await folder?.sync().catch(() => {});
@@ -175,7 +175,7 @@ const REASONS: Readonly<Record<string, string>> = {
   EEXIST: "is no folder: name another one",
 };
 
-/** What is wrong with the folder and what to do, of an error that the system gave. */
+/** Converts a system error into one that says what is wrong with the folder and what to do. */
 export function folderError(path: string, error: unknown): unknown {
   if (error instanceof CacheError) return error;
   if (error instanceof FolderTaken)

@@ -1,9 +1,9 @@
-// Keeps two processes from writing to one folder. The lock is a file that names its owner. Whoever finds one
-// of the same machine sees at once whether its process lives. Of another machine, or another container, only
-// the file can tell: its owner touches it twice a second, and one that nobody touches is left over.
+// A lock file that keeps two processes from writing to one folder. The file names its owner. On the same
+// machine, a contender checks directly whether the owner's process is alive. Across machines or containers
+// the lock is a lease: the owner touches the file twice a second, and an untouched file is stale.
 //
-// A process that is paused does not touch its file either, and can lose the lock while it lives. So an owner
-// reads the file before it touches it, and before it changes anything in the folder.
+// A paused process does not touch its file either, and can lose the lock while still alive. So the owner
+// reads the file before touching it, and before changing anything in the folder.
 
 import { randomBytes } from "node:crypto";
 import { readlinkSync } from "node:fs";
@@ -16,7 +16,7 @@ import { clearInterval, setInterval, sleep } from "../io/timers.ts";
 
 const FILE = "ringhold.lock";
 const TOUCH_MS = 500;
-/** A file that was not touched for so long is nobody's. */
+/** A lock file that has not been touched for this long is stale. */
 const ABANDONED_MS = 2_500;
 
 /** Who holds a lock. */
@@ -27,12 +27,12 @@ interface Owner {
   readonly startTime: string;
 }
 
-/** Who holds the folder, in words, when it is taken. */
+/** Thrown when another process holds the lock. The message describes that process. */
 export class FolderTaken extends Error {
   override readonly name = "FolderTaken";
 }
 
-/** A folder that is this process's own. */
+/** The lock that this process holds on a folder. */
 export class FolderLock {
   readonly #file: string;
   readonly #text: string;
@@ -47,7 +47,7 @@ export class FolderLock {
   }
 
   /**
-   * Takes the folder. Takes seconds where it was left over by another machine.
+   * Acquires the lock. Takes seconds when another machine has left a stale one.
    *
    * @throws {FolderTaken}
    */
@@ -74,7 +74,7 @@ export class FolderLock {
     return isOwn ? "own" : "taken";
   }
 
-  /** Writes a lock file that is missing again. Returns false when another process was faster. */
+  /** Recreates a missing lock file. Returns false when another process created one first. */
   async restore(): Promise<boolean> {
     await isCreated(this.#file, this.#text);
     return (await this.check()) === "own";
@@ -102,14 +102,14 @@ async function isCreated(file: string, text: string): Promise<boolean> {
   }
 }
 
-/** @throws {FolderTaken} when its owner lives */
+/** @throws {FolderTaken} when the owner is alive */
 async function removeAbandoned(file: string): Promise<void> {
   const text = await readText(file);
   if (text === undefined) return;
   const owner = parseOwner(text);
   const lives = owner?.machine === machine() ? processState(owner) !== "gone" : await isTouched(file);
   if (lives) throw new FolderTaken(describe(owner));
-  // Somebody else may have come to the same conclusion, and have a new lock there by now.
+  // Another process may also have found the lock stale, and already replaced it with its own.
   const removed = `${file}.${randomBytes(6).toString("hex")}`;
   await rename(file, removed).catch(ignoreMissing);
   if ((await readText(removed)) !== text) await link(removed, file).catch(() => {});
@@ -134,8 +134,8 @@ function describe(owner: Owner | undefined): string {
 }
 
 /**
- * Where process ids mean the same: a machine, or a container on it. After a start of the machine the same id
- * comes with another start time.
+ * Identifies the PID namespace: a machine, or a container on it. After a reboot, a reused PID has a different
+ * start time.
  */
 function machine(): string {
   return `${hostname()} ${namespace()}`;

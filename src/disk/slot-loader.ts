@@ -8,7 +8,7 @@ import type { Store } from "../core/store/store.ts";
 import { asLoaded } from "../core/transactions/transactions.ts";
 import { DamagedSnapshot, type SlotPiece } from "./snapshot-format.ts";
 
-/** A piece of that slot is damaged. */
+/** Stands in for a damaged piece of a slot. */
 export interface DamagedPiece {
   readonly slot: Slot;
   readonly isDamaged: true;
@@ -17,7 +17,7 @@ export interface DamagedPiece {
 /** When the snapshot was written, and when it is loaded, in wall time. */
 export type LoadTimes = Record<"writtenMs" | "loadedMs", number>;
 
-/** Puts pieces into a store, and takes a slot out again of which one was damaged. */
+/** Loads pieces into a store, and drops the whole slot if any of its pieces is damaged. */
 export class SlotLoader {
   readonly #store: Store;
   readonly #times: LoadTimes;
@@ -52,7 +52,7 @@ export class SlotLoader {
     this.#store.raiseFloor(slot, piece.floor);
   }
 
-  /** Returns how many entries there were; `undefined` when one cannot be true. */
+  /** Returns the number of entries; `undefined` when one of them is invalid. */
   #merge({ slot, count, entries }: SlotPiece): number | undefined {
     const store = this.#store;
     const { writtenMs } = this.#times;
@@ -71,7 +71,7 @@ export class SlotLoader {
     return count;
   }
 
-  /** All has been read. Returns how many slots are damaged, those that could not be read included. */
+  /** Ends the load. Returns the number of damaged slots, including those that could not be read. */
   finish(isWhole: boolean): number {
     if (this.#open !== undefined) this.#drop(this.#open.slot);
     return this.#damaged.size + (isWhole ? 0 : SLOT_COUNT - 1 - this.#last);
@@ -84,7 +84,7 @@ export class SlotLoader {
   }
 }
 
-/** The same entry with a text for a key. Its value is a view of what was read. */
+/** Decodes the key into a string. The value stays a view of the read buffer. */
 function unpack(entry: PackedEntry): Entry {
   const { version, origin, expiresAt, format, opClient, opSeq, opAttempt } = entry;
   const { view, keyAt, keyBytes, valueAt, valueBytes } = entry;

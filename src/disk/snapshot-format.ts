@@ -1,18 +1,19 @@
-// How a snapshot lies on disk: pure functions between entries and bytes. What a released build has written,
-// every later one opens whole.
+// The snapshot file format: pure functions that encode and decode it. Every later release must be able to
+// read in full what a released build has written.
 //
-//   file    "RINGHOLD\r\n", 0x1a, "\n"; the number of the format; then frames, the last of them an end
-//   frame   16 bytes: kind (1 byte), flags (1), slot (2), length, checksum of the payload, checksum of these
-//           twelve bytes; then the payload, filled up with zeros to a multiple of 4
-//   head    JSON: whose snapshot it is
-//   slot    a piece of one slot: its floor and cleared version, as they are with the last piece, then
-//           entries. A damaged piece costs its slot, and no other
-//   rules   JSON: what was invalidated, as known when all slots had been written
-//   end     how many frames and entries came before, and where the rules begin
+// - File: "RINGHOLD\r\n", 0x1a, "\n"; the format number; then frames, ending with an `end` frame.
+// - Frame: a 16-byte header with kind (1 byte), flags (1), slot (2), length, payload checksum and a checksum
+//   of these twelve bytes; then the payload, zero-padded to a multiple of 4.
 //
-// All numbers have their lowest byte first. Checksums are xxHash32. Fields may be added to the JSON, and
-// frames of new kinds between the others: who does not know them skips them. Whatever must not be skipped
-// gets another number of the format.
+// Frame kinds:
+// - head: JSON that identifies the node and its cluster.
+// - slot: a piece of one slot: its floor and cleared version (final in the last piece), then entries. A
+//   damaged piece loses only its own slot.
+// - rules: JSON with the invalidation rules, as known after all slots were written.
+// - end: the frame and entry counts, and the offset of the rules.
+//
+// Numbers are little-endian. Checksums are xxHash32. JSON fields and frame kinds may be added: readers skip
+// those they do not know. A change that must not be skipped needs a new format number.
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 import { xxh32 } from "../base/xxh32.ts";
@@ -27,7 +28,7 @@ export const PREAMBLE_BYTES = MAGIC.length + 4;
 export const FRAME = { head: 1, slot: 2, rules: 3, end: 4 } as const;
 export const FRAME_HEADER_BYTES = 16;
 export const END_BYTES = FRAME_HEADER_BYTES + 24;
-/** More than the largest value that a node may be told to take, with its key. */
+/** Exceeds the largest configurable value plus its key. */
 const PAYLOAD_BYTES_MAX = 512 * 1024 * 1024;
 
 const SLOT_HEADER_BYTES = 16;
@@ -39,14 +40,14 @@ const IS_LAST = 1;
 /** The piece of a slot that one frame holds. */
 export interface SlotPiece {
   readonly slot: Slot;
-  /** Whether it is the slot's last piece. What an earlier one says of floors is not final. */
+  /** Whether this is the slot's last piece. `floor` and `cleared` are final only in the last piece. */
   readonly isLast: boolean;
   readonly floor: number;
   readonly cleared: number;
   /** How many entries there are. */
   readonly count: number;
   /**
-   * Each good until the next.
+   * Each entry is valid only until the next is read.
    *
    * @throws {DamagedSnapshot} while they are read
    */
@@ -61,7 +62,7 @@ export interface SnapshotEnd {
   readonly rulesAt: number;
 }
 
-/** Something that is no whole snapshot, or no part of one: `reason` completes "The file ...". */
+/** The file is not a snapshot, or is incomplete or corrupt. `message` completes "The file ...". */
 export class DamagedSnapshot extends Error {
   override readonly name = "DamagedSnapshot";
 }
@@ -71,7 +72,7 @@ export class NewerFormat extends Error {
   override readonly name = "NewerFormat";
 }
 
-/** Says that the bytes are damaged unless `condition` holds. */
+/** Throws {@link DamagedSnapshot} unless `condition` holds. */
 export function demand(condition: boolean, reason: string): asserts condition {
   if (!condition) throw new DamagedSnapshot(reason);
 }
@@ -94,13 +95,10 @@ export function checkPreamble(bytes: Buffer): void {
   if (format > FORMAT) throw new NewerFormat(`is of a newer release (format ${format}, here ${FORMAT})`);
 }
 
-/**
- * Frames on their way to a file, one after the other in one buffer. Grows for an entry that is larger than
- * the rest of it.
- */
+/** Encodes consecutive frames into one write buffer, which grows when an entry does not fit. */
 export class FrameBuffer {
   #bytes: Buffer;
-  /** What was taken last: the next one to fill. */
+  /** Double buffering: the buffer last returned by `take`, which is filled next. */
   #taken: Buffer | undefined;
   #view: DataView;
   #at = 0;
@@ -116,12 +114,12 @@ export class FrameBuffer {
     return this.#at;
   }
 
-  /** What was written: good until the next change. */
+  /** The encoded bytes; valid until the next change. */
   get bytes(): Buffer {
     return this.#bytes.subarray(0, this.#at);
   }
 
-  /** Hands over what was written: good until the next call. */
+  /** Returns the encoded bytes and swaps buffers. The bytes are valid until the next call. */
   take(): Buffer {
     const { bytes } = this;
     const next = this.#taken ?? Buffer.from(new ArrayBuffer(this.#bytes.length));
@@ -241,19 +239,19 @@ export class FrameBuffer {
 /** What goes before a frame's payload. */
 export interface FrameHeader {
   readonly kind: number;
-  /** Of a piece of a slot. */
+  /** Only meaningful for slot frames. */
   readonly isLast: boolean;
   readonly slot: Slot;
   readonly length: number;
   readonly checksum: number;
 }
 
-/** Bytes that a payload of so many takes in the file. */
+/** The size in the file of a payload of `length` bytes. */
 export function paddedLength(length: number): number {
   return (length + 3) & ~3;
 }
 
-/** @throws {DamagedSnapshot} when no frame begins here; then nobody knows where the next one does */
+/** @throws {DamagedSnapshot} when the header is invalid; the next frame cannot be located then */
 export function readFrameHeader(bytes: Buffer, at: number): FrameHeader {
   const [word, length] = [bytes.readUInt32LE(at), bytes.readUInt32LE(at + 4)];
   const isWhole = bytes.readUInt32LE(at + 12) === checksum(bytes, at, 12);
@@ -263,7 +261,7 @@ export function readFrameHeader(bytes: Buffer, at: number): FrameHeader {
   return { kind: word & 0xff, isLast, slot: slot as Slot, length, checksum: bytes.readUInt32LE(at + 8) };
 }
 
-/** Whether the payload is as it was written. */
+/** Whether the payload matches its checksum. */
 export function isIntact(header: FrameHeader, bytes: Buffer, at: number): boolean {
   return checksum(bytes, at, header.length) === header.checksum;
 }
@@ -290,7 +288,7 @@ export function readEnd(payload: Buffer): SnapshotEnd {
 }
 
 /**
- * The piece of a slot in a frame: good as long as `payload`.
+ * Decodes a slot frame. The result is valid as long as `payload` is.
  *
  * @throws {DamagedSnapshot}
  */
@@ -302,10 +300,10 @@ export function readSlot({ slot, isLast }: FrameHeader, payload: Buffer): SlotPi
   return { slot, isLast, floor, cleared, count: countEntries(view), entries: new EntryReader(view) };
 }
 
-/** The entries of a piece, one after the other in one object. A generator would take longer. */
+/** Iterates over a piece's entries, reusing one object. A generator would be slower. */
 class EntryReader implements IterableIterator<PackedEntry, undefined> {
   readonly #view: DataView;
-  /** Asking the view each time takes as long as reading a number. */
+  /** Cached: reading `byteLength` costs as much as reading a number from the view. */
   readonly #end: number;
   #at = SLOT_HEADER_BYTES;
   readonly #result = { done: false as const, value: new PackedEntry() };
@@ -344,7 +342,7 @@ class EntryReader implements IterableIterator<PackedEntry, undefined> {
   }
 }
 
-/** How many entries follow each other here, as far as their lengths say. */
+/** Counts a piece's entries by following their length fields. */
 function countEntries(view: DataView): number {
   const last = view.byteLength - ENTRY_HEADER_BYTES;
   let count = 0;
@@ -360,7 +358,7 @@ function isPossible({ version, expiresAt, opClient, opSeq, format }: PackedEntry
   return areCounts && version > 0 && format <= 3;
 }
 
-/** Whether it is a whole number from 0 on. */
+/** Whether the value is a non-negative safe integer. */
 export function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0;
 }

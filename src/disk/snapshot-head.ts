@@ -1,12 +1,12 @@
-// The parts of a snapshot that are JSON: whose it is, who was in the ring, and what was invalidated. Fields
-// that this build does not know are left alone.
+// Parses the JSON frames of a snapshot: the head (node, cluster and ring members) and the invalidation rules.
+// Unknown fields are ignored.
 
 import { isMemberId, isZone, type MemberId } from "../base/ids.ts";
 import type { InvalidationRules } from "../core/store/invalidations.ts";
 import type { FormerMember } from "../core/warm-start.ts";
 import { demand, isCount } from "./snapshot-format.ts";
 
-/** Whose snapshot it is, and of when. */
+/** Which node wrote the snapshot, and when. */
 export interface SnapshotHead {
   /** The cluster's name. */
   readonly cluster: string;

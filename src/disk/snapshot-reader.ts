@@ -1,6 +1,6 @@
-// Reads a snapshot into a store. The end of the file is looked at first: it says whether the file is whole,
-// and where the rules are, which go before all entries. Then the slots follow in one pass. Of a damaged slot
-// nothing is loaded: without its deletes, what it holds would be more than there was.
+// Loads a snapshot into a store. The end frame is read first: it shows that the file is complete and locates
+// the invalidation rules, which are applied before any entry. The slots then follow in one pass. A damaged
+// slot is skipped entirely: loading it without all its tombstones could revive deleted values.
 
 import { type FileHandle, open } from "node:fs/promises";
 import type { InvalidationRules } from "../core/store/invalidations.ts";
@@ -27,7 +27,7 @@ import {
 } from "./snapshot-format.ts";
 import { parseHead, parseRules, type SnapshotHead } from "./snapshot-head.ts";
 
-/** Read at a time; larger frames make it grow. */
+/** Read size; larger for a frame that does not fit. */
 const CHUNK_BYTES = 1024 * 1024;
 
 /** What was loaded. */
@@ -38,11 +38,11 @@ export interface Loaded {
   readonly preparedKeys: readonly string[];
   readonly entries: number;
   readonly bytes: number;
-  /** Slots that were damaged, and are not loaded; with all after the place where the file is unreadable. */
+  /** Slots skipped as damaged, including all those after the point where the file becomes unreadable. */
   readonly slotsDamaged: number;
 }
 
-/** A snapshot that was opened and found whole, as far as its ends show. */
+/** An open snapshot whose head and end frames are valid. */
 export class SnapshotReader {
   readonly file: string;
   readonly head: SnapshotHead;
@@ -75,8 +75,8 @@ export class SnapshotReader {
   }
 
   /**
-   * Puts everything into the store, which has to be empty. Does not judge what has expired since: that takes
-   * a clock that was compared.
+   * Loads everything into the store, which must be empty. Does not expire entries: that needs a clock that
+   * has been checked against the cluster's.
    */
   async load(store: Store): Promise<Loaded> {
     const rules = await this.rules();
@@ -111,7 +111,7 @@ export class SnapshotReader {
     return rules;
   }
 
-  /** The pieces of slots in the order of the file. Ends where it cannot be read on. */
+  /** Yields slot pieces in file order, and stops where the file becomes unreadable. */
   async *pieces(): AsyncGenerator<SlotPiece | DamagedPiece, void> {
     const frames = this.#frames;
     while (frames.at < this.#end.rulesAt) {
@@ -174,7 +174,7 @@ async function readAt(
   return bytes.subarray(0, filled);
 }
 
-/** `payload` is good until the next frame is read. */
+/** `payload` is valid until the next frame is read. */
 interface Frame {
   readonly header: FrameHeader;
   readonly payload: Buffer;
@@ -185,7 +185,7 @@ function pieceOf({ header, payload, isIntact }: Frame): SlotPiece | DamagedPiece
   return isIntact ? readSlot(header, payload) : { slot: header.slot, isDamaged: true };
 }
 
-/** Where a frame ends that is damaged, nobody knows: the rest of the file is lost. */
+/** After a damaged frame header the next frame cannot be located, so the rest of the file is lost. */
 function ignoreDamage(error: unknown): undefined {
   if (!(error instanceof DamagedSnapshot)) throw error;
 }
@@ -196,7 +196,7 @@ interface Chunk {
   readonly bytes: Buffer<ArrayBuffer>;
 }
 
-/** Reads frames one after the other. While those of one chunk are looked at, the next one is read. */
+/** Reads frames sequentially, with read-ahead: the next chunk loads while the current one is parsed. */
 class FrameReader {
   readonly #handle: FileHandle;
   /** Begins at a frame. */
@@ -235,7 +235,7 @@ class FrameReader {
     return this.#chunk.bytes.length - this.#offset >= length;
   }
 
-  /** Sees to it that so many bytes are there from the offset on, or all that follow. */
+  /** Buffers at least `length` bytes from the current offset, or throws if the file ends first. */
   async #read(length: number): Promise<void> {
     const position = this.at;
     const free = this.#chunk.bytes;
@@ -248,7 +248,7 @@ class FrameReader {
     this.#next = undefined;
     if (chunk.bytes.length < CHUNK_BYTES) return;
     this.#next = this.#chunkAt(position + wholeFrames(chunk.bytes), CHUNK_BYTES, free);
-    // Whoever needs it is told.
+    // The error surfaces when the chunk is awaited.
     this.#next.catch(() => {});
   }
 
@@ -257,7 +257,7 @@ class FrameReader {
   }
 }
 
-/** How many bytes the frames take that are whole here, as far as their lengths say. */
+/** The total size of the complete frames in `bytes`, according to their length fields. */
 function wholeFrames(bytes: Buffer): number {
   let at = 0;
   while (at + FRAME_HEADER_BYTES <= bytes.length) {

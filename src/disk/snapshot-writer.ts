@@ -1,7 +1,7 @@
-// Writes a store to a file while its node goes on serving: a slice of time, then a turn of the event loop for
-// everybody else. While callers are served it rests after each slice, so that hardly a call in fifty comes in
-// one: what the slowest of a hundred waits for is then something else. Beside the store there are two buffers
-// of a megabyte: one is filled while the other is written.
+// Writes a snapshot while the node keeps serving, by time slicing: after each slice the writer yields to the
+// event loop. While clients are being served it also sleeps after each slice, so that at most about one call
+// in fifty arrives during a slice, and slices do not determine p99 latency. Its only extra memory is two 1
+// MiB buffers: one is filled while the other is written.
 
 import type { FileHandle } from "node:fs/promises";
 import type { Store } from "../core/store/store.ts";
@@ -12,13 +12,13 @@ import type { SnapshotHead } from "./snapshot-head.ts";
 import { StoreWalk } from "./store-walk.ts";
 
 const BUFFER_BYTES = 1024 * 1024;
-/** Written out when so much is there: the next piece nearly always fits. */
+/** Flush threshold, low enough that the next piece nearly always fits. */
 const FLUSH_BYTES = BUFFER_BYTES - 256 * 1024;
-/** What callers wait at most, but for a large value. */
+/** The longest that a slice delays a request, unless it contains a large value. */
 export const SLICE_MS = 0.2;
-/** After a slice, while callers are served: a million entries take about a minute. */
+/** Sleep after each slice while clients are served: a million entries take about a minute. */
 const REST_MS = 10;
-/** Who is behind a steady pace of so long for all slots rests for less: large stores would take hours. */
+/** Target time for all slots. A writer behind this pace sleeps less, or large stores would take hours. */
 const PACE_MS = 300_000;
 const REST_MS_MIN = 2;
 /** Rules in one frame. */
@@ -26,9 +26,9 @@ const RULES_MAX = 1_000;
 
 /** How a snapshot is written. */
 export interface WriteOptions {
-  /** Whether callers are being served now, and there is no hurry. */
+  /** Whether to sleep between slices: clients are being served and the snapshot is not urgent. */
   givesWay(): boolean;
-  /** Ends it: what was written is of no use then. */
+  /** Aborts the write, which leaves the file unusable. */
   readonly signal?: AbortSignal;
 }
 
@@ -68,7 +68,7 @@ export async function writeSnapshot(
   return { entries: walk.entryCount, bytes: output.bytes };
 }
 
-/** Writes one buffer after the other, and has the disk take them over meanwhile instead of all at the end. */
+/** Writes buffers in order, and syncs in the background instead of once at the end. */
 class Output {
   readonly #handle: FileHandle;
   #writing: Promise<void> = Promise.resolve();
@@ -86,7 +86,7 @@ class Output {
     await this.#writing;
     this.bytes += bytes.length;
     this.#writing = this.#write(bytes);
-    // Whoever comes next is told.
+    // The error surfaces in the next `write` or `end`.
     this.#writing.catch(() => {});
   }
 

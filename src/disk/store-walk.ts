@@ -1,6 +1,6 @@
-// Puts all that a store holds into frames, slot by slot, while the node goes on. What is written of a slot is
-// the slot as it was at one moment; only one that is larger than a piece is written as it changes. That is no
-// worse: each key comes with a version that it had, and the floors are those of the end.
+// Encodes a store into frames, slot by slot, while the node keeps running. A slot that fits in one piece is a
+// point-in-time copy. A larger slot may change between pieces, which is equally safe: each key is written
+// with a version that it really had, and the floors are those at the last piece.
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Entry } from "../core/messages/values.ts";
@@ -10,7 +10,7 @@ import type { FrameBuffer } from "./snapshot-format.ts";
 /** A piece ends after the entry that reaches this: encoding it takes less than a millisecond. */
 const PIECE_BYTES = 128 * 1024;
 
-/** See the top of the file. */
+/** An incremental scan of the store: each step encodes one slot or one piece of a slot. */
 export class StoreWalk {
   readonly #store: Store;
   readonly #frames: FrameBuffer;
@@ -40,7 +40,7 @@ export class StoreWalk {
     return this.#slot === SLOT_COUNT;
   }
 
-  /** How much of the store is behind it, from 0 to 1. */
+  /** The fraction of slots done, from 0 to 1. */
   get share(): number {
     return this.#slot / SLOT_COUNT;
   }
@@ -73,7 +73,7 @@ export class StoreWalk {
     this.#slot++;
   }
 
-  /** Returns whether that was all of it. */
+  /** Returns whether the whole slot fitted in one piece. */
   #writeSlot(slot: Slot): boolean {
     const store = this.#store;
     const count = store.pack?.(slot, this.#taker) ?? this.#writeEntries(slot);

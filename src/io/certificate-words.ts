@@ -1,10 +1,10 @@
-// What is wrong with a certificate, in words that name the cause. One side of a connection finds the fault,
-// and the other one has to mend it. So a node that refuses a certificate says why in a header of its answer.
+// Human-readable reasons for certificate failures. One side of a connection detects the fault, but the other
+// must fix it, so a node that rejects a certificate sends the reason in a response header.
 
-/** Carries the name of a fault, where a node's certificate is refused. */
+/** The response header that names the fault when a node's certificate is rejected. */
 export const FAULT_HEADER = "ringhold-certificate";
 
-/** Faults of a certificate that this side has shown as a node, found by the other. */
+/** Faults that the peer found in this node's certificate. */
 export const CERTIFICATE_FAULTS = Object.freeze({
   missing: "it asks nodes for a certificate, and this one showed none",
   untrusted:
@@ -18,8 +18,8 @@ export const CERTIFICATE_FAULTS = Object.freeze({
 export type CertificateFault = keyof typeof CERTIFICATE_FAULTS;
 
 /**
- * The words for what the header says. Earlier releases send none, and refuse also what lacks a usage for
- * clients.
+ * Explains the header's value. Earlier releases send no header, and also reject certificates without
+ * `clientAuth`.
  */
 export function certificateFaultOf(header: unknown): string {
   const isKnown = typeof header === "string" && Object.hasOwn(CERTIFICATE_FAULTS, header);
@@ -30,7 +30,7 @@ export function certificateFaultOf(header: unknown): string {
 const UNTRUSTED =
   "its certificate is not of an authority that is trusted here, or it does not show the certificates between the two";
 
-/** By Node's code: faults of the certificate that the other side has shown. */
+/** Faults in the peer's certificate, by Node's error code. */
 const OBJECTIONS: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: "its certificate has expired, by the clock here",
   CERT_NOT_YET_VALID: "its certificate is not valid yet, by the clock here",
@@ -43,10 +43,7 @@ const OBJECTIONS: Readonly<Record<string, string>> = {
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: UNTRUSTED,
 };
 
-/**
- * Why a connection failed for the certificate that the other side showed, by the error's code; `undefined`
- * when it was for something else.
- */
+/** Explains an error code about the peer's certificate; `undefined` for any other code. */
 export function certificateObjection(code: string): string | undefined {
   const known = OBJECTIONS[code];
   if (known !== undefined) return known;

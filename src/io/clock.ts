@@ -1,5 +1,5 @@
-// The real clocks. Everything below `io` is told the time; this is where it comes from, also while a test has
-// replaced the global clocks (timers.ts says why).
+// The real clocks. Layers below `io` receive the time as an argument, and this is its source, even while a
+// test has faked the global clocks (timers.ts says why).
 
 import { uptime } from "node:os";
 import { performance } from "node:perf_hooks";
@@ -8,10 +8,10 @@ import type { Now } from "../core/machine.ts";
 import { original, queueMicrotask } from "./timers.ts";
 
 const { now: readWall } = original("Date");
-// Fakes are put into the object itself, in front of this.
+// Taken from the prototype, because fake timers shadow `now` on the object itself.
 const { now: readMonotonic } = Object.getPrototypeOf(performance) as typeof performance;
 
-/** Only on Linux the monotonic clock stands still while the machine sleeps. */
+/** Only on Linux the monotonic clock stops while the machine sleeps. */
 const steady =
   process.platform === "linux"
     ? new SteadyClock(readMonotonic.call(performance), readWall(), readBootMs)
@@ -47,10 +47,7 @@ function lookAgain(): void {
   hasLookedForSleep = false;
 }
 
-/**
- * As {@link monotonicMs}, and cheaper: whether the machine has slept is looked up once for all that is asked
- * without a pause.
- */
+/** A cheaper {@link monotonicMs}: checks for system sleep only once per synchronous run of code. */
 export function quickMs(): number {
   if (!hasLookedForSleep) {
     hasLookedForSleep = true;

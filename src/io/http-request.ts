@@ -1,4 +1,4 @@
-// What a node's HTTP server looks at before a request is answered or becomes a link, in one place for both.
+// Checks shared by plain HTTP requests and WebSocket upgrades: header count and request target.
 
 import type { IncomingMessage } from "node:http";
 
@@ -19,8 +19,8 @@ export interface RequestTarget {
 }
 
 /**
- * The target of a request. Clients that use a proxy, or take the server for one, name it as a whole URL; its
- * host then counts and not that of the header (RFC 9112, section 3.2.2).
+ * Parses the request target. Clients that use a proxy, or take the server for one, send an absolute URL,
+ * whose host overrides the Host header (RFC 9112, section 3.2.2).
  */
 export function targetOf({ url = "", headers }: IncomingMessage): RequestTarget {
   const [, authority, path = url] = /^https?:\/\/([^/?#]*)(.*)$/i.exec(url) ?? [];

@@ -1,6 +1,5 @@
 /**
- * The listener for errors of a socket that are followed by its close. Without one they would end the process.
- * There is one function for all sockets: one made where a socket is met would keep what the code around it
- * has at hand alive, for as long as the socket.
+ * A no-op listener for socket errors that are followed by `close`; unhandled, they would end the process. All
+ * sockets share this function, because a closure would retain its enclosing scope for the socket's lifetime.
  */
 export const ignoreError = (): void => {};

@@ -1,5 +1,5 @@
-// Opens a link: name lookup, TCP, TLS, WebSocket and handshake under one time limit, the connection under a
-// shorter one of its own. Has one sentence for each way to fail.
+// Dials a link: DNS lookup, TCP, TLS, WebSocket upgrade and handshake under one timeout, with a shorter
+// timeout for the TCP connect. Each kind of failure has its own message.
 
 import dns from "node:dns";
 import { type connect, isIP, type LookupFunction, type Socket } from "node:net";
@@ -18,18 +18,13 @@ import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
 import { tlsBinding } from "./tls-binding.ts";
 
 /**
- * A connection that is not taken by then is given up, whatever time is left. The system would try again after
- * one second and after three. A host that has just come up, or a cut that has just been mended, is reached
- * sooner by dialling again.
+ * TCP connect timeout, however much of the dial's time is left. The kernel would retransmit after one and
+ * three seconds; redialling is faster when a host has just come up or a partition has just healed.
  *
- * Of a name with several addresses the system tries one after the other, each but the last for a quarter of
- * a second. The time is for each.
+ * The timeout is per address. A name's addresses are tried in turn, all but the last for 250 ms each.
  */
 const CONNECT_MS_MAX = 500;
-/**
- * Addresses of a name that are tried at a time: as many as a dial has time for. When there are more, each
- * dial tries others.
- */
+/** Addresses tried per dial: as many as fit in its timeout. With more, each dial picks a different subset. */
 const ADDRESSES_MAX = 6;
 
 /** Of the forms of `net.connect` that its type has, ws uses the one with options. */
@@ -60,8 +55,8 @@ export class Dial {
       ...hardening(this.#limits.frameBytesMax[path]),
       followRedirects: false,
       lookup: ip === undefined ? lookUpSome : answering(ip),
-      // Masks protect careless proxies from the scripts of browsers. No browser speaks this protocol, and a
-      // mask of zeros spares a copy and a pass over every frame at both ends.
+      // WebSocket masking protects naive proxies from browser scripts. No browser speaks this protocol, and a
+      // zero mask saves a copy and a pass over every frame at both ends.
       generateMask: (mask) => mask.fill(0),
       finishRequest: (request) => {
         request.on("socket", (socket) => {
@@ -96,7 +91,7 @@ export class Dial {
     });
     webSocket.on("unexpected-response", (_request, response) => {
       const status = response.statusCode ?? 0;
-      // A node that is full says 503; so do proxies whose node is away.
+      // A node at its connection limit answers 503; so does a proxy whose node is down.
       const isAway = status >= 502 && status <= 504;
       if (status === 401) this.#fail("ERR_UNAUTHORIZED", certificateFaultOf(response.headers[FAULT_HEADER]));
       else if (isAway) this.#fail("ERR_UNREACHABLE", `it answered with HTTP status ${status}`);
@@ -114,7 +109,7 @@ export class Dial {
     const begin = () => {
       clearTimeout(this.#connectTimer);
       if (this.#isSettled) return;
-      // What came while this process stood still is read first.
+      // Poll first: the connection may have completed while this process was stalled.
       this.#connectTimer = setTimeout(() => setImmediate(check), CONNECT_MS_MAX);
       if (this.#options.unref === true) this.#connectTimer.unref();
     };
@@ -201,7 +196,7 @@ export class Dial {
   }
 }
 
-/** The addresses of a name; when there are more than {@link ADDRESSES_MAX}, so many from anywhere on. */
+/** Resolves a name to at most {@link ADDRESSES_MAX} addresses, from a random offset if it has more. */
 const lookUpSome: LookupFunction = (name, options, callback) => {
   dns.lookup(name, options, (error, found, family) => {
     if (!Array.isArray(found) || found.length <= ADDRESSES_MAX) {
@@ -213,7 +208,7 @@ const lookUpSome: LookupFunction = (name, options, callback) => {
   });
 };
 
-/** Answers for any name with this address. */
+/** A lookup function that resolves every name to `address`. */
 function answering(address: string): LookupFunction {
   const family = isIP(address);
   return (_host, options, callback) => {
@@ -225,7 +220,7 @@ function answering(address: string): LookupFunction {
 /** The code and the words for an error of the socket, of TLS, of Node's HTTP parser or of ws. */
 function classify(error: Error): { readonly code: ErrorCode; readonly problem: string } {
   const system = systemCode(error);
-  // What OpenSSL makes of an answer that is none of TLS.
+  // OpenSSL's errors for a reply that is not TLS.
   if (/wrong version number|packet length too long/.test(error.message))
     return { code: "ERR_PROTOCOL", problem: `it speaks no TLS, and this side does (${system})` };
   if (system.startsWith("HPE_") || system === "EPROTO" || system === "ERR_SSL_WRONG_VERSION_NUMBER") {

@@ -1,14 +1,12 @@
-// Both sides of the handshake conversation (`wire/handshake.ts` has its words and rules), as two small
-// machines that are fed the frames of the other side. They do no I/O themselves; randomness and HMAC are all
-// they take from the platform.
+// The challenge-response authentication handshake, as one state machine per side (`wire/handshake.ts` defines
+// the messages and rules). The machines do no I/O; they use only randomness and HMAC.
 //
 // Invariants:
-// 1. An acceptor with a secret says nothing but its nonce before the dialer's proof was checked.
-// 2. A dialer with a secret accepts nobody who has not proved to know it; a dialer without one proves
-//    nothing.
-// 3. All failed proofs take the same path: compute, compare in constant time, refuse with the same words;
-//    also those of users that do not exist (`proofs.ts`).
-// 4. Only holders of the cluster's secret are nodes; a user is a client, whatever it says of itself.
+// 1. An acceptor with a secret reveals only its nonce until it has verified the dialer's proof.
+// 2. A dialer with a secret accepts only a peer that proves the secret; a dialer without one sends no proof.
+// 3. All failed proofs take the same path, including those of unknown users (`proofs.ts`): compute, compare
+//    in constant time, refuse with the same message.
+// 4. Only holders of the cluster's secret are nodes; a user is a client, whatever role it claims.
 
 import { randomBytes } from "node:crypto";
 import type { ErrorCode } from "../base/errors.ts";
@@ -55,9 +53,9 @@ import {
 /** What a side does after a frame. */
 export type HandshakeStep =
   | { readonly kind: "send"; readonly frame: Uint8Array }
-  /** The link stands; `frame` goes out first, if there is one. */
+  /** The link is established; `frame`, if any, is sent first. */
   | { readonly kind: "done"; readonly remote: RemoteIdentity; readonly frame: Uint8Array | undefined }
-  /** The link is not to be; `frame` tells the other side why, if it is to know. */
+  /** The link is refused; `frame`, if any, tells the peer why. */
   | {
       readonly kind: "refused";
       readonly code: ErrorCode;
@@ -65,19 +63,19 @@ export type HandshakeStep =
       readonly frame: Uint8Array | undefined;
     };
 
-/** What a dialer proves itself with. */
+/** The dialer's credentials. */
 export interface DialerProof {
   /** One secret, or several of which the other side may know any: the one in use first. */
   readonly secret?: SecretBytes | SecretRing | undefined;
-  /** Whose secret it is; "" for the cluster's. */
+  /** The user that owns the secret; "" for the cluster's secret. */
   readonly user?: string | undefined;
 }
 
-/** What an acceptor asks for. */
+/** The credentials that an acceptor accepts. */
 export interface AcceptorProof {
-  /** The cluster's. All are accepted; an answer is made with the first that the other side knows. */
+  /** The cluster's secrets. All are accepted; the reply uses the first one that the dialer knows. */
   readonly secret?: SecretBytes | SecretRing | undefined;
-  /** @default nobody */
+  /** @default no users */
   readonly findUser?: FindUser | undefined;
   /** See {@link Transcript.binding}. */
   readonly binding?: Uint8Array | undefined;
@@ -170,7 +168,7 @@ export class DialerHandshake {
     return { kind: "done", remote: remoteIdentity(theirs, access), frame: undefined };
   }
 
-  /** Names of the secrets that the other side proved to know; `undefined` when it did not. */
+  /** Fingerprints of the secrets that the acceptor proved; `undefined` when it proved none. */
   #check(welcome: Uint8Array, proof: Uint8Array): readonly string[] | undefined {
     if (this.#challenge === undefined) return undefined;
     const input = proofInput("acceptor", this.#transcript(welcome));
@@ -190,7 +188,7 @@ export class DialerHandshake {
   }
 }
 
-/** What a right proof showed: secrets of the cluster, or a user's key. */
+/** What a valid proof established: cluster secrets, or a user's key. */
 type Proved =
   | { readonly kind: "secrets"; readonly secrets: SecretRing }
   | { readonly kind: "user"; readonly user: User; readonly key: UserKey };
@@ -276,8 +274,8 @@ export class AcceptorHandshake {
     const mismatch = checkHello(this.#mine, hello, this.#path);
     if (mismatch !== undefined) {
       const { code, reason } = mismatch;
-      // Where nothing is asked for, anybody may look; a secret may be shared by clusters that are not to know
-      // each other.
+      // An unsecured node gives the full reason. A secured one may withhold details, because clusters that
+      // share a secret should not learn about each other.
       const told = this.#isSecured() ? (mismatch.told ?? reason) : reason;
       return {
         kind: "refused",
@@ -357,7 +355,7 @@ function refusal(code: ErrorCode, reason: string): HandshakeStep {
   return { kind: "refused", code, reason, frame: encodeHandshake({ type: "refused", code, reason }) };
 }
 
-/** For strangers, and for the side that has nobody to tell. */
+/** Refuses without a reply: used for peers that break the protocol, and by the dialer. */
 function silentRefusal(code: ErrorCode, reason: string): HandshakeStep {
   return { kind: "refused", code, reason, frame: undefined };
 }

@@ -1,28 +1,24 @@
-// An established link over one WebSocket: batches what is sent, takes received frames apart, and bounds what
-// waits in memory.
+// An established link over one WebSocket: batches outgoing messages, decodes incoming frames, and bounds
+// buffered data with backpressure.
 //
-// When a frame leaves:
+// When a frame is sent:
+// - Client requests: at the end of the event loop turn, so that concurrent calls share a frame. While the
+//   previous frame is unanswered, a small batch waits up to 1 ms for the reply (like Nagle's algorithm);
+//   otherwise replies that trickle in would cause requests that trickle out. A full batch is sent at once, to
+//   keep the node busy.
+// - Replies to a client: as soon as its frame has been handled, since no more replies will join them.
+// - Between nodes: at the end of the turn, since much of a turn's work goes to the same few links.
 //
-//    side                  a frame leaves                      because
-//    asks (a client)       at the end of the turn; after an    what many callers say at once shares a frame;
-//                          unanswered small one it waits for   answers that trickle in would make questions
-//                          the answer, 1 ms at most            that trickle out
-//                          at once, when it is full            the other side would have nothing to do
-//    answers a client      at once                             nobody else will join the answers
-//    other nodes           at the end of the turn              much of what the turn still has to deal with
-//                                                              leads to the same few links
-//
-// The end of a turn is its check phase (`setImmediate`). It comes after every callback and promise
-// continuation of the turn, and before the loop waits again. So a lone message loses no time, and nothing
-// unanswered holds it back.
+// The end of a turn is its check phase (`setImmediate`), after all callbacks and promise continuations and
+// before the loop waits again. So a lone message with nothing unanswered is not delayed.
 //
 // Bounds:
-// - A slow reader is cut when more than `outputBytesMax` waits for it.
-// - A node stops reading a client's requests while more than a megabyte of answers waits, and hands on large
-//   batches in portions. So a client that asks for much at once is served at the pace at which it reads,
-//   instead of being cut.
-// - Connections with large answers take turns (`turn-taking.ts`), and share a bound on what waits
-//   (`unread-output.ts`).
+// - A slow reader is disconnected when more than `outputBytesMax` is buffered for it.
+// - Backpressure: a node stops reading a client's requests while over 1 MiB of replies is buffered, and
+//   delivers large batches in portions. A client that asks for a lot is served as fast as it reads, instead
+//   of being disconnected.
+// - Connections with large replies are scheduled round-robin (`turn-taking.ts`), and share one limit on
+//   buffered output (`unread-output.ts`).
 
 import type { Socket } from "node:net";
 import type WebSocket from "ws";
@@ -41,46 +37,43 @@ import type { UnreadOutput } from "./unread-output.ts";
 /** Close codes of RFC 6455, section 7.4.1. */
 export const CLOSE_CODES = { normal: 1000, protocolError: 1002, notBinary: 1003, policy: 1008 } as const;
 
-/** Milliseconds between `close()` and the cut, when the other side does not close too. */
+/** Milliseconds after `close()` until the socket is destroyed, if the peer does not close too. */
 export const CLOSE_TIMEOUT_MS = 1_000;
 
-/** What a frame holds beside its messages, at most: its array and its version. */
+/** Maximum overhead of a frame: its array and its version. */
 const FRAME_COST: FrameCost = { bytes: 16, items: 2 };
 
-/** From this size on a frame's memory is worth giving back when the frame is sent. */
+/** Frames of at least this size are worth releasing explicitly after they are sent. */
 const LARGE_FRAME_BYTES = 64 * 1024;
 
-// Requests wait while more output waits than the first, and go on below the second. One megabyte keeps a 10
-// Gbit/s reader busy for a millisecond.
+// High and low watermarks of buffered output: reading pauses above the first and resumes below the second.
+// One megabyte keeps a 10 Gbit/s reader busy for a millisecond.
 const OUTPUT_HIGH_BYTES = 1024 * 1024;
 const OUTPUT_LOW_BYTES = 256 * 1024;
-/** Less output than that counts as none. */
+/** Buffered output below this size is ignored. */
 const UNREAD_BYTES_MIN = 16 * 1024;
 
-// Requests that are handed on between two looks at the waiting output. Fewer, the larger their answers have
-// been.
+// Requests delivered between two checks of the buffered output; fewer when recent replies were large.
 const PORTION_MESSAGES_MAX = 1_024;
 /** Answers above this are large: copying and sending one costs as much as a hundred small requests. */
 const LARGE_ANSWER_BYTES = 64 * 1024;
-/** How much of the size of earlier answers is remembered after each further one. */
+/** Decay factor, per reply, of the remembered peak reply size. */
 const ANSWER_MEMORY = 0.95;
 
-/** So many messages make a frame worth sending although the one before it is not answered. */
+/** A batch of this many messages is sent even while the previous frame is unanswered. */
 const GATHERED_MESSAGES = 64;
-/**
- * So many messages leave at once on a side that asks. Of what a frame costs, little is left for each of them.
- */
+/** A client sends a batch of this size at once: the frame's overhead is well amortised by then. */
 const FULL_FRAME_MESSAGES = 128;
-/** How long fewer messages wait for such an answer. Timers know nothing shorter. */
+/** How long a smaller batch waits for the reply. Timers have no finer resolution. */
 const GATHER_MS = 1;
-/** So few unanswered messages hold nothing back. */
+/** Up to this many unanswered messages do not delay the next frame. */
 const FEW_MESSAGES = 4;
-/** Messages between two looks at the bound of the output, unless they are large. */
+/** Messages between two checks of the output limit; a large message is always checked. */
 const LOOK_MESSAGES = 64;
 const LOOK_BYTES = 16 * 1024;
 
 /**
- * Options that both ends give to ws: no compression (a bomb in a few bytes), frames of at most `maxPayload`
+ * Options that both ends give to ws: no compression (decompression bombs), frames of at most `maxPayload`
  * bytes in few fragments. `maxFragments`, `maxBufferedChunks` and `closeTimeout` are options that its types
  * do not know yet.
  */
@@ -89,9 +82,9 @@ export function hardening(maxPayload: number) {
     perMessageDeflate: false,
     maxPayload,
     maxFragments: 64,
-    // Reads that may make up one frame. A network hands over little more than one segment (about 1.4 KiB) at
-    // a time, so less than one per KiB would refuse honest frames; more would let a frame that drips in by
-    // the byte cost more than it weighs.
+    // Socket reads allowed per frame. A read may be just one TCP segment (about 1.4 KiB), so fewer than one
+    // per KiB would reject legitimate frames; more would let a frame sent byte by byte cost more than its
+    // size.
     maxBufferedChunks: Math.max(1_024, Math.ceil(maxPayload / 1_024)),
     closeTimeout: CLOSE_TIMEOUT_MS,
   };
@@ -104,29 +97,27 @@ export interface LinkParts {
   readonly path: Path;
   readonly remote: RemoteIdentity;
   readonly limits: LinkLimits;
-  /**
-   * For a side that answers requests: what it shares with others like it, to read no faster than it is read.
-   */
+  /** For a side that serves requests: the backpressure state that it shares with other client links. */
   readonly sharing: { readonly turns: TurnTaking; readonly unread: UnreadOutput } | undefined;
   /** Whether this side has opened the connection. */
   readonly isDialler: boolean;
-  /** The links of one owner. Holds this one from its start to its end. */
+  /** The owner's set of open links. This link is in it from start to close. */
   readonly register: Set<WebSocketLink> | undefined;
 }
 
-/** See the top of the file. The owner calls {@link start} once, before anything else. */
+/** A {@link Link} over a WebSocket. The owner calls {@link start} once, before anything else. */
 export class WebSocketLink implements Link, Writer {
   readonly path: Path;
   readonly remote: RemoteIdentity;
   readonly remoteAddress: string;
   readonly #parts: LinkParts;
-  /** Whether this side only asks and is answered. Then small frames wait for answers. */
+  /** Whether this is a client's end of the link, where small batches wait for replies. */
   readonly #isAsking: boolean;
   #handlers: LinkHandlers | undefined;
   #state: "open" | "closing" | "closed" = "open";
   /** Why the link closes, if this side knows. The first reason stays. */
   #reason: string | undefined;
-  /** Messages of this turn, and their size at most. */
+  /** Messages queued in this turn, and an upper bound on their size. */
   #queue: Message[] = [];
   #queuedBytes = 0;
   #queuedItems = 0;
@@ -140,7 +131,7 @@ export class WebSocketLink implements Link, Writer {
   #unanswered = 0;
   #gatherTimer: NodeJS.Timeout | undefined;
   #portion = 1;
-  /** The largest value of late answers, in bytes. */
+  /** Decaying peak of recent read reply sizes, in bytes. */
   #answerBytes = 0;
   /** Received messages that wait until output has been read. Only on a link that answers requests. */
   #inbox: readonly Message[] = [];
@@ -176,7 +167,7 @@ export class WebSocketLink implements Link, Writer {
     return this.#state === "open";
   }
 
-  /** None while this side does not read: what is there then is not the other side's fault. */
+  /** Reports no bytes while reading is paused: a partial frame is not the peer's fault then. */
   get unfinished(): Writer["unfinished"] {
     const { socket, webSocket } = this.#parts;
     const bytes = webSocket.isPaused ? 0 : socket.bytesRead - this.#bytesReadBefore;
@@ -282,7 +273,7 @@ export class WebSocketLink implements Link, Writer {
     const { webSocket, socket, limits, isDialler } = this.#parts;
     const frame = encodeFrame(batch);
     if (frame.length > limits.frameBytesMax[this.path]) {
-      // Batches are split below the limit, so this is one message alone.
+      // Batches are split below the limit, so this is a single oversized message.
       for (const message of batch) {
         this.#handlers?.onOversized?.(message, `a ${message.kind} of ${frame.length} bytes`);
       }
@@ -303,13 +294,13 @@ export class WebSocketLink implements Link, Writer {
     });
   }
 
-  /** Nothing waits in either direction. So nobody needs to hear when a frame has left that counts as none. */
+  /** Nothing is buffered and reading is not paused, so a short frame needs no completion callback. */
   #isFlowing(): boolean {
     const { webSocket } = this.#parts;
     return webSocket.readyState === webSocket.OPEN && webSocket.bufferedAmount === 0 && !webSocket.isPaused;
   }
 
-  /** Says how much waits to be read, where that is shared. */
+  /** Reports this link's buffered output to the shared limit, if there is one. */
   #noteUnread(): void {
     const { sharing, webSocket } = this.#parts;
     if (sharing === undefined) return;
@@ -325,7 +316,7 @@ export class WebSocketLink implements Link, Writer {
 
   #receive(data: Uint8Array, isBinary: boolean): void {
     if (this.#state !== "open") return;
-    // Only where somebody looks at it: asking the socket takes longer than all else here.
+    // Only where it is used: reading `bytesRead` costs more than everything else here.
     if (this.#parts.sharing !== undefined) this.#bytesReadBefore = this.#parts.socket.bytesRead;
     this.#unanswered = 0;
     this.#isReceiving = true;
@@ -333,7 +324,7 @@ export class WebSocketLink implements Link, Writer {
     this.#isReceiving = false;
     if (this.#queue.length === 0) return;
     if (this.#parts.sharing !== undefined) this.#flush();
-    // On a side that asks, this has been waiting. It leaves with what the answers lead to.
+    // On a client, these messages were held back. They go out with the requests that the replies trigger.
     else if (!this.#isFlushDue) this.#scheduleFlush();
   }
 
@@ -358,7 +349,7 @@ export class WebSocketLink implements Link, Writer {
     return this.#answerBytes > LARGE_ANSWER_BYTES;
   }
 
-  /** Hands on what has been received, now or when it is this link's turn. */
+  /** Delivers received messages, now or in this link's round-robin turn. */
   #goOn(): void {
     const { sharing } = this.#parts;
     if (sharing === undefined || !this.#isLarge()) {
@@ -371,8 +362,8 @@ export class WebSocketLink implements Link, Writer {
   }
 
   /**
-   * Hands on messages in portions while the answers are being read, or one portion at a time where they are
-   * large. Returns the bytes of answers made.
+   * Delivers messages in portions while the output has room; only one portion if replies are large. Returns
+   * the bytes of replies produced.
    */
   readonly #deliver = (): number => {
     if (this.#isDelivering || this.#state !== "open") return 0;
@@ -404,7 +395,9 @@ export class WebSocketLink implements Link, Writer {
     );
   }
 
-  /** So many requests that answers of this size stay far from the bound. Grows slowly and shrinks at once. */
+  /**
+   * Sizes the portion so that its replies stay well below the high watermark. Grows slowly, shrinks at once.
+   */
   #choosePortion(): void {
     const portion = Math.floor(OUTPUT_LOW_BYTES / Math.max(1, this.#answerBytes));
     this.#portion = Math.max(1, Math.min(PORTION_MESSAGES_MAX, 2 * this.#portion, portion));
@@ -415,7 +408,7 @@ export class WebSocketLink implements Link, Writer {
     if (this.#state !== "open" || webSocket.isPaused === isPaused) return;
     if (isPaused) webSocket.pause();
     else webSocket.resume();
-    // The timeout of the socket itself: it knows when the other side has taken a part of a frame.
+    // Uses the socket's idle timeout, which notices when the peer has read part of a frame.
     socket.setTimeout(isPaused ? limits.readerStallMs : 0, this.#onStalled);
   }
 
@@ -471,7 +464,7 @@ function describeError(error: Error): string {
 function describeClose(code: number, reason: string): string {
   if (code === CLOSE_CODES.normal) return "closed by the other side";
   if (code === 1006) return "connection lost";
-  // The text is the other side's. Only what is fit for a log is kept, and not much of it.
+  // The peer controls this text: keep only printable ASCII, and truncate it for the log.
   const text = reason.replaceAll(/[^\x20-\x7e]/g, "?").slice(0, CLOSE_REASON_MAX);
   return `closed by the other side: ${code}${text === "" ? "" : ` ${text}`}`;
 }

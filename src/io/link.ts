@@ -1,7 +1,7 @@
-// Links: authenticated connections that carry messages, over WebSockets. `dialLink` opens one, `LinkAcceptor`
-// takes those that others open. The users of a link see messages only: bytes, batching, the handshake and
-// slow readers are dealt with here. `link-socket.ts` has the established link, `link-handshake.ts` the
-// conversation before it, `link-dial.ts` the ways to fail.
+// Links: authenticated WebSocket connections that carry messages. `dialLink` opens one, and `LinkAcceptor`
+// accepts incoming ones. Callers see only messages: encoding, batching, the handshake and slow readers are
+// handled here. See `link-types.ts` for the interfaces, `link-socket.ts` for the established link,
+// `link-handshake.ts` for authentication and `link-dial.ts` for dialling.
 
 import { type IncomingMessage, type Server, ServerResponse } from "node:http";
 import type { Server as SecureServer } from "node:https";
@@ -29,15 +29,16 @@ import { LOOK_INTERVAL_MS, UnfinishedInput } from "./unfinished-input.ts";
 import { UnreadOutput } from "./unread-output.ts";
 
 /**
- * What this process says of itself in the handshake. Protocol range, capabilities and ring parameters are
- * added inside.
+ * The identity that this process presents in the handshake. Protocol range, capabilities and ring parameters
+ * are added inside.
  */
 export interface LocalIdentity {
   readonly role: "client" | "node";
   /** A client may say "" for any cluster. */
   readonly clusterName: string;
   /**
-   * "" while not known: then any genesis is accepted (and `RemoteIdentity.genesisId` is the one to adopt).
+   * The cluster ID. While it is "", any cluster is accepted, and `RemoteIdentity.genesisId` is the one to
+   * adopt.
    */
   readonly genesisId: string;
   /** A node's member id; "" for a client. */
@@ -54,10 +55,7 @@ export interface LocalIdentity {
   readonly isWarm?: boolean;
 }
 
-/**
- * What a client says of itself. Without a cluster's name it is content with any, without a genesis id
- * likewise.
- */
+/** A client's identity. An omitted cluster name or cluster ID matches any cluster. */
 export function clientIdentity({
   clientId,
   clusterName = "",
@@ -68,7 +66,7 @@ export function clientIdentity({
   return { role: "client", clusterName, genesisId, clientId, ...noNode };
 }
 
-/** What the other side said of itself, and, where a secret is set, proved. */
+/** The identity that the peer presented; authenticated if a secret is set. */
 export interface RemoteIdentity extends LocalIdentity {
   /** The protocol version both sides speak on this link. */
   readonly protocol: number;
@@ -77,10 +75,7 @@ export interface RemoteIdentity extends LocalIdentity {
   readonly access: Access;
 }
 
-/**
- * As whom the client of a link acts, and how that was proved. It holds for as long as the link does, whatever
- * a message says.
- */
+/** The authenticated principal of a link. Fixed for the link's lifetime, whatever a message claims. */
 export interface Access {
   /** The user whose secret the dialer proved; "" for the cluster's, or where there is none. */
   readonly user: string;
@@ -114,9 +109,9 @@ export interface Link {
   /** Bytes accepted by {@link send} that the operating system has not taken yet. */
   readonly bufferedBytes: number;
   readonly isOpen: boolean;
-  /** Sends what is queued, then closes; cut after a second if the other side does not answer. */
+  /** Flushes the queue and closes; destroys the socket after a second if the peer does not respond. */
   close(): void;
-  /** Cuts the connection at once. `reason` is what onClose is told. */
+  /** Destroys the connection at once. `reason` is passed to `onClose`. */
   terminate(reason?: string): void;
   /** Keeps the process alive (the default). */
   ref(): void;
@@ -124,7 +119,7 @@ export interface Link {
   unref(): void;
 }
 
-/** What the user of a link wants to be told. None of these may throw. */
+/** A link's callbacks. None of them may throw. */
 export interface LinkHandlers {
   /**
    * The messages of one frame, in order, checked. Byte arrays are views of the frame: copy what is kept for
@@ -132,8 +127,8 @@ export interface LinkHandlers {
    */
   onMessages(messages: readonly Message[]): void;
   /**
-   * Exactly once. Reasons of this side: "closed", "terminated", "protocol: ...", "slow reader"; otherwise
-   * what is known of the other's.
+   * Exactly once. Reasons of this side: "closed", "terminated", "protocol: ...", "slow reader"; otherwise the
+   * peer's reason, if known.
    */
   onClose(reason: string): void;
   /** A message was not sent because it alone is larger than a frame may be. */
@@ -155,13 +150,13 @@ export interface TlsOptions {
 export interface DialOptions {
   /** `host:port`. */
   readonly address: string;
-  /** The one to take of the addresses that the host's name has. @default any that takes the connection */
+  /** Which of the host's IP addresses to dial. @default any that accepts the connection */
   readonly ip?: string | undefined;
   readonly path: Path;
   readonly identity: LocalIdentity;
   /** Several when the other side may know any of them: the one in use first. */
   readonly secret?: SecretBytes | SecretRing | undefined;
-  /** Whose secret it is. @default "", the cluster's */
+  /** The user that owns the secret. @default "", the cluster's */
   readonly user?: string | undefined;
   /** When given, dials `wss:`. */
   readonly tls?: TlsOptions | undefined;
@@ -179,9 +174,9 @@ export interface DialOptions {
 /**
  * Opens a link. The message of a rejection says what happened and where.
  *
- * @throws {CacheError} ERR_UNREACHABLE when nobody answered in time, the name is unknown or the connection
- * was refused; ERR_UNAUTHORIZED when the secrets differ or one is missing, or a certificate was not accepted;
- * ERR_PROTOCOL when something else than a Ringhold node of this cluster answered, or this node itself;
+ * @throws {CacheError} ERR_UNREACHABLE on a timeout, or when the name is unknown or the connection was
+ * refused; ERR_UNAUTHORIZED when the secrets differ or one is missing, or a certificate was not accepted;
+ * ERR_PROTOCOL when something other than a Ringhold node of this cluster answered, or this node itself;
  * ERR_CLOSED when aborted
  */
 export function dialLink(options: DialOptions): Promise<Link> {
@@ -200,17 +195,17 @@ export interface Refusal {
 }
 
 export interface AcceptorOptions {
-  /** Read at each handshake: the genesis id may become known later. */
+  /** Read at each handshake: the cluster ID may become known later. */
   readonly identity: () => LocalIdentity;
-  /** What dialers must prove to know one of. Read at each handshake when it is a function. */
+  /** Dialers must prove one of these secrets. A function is called at each handshake. */
   readonly secret?: SecretBytes | SecretRing | (() => SecretRing) | undefined;
-  /** Clients that have secrets of their own. @default nobody */
+  /** Looks up users, which have their own secrets. @default no users */
   readonly findUser?: FindUser | undefined;
   readonly limits?: LinkLimits | undefined;
   /**
-   * The authorities, in PEM, of one of which nodes must show a TLS certificate, for servers and for the
-   * address they are reached at. For servers that ask for one (`requestCert`). Read at each connection of a
-   * node. @default nodes need none
+   * Mutual TLS: the CAs, in PEM. A dialling node must present a server certificate from one of them, valid
+   * for its advertised address. Needs a server with `requestCert`. Called for each node connection. @default
+   * nodes need no certificate
    */
   readonly nodeAuthorities?: (() => string | Uint8Array) | undefined;
   readonly onLink: (link: Link) => LinkHandlers;
@@ -224,9 +219,8 @@ const PATHS: ReadonlyMap<string, Path> = new Map([
 ]);
 
 /**
- * Takes the connections that others open to `/client`, `/peer` and `/gossip` of an HTTP server. Upgrades to
- * something else than WebSockets, such as probes that offer HTTP/2, are answered as the requests that they
- * are; other WebSockets get a 404.
+ * Accepts links on `/client`, `/peer` and `/gossip` of an HTTP server. Other upgrades, such as probes that
+ * offer HTTP/2, are answered as plain requests; WebSockets to other paths get a 404.
  */
 export class LinkAcceptor {
   readonly #options: AcceptorOptions;
@@ -273,10 +267,7 @@ export class LinkAcceptor {
     server.on("upgrade", onUpgrade);
   }
 
-  /**
-   * Takes no more connections, cuts those in the handshake and closes the established ones. The HTTP servers
-   * go on.
-   */
+  /** Stops accepting, aborts handshakes and closes established links. The HTTP servers keep running. */
   close(): void {
     this.#isClosed = true;
     clearInterval(this.#lookTimer);
@@ -293,8 +284,8 @@ export class LinkAcceptor {
     } else if (path === undefined) {
       refuseUpgrade(socket, "404 Not Found");
     } else if (request.headers.origin !== undefined) {
-      // Browsers say where their scripts come from. A web page has no business here, least of all on a
-      // loopback node without a secret, which it could otherwise reach from any site that its user looks at.
+      // Browsers send an Origin header. Reject them: otherwise any site that a user visits could reach an
+      // unsecured node on loopback.
       refuseUpgrade(socket, "403 Forbidden");
     } else if (this.#isFull()) {
       refuseUpgrade(socket, "503 Service Unavailable");
@@ -305,7 +296,7 @@ export class LinkAcceptor {
     }
   }
 
-  /** Returns whether there was a reason to. */
+  /** Rejects the upgrade if the node's certificate is invalid. Returns whether it did. */
   #refuseCertificate(path: Path, socket: Socket): boolean {
     const authorities = this.#options.nodeAuthorities?.();
     const fault = authorities === undefined ? undefined : nodeCertificateFault(socket, authorities);
@@ -327,7 +318,7 @@ export class LinkAcceptor {
     return handshakes >= handshakesMax || handshakes + this.#links.size >= connectionsMax;
   }
 
-  /** Speaks with a stranger: little is read, little is kept, and not for long. */
+  /** Runs the handshake with an unauthenticated peer, under tight size and time limits. */
   #shakeHands(webSocket: WebSocket, socket: Socket, path: Path): void {
     const { secret, findUser, identity } = this.#options;
     const handshake = new AcceptorHandshake(identity(), path, {
@@ -395,7 +386,7 @@ export class LinkAcceptor {
     socket.on("data", onData);
   }
 
-  /** Whether a node that needs a certificate has one for the address that it wants to be dialled at. */
+  /** Whether the dialling node's certificate, if one is required, covers its advertised address. */
   #isOwnAddress(path: Path, socket: Socket, address: string): boolean {
     if (path === "client" || this.#options.nodeAuthorities === undefined) return true;
     return isCertifiedFor(socket, address);
@@ -418,8 +409,8 @@ const TEXT_FRAME: HandshakeStep = {
 type UpgradeListener = (request: IncomingMessage, duplex: Duplex, head: Buffer) => void;
 
 /**
- * Whoever offers another protocol takes an answer in this one. Its connection has left the parser, so it ends
- * with that.
+ * Answers a non-WebSocket upgrade as plain HTTP. The socket has left the HTTP parser, so it closes
+ * afterwards.
  */
 function answerPlainly(server: Server | SecureServer, request: IncomingMessage, socket: Socket): void {
   const response = new ServerResponse(request);
@@ -434,7 +425,7 @@ function addressOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress ?? "unknown"}:${remotePort ?? 0}`;
 }
 
-/** Answers an upgrade that is not to be, and cuts the connection. */
+/** Rejects an upgrade and closes the connection. */
 function refuseUpgrade(socket: Socket, status: string): void {
   socket.on("error", ignoreError);
   socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`, () => socket.destroy());

@@ -1,13 +1,11 @@
-// Whether a certificate is that of a node: signed by the nodes' authority, valid now, meant for servers, and
-// for the address at which the node says it is reached. So a client's certificate does not make a node,
-// though the same authority may have signed it, and a node's certificate is of no use under another address.
+// Mutual TLS between nodes. A node's certificate must be signed by the nodes' CA, currently valid, usable for
+// servers, and issued for the node's advertised address. So a client certificate from the same CA cannot act
+// as a node, and a node's certificate is useless at another address.
 //
-// A node shows its certificate also where it is the side that connects. OpenSSL asks such a side for the
-// usage of clients (`clientAuth`), which authorities leave out of servers' certificates. That objection is
-// passed over here. But it hides an earlier one, to an authority that nobody trusts. So this file goes the
-// way from the certificate to a trusted authority again, for the usage of servers. What OpenSSL looks at
-// after usages has passed by then: signatures, dates, weak algorithms, and the names that an authority may
-// sign for.
+// A dialling node presents its server certificate as its client certificate. OpenSSL then requires
+// `clientAuth`, which CAs omit from server certificates. That error is ignored here, but it masks an earlier
+// "untrusted CA" error, so this file verifies the chain again for server usage. The checks that OpenSSL runs
+// after usage have passed by then: signatures, dates, weak algorithms and name constraints.
 
 import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";
@@ -18,11 +16,11 @@ import { wallMs } from "./clock.ts";
 
 /** Extended key usage of TLS servers, RFC 5280. Certificates without any are good for everything. */
 const SERVER_USAGE = "1.3.6.1.5.5.7.3.1";
-/** OpenSSL's objection to a certificate without `clientAuth`, as Node names it. */
+/** OpenSSL's error for a certificate without `clientAuth`, as Node names it. */
 const NOT_FOR_CLIENTS = "INVALID_PURPOSE";
 /** A node's certificate and those that it is sent with. Longer chains are not followed to their end. */
 const CHAIN_MAX = 6;
-/** The extension that binds an authority to certain names, in DER. */
+/** The OID of the name constraints extension, in DER. */
 const NAME_CONSTRAINTS = Buffer.from([0x06, 0x03, 0x55, 0x1d, 0x1e]);
 
 const PEM = /-----BEGIN ((?:X509 )?CERTIFICATE)-----[^-]+-----END \1-----/g;
@@ -48,13 +46,13 @@ export function nodeCertificateFault(socket: Duplex, ca: string | Uint8Array): C
 
 /** Whether that certificate is for this `host:port`. */
 export function isCertifiedFor(socket: Duplex, address: string): boolean {
-  // What the other side says of itself need not be an address.
+  // The peer's advertised address may be malformed.
   const host = parseAddress(address)?.host;
   if (!(socket instanceof TLSSocket) || host === undefined) return false;
   return checkServerIdentity(host, socket.getPeerCertificate()) === undefined;
 }
 
-/** The certificate that was shown, and who signed it, one after the other. */
+/** The peer's certificate chain, leaf first. */
 function chainOf(socket: TLSSocket): readonly X509Certificate[] {
   const chain: X509Certificate[] = [];
   // Where none was shown, the object is empty.
@@ -71,9 +69,7 @@ function authoritiesIn(ca: string | Uint8Array): readonly X509Certificate[] {
   return (text.match(PEM) ?? []).map((pem) => new X509Certificate(pem));
 }
 
-/**
- * Whether the first of the chain is an authority's own, or signed by one, or by somebody in the chain who is.
- */
+/** Whether the leaf is itself a trusted CA, or chains to one directly or through intermediates. */
 function isTrusted(
   [shown, ...between]: readonly X509Certificate[],
   authorities: readonly X509Certificate[],
@@ -81,7 +77,7 @@ function isTrusted(
   if (shown === undefined) return false;
   if (authorities.some((authority) => authority.raw.equals(shown.raw) || hasSigned(authority, shown)))
     return true;
-  // OpenSSL may have gone another way from here, with other names that may be signed for.
+  // OpenSSL may have built a different path with other name constraints, so allow only unconstrained CAs.
   const unbound = authorities.filter(isUnbound);
   let current = shown;
   for (const issuer of between) {

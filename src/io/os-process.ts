@@ -1,11 +1,10 @@
-// What the operating system knows of a process. A process id alone names nobody: ids are used again after a
-// reboot or a long day. So a process is remembered by id and start time, and is signalled only while both
-// still agree.
+// Process identity and state, from the operating system. PIDs are reused, so a process is identified by PID
+// and start time, and is signalled only while both still match.
 
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 
-/** One process, unmistakably. */
+/** Identifies one process despite PID reuse. */
 export interface ProcessIdentity {
   readonly pid: number;
   /** Opaque; equal means the same process. "" where the system does not tell. */
@@ -36,7 +35,7 @@ export function signalProcess(identity: ProcessIdentity, signal: NodeJS.Signals)
     process.kill(identity.pid, signal);
     return true;
   } catch {
-    // It ended between the look and the signal.
+    // It exited between the check and the signal.
     return false;
   }
 }

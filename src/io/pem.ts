@@ -1,22 +1,18 @@
-// Certificates and keys in PEM, as people have them and as OpenSSL takes them. OpenSSL wants each line to
-// begin at its first column and to end in "\n", and an authority in which it finds no certificate is none to
-// it: every node is then refused, for a reason that names the node.
+// Normalises PEM text for OpenSSL, which needs unindented lines that end in "\n". Otherwise OpenSSL silently
+// finds no certificate in the CA file, and every node is rejected with an error that blames the node.
 
 import { decodeText } from "./text-file.ts";
 
 /**
- * The same certificates or key for OpenSSL: without indentation, as template strings have it, and with the
- * line ends that Windows, old Macs and environment variables (`\n` in two characters) make others of.
+ * Removes indentation (from template strings) and normalises line endings: those of Windows and old Macs, and
+ * the literal `\n` of environment variables.
  */
 export function pemText(pem: string | Uint8Array): string {
   const text = typeof pem === "string" ? pem : decodeText(pem);
   return text.replaceAll(/\r+\n|\r|\\n/g, "\n").replaceAll(/^[^\S\n]+/gm, "");
 }
 
-/**
- * Whether there is anything for OpenSSL in it. The binary form (DER), which Windows exports certificates in,
- * has nothing.
- */
+/** Whether the input contains a PEM block. DER, the binary form that Windows exports, does not. */
 export function isPem(pem: string | Uint8Array): boolean {
   return pemText(pem).includes("-----BEGIN ");
 }

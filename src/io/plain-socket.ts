@@ -1,13 +1,13 @@
-// Connections without TLS that this side opens. Node takes 64 KiB for each read of a socket, gives back what
-// was not filled, and passes the rest through a stream. Here all sockets read into one buffer, and what came
-// is copied out at once. A server's sockets have no such option.
+// Outgoing TCP connections with a shared read buffer. By default Node allocates 64 KiB per read, shrinks it
+// and passes it through a stream. Here all sockets read into one buffer and the data is copied out at once.
+// Accepted sockets have no such option.
 
 import { connect, type Socket, type TcpNetConnectOpts } from "node:net";
 
 /** As much as Node reads at a time. Holds nothing between two reads. */
 const buffer = Buffer.allocUnsafeSlow(64 * 1024);
 
-/** As `net.connect`, for whoever listens for `data` from the start: nothing is kept for a later reader. */
+/** Like `net.connect`, but nothing is buffered: the caller must listen for `data` from the start. */
 export function connectPlain({ host, port, lookup }: TcpNetConnectOpts): Socket {
   const callback = (length: number): boolean => {
     const chunk = Buffer.allocUnsafe(length);

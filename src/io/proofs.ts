@@ -1,26 +1,25 @@
-// Who may prove what: secrets and users' keys as the handshake computes with them. No I/O; HMAC and SHA-256
-// are all it takes.
+// Authentication proofs for the handshake, from cluster secrets and user keys. No I/O; only HMAC and SHA-256.
 //
-// Both sides know the cluster's secret, and a proof is its HMAC over the conversation. Several secrets may be
-// valid at a time, so that they can be changed while everything runs. Then the proofs under each stand one
-// after the other, and one that fits is enough.
+// Both sides know the cluster's secret, and a proof is its HMAC over the handshake transcript. Several
+// secrets may be valid at once, for rotation without downtime. Their proofs are concatenated, and one match
+// is enough.
 //
-// Only the user knows a user's secret. The node keeps two keys that are derived from it, and learns no more
-// from a proof:
+// Only the user knows a user's secret. The node stores two derived keys, and learns no more from a proof:
 //
-//    salted = HMAC(secret, "ringhold user 1" name)
-//    client = HMAC(salted, "client")    stored = SHA-256(client)    server = HMAC(salted, "server")
-//    proof  = client XOR HMAC(stored, conversation)
-//    answer = HMAC(server, conversation)
+// - salted = HMAC(secret, "ringhold user 1" name)
+// - client = HMAC(salted, "client")
+// - stored = SHA-256(client)
+// - server = HMAC(salted, "server")
+// - proof = client XOR HMAC(stored, transcript)
+// - answer = HMAC(server, transcript)
 //
-// That is SCRAM (RFC 5802) without its slow hash. Secrets are random and long, and a stranger must not be
-// able to buy 30 ms of a node with one packet. Whoever reads the users file can answer as a node, but cannot
-// be the user.
+// This is SCRAM (RFC 5802) without its slow hash: secrets are long and random, and one unauthenticated packet
+// must not cost a node 30 ms. An attacker who reads the users file can impersonate a node, but not the user.
 //
 // Invariants:
 // 1. Every comparison is constant-time.
-// 2. Each proof takes the same steps whether the user exists or not, and whether any part of it is right.
-//    Only its length, which its maker knows, decides how many.
+// 2. Verification takes the same steps whether or not the user exists or any part of the proof is right. Only
+//    the proof's length, which its sender knows, decides how many.
 
 import { createHash, createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import type { Grants } from "../base/grants.ts";
@@ -32,8 +31,8 @@ export type SecretBytes = string | Uint8Array;
 export type SecretRing = readonly SecretBytes[];
 
 /**
- * Secrets of a cluster, or of one side of a conversation, at a time. Changing one takes two; the rest is room
- * for mistakes.
+ * Secrets valid at once, in a cluster or on one side of a handshake. Rotation needs two; the rest allows for
+ * mistakes.
  */
 export const SECRETS_MAX = 4;
 
@@ -43,7 +42,7 @@ export const USER_KEYS_MAX = 2;
 /** Bytes of a proof under one secret, of a key, and of a digest. */
 export const PROOF_BYTES = 32;
 
-/** What a node keeps of a user's secret, see the top of the file. */
+/** The SCRAM keys that a node stores instead of a user's secret. */
 export interface UserKey {
   readonly stored: Uint8Array;
   readonly server: Uint8Array;
@@ -73,8 +72,8 @@ export function deriveUserKey(name: string, secret: SecretBytes): UserKey {
 }
 
 /**
- * Eight bytes in hexadecimal that name a secret among those of a cluster. They tell nothing about a secret
- * that cannot be guessed, and are said only to those who proved to know one.
+ * Eight bytes in hexadecimal that name a secret among those of a cluster. They reveal nothing about an
+ * unguessable secret, and are sent only to authenticated peers.
  */
 export function fingerprint(secret: SecretBytes): string {
   return hmac(secret, "ringhold secret fingerprint").subarray(0, 8).toString("hex");
@@ -95,7 +94,7 @@ export function secretsProved(ring: SecretRing, input: Uint8Array, proof: Uint8A
   const parts = partsOf(proof);
   return ring.filter((secret) => {
     const expected = hmac(secret, input);
-    // Each part is looked at, also behind one that fits.
+    // No early exit after a match, to keep the time constant.
     return parts.map((part) => isEqual(expected, part)).includes(true);
   });
 }
@@ -139,8 +138,8 @@ export function proveNode(key: UserKey, input: Uint8Array): Uint8Array {
 }
 
 /**
- * The user's key that a secret belongs to which was sent as it is (a Redis client's password, a header).
- * Costs the same for a user that does not exist.
+ * The user's key that matches a plaintext secret (a Redis password, an HTTP header). Takes the same time for
+ * an unknown user.
  */
 export function userKeyOf(user: User | undefined, name: string, secret: Uint8Array): UserKey | undefined {
   const { stored } = deriveUserKey(name, secret);
@@ -152,7 +151,7 @@ export function userKeyOf(user: User | undefined, name: string, secret: Uint8Arr
   return found;
 }
 
-/** The secrets of the ring that equal one which was sent as it is: one or none. */
+/** The secrets of the ring that equal a plaintext secret: one or none. */
 export function secretsLike(ring: SecretRing, secret: Uint8Array): SecretRing {
   return ring.filter((own) => isEqual(Buffer.from(own), secret));
 }
@@ -162,10 +161,10 @@ export function isEqual(expected: Uint8Array, received: Uint8Array): boolean {
   return timingSafeEqual(sha256(expected), sha256(received));
 }
 
-/** Nobody can prove this one: its hash is random. */
+/** A dummy key that no proof matches, because its hash is random. */
 const NOBODY: UserKey = { stored: randomBytes(PROOF_BYTES), server: randomBytes(PROOF_BYTES) };
 
-/** Always as many as a user may have, so that the number tells nothing. */
+/** Pads with dummy keys, so that timing does not reveal how many keys a user has. */
 function paddedKeys(user: User | undefined): readonly UserKey[] {
   const keys = user?.keys ?? [];
   return Array.from({ length: USER_KEYS_MAX }, (_, index) => keys[index] ?? NOBODY);
@@ -179,7 +178,7 @@ function derive(
   return { client: hmac(salted, "client"), server: hmac(salted, "server") };
 }
 
-/** The proofs that stand one after the other; none when the length is none of theirs. */
+/** Splits concatenated proofs; returns none when the length is invalid. */
 function partsOf(proof: Uint8Array): readonly Uint8Array[] {
   const count = proof.length / PROOF_BYTES;
   if (!Number.isInteger(count) || count > SECRETS_MAX) return [];

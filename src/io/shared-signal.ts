@@ -1,5 +1,5 @@
-// Signals that many wait for at once: the calls of one request, the dials of one node. Node takes more than
-// ten listeners for a leak and says so on the caller's terminal; here each is removed when its call is over.
+// Abort signals with many listeners, such as the calls of one request or the dials of one node. Node warns of
+// a leak above ten listeners; here each is removed when its call ends.
 
 import { setMaxListeners } from "node:events";
 

@@ -1,20 +1,20 @@
-// A short binary message of the WebSocket protocol (RFC 6455, section 5.2), header and bytes in one piece.
-// ws writes the two apart, and for a lone call it shows what that costs in Node's streams.
+// Encodes a short binary WebSocket message (RFC 6455, section 5.2) with header and payload in one buffer. ws
+// writes the two separately, which measurably slows a single call.
 
-/** The last fragment, of bytes. */
+/** FIN bit and binary opcode. */
 const WHOLE_AND_BINARY = 0x82;
 const MASKED = 0x80;
 const MASK_BYTES = 4;
-/** In the place of a length: it follows, in two bytes. */
+/** Length marker: a 16-bit length follows. */
 const LONGER = 126;
 
-/** Node shares out its pool to what is smaller than 4 KiB; larger frames would need memory of their own. */
+/** Node's buffer pool serves sizes below 4 KiB; larger frames would need their own allocation. */
 export const SHORT_FRAME_BYTES_MAX = 4_000;
 
 /**
  * What is written to the socket for a frame of at most {@link SHORT_FRAME_BYTES_MAX} bytes.
  *
- * @param isMasked Whoever has dialled masks; with zeros, as `link-dial.ts` says.
+ * @param isMasked True for the dialling side. The mask is zero (see `link-dial.ts`).
  */
 export function shortFrame(frame: Uint8Array, isMasked: boolean): Buffer {
   const { length } = frame;

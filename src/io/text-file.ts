@@ -1,10 +1,10 @@
-// Text as files of people hold it: in UTF-8 or UTF-16, with a byte order mark or without, with the line ends
-// of Windows, Unix or an old Mac. Editors and shells of Windows write all of these, and none of them says so.
-// Whole files are read here; cli/import-export/text-lines.ts reads streams by the same rules.
+// Decodes hand-edited text files: UTF-8 or UTF-16, with or without a byte order mark, with Windows, Unix or
+// old Mac line endings. Windows editors and shells write all of these without declaring which. This reads
+// whole files; cli/import-export/text-lines.ts reads streams by the same rules.
 
 import { readFileSync } from "node:fs";
 
-/** What stands where bytes are no text in the encoding of the rest. */
+/** The replacement character for undecodable bytes. */
 export const UNREADABLE = "\u{fffd}";
 /** What `copy one+two three` in a Windows shell ends the new file with. */
 export const CTRL_Z = "\u{1a}";
@@ -19,9 +19,9 @@ export function readText(file: string): string {
 }
 
 /**
- * The text in some bytes, without a byte order mark and with "\n" between its lines. Bytes that are no text,
- * such as the umlauts of an old Windows code page, become {@link UNREADABLE}: only the reader knows whether
- * they stand in a comment or in a password.
+ * The text in some bytes, without a byte order mark and with "\n" between its lines. Undecodable bytes, such
+ * as the umlauts of an old Windows code page, become {@link UNREADABLE}: only the caller knows whether they
+ * are in a comment or in a password.
  */
 export function decodeText(bytes: Uint8Array): string {
   const text = new TextDecoder(encodingOf(bytes)).decode(bytes);

@@ -1,7 +1,6 @@
-// Keeps time for a machine that a driver steps: one timer for its deadline, and how long turns of the event
-// loop take.
+// Schedules ticks for a state machine: one timer for its next deadline. Also measures event loop turns.
 //
-// After a stall the answers that a machine waits for lie unread in the sockets, while its timeouts are
+// After a stall the replies that the machine awaits are unread in the sockets, while its timeouts are
 // overdue, and Node runs expired timers before it polls. So ticks are held back for two turns of the event
 // loop. One is not enough when the stall is noticed during a poll phase: that phase may have asked the kernel
 // before the stall ended.
@@ -17,18 +16,18 @@ export interface TickSchedulerPorts {
   nowMs(): number;
   /** When the machine wants its next tick. */
   deadline(): number;
-  /** The machine is to have a tick. @param lateMs how long ago it was due; 0 after a hold */
+  /** Delivers a tick. @param lateMs how long ago it was due; 0 after a hold */
   tick(lateMs: number): void;
 }
 
-/** See the top of the file. */
+/** Arms one timer for a machine's deadline, and defers ticks after a stall. */
 export class TickScheduler {
   readonly #ports: TickSchedulerPorts;
   readonly #turns = new TurnWatch();
   #timer: NodeJS.Timeout | undefined;
   /** The deadline that the timer is set for; `Infinity` when it is not. */
   #armedForMs = Number.POSITIVE_INFINITY;
-  /** Ticks wait for two turns of the loop after the latest. */
+  /** Numbers the holds: only the latest one releases ticks, after two loop turns. */
   #holds = 0;
   #isHolding = false;
   #keepsAlive = true;
@@ -38,12 +37,12 @@ export class TickScheduler {
     this.#ports = ports;
   }
 
-  /** Whether ticks are held back. The end of the hold brings one. */
+  /** Whether ticks are held back. The end of the hold delivers a tick. */
   get isHolding(): boolean {
     return this.#isHolding;
   }
 
-  /** This process has just stood still: holds ticks back. */
+  /** Defers ticks, because this process has just stalled. */
   hold(): void {
     this.#isHolding = true;
     const hold = ++this.#holds;
@@ -94,20 +93,20 @@ export class TickScheduler {
 
   // ---- turns of the event loop (base/turn-watch.ts)
 
-  /** To be called with all that enters. */
+  /** To be called for every input. */
   enterTurn(nowMs: number): void {
     if (this.#turns.enter(nowMs)) setImmediate(this.#onTurnEnd);
   }
 
   readonly #onTurnEnd = (): void => this.#turns.end(this.#ports.nowMs());
 
-  /** How long what enters now has waited already. */
+  /** How long an input that arrives now has already waited. */
   waitedMs(nowMs: number): number {
     this.enterTurn(nowMs);
     return this.#turns.waitedMs(nowMs);
   }
 
-  /** How much of a round trip that ends now may have been this process's own. */
+  /** How much of a round trip that ends now may have been spent in this process. */
   ownMs(nowMs: number): number {
     this.enterTurn(nowMs);
     return this.#turns.ownMs(nowMs);

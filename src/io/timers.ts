@@ -1,11 +1,10 @@
-// The timers of this process. Tests replace the global ones with fakes that stand still (vitest, Jest,
-// Sinon), and with these a client or an embedded node would answer nothing and never come back. So the real
-// ones are taken once, when the program starts. All code that waits imports them from here, under the names
-// that it knows.
+// The real timers, captured at startup. Tests replace the globals with fake timers (vitest, Jest, Sinon),
+// under which a client or an embedded node would hang. All code that waits imports its timers from here,
+// under their usual names.
 
 /**
- * A fake names the clock that it belongs to, and that clock keeps what it replaced: for programs whose tests
- * begin with fakes in place.
+ * A fake timer refers to its clock, which keeps the original. Needed when fakes are installed before this
+ * module loads.
  */
 interface Fake {
   readonly clock?: Readonly<Record<string, unknown>>;
@@ -32,7 +31,7 @@ export function nextTurn(): Promise<void> {
   });
 }
 
-/** Resolves after so many milliseconds, or as soon as the signal says. The process stays alive for it. */
+/** Resolves after so many milliseconds, or as soon as the signal aborts. The process stays alive for it. */
 export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

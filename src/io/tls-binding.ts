@@ -1,6 +1,6 @@
-// A value that only the two ends of one TLS connection can compute. It is part of the proofs of the
-// handshake. So a man in the middle, who has one connection with each side, cannot pass a proof on. Source:
-// RFC 9266, "tls-exporter".
+// TLS channel binding: a value that only the two ends of one TLS connection can compute. It is part of the
+// proofs of the handshake. So a man in the middle, who has one connection with each side, cannot relay a
+// proof. Source: RFC 9266, "tls-exporter".
 
 import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";

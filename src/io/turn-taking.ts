@@ -1,9 +1,8 @@
-// Turns for connections with large answers, a few of which could keep the event loop to themselves.
+// Round-robin scheduling for connections with large replies, a few of which could starve the event loop.
 //
-// In each turn of the loop they go on one after the other, first come, first served, until so many bytes have
-// been made. The others go on in the next turn. So a hundred readers of large values delay everybody else as
-// one does, and wait for each other. All of them may be held up for want of memory: then it is looked again
-// soon.
+// In each loop turn, waiting connections run in FIFO order until a byte budget is spent; the rest run in the
+// next turn. So a hundred readers of large values delay other clients no more than one does. While memory is
+// short all of them are blocked, and the condition is polled.
 
 import { setImmediate, setTimeout } from "./timers.ts";
 
@@ -15,30 +14,30 @@ const TURN_BYTES = 256 * 1024;
 /** Steps in one turn of the loop, for connections whose answers come later. */
 const TURN_STEPS_MAX = 64;
 
-/** Pause between two looks at whether they are still held up. */
+/** Poll interval while all connections are blocked. */
 const HELD_UP_MS = 25;
 
-/** Goes on for a little while; returns the bytes that were made. */
+/** Does a little work; returns the bytes produced. */
 export type Step = () => number;
 
-/** See the top of the file. */
+/** A FIFO queue of steps, run under a byte and step budget per event loop turn. */
 export class TurnTaking {
   readonly #isHeldUp: () => boolean;
   readonly #waiting = new Set<Step>();
   #isDue = false;
 
-  /** @param isHeldUp Whether nobody may go on at present. */
+  /** @param isHeldUp Whether all steps are blocked at present. */
   constructor(isHeldUp: () => boolean = () => false) {
     this.#isHeldUp = isHeldUp;
   }
 
-  /** Takes the step in a later turn of the loop: once, however often it is asked for. */
+  /** Runs the step once in a later loop turn, however often it is queued. */
   next(step: Step): void {
     this.#waiting.add(step);
     this.#schedule();
   }
 
-  /** The step is not to be taken any more. */
+  /** Cancels the step. */
   leave(step: Step): void {
     this.#waiting.delete(step);
   }
@@ -59,7 +58,7 @@ export class TurnTaking {
       setTimeout(this.#onTurn, HELD_UP_MS).unref();
       return;
     }
-    // A connection that asks again meanwhile comes again, after the others.
+    // A connection that queues itself again goes to the back.
     for (const step of this.#waiting) {
       this.#waiting.delete(step);
       bytes += step();

@@ -1,29 +1,28 @@
-// Frames that clients have begun to send and not finished. Each may be as large as the largest value twice,
-// and ws keeps what has come of it. So all connections of a server share a bound. While they hold more, the
-// connection that has been at one frame for longest is cut, but not before it has had a second: honest frames
-// within a data centre take some tens of milliseconds.
+// Limits the memory of partly received client frames (slowloris protection). A frame may be twice the largest
+// value, and ws buffers it until it is complete, so all connections of a server share one limit. Above it,
+// the connection with the oldest partial frame is closed, but only after one second: legitimate frames within
+// a data centre take tens of milliseconds.
 //
-// Looked at twice a second, by the bytes that a connection has read since its last frame. Nothing is counted
-// as bytes come.
+// Polled twice a second, from the bytes read since each connection's last frame; receiving does no
+// accounting.
 
-/** Between two looks. */
+/** Poll interval. */
 export const LOOK_INTERVAL_MS = 500;
-/** How long a frame may take while there is too little room. */
+/** How long a frame may take while the limit is exceeded. */
 const PATIENCE_MS = 1_000;
-/** Fewer bytes than that count as none. */
+/** Smaller partial frames are ignored. */
 const UNFINISHED_BYTES_MIN = 4 * 1024;
 
 /** A connection that sends frames. */
 export interface Writer {
   /**
-   * Bytes that have come since the last whole frame, and what had come by then, which is another number for
-   * each frame.
+   * `bytes`: read since the last complete frame. `since`: the total read by then, which identifies the frame.
    */
   readonly unfinished: { readonly bytes: number; readonly since: number };
   terminate(reason: string): void;
 }
 
-/** See the top of the file. Holds an entry for each writer that is within a frame. */
+/** Tracks each writer that has a partial frame, and closes the slowest while the limit is exceeded. */
 export class UnfinishedInput {
   readonly #bytesMax: number;
   /** The connection that has been at one frame for longest comes first. */
@@ -33,10 +32,7 @@ export class UnfinishedInput {
     this.#bytesMax = bytesMax;
   }
 
-  /**
-   * Looks at all writers, and cuts those that have had their time, as far as needed. @param nowMs Monotonic
-   * milliseconds.
-   */
+  /** Closes overdue writers until the total is within the limit. @param nowMs Monotonic milliseconds. */
   look(writers: Iterable<Writer>, nowMs: number): void {
     const before = this.#writers;
     const unfinished = [...writers].flatMap((writer) => {

@@ -1,15 +1,15 @@
-// Answers that wait in memory because their readers do not take them. Each connection may hold a megabyte and
-// one answer more (`link-socket.ts`), and a hundred connections that read nothing a hundred times that. So
-// all connections of a server share a bound. While they hold more:
-// - No large answer is made for anybody, and none at all for a connection that has answers waiting.
-// - A connection that has taken nothing for two seconds is cut, the longest first, until there is room.
+// Limits the memory of replies buffered for slow readers. Each connection may buffer 1 MiB plus one reply
+// (`link-socket.ts`), which adds up over many connections, so all connections of a server share one limit.
+// Above it:
+// - No large reply is produced, and none at all for a connection that has replies buffered.
+// - Connections that have read nothing for two seconds are closed, longest first, until there is room.
 //
-// One answer of each connection may come on top, until it is known that its answers are large.
+// Each connection may exceed the limit by one reply, until its replies are known to be large.
 
-/** How long a reader may take nothing while there is too little room. */
+/** How long a reader may make no progress while the limit is exceeded. */
 const PATIENCE_MS = 2_000;
 
-/** A connection that is to take what waits. */
+/** A connection with buffered output. */
 export interface Reader {
   terminate(reason: string): void;
 }
@@ -19,7 +19,7 @@ interface Waiting {
   readonly sinceMs: number;
 }
 
-/** See the top of the file. Holds an entry for each reader that has something waiting. */
+/** Tracks buffered output per reader, and closes stalled readers while the limit is exceeded. */
 export class UnreadOutput {
   readonly #bytesMax: number;
   readonly #nowMs: () => number;
@@ -33,20 +33,17 @@ export class UnreadOutput {
     this.#nowMs = nowMs;
   }
 
-  /**
-   * Tells how many bytes wait for the reader from now on: some were added, or it took some. 0 for none, or
-   * when it is gone.
-   */
+  /** Records how many bytes are now buffered for the reader; 0 for none, or when it has closed. */
   waits(reader: Reader, bytes: number): void {
     const before = this.#readers.get(reader);
     this.#bytes += bytes - (before?.bytes ?? 0);
-    // Bytes that are added are no sign of life. Such a reader keeps its place.
+    // A growing buffer is not progress, so such a reader keeps its place.
     const hasTaken = before === undefined || bytes < before.bytes;
     if (hasTaken) this.#readers.delete(reader);
     if (bytes > 0) this.#readers.set(reader, { bytes, sinceMs: hasTaken ? this.#nowMs() : before.sinceMs });
   }
 
-  /** Whether too much waits. Cuts readers that have had their time, as far as needed. */
+  /** Whether the limit is still exceeded after closing overdue readers as needed. */
   isFull(): boolean {
     while (this.#bytes > this.#bytesMax) {
       const [oldest] = this.#readers;

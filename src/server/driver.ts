@@ -1,21 +1,20 @@
-// Drives a node's core on real time: reads the clocks, feeds one input at a time, carries out the effects,
-// keeps one timer for the core's deadline. It knows no sockets; links hand their messages in and take the
-// sends.
+// Drives a node's core in real time: reads the clocks, feeds one input at a time, executes the effects, and
+// keeps one timer for the core's deadline. Sockets are the links' concern.
 //
-// The order after a stall (machine.ts, rule 4; stall-watch.ts says how a stall is noticed):
-// 1. Whatever enters first after a stall, a frame or the late beat, the `stall` input goes in before it. The
-//    core then knows that it may have missed writes before it answers any request that waited in a socket: it
-//    must not answer from a state that may be old.
-// 2. Input that waits in the sockets goes in next, and only then an overdue tick (io/tick-scheduler.ts).
-// Going first is right for both kinds of stall: for the failure detector, pushing its timers back before or
-// after the waiting answers is the same, as long as no tick comes in between.
+// Order after a stall (machine.ts, rule 4; stall-watch.ts detects stalls):
+// 1. The `stall` input goes first, before the frame or late heartbeat that revealed it. The core thus knows
+//    that it may have missed writes before it answers any request that waited in a socket, and does not
+//    answer from stale state.
+// 2. Input waiting in the sockets goes next, and only then an overdue tick (io/tick-scheduler.ts).
 //
-// A stop between two of our own instructions cannot be told from none: a request whose step ran just before a
-// stop is answered after it. That is no stale read: the step happened between the call and its answer.
+// This order suits both kinds of stall: the failure detector may postpone its timers before or after the
+// waiting replies, as long as no tick comes in between.
 //
-// Invariants: effects of a step are carried out before the next step, also when an effect causes an input (a
-// link that breaks while it is sent on): such inputs wait in a queue. Anything thrown is a bug: the machine
-// is never stepped again.
+// A pause between two instructions is undetectable: a request whose step ran just before it is answered after
+// it. That is not a stale read, because the step happened between the call and its reply.
+//
+// Invariants: a step's effects are executed before the next step. An input caused by an effect (a link that
+// breaks during a send) waits in a queue. Any exception is a bug, and the machine is never stepped again.
 
 import { assertNever } from "../base/assert.ts";
 import type { MemberId } from "../base/ids.ts";
@@ -26,7 +25,7 @@ import { TickScheduler } from "../io/tick-scheduler.ts";
 import { clearInterval, setInterval } from "../io/timers.ts";
 import { BEAT_MS, StallWatch } from "./resources/stall-watch.ts";
 
-/** A message to a member, or to whoever answers at an address (`to` ""). */
+/** A message to a member, or to the node at an address (`to` ""). */
 export type SendEffect = Extract<Effect, { kind: "send" }>;
 
 /** What has changed in the topology, for every client. */
@@ -39,7 +38,7 @@ export interface DriverPorts {
   send(effect: SendEffect): void;
   redial(member: MemberId, path: "peer" | "gossip"): void;
   unlink(): void;
-  /** Must feed one `looked` when it is over. */
+  /** Runs seed discovery. Must feed one `looked` when it is done. */
   look(at: readonly string[]): void;
   /** `isPart`: see {@link Effect}. */
   reply(client: ClientHandle, message: ClientReply, nowMs: number, isPart?: boolean): void;
@@ -58,7 +57,7 @@ export interface DriverPorts {
  */
 const PENDING_MAX = 10_000;
 
-/** See the top of the file. Idle until {@link Driver.start}; silent after {@link Driver.stop}. */
+/** Runs the core. Idle until {@link Driver.start}; does nothing after {@link Driver.stop}. */
 export class Driver {
   readonly #core: Machine<Input, Effect>;
   readonly #ports: DriverPorts;
@@ -80,7 +79,7 @@ export class Driver {
     });
   }
 
-  /** Begins to keep time. */
+  /** Starts the timers. */
   start(): void {
     this.#beat = setInterval(() => this.#onBeat(), BEAT_MS);
     this.#scheduler.arm(this.#ports.now().monoMs);
@@ -109,15 +108,15 @@ export class Driver {
     this.#scheduler.enterTurn(now.monoMs);
     const stallMs = this.#watch.enter(now.monoMs);
     if (stallMs > 0) this.#stalled(stallMs, now);
-    // Dropped, not queued: the end of the hold brings one.
+    // Dropped, not queued: the end of the hold delivers a tick.
     if (input.kind === "tick" && this.#scheduler.isHolding) return;
     this.#run(input, now);
     this.#scheduler.arm(now.monoMs);
   }
 
   /**
-   * The time for a question to the core that is no step, in the order that steps have: after a stall has been
-   * reported. `undefined` when it must not be asked now, because a step is under way or it is over.
+   * Returns the time for querying the core outside a step, after reporting any stall as a step would.
+   * `undefined` while a step is running or the driver has stopped: the core must not be queried then.
    */
   look(): Now | undefined {
     if (this.#isOver || this.#isStepping) return undefined;

@@ -1,6 +1,5 @@
-// The name of a node that was given none. It follows from the address that others reach the node at: a
-// process that is started again there is the same member, which comes back to its place at once, and not a
-// stranger who waits until the others have given up the one before.
+// The default node name, derived from the advertised address. A process restarted at that address is the same
+// member and gets its slots back at once, instead of waiting as a new member until the old one is evicted.
 
 import { createHash, randomBytes } from "node:crypto";
 import { type Address, formatAddress } from "../base/address.ts";
@@ -8,8 +7,9 @@ import { isMemberId, type MemberId } from "../base/ids.ts";
 import { advertisedAddress } from "./links/listen.ts";
 
 /**
- * `node-HOST-PORT`, the colons of an IPv6 address as hyphens; a digest of the address where that is no name.
- * Random where the port is not known before it is bound: then the address is another one each time as well.
+ * `node-HOST-PORT`, the colons of an IPv6 address as hyphens; a digest of the address if that is not a valid
+ * name. Random where the port is not known before it is bound: then the address is another one each time as
+ * well.
  */
 export function nameByAddress(listen: Address, advertise: Address | undefined): MemberId {
   const address = knownAddress(listen, advertise);
@@ -20,7 +20,7 @@ export function nameByAddress(listen: Address, advertise: Address | undefined): 
   return asName(createHash("sha256").update(formatAddress(address)).digest("hex").slice(0, 16));
 }
 
-/** `undefined` where it cannot be told: what is wrong is said when the node begins to listen. */
+/** `undefined` if it cannot be determined; the error is reported when the node starts to listen. */
 function knownAddress(listen: Address, advertise: Address | undefined): Address | undefined {
   try {
     return advertisedAddress(listen, advertise);

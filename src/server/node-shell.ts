@@ -1,5 +1,5 @@
-// The inside of a running node: core, driver, links, events and metrics, put together. It knows how to run,
-// drain and close; when it does so is the lifecycle's matter (node.ts).
+// Wires a running node together: core, driver, links, events and metrics. The shell can run, drain and close;
+// the lifecycle (node.ts) decides when.
 
 import { randomBytes } from "node:crypto";
 import type { Server } from "node:http";
@@ -86,7 +86,7 @@ export interface NodeMachine extends Machine<Input, Effect> {
   isServing?(now: Now): boolean;
 }
 
-/** Between two looks at the members' answers for /safez. */
+/** Poll interval for the members' replies to a /safez check. */
 const SAFETY_POLL_MS = 5;
 
 /** Builds the core of a node; for tests. */
@@ -103,13 +103,13 @@ export interface ShellSetup {
   readonly hashes: Hashes;
   readonly logger: NodeLogger;
   readonly createCore: CreateCore | undefined;
-  /** The Redis door's server, which listens already, and where others reach it; `undefined` for no door. */
+  /** The Redis server's listening socket and advertised address; `undefined` when it is disabled. */
   readonly door: ListeningRedisServer | undefined;
   /** `undefined`: nothing touches a disk. */
   readonly snapshots: Snapshots | undefined;
 }
 
-/** A Redis door's server, and the class that serves it: loaded only where there is a door. */
+/** The Redis listener and the class that serves it, which is loaded only when the Redis server is enabled. */
 export interface ListeningRedisServer {
   readonly server: NetServer;
   readonly address: Address;
@@ -124,7 +124,7 @@ export interface ShellListener {
   onFatal(error: unknown): void;
 }
 
-/** See the top of the file. */
+/** Builds a node's components and routes messages between them. */
 export class NodeShell {
   readonly #options: ResolvedNodeOptions;
   readonly #credentials: Credentials;
@@ -132,7 +132,7 @@ export class NodeShell {
   readonly #gate: ConnectionGate;
   readonly #sharing: SecretSharing;
   #behindLogged = "[]";
-  /** What this node and those that a link is open to say of the build that they run. */
+  /** The build names of this node and of the connected members. */
   readonly #builds = new Map<MemberId, string>();
   readonly #core: NodeMachine;
   readonly #driver: Driver;
@@ -151,7 +151,7 @@ export class NodeShell {
   readonly #watchers: SlotWatchers;
   readonly #page: DashboardApi;
   /**
-   * When the door looked at what the node holds, for the rest of its callback; `undefined` between callbacks.
+   * The time cached for the Redis server's local reads during one callback; `undefined` between callbacks.
    */
   #lookedAt: Now | undefined;
   readonly #forgetLook = (): void => {
@@ -210,7 +210,7 @@ export class NodeShell {
     const waitedMs = (at: number) => this.#driver.waitedMs(at);
     this.#gate = new ConnectionGate({
       connectionsMax: setup.connectionsMax,
-      // The same share of what the system affords.
+      // Scaled down like `connectionsMax` when file descriptors are scarce.
       connectionsPerAddressMax: Math.ceil(
         (options.connectionsPerAddressMax * setup.connectionsMax) / options.connectionsMax,
       ),
@@ -294,7 +294,7 @@ export class NodeShell {
     });
   }
 
-  /** Begins to keep time and to take connections. */
+  /** Starts the timers and accepts connections. */
   start(server: Server): void {
     this.#acceptor.attach(server);
     this.#gate.attach(server);
@@ -304,22 +304,22 @@ export class NodeShell {
     if (this.#door !== undefined) this.#driver.feed({ kind: "clientOpened", client: REDIS_HANDLE });
   }
 
-  /** Whoever asked for a page may have it: no stranger, who has the patience of HTTP's own limits. */
+  /** Marks an HTTP connection as authenticated. From then on only the HTTP timeouts apply. */
   entitled(remoteAddress: string): void {
     this.#gate.proved(remoteAddress);
   }
 
-  /** Somebody sent a secret as it is that was wrong. */
+  /** Records a failed HTTP authentication. */
   wrongSecret(remoteAddress: string): void {
     this.#gate.failed(remoteAddress);
   }
 
-  /** `host:port` that Redis clients reach this node at; `undefined` without a door. */
+  /** `host:port` that Redis clients reach this node at; `undefined` without a Redis server. */
   get redisAddress(): string | undefined {
     return this.#door?.address;
   }
 
-  /** For the page in the browser. */
+  /** The dashboard's data sources. */
   get page(): PageSources {
     return this.#page;
   }
@@ -362,12 +362,12 @@ export class NodeShell {
     return this.#core.genesisId;
   }
 
-  /** By address of those to join: why the last look there led to no cluster. */
+  /** By seed: why the last discovery round found no cluster there. */
   seedErrors(): ReadonlyMap<string, Error> {
     return this.#seedDiscovery.problems;
   }
 
-  /** Why this node is refused, if all whom it is to join refuse it. */
+  /** The error if every seed rejects this node. */
   get refusal(): CacheError | undefined {
     return this.#seedDiscovery.refusal;
   }
@@ -462,7 +462,9 @@ export class NodeShell {
     });
   }
 
-  /** New connections meet what is valid now; those that stand on what is not valid any more end. */
+  /**
+   * Applies reloaded credentials to new connections, and closes connections whose credentials were revoked.
+   */
   #onCredentials(part: CredentialPart, server: Server): void {
     if (part === "certificates") {
       const { tls } = this.#credentials;
@@ -480,7 +482,7 @@ export class NodeShell {
     this.#door?.closeWhere(isInvalid);
   }
 
-  /** Logs whoever is behind, when that has changed. */
+  /** Logs the members whose secrets differ from the majority's, when that set changes. */
   #noteSecrets(member: MemberId, fingerprints: readonly string[]): void {
     this.#sharing.heard(member, fingerprints);
     const behind = this.status().secrets?.behind ?? [];
@@ -495,7 +497,7 @@ export class NodeShell {
     return { kind: "secrets", fingerprints: this.#credentials.fingerprints };
   }
 
-  /** Reads the clock once for all that is asked in one go. */
+  /** Reads locally, reading the clock only once per synchronous batch. */
   #getAlone(key: string, read: ReadMode): Entry | undefined | typeof NOT_ALONE {
     if (this.#lookedAt === undefined) {
       this.#lookedAt = this.#driver.look();
@@ -516,7 +518,7 @@ export class NodeShell {
     });
   }
 
-  /** Snapshots are no matter of the core. */
+  /** Handles snapshot requests here, and feeds the rest to the core. */
   #feedFromClients(input: Input): void {
     const isForDisk = input.kind === "client" && input.request.kind === "snapshot";
     if (isForDisk && this.#snapshots !== undefined)
@@ -535,7 +537,7 @@ export class NodeShell {
     this.#clients.reply(client, answer, readNow().monoMs);
   }
 
-  /** What doors and stores tell each other does not concern the core. */
+  /** Handles the shell's own peer messages here, and feeds the rest to the core. */
   #feedFromPeers(input: Input): void {
     if (input.kind === "peer" && isForRedisServer(input.message)) {
       this.#heard(input.from, input.message);
@@ -570,7 +572,7 @@ export class NodeShell {
     else this.#door?.heard(from, message);
   }
 
-  /** To a member or to this node itself; false when nothing can be said to it. */
+  /** Sends to a member or to this node itself; false when that is not possible. */
   #tell(member: MemberId, message: RedisServerMessage): boolean {
     if (member !== this.#options.name) return this.#peers.tell(member, message);
     this.#heard(member, message);
@@ -630,7 +632,7 @@ export class NodeShell {
     });
   }
 
-  /** Cuts a link whose handshake began while what it proved was still accepted. */
+  /** Closes a link whose credentials were revoked during its handshake. */
   #whileValid(onLink: (link: Link) => LinkHandlers): (link: Link) => LinkHandlers {
     return (link) => {
       if (this.#credentials.isValid(link.remote.access)) return onLink(link);

@@ -1,12 +1,12 @@
-// A node as a running thing: its options resolved, its port bound, its core built and driven, its links and
-// pages attached; and the ways it ends. `startServer` is what embedding programs use (behind `startNode`,
-// which adds a client); the command line uses `openServer`, which does not wait for a cluster to answer.
+// The node lifecycle: resolves options, binds ports, builds the shell, and shuts down. Embedding programs use
+// `startServer` (through `startNode`, which adds a client); the command line uses `openServer`, which does
+// not wait for a cluster.
 //
-// The ways a node ends:
-// - stop: so that it can come back under its name without a failed call. New requests are refused in a way
-//   that sends clients on to another node, those under way are answered (within a bound), then the links
-//   close; whoever still waited on one repeats elsewhere, and writes recognise their repetition.
-// - leave: hands its slots over first, then stops.
+// A node ends in one of three ways:
+// - stop: graceful shutdown, so that it can restart under the same name without a failed call. New requests
+//   are rejected so that clients fail over, in-flight requests are answered (up to a timeout), and then the
+//   links close. Clients that still wait retry on another node, and retried writes are deduplicated.
+// - leave: transfers its slots first, then stops.
 // - a bug: the core threw. It is never stepped again, and everything closes at once: peers treat it as a
 //   crash.
 
@@ -31,7 +31,7 @@ import { Credentials } from "./security/credentials.ts";
 import type { Snapshots } from "./snapshots.ts";
 import { deferred, until } from "./wait.ts";
 
-/** How long a stop waits for requests under way. Most end within a replica's timeout (150 ms). */
+/** How long a stop waits for requests in flight. Most end within a replica's timeout (150 ms). */
 const DRAIN_MS_MAX = 2_000;
 /** How long a stop waits for links to close; they cut themselves after a second. */
 const CLOSE_MS_MAX = 1_500;
@@ -45,7 +45,7 @@ export interface RunningServer {
   readonly address: string;
   /** For `connect`: `ringhold://host:port`. */
   readonly url: string;
-  /** `host:port` for Redis clients; `undefined` when the node has no Redis door. */
+  /** `host:port` for Redis clients; `undefined` when the node has no Redis server. */
   readonly redisAddress: string | undefined;
   /**
    * Resolves once the node is in the ring and answers. Rejects with ERR_CLOSED, or the bug, when it ends
@@ -61,7 +61,7 @@ export interface RunningServer {
   status(): NodeStatus;
   /** Secrets and certificates as they are now: for clients of the same process. */
   readonly credentials: Pick<Credentials, "secrets" | "tls">;
-  /** By address of those to join: why the last look there led to no cluster. Empty once one is found. */
+  /** By seed: why the last discovery round found no cluster there. Empty once a cluster is found. */
   seedErrors(): ReadonlyMap<string, Error>;
   /**
    * Hands the slots over to the other nodes, leaves the ring for good, and stops.
@@ -126,7 +126,7 @@ class NodeServer implements RunningServer {
   readonly #ready = deferred<void>();
   readonly #released = deferred<void>();
   readonly #ended = deferred<Error | undefined>();
-  /** Set while somebody waits for the start: told when waiting has become pointless. */
+  /** Set while `readyWithin` waits; called when the start cannot succeed. */
   #onHopeless: ((error: CacheError) => void) | undefined;
   #isReady = false;
   #bug: Error | undefined;
@@ -134,13 +134,13 @@ class NodeServer implements RunningServer {
   #closing: Promise<void> | undefined;
 
   /**
-   * Binds the ports first, because the core must know its address. Who connects before the node has been made
-   * waits for it.
+   * Binds the ports first, because the core must know its address. Early connections are held until the node
+   * is built.
    */
   static async open(options: ResolvedNodeOptions, createCore?: CreateCore): Promise<NodeServer> {
     const hashes = await loadHashes();
     const logger = harmless(options.logger ?? createLogger(options.logLevel, options.name));
-    // Before anything listens: a node whose files are not right must not be there for a moment.
+    // Before listening: a node with invalid credential files must never be reachable.
     const credentials = new Credentials(options, logger);
     const connectionsMax = affordableConnections(options.connectionsMax);
     if (connectionsMax < options.connectionsMax) {
@@ -168,7 +168,7 @@ class NodeServer implements RunningServer {
     }
   }
 
-  /** Who connects before the node has been made waits for it. */
+  /** Holds early connections until the node is built. */
   static async #listen(prepared: Omit<ShellSetup, "address" | "door">): Promise<NodeServer> {
     const { options, credentials, connectionsMax } = prepared;
     const redisModule = options.redis === undefined ? undefined : await import("./redis/redis-server.ts");
@@ -206,7 +206,7 @@ class NodeServer implements RunningServer {
     this.#snapshots = setup.snapshots;
     this.#logger = logger;
     this.#http = http;
-    // Whoever does not wait for these is not to be punished with an unhandled rejection.
+    // Avoids unhandled rejections when the caller does not await these.
     this.#ready.promise.catch(() => {});
     this.#released.promise.catch(() => {});
     this.#shell = new NodeShell(setup, {
@@ -310,8 +310,8 @@ class NodeServer implements RunningServer {
   }
 
   /**
-   * See the top of the file. The order matters: callers first, then what their last writes still send to the
-   * other nodes.
+   * Drains and shuts down. Client links close before peer links, because the last writes still need
+   * replicating.
    */
   async #close(): Promise<void> {
     this.#logger.info({}, "stopping");
@@ -322,7 +322,7 @@ class NodeServer implements RunningServer {
     }
     this.#shell.closeClients();
     await until(() => this.#shell.clientCount === 0, CLOSE_MS_MAX);
-    // What a bug has left is not to come back.
+    // No final snapshot after a bug: the state may be corrupt.
     const lineage = this.#bug === undefined ? this.#shell.lineage : undefined;
     this.#shell.closePeers();
     await until(() => this.#shell.peerLinkCount === 0, CLOSE_MS_MAX);
@@ -346,7 +346,7 @@ class NodeServer implements RunningServer {
     this.#ready.resolve();
   }
 
-  /** An operator may have told it to leave, so nobody here need be waiting for it. */
+  /** An operator may have ordered the leave remotely, so there may be no local caller to close the node. */
   #onReleased(): void {
     this.#released.resolve();
     void this.close();
@@ -415,7 +415,7 @@ class NodeServer implements RunningServer {
   }
 }
 
-/** Binds the Redis door's port. On a wildcard it is reached at the node's own host. */
+/** Binds the Redis server's port. On a wildcard it is reached at the node's own host. */
 async function doorAddress(server: NetServer, redis: Address, node: Address): Promise<Address> {
   const bound = await listen(server, redis, "redis");
   return { host: isWildcardHost(bound.host) ? node.host : bound.host, port: bound.port };

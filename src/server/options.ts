@@ -1,7 +1,7 @@
-// What a node can be told, by `startNode` and by the command line alike, and the only place where that is
-// checked. Each option is checked by itself, then in pairs; an unknown name is an error, because a mistyped
-// safety option that is silently ignored is worse than a node that does not start. The secret is wrapped so
-// that no log, status or error can show it.
+// Node options, for `startNode` and the command line alike, and the only place that validates them. Each
+// option is checked by itself, then in pairs; an unknown name is an error, because a mistyped safety option
+// that is silently ignored is worse than a node that does not start. The secret is wrapped so that no log,
+// status or error can show it.
 
 import { types } from "node:util";
 import {
@@ -43,7 +43,7 @@ const READY_TIMEOUT_MS_DEFAULT = 30_000;
 const SNAPSHOT_EVERY_MS_DEFAULT = 5 * 60_000;
 const REDIS_PORT = 6379;
 
-/** What a node is told. Everything has a default: `{}` is a new cluster of one node on loopback. */
+/** A node's options. Everything has a default: `{}` is a new cluster of one node on loopback. */
 export interface NodeOptions {
   /**
    * The node's id, 1 to 64 characters of `[A-Za-z0-9._-]`: the same after a restart.
@@ -91,12 +91,12 @@ export interface NodeOptions {
   /**
    * `host:port` that Redis clients may connect to; port 0 takes a free one. Other hosts than loopback need a
    * secret.
-   * @default none: no Redis door
+   * @default none: no Redis server
    */
   readonly redis?: string | undefined;
   /**
-   * Whether the Redis door shows the cluster's nodes, so that cluster-aware clients go to a key's owner; else
-   * it looks like one server.
+   * Whether the Redis server shows the cluster's nodes, so that cluster-aware clients go to a key's owner;
+   * else it looks like one server.
    * @default false
    */
   readonly redisCluster?: boolean | undefined;
@@ -154,8 +154,7 @@ export interface NodeOptions {
   /** Connections accepted at a time, HTTP included; further ones are dropped. 16 to 65,536. @default 10000 */
   readonly connectionsMax?: number | undefined;
   /**
-   * The same of one address (of an IPv6 network of 64 bits), so that nobody takes them all. 1 to
-   * `connectionsMax`.
+   * Connections per address (per /64 for IPv6), so that one host cannot take them all. 1 to `connectionsMax`.
    * @default half of `connectionsMax`
    */
   readonly connectionsPerAddressMax?: number | undefined;
@@ -163,7 +162,7 @@ export interface NodeOptions {
   readonly logLevel?: LogLevel | undefined;
   /** A pino logger, or anything with its four methods, instead of `logLevel`. */
   readonly logger?: NodeLogger | undefined;
-  /** Told of everything worth knowing, in order. Must not throw or block. @default nobody */
+  /** Called with each event, in order. Must not throw or block. @default none */
   readonly onEvent?: ((event: NodeEvent) => void) | undefined;
   /** Timing of failure detection; see {@link MembershipOptions}. */
   readonly membership?: Partial<MembershipOptions> | undefined;
@@ -187,7 +186,7 @@ export interface ResolvedNodeOptions {
   readonly write: WriteMode;
   readonly read: ReadMode;
   readonly cluster: string;
-  /** `undefined`: there is no Redis door. */
+  /** `undefined`: there is no Redis server. */
   readonly redis: Address | undefined;
   readonly redisCluster: boolean;
   readonly secret: Secret | undefined;
@@ -204,7 +203,7 @@ export interface ResolvedNodeOptions {
   readonly readyTimeoutMs: number;
   readonly connectionsMax: number;
   readonly connectionsPerAddressMax: number;
-  /** Of no use when a logger was given. */
+  /** Ignored when a logger is given. */
   readonly logLevel: LogLevel;
   readonly logger: NodeLogger | undefined;
   readonly onEvent: ((event: NodeEvent) => void) | undefined;
@@ -287,7 +286,8 @@ export function resolveNodeOptions(
     replicas: input.replicas ?? 3,
     defaultWrite: input.write ?? "quorum",
     defaultRead: input.read ?? "one",
-    // More is allowed and would never fit: who sends such a value is to be told that it is too large.
+    // A larger setting is allowed, but such a value would never fit: cap it, so that the client gets a "too
+    // large" error.
     valueBytesMax: Math.min(valueBytesMax, Math.floor(memoryBytes * VALUE_SHARE_MAX)),
     membership: membershipPart(input),
     replication: part("replication", input.replication, REPLICATION_DEFAULTS),
@@ -364,7 +364,7 @@ function checkPairs(input: NodeOptions, options: ResolvedNodeOptions, seeds: rea
   if (options.redis !== undefined) demandLoopback("redis", options.redis);
 }
 
-/** Without a secret. */
+/** Without a secret, a node may listen only on loopback. */
 function demandLoopback(option: "listen" | "redis", address: Address): void {
   if (isLoopbackHost(address.host)) return;
   throw new CacheError(
@@ -427,7 +427,7 @@ function address(name: string, value: string): Address {
   return parsed;
 }
 
-/** Without a port it is Redis' own. */
+/** The port defaults to 6379. */
 function redisAddress(value: string): Address {
   const parsed = address("redis", value);
   return /:\d+$/.test(value.trim()) ? parsed : { host: parsed.host, port: REDIS_PORT };

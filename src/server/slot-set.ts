@@ -2,7 +2,7 @@
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 
-/** See the top of the file. */
+/** A bitset with one bit per slot. */
 export class SlotSet {
   readonly #words = new Int32Array(SLOT_COUNT / 32);
 

@@ -1,13 +1,13 @@
-// Who is told when something in this node's store changes: doors (this node's or others') whose clients cache
-// what they read.
+// Change notifications for client-side caching: tells Redis servers (this node's or other nodes') about
+// changes in this node's store.
 //
-// A watcher names slots and a round, and from its answer on is told of every version that is stored in them
-// here, of values that expire or are evicted, and of slots that are cleared. All of one turn goes in one
-// message. Messages are numbered from a random number on, so that the watcher notices when one was lost or
-// when this node has forgotten it; it then starts a new round. Nothing is repeated.
+// A watcher subscribes to slots under a round number. After the reply it is notified of every version stored
+// in those slots, of expiries and evictions, and of cleared slots. The changes of one turn are batched.
+// Messages have sequence numbers from a random start, so the watcher notices a lost message or a forgotten
+// subscription, and starts a new round. Nothing is retransmitted.
 //
-// Bounds: 2 KiB for each watcher, at most one per member; `TOLD_MAX` changes in a turn, past which a message
-// says "everything".
+// Bounds: 2 KiB per watcher, at most one per member; `TOLD_MAX` changes per turn, above which the message
+// invalidates everything.
 
 import type { MemberId, Slot } from "../base/ids.ts";
 import type {
@@ -24,7 +24,7 @@ import { queueMicrotask } from "../io/timers.ts";
 import { CHANGED_KEYS_MAX } from "../wire/limits.ts";
 import { SlotSet } from "./slot-set.ts";
 
-/** Changes of one turn that are told one by one. */
+/** Changes per turn that are reported individually. */
 const TOLD_MAX = 10_000;
 
 export interface SlotWatchersPorts {
@@ -41,11 +41,11 @@ interface Watcher {
   seq: number;
 }
 
-/** See the top of the file. */
+/** Holds the slot subscriptions, and sends each watcher the store's changes in its slots. */
 export class SlotWatchers implements StoreWatch {
   readonly #ports: SlotWatchersPorts;
   readonly #watchers = new Map<MemberId, Watcher>();
-  /** All slots that somebody watches. */
+  /** The union of all watchers' slots. */
   #watched = new SlotSet();
   #slots: Slot[] = [];
   #items: ChangedKey[] = [];
@@ -61,9 +61,7 @@ export class SlotWatchers implements StoreWatch {
     return this.#watchers.size;
   }
 
-  /**
-   * Takes what a member asks for; returns the answer. An older round than the present one changes nothing.
-   */
+  /** Handles a subscription and returns the reply. A request from an older round is ignored. */
   take(member: MemberId, { id, round, isAll, slots }: Watch): Watching {
     const known = this.#watchers.get(member);
     if (round === 0) this.forget(member);
@@ -73,7 +71,7 @@ export class SlotWatchers implements StoreWatch {
       known?.round === round ? known : { member, round, slots: new SlotSet(), seq: this.#ports.random() };
     this.#watchers.set(member, watcher);
     if (known !== watcher && known !== undefined) this.#gatherWatched();
-    // What has changed up to now is not news, but its number must not come after the answer.
+    // Flush earlier changes first, so that their sequence numbers precede the reply's.
     this.#flush();
     if (isAll) watcher.slots.addAll();
     else for (const slot of slots) watcher.slots.add(slot);
@@ -107,7 +105,7 @@ export class SlotWatchers implements StoreWatch {
   }
 
   #note(slot: Slot, item: ChangedKey): void {
-    // Nobody reads those.
+    // Clients never read internal record keys.
     if (isRecordKey(item.key)) return;
     if (this.#items.length >= TOLD_MAX) this.#isCleared = true;
     if (!this.#isCleared) {

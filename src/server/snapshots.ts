@@ -1,6 +1,6 @@
-// A node's snapshots: the last one is loaded before the node listens, others are written now and then, when
-// an operator asks, and when the node stops. Nothing that goes wrong with one keeps a running node from
-// serving: the log, the status and the metrics say so, and the next one is tried in its time.
+// A node's snapshots: the last one is loaded before the node listens, others are written periodically, when
+// an operator asks, and when the node stops. A failed snapshot never stops a node from serving: it shows in
+// the log, status and metrics, and the next one runs on schedule.
 
 import { CacheError } from "../base/errors.ts";
 import type { Hashes } from "../base/hash.ts";
@@ -22,7 +22,7 @@ const NOTHING: WarmStart = Object.freeze({ genesisId: "", wallMs: 0, members: []
 
 const STOPPING = "This node is stopping, and writes its last snapshot";
 
-/** What a snapshot is made of, and when there is no hurry. */
+/** What the snapshot writer needs from the running node. */
 export interface SnapshotSource {
   /** See {@link NodeCore.lineage}. */
   readonly lineage: NodeCore["lineage"];
@@ -32,7 +32,7 @@ export interface SnapshotSource {
   isServing(): boolean;
 }
 
-/** See the top of the file. */
+/** Loads the newest snapshot at startup, and schedules and writes new ones. */
 export class Snapshots {
   /** Holds what was loaded. */
   readonly store: Store;
@@ -65,9 +65,9 @@ export class Snapshots {
   }
 
   /**
-   * Takes the folder and loads the newest snapshot that is whole.
+   * Locks the folder and loads the newest complete snapshot.
    *
-   * @throws {CacheError} ERR_INVALID_OPTION of the option `data` when the folder is no use
+   * @throws {CacheError} ERR_INVALID_OPTION of the option `data` when the folder is unusable
    */
   static async open(
     path: string,
@@ -127,8 +127,8 @@ export class Snapshots {
   }
 
   /**
-   * Ends what is being written, and writes the last one: nothing changes any more. Resolves to the error if
-   * that one could not be written.
+   * Aborts a write in progress, and writes the final snapshot of the stopped store. Resolves to the error if
+   * that fails.
    */
   async finish(lineage: NodeCore["lineage"]): Promise<CacheError | undefined> {
     this.#abort.abort();
@@ -139,7 +139,7 @@ export class Snapshots {
     return failure;
   }
 
-  /** Gives the folder free, with what it has. */
+  /** Releases the folder without writing a snapshot. */
   async abandon(): Promise<void> {
     await this.finish(undefined);
   }
@@ -156,7 +156,7 @@ export class Snapshots {
 
   #schedule(): void {
     const { snapshotEveryMs } = this.#options;
-    // From the end on the folder may be another node's.
+    // After shutdown the folder may belong to another node.
     if (snapshotEveryMs === 0 || this.#abort.signal.aborted) return;
     this.#timer = setTimeout(() => {
       const isDue = this.#source?.lineage !== undefined;
@@ -218,7 +218,7 @@ async function load(
     const facts = { file: reader.file, entries, bytes, ms };
     if (slotsDamaged === 0) logger.info(facts, "snapshot loaded");
     else logger.error({ ...facts, slotsDamaged }, "snapshot loaded, but for the slots that are damaged");
-    // A node that has another name by now is the same member all the same: its folder says so.
+    // A renamed node is still the same member, because it owns the same folder.
     const id = owner.node as MemberId; // checked with the options
     const members = head.members.filter((member) => member.id !== id || head.node === id);
     const renamed = members.map((member) => (member.id === head.node ? { ...member, id } : member));
@@ -228,7 +228,7 @@ async function load(
   }
 }
 
-/** The store is there before those who want to know of its changes. */
+/** A watch whose target is set later, because the store is loaded before its observers exist. */
 class LateWatch implements StoreWatch {
   target = NO_WATCH;
 

@@ -1,10 +1,9 @@
-// Waiting, for the few places of the shell that do: for somebody else to settle a promise, or for a
-// condition.
+// Async helpers for the shell: deferred promises, and polling for a condition.
 
 import { readNow } from "../io/clock.ts";
 import { sleep } from "../io/timers.ts";
 
-/** Between two looks at a condition. What waits is a node that stops: soon enough, and no load. */
+/** Poll interval. Only shutdown polls, for which this is prompt enough and cheap. */
 const POLL_MS = 5;
 
 /** See {@link deferred}. */

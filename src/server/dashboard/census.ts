@@ -1,11 +1,11 @@
-// What kinds of keys there are and how large, from samples: some slots that this node owns, and not all of
-// those if they are full. Each node tells of its own slots, so the sum over all is the cluster's.
+// Estimates key counts and sizes by prefix, by sampling some of the slots that this node owns (large slots
+// only in part). Each node reports its own slots, so the reports add up to the cluster's total.
 
 import type { Slot } from "../../base/ids.ts";
 import type { Store } from "../../core/store/store.ts";
 import type { PrefixShare } from "../../dashboard/report.ts";
 
-/** Looked at in one go: about a millisecond. Of a slot with more keys only so many. */
+/** Keys sampled per census, about a millisecond of work; also the limit per slot. */
 const KEYS_MAX = 2_000;
 const SLOTS_MAX = 256;
 const SHOWN = 10;
@@ -14,12 +14,12 @@ const PREFIX_CHARACTERS_MAX = 64;
 export interface Census {
   /** Estimates for all that the node owns, the most bytes first. */
   readonly prefixes: readonly PrefixShare[];
-  /** Of the keys that were looked at. */
+  /** Among the sampled keys. */
   readonly largest: readonly (readonly [key: string, bytes: number])[];
 }
 
 /**
- * See the top of the file.
+ * Samples the owned slots, and returns the largest prefixes and keys.
  *
  * @param owned The node's own slots.
  * @param random From 0 to 1.
@@ -36,7 +36,7 @@ export function takeCensus(
   const first = Math.floor(random() * owned.length);
   for (; slots < Math.min(SLOTS_MAX, owned.length) && keys < KEYS_MAX; slots++) {
     const slot = owned[(first + slots) % owned.length]!;
-    // Each key that is looked at stands for so many.
+    // The number of keys that each sampled key represents.
     const weight = Math.max(1, store.count(slot) / KEYS_MAX);
     let left = KEYS_MAX;
     for (const { key, size } of store.heads(slot)) {

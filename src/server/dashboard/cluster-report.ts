@@ -1,7 +1,7 @@
-// The whole cluster for the page in the browser: this node asks the others how they are, over the links that
-// it has with them. One round serves all pages that are open, and nobody is asked when none is. What was
-// heard is kept while pages ask, so that each gets only what it has not seen. A page that has seen all waits
-// for its answer until there is more: to answer costs more than to look.
+// Collects the dashboard's cluster report by polling the other nodes over the peer links. One polling round
+// serves all open dashboards (single-flight), and none runs while no dashboard is open. Results are cached,
+// so each dashboard gets only what it has not seen. An up-to-date dashboard long-polls, because a response
+// costs more than a round.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
@@ -21,21 +21,23 @@ import {
 } from "../../dashboard/report.ts";
 import { clearTimeout, setTimeout, sleep } from "../../io/timers.ts";
 
-/** A round is good for so long. */
+/** How long a round's result is reused. */
 const FRESH_MS = 800;
-/** A page waits so long at most for something new, and is told then that there is nothing. */
+/** Long-poll timeout, after which the dashboard gets a report with nothing new. */
 const HOLD_MS = 2_500;
-/** For so long a round waits for those who do not answer. */
+/** How long a round waits for replies. */
 const PATIENCE_MS = 300;
-/** What a node said so many rounds ago is shown until it says more: it may only be busy. */
+/** A node's last report is shown for this many rounds: the node may only be busy. */
 const RECENT_ROUNDS = 3;
-/** When no page has asked for so long, what was heard is forgotten. */
+/** Cached reports are dropped after this long without a request. */
 const IDLE_MS = 60_000;
-/** Of larger clusters the charts begin when the page is opened, and the page asks less often. */
+/**
+ * In larger clusters the charts have no history from before the dashboard opened, and it polls less often.
+ */
 const MEMBERS_WITH_HISTORY = 64;
-/** Further ones are made anew for each page. */
+/** Responses cached per round; further ones are built per request. */
 const ANSWERS_MAX = 4;
-/** More pairs of who copies from whom nobody reads. */
+/** Transfer pairs (source, target) reported; more would be unreadable. */
 const MOVES_MAX = 100;
 
 export interface ClusterReportPorts {
@@ -43,11 +45,11 @@ export interface ClusterReportPorts {
   readonly view: ClusterView;
   own(sinceMs: number): NodeReport;
   nowMs(): number;
-  /** Says it to another member; false when nothing can be said to it. */
+  /** Sends to another member; false when that is not possible. */
   tell(member: MemberId, message: ReportMessage): boolean;
 }
 
-/** What was heard of a node, each with the round that it came in. */
+/** A node's reported data, each item tagged with the round in which it arrived. */
 interface Heard {
   last: NodeReport;
   round: number;
@@ -55,18 +57,18 @@ interface Heard {
   readonly journal: (readonly [round: number, entry: JournalEntry])[];
 }
 
-/** See the top of the file. */
+/** Polls the members for their reports, and serves incremental cluster reports to dashboards. */
 export class ClusterReports {
   readonly #ports: ClusterReportPorts;
   readonly #heard = new Map<string, Heard>();
-  /** Whom this node has asked since they answered last. */
+  /** Members whose reply is outstanding. */
   readonly #asked = new Set<MemberId>();
-  /** Of this round, by what is asked for: pages that are open for longer all ask for the same. */
+  /** This round's responses, by `since` argument: long-open dashboards all send the same one. */
   readonly #answers = new Map<number, string>();
   #round = 0;
-  /** The first one that is remembered. */
+  /** The oldest round still cached. */
   #firstRound = 1;
-  /** The last one that brought something new, and how things stood then. */
+  /** The last round that brought a change, and a summary of the state then. */
   #newsRound = 0;
   #standing = "";
   #endedMs = 0;
@@ -97,7 +99,7 @@ export class ClusterReports {
     return !this.#isUnknown(round) && round >= this.#newsRound;
   }
 
-  /** Whether the page has seen nothing that is remembered. */
+  /** Whether the dashboard's round is outside the cached range. */
   #isUnknown(round: number): boolean {
     return round < this.#firstRound || round > this.#round;
   }
@@ -125,17 +127,17 @@ export class ClusterReports {
     };
   }
 
-  /** Takes what another node says: a question about this one, or an answer. */
+  /** Handles a peer's report request or report. */
   hear(from: MemberId, message: ReportMessage): void {
     if (message.kind === "askReport") {
       const text = Buffer.from(packReport(this.#ports.own(message.sinceMs)));
       this.#ports.tell(from, { kind: "report", text });
       return;
     }
-    // The answer may be to an earlier question. Then what it lacks comes with the next one.
+    // The reply may be to an earlier request. The next one then fills the gap.
     if (!this.#asked.delete(from)) return;
     const report = parseReport(Buffer.from(message.text).toString());
-    // Whatever it calls itself: it is who it proved to be.
+    // Use the authenticated member ID, not the one in the report.
     if (report !== undefined) this.#keep({ ...report, id: from });
     if (this.#asked.size === 0) this.#end();
   }
@@ -154,7 +156,7 @@ export class ClusterReports {
     return this.#inFlight;
   }
 
-  /** What changes all the time, as uptimes do, is no news. */
+  /** Records whether this round changed anything. Values that always change, such as uptime, are ignored. */
   #noteNews(): void {
     const { members, change } = this.#ports.status();
     const nodes = [...this.#heard.values()].map(({ last, round }) => [
@@ -235,7 +237,7 @@ function lackingByOwner({ ring }: ClusterView, { members }: NodeStatus): Readonl
   return counts;
 }
 
-/** Who copies slots from whom for the change of the ring that is under way. */
+/** Slot transfers, by source and target, of the ring change in progress. */
 function movesOf(view: ClusterView): readonly Move[] {
   const { ring, previousRing } = view;
   const counts = new Map<string, { to: MemberId; from: MemberId; slots: number }>();

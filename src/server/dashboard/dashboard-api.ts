@@ -1,4 +1,4 @@
-// All that a node does for the page in the browser, as the rest of the node sees it.
+// The server side of the dashboard, behind one facade for the rest of the node.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
@@ -16,7 +16,7 @@ import { OwnReport } from "./own-report.ts";
 import type { PageSources } from "./routes.ts";
 
 export interface DashboardApiPorts {
-  /** The core's word, and what the node adds to it. */
+  /** The core's status; `status` adds the shell's fields to it. */
   coreStatus(): NodeStatus;
   status(): NodeStatus;
   readonly view: ClusterView;
@@ -27,13 +27,13 @@ export interface DashboardApiPorts {
   feed(input: Input): void;
   /** The cluster's wall time. */
   wallMs(): number;
-  /** Says it to another member; false when nothing can be said to it. */
+  /** Sends to another member; false when that is not possible. */
   tell(member: MemberId, message: ReportMessage): boolean;
 }
 
-/** See the top of the file. */
+/** Combines this node's report, the cluster report and key lookups for the dashboard. */
 export class DashboardApi implements PageSources {
-  /** To be told what happens. */
+  /** The shell feeds it events and heartbeats. */
   readonly own: OwnReport;
   readonly #reports: ClusterReports;
   readonly #lookup: KeyLookup;
@@ -61,7 +61,7 @@ export class DashboardApi implements PageSources {
     return this.#lookup.find(key);
   }
 
-  /** Takes what another node says for the page, or asks for its own. */
+  /** Handles a peer's report request or report. */
   hear(from: MemberId, message: ReportMessage): void {
     this.#reports.hear(from, message);
   }

@@ -1,15 +1,15 @@
-// What happened to the cluster as this node saw it, in order and in words, the oldest making room. What a
-// node sees many times in a row is one line.
+// The dashboard's event log: cluster events as this node saw them, in order. The oldest are dropped when it
+// is full, and a repeated message is logged once.
 
 import type { NodeEvent } from "../../core/events.ts";
 import { JOURNAL_MAX, type JournalEntry } from "../../dashboard/report.ts";
 
-/** The same is not said again so soon. */
+/** Identical messages are suppressed for this long. */
 const REPEAT_MS = 60_000;
 
 type Line = Omit<JournalEntry, "atMs">;
 
-/** The line of an event; `undefined` for what people need not know. Pure. */
+/** The log line for an event; `undefined` for events that are not shown. Pure. */
 export function lineOf(event: NodeEvent): Line | undefined {
   switch (event.type) {
     case "memberLiveness":
@@ -58,13 +58,13 @@ function about(member: string, what: string, degree: Line["degree"]): Line {
   return { member, what, degree };
 }
 
-/** Members that are known to have been heard of. Of further ones the next change counts as the first word. */
+/** Members tracked. For a forgotten member, the next change is treated as the first event. */
 const MEMBERS_MAX = 2_048;
 
-/** See the top of the file. */
+/** A bounded log of human-readable cluster events. */
 export class Journal {
   readonly #entries: JournalEntry[] = [];
-  /** Members, and what was heard of them; who was heard of last comes last. */
+  /** Event type and member pairs already seen, most recent last. */
   readonly #heard = new Set<string>();
 
   note(event: NodeEvent, atMs: number): void {
@@ -73,7 +73,7 @@ export class Journal {
     if (line !== undefined && !isFirst) this.#add({ ...line, atMs });
   }
 
-  /** A node that starts learns what the others are. That did not happen just now. */
+  /** A starting node learns each member's existing state. That first event is not a change. */
   #isFirstWord(event: NodeEvent): boolean {
     if (event.type !== "memberLiveness" && event.type !== "memberRingState") return false;
     const about = `${event.type} ${event.member}`;
@@ -84,13 +84,13 @@ export class Journal {
     return isFirst;
   }
 
-  /** This node itself did something, or something was done to it; nothing when that was said a moment ago. */
+  /** Logs a message about this node, unless it was logged recently. */
   say(what: string, degree: Line["degree"], atMs: number): void {
     const isSaid = this.#entries.some((entry) => entry.what === what && atMs - entry.atMs < REPEAT_MS);
     if (!isSaid) this.#add({ atMs, member: "", what, degree });
   }
 
-  /** What happened later. */
+  /** The entries after `ms`. */
   since(ms: number): readonly JournalEntry[] {
     return this.#entries.filter(({ atMs }) => atMs > ms);
   }

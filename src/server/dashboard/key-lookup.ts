@@ -1,5 +1,4 @@
-// Looks a key up for the page in the browser: one more client of the core, whose requests do not leave the
-// process.
+// Key lookup for the dashboard, as an in-process client of the core.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
@@ -10,11 +9,11 @@ import { bareValue, freshUntil, hasMetadata, tagsOf } from "../../core/metadata.
 import type { KeyReport } from "../../dashboard/report.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 
-/** The page's name among the node's clients: the links' handles begin at 1, and the Redis door's is 0. */
+/** The dashboard's client handle: link handles start at 1, and the Redis server's is 0. */
 export const PAGE_HANDLE = -1;
 
 const LOOKUP_MS_MAX = 2_000;
-/** Further ones fail at once. */
+/** Concurrent lookups; further ones fail at once. */
 const LOOKUPS_MAX = 64;
 /** Longer values are not shown. */
 const SHOWN_BYTES_MAX = 64 * 1024;
@@ -32,7 +31,7 @@ export interface KeyLookupPorts {
   wallMs(): number;
 }
 
-/** See the top of the file. */
+/** Runs a quorum read of one key, and reports its value, metadata and replicas. */
 export class KeyLookup {
   readonly #ports: KeyLookupPorts;
   readonly #waiting = new Map<number, (found: Found) => void>();

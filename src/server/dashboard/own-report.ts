@@ -1,5 +1,5 @@
-// What this node says of itself, for the page of whichever node is asked: samples and journal since a moment,
-// and how it is now. It costs a sample each few seconds; all else is made when somebody asks.
+// This node's report for any node's dashboard: samples and event log since a given time, and current status.
+// The only standing cost is a sample every few seconds; the rest is computed on request.
 
 import type { Slot } from "../../base/ids.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
@@ -14,7 +14,7 @@ import { type Census, takeCensus } from "./census.ts";
 import { Journal } from "./journal.ts";
 import { Samples } from "./samples.ts";
 
-/** How long a census is good for. */
+/** How long a census is cached. */
 const CENSUS_MS = 10_000;
 
 export interface OwnReportPorts {
@@ -26,7 +26,7 @@ export interface OwnReportPorts {
   readonly metrics: RequestMetrics;
 }
 
-/** See the top of the file. */
+/** Records this node's samples and events, and builds its report. */
 export class OwnReport {
   readonly #ports: OwnReportPorts;
   readonly #journal = new Journal();
@@ -41,12 +41,12 @@ export class OwnReport {
     this.say("started", "news");
   }
 
-  /** The wall clock as it was at the start, and from then on a time that only goes forward. */
+  /** Wall time at startup plus monotonic time since, so it never goes back. */
   get nowMs(): number {
     return this.#begun.wallMs + readNow().monoMs - this.#begun.monoMs;
   }
 
-  /** Calls of clients lately. */
+  /** Recent client traffic. */
   get traffic(): TrafficStatus {
     return this.#samples.traffic;
   }
@@ -55,7 +55,7 @@ export class OwnReport {
     this.#journal.note(event, this.nowMs);
   }
 
-  /** Something that no event tells of. */
+  /** Logs a message that has no corresponding event. */
   say(what: string, degree: "good" | "news" | "bad"): void {
     this.#journal.say(what, degree, this.nowMs);
   }
@@ -76,7 +76,7 @@ export class OwnReport {
     this.#lateMs = 0;
   }
 
-  /** What is to be said, with what happened after `sinceMs`. */
+  /** Builds the report, with the samples and events after `sinceMs`. */
   make(sinceMs: number): NodeReport {
     const untilMs = this.nowMs;
     const status = this.#ports.status();

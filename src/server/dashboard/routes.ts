@@ -1,5 +1,5 @@
-// What a browser gets from a node: the page at `/`, and what the page asks for under `/page/`. All of it is
-// read and nothing is done, so that no other page can do anything through a browser that is logged in here.
+// The dashboard's HTTP routes: the page at `/`, and its API under `/page/`. All are read-only, so cross-site
+// request forgery (CSRF) through a logged-in browser can change nothing.
 
 import type { IncomingHttpHeaders } from "node:http";
 import { mayUseKey } from "../../base/grants.ts";
@@ -17,7 +17,7 @@ export interface PageSources {
 
 const TEXT = "text/plain; charset=utf-8";
 
-/** See the top of the file. Answers nothing that is not the page's. */
+/** Answers a dashboard route; `undefined` for any other path. */
 export async function pageAnswer(
   { path, query, headers, access }: PageRequest,
   sources: PageSources,
@@ -38,7 +38,7 @@ export async function pageAnswer(
     };
   }
   if (path !== "/page/cluster" && path !== "/page/key") return undefined;
-  // A browser says whose page asks.
+  // Reject cross-site requests, which browsers mark in this header.
   const { "sec-fetch-site": site = "none" } = headers;
   if (site !== "same-origin" && site !== "none")
     return { status: 403, type: TEXT, body: "Only for the page of this node\n" };
@@ -52,7 +52,7 @@ export async function pageAnswer(
   return json(JSON.stringify(await sources.key(key)));
 }
 
-/** A request of somebody who may see how the cluster is. */
+/** An authorised dashboard request. */
 export interface PageRequest {
   readonly path: string;
   /** Without the question mark. */

@@ -1,11 +1,11 @@
-// What this node did in the last quarter of an hour: a sample each few seconds, the oldest making room.
+// This node's traffic over the last 15 minutes: a sample every few seconds, dropping the oldest.
 
 import type { TrafficStatus } from "../../core/status.ts";
 import { figuresOf, sumOfTime } from "../../dashboard/figures.ts";
 import { SAMPLE_MS, SAMPLES_MAX, type Sample } from "../../dashboard/report.ts";
 import { BUCKETS_MS, type RequestTotals } from "../observability/request-metrics.ts";
 
-/** `status` tells of so many of them: long enough not to jump, short enough to be now. */
+/** Samples that `status` averages: enough to be steady, few enough to be current. */
 const RECENT = 4;
 
 /** Counters and gauges as they are now. Totals only grow. */
@@ -19,7 +19,7 @@ export interface Readings {
   readonly lateMs: number;
 }
 
-/** See the top of the file. */
+/** A bounded time series of counter deltas and gauges. */
 export class Samples {
   #samples: Sample[] = [];
   #last: { readonly atMs: number; readonly readings: Readings } | undefined;
@@ -48,12 +48,12 @@ export class Samples {
     if (this.#samples.length > SAMPLES_MAX) this.#samples.shift();
   }
 
-  /** The samples that ended later. */
+  /** The samples that ended after `ms`. */
   since(ms: number): readonly Sample[] {
     return this.#samples.filter(({ atMs }) => atMs > ms);
   }
 
-  /** Calls of clients lately. */
+  /** Recent client traffic. */
   get traffic(): TrafficStatus {
     const recent = sumOfTime(this.#samples.slice(-RECENT));
     if (recent === undefined) return { callsPerSecond: 0 };

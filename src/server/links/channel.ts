@@ -1,11 +1,10 @@
-// What this node has to say to one member (or to whoever answers at a seed's address) on one path: the open
-// links, the attempt to dial one, and the messages that wait for it.
+// The outgoing channel to one member (or seed address) on one path: its open links, the dial in flight, and
+// the messages queued for a link.
 //
-// A link is dialled when there is something to send and none is open; while attempts fail they come 50 ms to
-// 1 s apart (doubling, with jitter, so that a whole cluster does not knock in step). A link that is lost at
-// once counts as a failure: the other side may have turned us away. Waiting messages are replaceable, because
-// the core times out and decides anew: they are kept for two seconds at most, and the oldest go first when
-// there are too many.
+// A link is dialled on demand. Failed dials use exponential backoff from 50 ms to 1 s, with jitter so that a
+// cluster does not redial in lockstep. A link lost right after opening is a failure too: the peer may have
+// rejected it. Queued messages may be dropped, because the core times out and retries: they are kept for at
+// most two seconds, and the oldest go first when the queue is full.
 
 import type { GossipMessage } from "../../core/messages/members.ts";
 import type { Message, PeerMessage } from "../../core/messages/message.ts";
@@ -23,7 +22,7 @@ export interface ChannelLimits {
   readonly messagesMax: number;
   /** Their bytes, roughly. Past it the oldest are dropped, a single larger message excepted. */
   readonly bytesMax: number;
-  /** Age at which a waiting message is dropped: by then whoever caused it has given up. */
+  /** Age at which a waiting message is dropped: by then its sender has timed out. */
   readonly ageMsMax: number;
   /** First and longest pause between attempts to dial. */
   readonly backoffMsMin: number;
@@ -43,14 +42,14 @@ export const CHANNEL_LIMITS: ChannelLimits = Object.freeze({
 
 /** What a channel needs. */
 export interface ChannelPorts {
-  /** Opens a link and hands it to whoever owns the channels; rejects with why not. */
+  /** Opens a link and passes it to the channel's owner; rejects with the reason on failure. */
   dial(address: string): Promise<unknown>;
   nowMs(): number;
   /** In [0, 1). */
   random(): number;
   /** Messages given up before they were sent. */
   onDropped(count: number): void;
-  /** A message was not sent, because the other side is of a version that does not know it. */
+  /** A message was not sent, because the peer's version does not support it. */
   onUnknown(message: NodeMessage): void;
 }
 
@@ -60,7 +59,7 @@ interface Waiting {
   readonly sinceMs: number;
 }
 
-/** See the top of the file. */
+/** Sends messages to one peer, queueing them and dialling with backoff while no link is open. */
 export class Channel {
   readonly #ports: ChannelPorts;
   readonly #limits: ChannelLimits;
@@ -74,7 +73,7 @@ export class Channel {
   #address = "";
   #isDialing = false;
   #isClosed = false;
-  /** Attempts that failed since a link lasted. */
+  /** Failed dials since the last stable link. */
   #failures = 0;
   #retryAtMs = 0;
   #retryTimer: NodeJS.Timeout | undefined;
@@ -93,12 +92,12 @@ export class Channel {
     return this.#links;
   }
 
-  /** Nothing open, nothing waiting, nothing on its way: forgetting it loses a count of failures only. */
+  /** No link, queued message or dial: discarding the channel loses only its failure count. */
   get isIdle(): boolean {
     return this.#links.length === 0 && this.#waiting.length === 0 && !this.#isDialing;
   }
 
-  /** Sends on the open link, or waits for one and sees to it that one is dialled. */
+  /** Sends on the open link, or queues the message and schedules a dial. */
   send(message: NodeMessage, address: string): void {
     if (this.#isClosed) return;
     this.#address = address;
@@ -146,8 +145,7 @@ export class Channel {
   }
 
   /**
-   * Dials at once, whatever the pause between attempts says; does nothing while a dial is on its way or
-   * without an address.
+   * Dials at once, ignoring the backoff. Does nothing while a dial is in flight or without an address.
    *
    * @param address where to, if nothing was sent yet
    */
@@ -185,7 +183,7 @@ export class Channel {
     try {
       await this.#ports.dial(address);
     } catch {
-      // Whoever waits for the message notices; the next attempt follows below.
+      // The sender times out by itself; the retry is scheduled below.
     }
     this.#isDialing = false;
     if (this.#isClosed) return;
@@ -195,7 +193,7 @@ export class Channel {
     if (this.#waiting.length > 0) this.#dialSoon();
   }
 
-  /** Counts a failure, and puts the next attempt off by half to the whole of its pause. */
+  /** Records a failure, and delays the next dial by 50 to 100 % of the backoff. */
   #backOff(): void {
     const { backoffMsMin, backoffMsMax } = this.#limits;
     const backoffMs = Math.min(backoffMsMax, backoffMsMin * 2 ** Math.min(20, this.#failures));
@@ -236,7 +234,7 @@ export function mayReceive(link: Link, message: NodeMessage): boolean {
   return needed === undefined || link.remote.capabilities.includes(needed);
 }
 
-/** What a message weighs, near enough for a bound: its values and texts, and something for the rest. */
+/** A message's approximate size, for the queue limit: its values and strings plus a fixed overhead. */
 export function roughBytes(message: Message): number {
   const rest = 128;
   switch (message.kind) {

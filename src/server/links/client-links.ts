@@ -1,7 +1,6 @@
-// The links that clients opened to this node: hands their requests to the core and its replies back, counts
-// and times both, and can drain: refuse what is new in a way that sends a client on to another node, while
-// what is under way is answered. A client acts as whom it proved to be when it connected; what it may not do
-// never reaches the core.
+// Client connections: passes requests to the core and replies back, and records their metrics. While
+// draining, it rejects new requests so that clients fail over to another node, and still answers those in
+// flight. Requests are authorised against the identity from the handshake; denied ones never reach the core.
 
 import { NumberMap } from "../../base/number-map.ts";
 import { TOPOLOGY_NEWS } from "../../core/capabilities.ts";
@@ -20,18 +19,18 @@ export interface ClientLinksPorts {
   /** Must carry the input out at once, unless it is called within a step. */
   feed(input: Input): void;
   nowMs(): number;
-  /** How long what comes in at this moment has waited already. */
+  /** How long an input that arrives now has already waited. */
   waitedMs(nowMs: number): number;
   readonly metrics: RequestMetrics;
   /** The answer to a request that came while this node was stopping. */
   refusal(requestId: number): Failure;
-  /** A request was refused that its user may not make. */
+  /** A request was denied by its user's ACL. */
   onDenied(user: string, remoteAddress: string, reason: string): void;
-  /** A value was written out: who lent it may use its memory again. */
+  /** A value has been written out, so the store may reuse its memory. */
   giveBack?(value: Uint8Array): void;
 }
 
-/** Answers to what is counted. */
+/** Replies that are recorded in the request metrics. */
 type CountedReply = Exclude<ClientReply, { kind: "pong" | "topology" | "topologyNews" | "overloaded" }>;
 
 /** What kind of request it is, and when it came. */
@@ -43,18 +42,15 @@ interface Arrival {
 /** One client. */
 interface Client {
   readonly link: Link;
-  /**
-   * Unanswered requests by id, made for the first. Of several under one id, which is the client's mistake, it
-   * knows the latest.
-   */
+  /** In-flight requests by ID, allocated lazily. If a client wrongly reuses an ID, the latest is kept. */
   inFlight: NumberMap<Arrival> | undefined;
-  /** All of them. */
+  /** All in-flight requests, including those with a reused ID. */
   inFlightCount: number;
 }
 
 /**
- * Requests that the core works on at this moment: most are answered before it returns, and need no place in a
- * table.
+ * The batch that the core is processing now. Most requests are answered synchronously and never enter
+ * `inFlight`.
  */
 interface Feeding {
   readonly handle: ClientHandle;
@@ -62,24 +58,24 @@ interface Feeding {
   readonly requests: readonly ClientRequest[];
   /** Ids of the answers that came meanwhile. */
   readonly answered: number[];
-  /** What the requests are, by id: made for an answer that several kinds of them get. */
+  /** Request kinds by ID, built only when a reply does not identify the kind. */
   kinds: ReadonlyMap<number, RequestKind> | undefined;
 }
 
 /**
- * Unanswered requests of one connection: twice what the client library has under way on a link. A frame that
- * leads above it is refused: one client must not take all the room that a node has for requests under way.
+ * In-flight requests per connection: twice the client library's limit per link. A frame that would exceed it
+ * is rejected, so that one client cannot use up the node's capacity.
  */
 export const CONNECTION_PENDING_MAX = 16_384;
-/** The pause asked of a client that is above it. */
+/** The retry delay sent to a client above that limit. */
 const RETRY_AFTER_MS = 100;
 
-/** See the top of the file. */
+/** Routes requests and replies between client links and the core. */
 export class ClientLinks {
   readonly #ports: ClientLinksPorts;
   readonly #clients = new Map<ClientHandle, Client>();
   #feeding: Feeding | undefined;
-  /** What a failure is counted as that came at once: the kind of the frame's first request. */
+  /** The kind under which synchronous failures are recorded: that of the frame's first request. */
   #feedingKind: RequestKind = "get";
   #lastHandle = 0;
   #isDraining = false;
@@ -118,7 +114,7 @@ export class ClientLinks {
   /**
    * Carries out a `reply`; does nothing when the client has gone.
    *
-   * @param isPart another node's answer to the same call is counted
+   * @param isPart skips the metrics, because another node records this call
    */
   reply(handle: ClientHandle, message: ClientReply, nowMs: number, isPart = false): void {
     const client = this.#clients.get(handle);
@@ -145,8 +141,8 @@ export class ClientLinks {
   }
 
   /**
-   * A request is answered. Returns when it came; `undefined` for one that has only just come, or that shared
-   * its id.
+   * Marks a request as answered. Returns its arrival; `undefined` if it is in the current batch or shared its
+   * ID.
    */
   #settle(handle: ClientHandle, client: Client, id: number): Arrival | undefined {
     const arrival = client.inFlightCount === 0 ? undefined : client.inFlight?.get(id);
@@ -160,7 +156,7 @@ export class ClientLinks {
     return arrival;
   }
 
-  /** In one message where the client knows it. */
+  /** Rejects requests as overloaded, in one message if the client supports that. */
   #refused(handle: ClientHandle, client: Client, message: Overloaded): void {
     const isKnown = client.link.remote.capabilities.includes("overloaded");
     if (isKnown) client.link.send(message);
@@ -171,7 +167,7 @@ export class ClientLinks {
     }
   }
 
-  /** What was asked, where the answer comes before the core returns. */
+  /** The request kind for a synchronous reply. */
   #kindAtOnce(message: CountedReply, feeding: Feeding): RequestKind {
     if (message.kind === "failed") return this.#feedingKind;
     const isAmbiguous =
@@ -198,7 +194,7 @@ export class ClientLinks {
     this.closeWhere(() => true);
   }
 
-  /** Closes the links of some: their clients may connect again. */
+  /** Closes the matching links. Their clients may reconnect. */
   closeWhere(isMeant: (access: Access) => boolean): void {
     for (const { link } of [...this.#clients.values()]) if (isMeant(link.remote.access)) link.close();
   }
@@ -224,7 +220,7 @@ export class ClientLinks {
     this.#noteUnanswered(handle, requests, feeding);
   }
 
-  /** Above the connection's bound: takes heartbeats and what is given back, and refuses the rest. */
+  /** Above the connection's limit: accepts pings and releases, and rejects the rest. */
   #refuseExcess(handle: ClientHandle, client: Client, requests: readonly ClientRequest[]): void {
     const ids: number[] = [];
     for (const request of requests) {
@@ -307,7 +303,7 @@ export class ClientLinks {
   }
 }
 
-/** The same, for who does not know the message. */
+/** One failure per request, for clients that do not support the `overloaded` message. */
 export function failuresOf({ ids, retryAfterMs }: Overloaded): readonly Failure[] {
   const message = `This node has more to do than it can; try again after ${retryAfterMs} ms`;
   const failure = {
@@ -324,7 +320,7 @@ function forbidden(id: number, message: string): Failure {
   return { kind: "failed", id, code: "ERR_FORBIDDEN", message, applied: "no", elsewhere: false };
 }
 
-/** What the client may see of it, and in words that it knows. */
+/** Filters a reply by the user's ACL, or downgrades it for an older client. */
 function asSeenBy(link: Link, message: ClientReply): ClientReply {
   if (message.kind === "scanned") return visible(message, link.remote.access);
   return asKnownTo(link, message);

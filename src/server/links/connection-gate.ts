@@ -1,22 +1,20 @@
-// Who may connect, before anything is read: how many connections there are in all, from one address, and of
-// strangers, how long a stranger may take to prove itself, and how soon somebody may try again who has proved
-// something wrong.
+// Admission control for connections, before any byte is read. Limits total connections, connections and
+// unauthenticated connections per address, the time to authenticate, and the rate of failed authentications.
 //
-// A stranger is a connection that has neither become a link, nor a Redis connection that is let in, nor had
-// an HTTP request answered that it was entitled to make. Refusing costs the node an accept and a close,
-// whatever the other side would have sent. Established connections are not touched.
+// A connection is unauthenticated until it becomes a link, is admitted as a Redis client, or makes an
+// authorised HTTP request. A refusal costs only an accept and a close. Established connections are not
+// affected.
 //
-// The gate stands in front of a server's own listeners: they see a connection once it has said something, so
-// that parsers, TLS and their timers are not set up for who is turned away or says nothing. Node accepts one
-// connection per turn of its loop, and one that has spoken is handed on per turn: what a crowd says at once
-// would keep everybody else waiting until all of it is parsed and answered. Cutting keeps to small portions
-// too, because a crowd that came together grows old together, and closing 500 sockets at once holds everybody
-// else up for 40 ms.
+// The gate sits in front of a server's listeners, which see a connection only once it has sent data, so no
+// parser, TLS state or timer is set up for refused or silent ones. Node accepts one connection per event loop
+// turn, and the gate passes on one per turn; otherwise a burst would block all other clients until it was
+// parsed and answered. Timed-out connections are closed in small batches too: a burst times out together, and
+// closing 500 sockets at once blocks the loop for 40 ms.
 //
-// Back-off: an address has `FAILURES_MAX` wrong proofs to spend and gets `FAILURES_PER_SECOND` back; once it
-// has spent some, it may have as many strangers as it has left, and further connections are dropped. That
-// also concerns the honest neighbours of a guesser who shares their address, for as long as the guessing goes
-// on; those that are connected stay so.
+// Rate limiting: each address has a token bucket of `FAILURES_MAX` failed authentications, refilled at
+// `FAILURES_PER_SECOND`. While the bucket is not full, the address may have only as many unauthenticated
+// connections as it has tokens. This also affects legitimate clients that share an attacker's address while
+// the guessing lasts, but those already connected stay connected.
 
 import type { Server, Socket } from "node:net";
 import { ignoreError } from "../../io/ignored-error.ts";
@@ -28,14 +26,14 @@ import { TurnTaking } from "../../io/turn-taking.ts";
  * them.
  */
 const ADDRESSES_MAX = 10_000;
-/** From the connection on, TLS and HTTP included. Together with the interval of looking: within 5 s. */
+/** Time to authenticate, including TLS and HTTP. With the sweep interval, it stays within 5 s. */
 const STRANGER_MS_MAX = 4_500;
 const LOOK_INTERVAL_MS = 250;
-/** Cuts in one turn of the event loop: half a millisecond. */
+/** Connections closed per event loop turn: half a millisecond. */
 const CUTS_MAX = 8;
-/** As much as a turn of the event loop is for: nobody else is handed on in it. */
+/** Uses up the turn's budget, so that only one connection is passed on per turn. */
 const WHOLE_TURN = Number.POSITIVE_INFINITY;
-/** Strangers of one address: as many handshakes as a reconnecting crowd behind one router has under way. */
+/** Unauthenticated connections per address: enough for many clients reconnecting from behind one NAT. */
 const STRANGERS_PER_ADDRESS_MAX = 512;
 /**
  * Enough for nodes and clients whose secret is wrong, which try several times a second. A proof costs some 20
@@ -60,7 +58,7 @@ export interface GateOptions {
 interface Neighbour {
   open: number;
   strangers: number;
-  /** Wrong proofs that it may still make, as of `creditMs`. */
+  /** Tokens left for failed authentications, as of `creditMs`. */
   credit: number;
   creditMs: number;
 }
@@ -72,17 +70,16 @@ interface Stranger {
   readonly sinceMs: number;
 }
 
-/** See the top of the file. */
+/** Admits or drops incoming connections, and closes those that do not authenticate in time. */
 export class ConnectionGate {
   readonly #options: GateOptions;
   readonly #neighbours = new Map<string, Neighbour>();
   /**
-   * By the number of the server and the other end's `host:port`, in the order they came. One end may be
-   * connected to several servers.
+   * By server number and remote `host:port`, oldest first. One remote port may connect to several servers.
    */
   readonly #strangers = new Map<string, Stranger>();
   #servers = 0;
-  /** Of those who have spoken and were not handed on yet. */
+  /** Connections that have sent data and wait to be passed on. */
   readonly #turns = new TurnTaking();
   #open = 0;
   #timer: NodeJS.Timeout | undefined;
@@ -101,11 +98,11 @@ export class ConnectionGate {
   }
 
   /**
-   * Guards a server's connections from now on: those who listen for them already hear of the admitted ones,
-   * with their first bytes, as the side that connects speaks first.
+   * Guards a server. Its existing listeners get an admitted connection once its first bytes arrive (the
+   * client always speaks first).
    *
-   * @param isOpen The server lets everybody in, who may then be silent for as long as they like: they are
-   * handed on as they come.
+   * @param isOpen The server needs no authentication, so connections may stay silent and are passed on at
+   * once.
    */
   attach(server: Server, isOpen = false): void {
     const listeners = server.listeners("connection") as ((socket: Socket) => void)[];
@@ -124,24 +121,24 @@ export class ConnectionGate {
     });
   }
 
-  /** Connections from `host:port` are a stranger's no more. */
+  /** Marks the connections from `host:port` as authenticated. */
   proved(remoteAddress: string): void {
     for (let number = 0; number < this.#servers; number++) this.#forget(`${number} ${remoteAddress}`);
   }
 
-  /** Somebody at `host:port` has proved something wrong. */
+  /** Records a failed authentication from `host:port`. */
   failed(remoteAddress: string): void {
     const neighbour = this.#neighbour(addressOf(remoteAddress));
     neighbour.credit = Math.max(0, this.#creditOf(neighbour) - 1);
   }
 
-  /** Cuts the strangers, and looks at no time any more. */
+  /** Closes unauthenticated connections and stops the sweep timer. */
   stop(): void {
     clearTimeout(this.#timer);
     for (const { socket } of this.#strangers.values()) socket.destroy();
   }
 
-  /** A stranger has said its first words, or has nothing to say. */
+  /** An unauthenticated connection has sent its first bytes, or ended without any. */
   #heard(socket: Socket, handOn: () => void): void {
     if (socket.readableLength === 0) {
       socket.destroy();
@@ -176,7 +173,7 @@ export class ConnectionGate {
     neighbour.open++;
     neighbour.strangers++;
     const key = `${server} ${remote}`;
-    // Of the same two ends: that one is gone, though nobody has heard of it yet.
+    // An entry with the same endpoints is a closed connection whose `close` event has not arrived yet.
     this.#forget(key);
     this.#strangers.set(key, { socket, neighbour, address, sinceMs: this.#options.nowMs() });
     this.#timer ??= this.#lookIn(LOOK_INTERVAL_MS);
@@ -193,12 +190,12 @@ export class ConnectionGate {
     if (this.#open >= connectionsMax) return "total";
     if (neighbour.open >= connectionsPerAddressMax) return "address";
     if (neighbour.strangers >= STRANGERS_PER_ADDRESS_MAX) return "strangers";
-    // Each stranger may prove something wrong. Where none has, a crowd is only a crowd.
+    // Each unauthenticated connection may cost a token. An address with a full bucket is not throttled.
     const credit = this.#creditOf(neighbour);
     return credit < FAILURES_MAX && neighbour.strangers + 1 > credit ? "back-off" : undefined;
   }
 
-  /** Brought up to date. */
+  /** Refills the token bucket and returns its level. */
   #creditOf(neighbour: Neighbour): number {
     const nowMs = this.#options.nowMs();
     const earned = ((nowMs - neighbour.creditMs) / 1_000) * FAILURES_PER_SECOND;
@@ -224,7 +221,7 @@ export class ConnectionGate {
     return setTimeout(() => this.#look(), ms).unref();
   }
 
-  /** Cuts strangers that took too long, the oldest first, a few in each turn of the event loop. */
+  /** Closes connections that did not authenticate in time, oldest first, a few per event loop turn. */
   #look(): void {
     const oldestMs = this.#options.nowMs() - STRANGER_MS_MAX;
     let delayMs = LOOK_INTERVAL_MS;
@@ -244,8 +241,8 @@ export class ConnectionGate {
 }
 
 /**
- * What one neighbour has of addresses: an IPv4 address, or the 64 bits in front of an IPv6 address, the rest
- * of which it chooses freely.
+ * The key for per-address limits: an IPv4 address, or the /64 prefix of an IPv6 address, since a host chooses
+ * the rest freely.
  */
 export function addressOf(remoteAddress: string): string {
   const host = remoteAddress.slice(0, remoteAddress.lastIndexOf(":"));

@@ -1,4 +1,4 @@
-// Looking names up: all addresses that the system knows for one, and a sentence for each way to fail.
+// DNS lookup of all addresses of a name, with a timeout and readable errors.
 
 import { type LookupAddress, lookup as systemLookup } from "node:dns";
 import { CacheError } from "../../base/errors.ts";
@@ -16,7 +16,7 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 
 /**
  * @throws {CacheError} ERR_UNREACHABLE when the name has no address, or more than {@link NAME_ADDRESSES_MAX},
- * or nobody says in time
+ * or the lookup times out
  */
 export function lookUp(host: string): Promise<readonly string[]> {
   return new Promise((resolve, reject) => {

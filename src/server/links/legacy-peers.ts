@@ -1,5 +1,5 @@
-// What is said to a node or a client of an earlier build, in words that it knows: plain values instead of
-// those with terms. A program of that build would take the terms for a part of the value.
+// Backward compatibility: strips entry metadata from messages to older nodes and clients, which would take it
+// for part of the value.
 
 import { LOADS } from "../../core/capabilities.ts";
 import type { Message } from "../../core/messages/message.ts";
@@ -8,7 +8,7 @@ import type { Entry } from "../../core/messages/values.ts";
 import { asHeldWithoutMetadata, bareValue, freshUntil, hasMetadata } from "../../core/metadata.ts";
 import type { Link } from "../../io/link.ts";
 
-/** The message as it goes to the other side; the same one wherever it can be. */
+/** Downgrades the message for the peer if needed; otherwise returns the same object. */
 export function asKnownTo<M extends Message>({ remote }: Link, message: M): M {
   if (!knowsMetadata(message) || remote.capabilities.includes(LOADS)) return message;
   return inPlainWords(message) as M;
@@ -47,7 +47,7 @@ function inPlainWords(message: Message): Message {
   }
 }
 
-/** What a read found, for who knows no terms. It is fresh, so there is a value in it. */
+/** A read reply without entry metadata. The entry is fresh, so it has a value. */
 export function inPlainValue(reply: GetReply): GetReply {
   if (!hasMetadata(reply.format, reply.value)) return reply;
   return { ...bareValue(reply), expiresAt: reply.expiresAt === 0 ? 0 : freshUntil(reply) };

@@ -44,9 +44,9 @@ export async function listen(server: Server, address: Address, option = "listen"
 }
 
 /**
- * Keeps those who connect waiting while there is nobody yet to hear them; how many is the server's own bound.
- * To be called before it listens. Returns what puts its listeners back, and returns in turn what hands over
- * those who wait: in between, others may add their listeners.
+ * Holds incoming connections until the node is built; the server's own limit bounds them. Call it before
+ * `listen`. Returns a function that restores the listeners, which returns another that emits the held
+ * connections. More listeners may be added between the two calls.
  */
 export function holdConnections(server: Server): () => () => void {
   const listeners = server.listeners("connection") as ((socket: Socket) => void)[];
@@ -64,8 +64,8 @@ export function holdConnections(server: Server): () => () => void {
 }
 
 /**
- * What others are told to dial: the option if given (port 0 stands for the bound one), otherwise what is
- * listened on. For a wildcard it is the machine's first address that is not loopback.
+ * The advertised address: the option if given (port 0 stands for the bound one), otherwise what is listened
+ * on. For a wildcard it is the machine's first address that is not loopback.
  *
  * @throws {CacheError} ERR_INVALID_OPTION when a wildcard is listened on and the machine has no such address
  */

@@ -1,21 +1,20 @@
-// The links between this node and the other members: who is connected on which path, and which link a send
-// takes.
+// The links between this node and the other members: which are open on each path, and which one a send uses.
 //
 // Invariants:
-// 1. A link belongs to the member that proved its identity in the handshake. Whatever arrives on it is from
-//    that member, whatever a field of a message says, and nothing for another member is ever sent on it.
-// 2. The core is told `isUp` whenever a link of a member and path opens, and not `isUp` when the last one
-//    closes; when a newer process of the member connects, it is told both, because what was under way with
-//    the older one is lost.
-// 3. A link that stands on a proof which is not valid any more is replaced: by a new one first, where the
-//    other side can prove what is valid.
-// 4. No message passes a link whose ends do not share a genesis id. A node that does not know its cluster yet
-//    learns it with the table of a node that it dialled itself, never from one that dials it: the core hears
-//    who called, and looks for itself.
+// 1. A link belongs to the member authenticated in its handshake. Everything received on it is from that
+//    member, whatever a message claims, and nothing for another member is sent on it.
+// 2. The core gets `isUp: true` whenever a link for a member and path opens, and `isUp: false` when the last
+//    one closes. When a newer process of the member connects it gets both, because messages in flight to the
+//    old process are lost.
+// 3. A link authenticated with a revoked secret is replaced. The new link opens first, if the peer has a
+//    valid secret.
+// 4. No message crosses a link whose ends have different cluster IDs. A node without a cluster ID adopts one
+//    with the membership table of a node that it dialled, never from an incoming link: the core is told who
+//    dialled, and runs seed discovery itself.
 //
-// Gossip has a link of its own, so that probes need not wait behind data. Most pairs of a large cluster have
-// hardly any: there it goes along on the link for data, until something waits on that one, or the membership
-// finds it silent. From then on the pair has two.
+// Gossip has its own link, to avoid head-of-line blocking of probes behind data. Most pairs in a large
+// cluster exchange little data, so gossip shares the data link until that one backs up or the failure
+// detector finds it silent. From then on the pair has two links.
 
 import { assert } from "../../base/assert.ts";
 import { CacheError } from "../../base/errors.ts";
@@ -36,29 +35,24 @@ import { Channel, mayReceive, type NodeMessage } from "./channel.ts";
 /** The paths between nodes. */
 export type NodePath = "peer" | "gossip";
 
-/**
- * Members (or seeds) remembered per path, connected ones excepted; past it those with nothing under way are
- * forgotten.
- */
+/** Members (or seeds) remembered per path, connected ones excepted; past it idle ones are forgotten. */
 const CHANNELS_MAX = 1_024;
 /** Links kept open with one member on one path. Both sides may dial at once; past it the oldest is cut. */
 const LINKS_MAX = 4;
 
-/**
- * How long a link that is to be replaced is kept for what is under way on it, and for the new one to open.
- */
+/** Grace period of a link being replaced, for messages in flight and for the new link to open. */
 const RENEW_MS = 3_000;
 
-/** Gossip does not go along where more bytes than that wait for the system to take them. */
+/** Gossip does not share a data link with more bytes than this buffered. */
 const CROWDED_BYTES = 64 * 1024;
 
 /** What the links need from the rest of the shell. */
 export interface PeerLinksPorts {
-  /** This node: its id, boot number, and the genesis id, "" while unknown. */
+  /** This node: its id, boot number, and the cluster ID, "" while unknown. */
   self(): { readonly id: MemberId; readonly generation: number; readonly genesisId: string };
   /**
    * Opens a link; `onLink` is called once, before any message is delivered. Rejects with a reason for people.
-   * `ip`: the one to take of the addresses that the name has.
+   * `ip`: which of the name's addresses to dial.
    */
   dial(address: string, path: NodePath, onLink: (link: Link) => LinkHandlers, ip?: string): Promise<unknown>;
   /** Must carry the input out at once, unless it is called within a step. */
@@ -74,7 +68,7 @@ export interface PeerLinksPorts {
   refusal(requestId: number): Failure;
 }
 
-/** See the top of the file. */
+/** Owns the channels to all members, validates new links, and feeds their messages to the core. */
 export class PeerLinks {
   readonly #ports: PeerLinksPorts;
   /** By path, then by member. */
@@ -94,7 +88,7 @@ export class PeerLinks {
     this.#memberChannel(goesAlong ? "peer" : path, to).send(message, address);
   }
 
-  /** The link for data to the member, where gossip may go along on it; `undefined` where it has its own. */
+  /** The member's data link, if gossip may share it; otherwise `undefined`. */
   #sharedLink(member: MemberId): Link | undefined {
     const link = this.#members.peer.get(member)?.link;
     if (link === undefined || this.#members.gossip.get(member)?.link !== undefined) return undefined;
@@ -104,8 +98,8 @@ export class PeerLinks {
   }
 
   /**
-   * Says it on an open link to the member. False when there is none, or when the member is of a version that
-   * does not know such messages.
+   * Sends on an open link, without dialling. False when there is none or the member's version does not
+   * support the message.
    */
   tell(member: MemberId, message: RedisServerMessage | ReportMessage | Secrets | About): boolean {
     const link = this.#members.peer.get(member)?.link;
@@ -115,7 +109,8 @@ export class PeerLinks {
   }
 
   /**
-   * Carries out a `redial`: cuts what is open and dials again. Shared links are left for gossip, and not cut.
+   * Executes a `redial`: closes the open links and dials again. A shared link stays open, and gossip gets its
+   * own.
    */
   redial(member: MemberId, path: NodePath): void {
     const shared = path === "gossip" ? this.#sharedLink(member) : undefined;
@@ -129,7 +124,7 @@ export class PeerLinks {
     channel.dialNow();
   }
 
-  /** Carries out an `unlink`: what links and channels know of the others holds no more. */
+  /** Executes an `unlink`: drops all links and channels, whose knowledge of the peers is obsolete. */
   unlink(): void {
     const links = this.#allLinks();
     for (const channels of Object.values(this.#members)) {
@@ -140,10 +135,10 @@ export class PeerLinks {
   }
 
   /**
-   * Calls whoever is at an address, and opens a link for gossip where both are of one cluster, or this node
-   * knows none. Resolves to who answered.
+   * Dials a seed address, and keeps a gossip link if the peer is in this node's cluster or this node has none
+   * yet. Resolves to the peer's identity.
    *
-   * @throws {CacheError} when nobody does, or somebody who does not belong here
+   * @throws {CacheError} when the address is unreachable or the peer is rejected
    */
   async meet(address: string, ip: string): Promise<Introduction> {
     let objection: Objection | undefined;
@@ -163,22 +158,22 @@ export class PeerLinks {
   /** Takes a link that another node opened. */
   accept(link: Link): LinkHandlers {
     const objection = this.#objection(link, false);
-    // Before the other side can do anything with the answer: membership/formation.ts relies on that.
+    // Before the peer can act on the handshake reply: membership/formation.ts relies on that.
     if (objection === TOO_EARLY) this.#ports.feed({ kind: "called", by: introductionOf(link) });
     return objection === undefined ? this.#open(link) : this.#turnAway(link, objection);
   }
 
-  /** From now on requests that other nodes hand on are refused; everything else goes on. */
+  /** From now on, rejects forwarded requests; other traffic continues. */
   drain(): void {
     this.#isDraining = true;
   }
 
-  /** Says something to every member that a data link is open to and that knows such messages. */
+  /** Sends to every member that has an open data link and supports the message. */
   tellAll(message: Secrets): void {
     for (const member of this.#members.peer.keys()) this.tell(member, message);
   }
 
-  /** Replaces the links whose other side has proved nothing that is valid now. */
+  /** Replaces the links whose credentials are no longer valid. */
   renew(isValid: (access: Access) => boolean): void {
     const stale = this.#allLinks().filter(({ remote }) => !isValid(remote.access));
     for (const { path, remote } of stale) {
@@ -232,8 +227,8 @@ export class PeerLinks {
   }
 
   /**
-   * A request that the member's version does not know: it has certainly not been done, and another node may
-   * do it.
+   * Fails a forwarded request that the member's version does not support. It was not applied, so another node
+   * may run it.
    */
   #sendBack(member: MemberId, message: NodeMessage): void {
     if (message.kind !== "forward") return;
@@ -255,14 +250,14 @@ export class PeerLinks {
     await this.#ports.dial(address, path, (link) => {
       objection = this.#objection(link, true);
       if (objection !== undefined) return this.#turnAway(link, objection);
-      // The link is good for whom it reached, but not for what was to be said to `member`.
+      // Keep the link for the member that answered, but fail the dial for `member`.
       if (link.remote.id !== member) objection = later(`is member ${link.remote.id} now`);
       return this.#open(link);
     });
     if (objection !== undefined) throw new CacheError(objection.code, `${address} ${objection.reason}`);
   }
 
-  /** What speaks against using a link; `undefined` for nothing. */
+  /** Why the link must be rejected; `undefined` if it is usable. */
   #objection(link: Link, isDialled: boolean): Objection | undefined {
     const { id, generation, genesisId, address } = link.remote;
     const self = this.#ports.self();
@@ -328,8 +323,8 @@ export class PeerLinks {
         start = end;
         continue;
       }
-      // The wire lets nothing else pass between nodes. What is not for the core comes one by one, so that it
-      // can be told apart.
+      // The decoder admits no other kinds between nodes. Messages for the shell are fed singly, so that it
+      // can intercept them.
       const data = taken as readonly PeerMessage[];
       if (!comesAlone(first)) while (end < taken.length && !comesAlone(taken[end]!)) end++;
       if (end === start + 1) feed({ kind: "peer", from, message: data[start]! });
@@ -344,9 +339,8 @@ export class PeerLinks {
   }
 
   /**
-   * Whether what comes on the link is of this node's cluster. Without one, a node takes nothing but a
-   * member's whole table, and is of that one's cluster from then on: somebody met may end before it has told
-   * anything.
+   * Whether the messages are from this node's cluster. A node without a cluster accepts only a full sync, and
+   * adopts the sender's cluster ID then and not earlier: a seed may die before it has sent its table.
    */
   #isOfCluster(link: Link, messages: readonly Message[]): boolean {
     const { id, genesisId } = link.remote;
@@ -390,7 +384,7 @@ export class PeerLinks {
   }
 }
 
-/** Whether the core gets it by itself, or not at all: gossip, and what the shell takes. */
+/** Whether the message is never batched: gossip, and messages that the shell handles. */
 function comesAlone(message: Message): boolean {
   const { kind } = message;
   return (
@@ -402,12 +396,12 @@ function comesAlone(message: Message): boolean {
   );
 }
 
-/** Whether it is for the page in the browser. */
+/** Whether the message is for the dashboard. */
 export function isReport(message: Message): message is ReportMessage {
   return message.kind === "askReport" || message.kind === "report";
 }
 
-/** Whether it is for this node's door, or for those who watch its store. */
+/** Whether the message is for this node's Redis server or its slot watchers. */
 export function isForRedisServer(message: Message): message is RedisServerMessage {
   const { kind } = message;
   return (
@@ -432,12 +426,12 @@ function later(reason: string): Objection {
   return { code: "ERR_UNREACHABLE", reason };
 }
 
-/** Only a change of somebody's options helps. */
+/** Only a configuration change helps. */
 function never(reason: string): Objection {
   return { code: "ERR_PROTOCOL", reason };
 }
 
-/** Not used, but good to know of. */
+/** The link is rejected, but seed discovery still reports the peer. */
 const CLUSTERLESS = later("knows no cluster yet");
 const TOO_EARLY = later("called before this node knew its cluster");
 

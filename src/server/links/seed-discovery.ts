@@ -1,10 +1,9 @@
-// Calls whoever is at the addresses that the core wants looked at, and tells it who was there: `--join` as
-// the world has it.
+// Seed discovery (`--join`): dials the addresses that the core asks for, and reports which nodes answered.
 //
-// A name may stand for several nodes, so it is looked up each time, and every address that it has is called.
-// Where it has addresses of both kinds, IPv4 and IPv6, one kind that answers as a whole is enough: nodes
-// often listen on one only. Members that this node is in touch with are not called again. This node itself is
-// recognised whatever it is called: by its address, by the name of its machine, or by who answers.
+// A name may resolve to several nodes, so it is resolved each time and every address is dialled. If it has
+// both IPv4 and IPv6 addresses, it is enough that all of one family answer: nodes often listen on only one.
+// Live members are not dialled again. This node recognises itself under any name: by its address, by its host
+// name, or by the identity that answers.
 
 import { hostname, networkInterfaces } from "node:os";
 import {
@@ -18,10 +17,10 @@ import { CacheError } from "../../base/errors.ts";
 import type { Input, Introduction, Sight } from "../../core/machine.ts";
 import { lookUp } from "./dns.ts";
 
-/** Calls under way at a time. */
+/** Concurrent dials. */
 const CALLS_MAX = 32;
 
-/** What a lookout needs. */
+/** What seed discovery needs from the shell. */
 export interface SeedDiscoveryPorts {
   /** `host:port` that others reach this node at. */
   readonly ownAddress: string;
@@ -30,10 +29,10 @@ export interface SeedDiscoveryPorts {
   /** By `host:port`: the members that are alive. */
   liveMembers(): ReadonlyMap<string, Introduction>;
   /**
-   * Calls one of the addresses that `at` stands for. Resolves to who answered, or to `undefined` for this
-   * node itself.
+   * Dials one of the addresses of `at`. Resolves to the peer's identity, or to `undefined` for this node
+   * itself.
    *
-   * @throws {CacheError} when nobody answers, or somebody who does not belong here
+   * @throws {CacheError} when the address is unreachable or the peer is rejected
    */
   meet(at: string, ip: string): Promise<Introduction | undefined>;
   feed(input: Input): void;
@@ -41,13 +40,13 @@ export interface SeedDiscoveryPorts {
   readonly lookUp?: (host: string) => Promise<readonly string[]>;
 }
 
-/** What is known of one address of those that a name has; `undefined`: it is this node. */
+/** The result for one IP address; `who` is `undefined` for this node itself. */
 interface Answer {
   readonly ip: string;
   readonly who: Introduction | Error | undefined;
 }
 
-/** One look under way. */
+/** One discovery round in flight. */
 interface Look {
   readonly live: ReadonlyMap<string, Introduction>;
   readonly hadCluster: boolean;
@@ -55,12 +54,12 @@ interface Look {
   readonly calls: Map<string, Promise<Answer>>;
 }
 
-/** What came of it at one address. */
+/** The result for one seed. */
 interface Finding extends Sight {
   readonly problem: Error | undefined;
 }
 
-/** See the top of the file. */
+/** Resolves and dials seed addresses, and remembers why each failed. */
 export class SeedDiscovery {
   readonly #ports: SeedDiscoveryPorts;
   readonly #lookUp: (host: string) => Promise<readonly string[]>;
@@ -73,12 +72,12 @@ export class SeedDiscovery {
     this.#lookUp = ports.lookUp ?? lookUp;
   }
 
-  /** By address of the last look: why it led to no cluster. This node's own has no problem. */
+  /** By seed: why the last round found no cluster there. This node's own address is not listed. */
   get problems(): ReadonlyMap<string, Error> {
     return this.#problems;
   }
 
-  /** Why this node is refused, if everybody refused it: only a change of somebody's options helps. */
+  /** The error if every seed rejected this node, which only a configuration change can fix. */
   get refusal(): CacheError | undefined {
     const refusals = [...this.#problems.values()].filter(isRefusal);
     return refusals.length === this.#problems.size ? refusals[0] : undefined;
@@ -137,7 +136,7 @@ export class SeedDiscovery {
     if (this.#calling >= CALLS_MAX) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     this.#calling++;
     try {
-      // One member of a cluster is enough: it tells of the others.
+      // One member of a cluster is enough: its table lists the others.
       if (!look.hadCluster && this.#ports.hasCluster()) return { ip, who: new Error("was not called") };
       return { ip, who: await this.#ports.meet(at, ip) };
     } catch (error) {
@@ -148,7 +147,7 @@ export class SeedDiscovery {
     }
   }
 
-  /** Machines often know their own name by an address of their own, which the node does not listen on. */
+  /** A machine's host name often resolves to a local address on which the node does not listen. */
   #isOwnName({ host, port }: Address, ips: readonly string[]): boolean {
     const own = hostname().toLowerCase();
     const name = host.toLowerCase();

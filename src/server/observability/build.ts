@@ -3,5 +3,5 @@
 
 declare const BUILD_NAME: string | undefined;
 
-/** Fit for the message `about`. */
+/** The build name, as sent in the `about` message. */
 export const BUILD: string = typeof BUILD_NAME === "undefined" ? "sources" : BUILD_NAME;

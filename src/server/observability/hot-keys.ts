@@ -1,21 +1,21 @@
-// The keys that are read most, from samples: which of them make a node busier than the others.
+// Hot key detection: finds the most read keys by sampling.
 //
-// After Metwally, Agrawal and El Abbadi's Space-Saving: a bounded number of counters, of which the smallest
-// is taken over by a key that has none. So a key with more than one read in so many as there are counters is
-// always among them, and no count is too low.
+// Uses Space-Saving (Metwally, Agrawal and El Abbadi): a fixed number of counters, where a new key takes over
+// the smallest. With k counters, a key with more than 1/k of the samples is always tracked, and no count is
+// too low.
 
 import type { MetricWriter } from "./prometheus.ts";
 
-/** One read in so many is looked at: a power of two. */
+/** One read in this many is sampled: a power of two. */
 const SAMPLED = 64;
 const COUNTERS = 64;
-/** After so many samples all counts are halved: what was busy once is forgotten. */
+/** After this many samples all counts are halved, so that formerly hot keys decay. */
 const SAMPLES_MAX = 8_192;
 const SHOWN = 10;
-/** Smaller shares are not told from chance. */
+/** Smaller shares cannot be told from noise. */
 const SHARE_MIN = 0.02;
 
-/** See the top of the file. */
+/** Estimates the most read keys and their share of all reads. */
 export class HotKeys {
   readonly #counts = new Map<string, number>();
   #reads = 0;

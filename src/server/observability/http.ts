@@ -1,7 +1,7 @@
-// The HTTP side of a node's port: probes, status, metrics, and the page for browsers. It is made for hostile
-// neighbours: short time limits, small headers, a bound on connections, no request bodies. With a secret set,
-// what tells about the cluster asks for it (`Authorization: Bearer`), or for a user of the class `admin` and
-// its own (`Authorization: Basic`).
+// A node's HTTP endpoints: health probes, status, metrics and the dashboard. Hardened for untrusted networks:
+// short timeouts, small headers, a connection limit and no request bodies. With a secret set, endpoints that
+// reveal cluster state require it (`Authorization: Bearer`), or a user of class `admin` (`Authorization:
+// Basic`).
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createTlsServer } from "node:https";
@@ -15,13 +15,13 @@ import { DEFAULT_USER } from "../security/users.ts";
 import { METRICS_CONTENT_TYPE, type MetricsOptions } from "./prometheus.ts";
 
 /**
- * From the beginning of a request to its end. Longer than the gate lets a stranger be one: it cuts crowds in
- * small portions, http does not.
+ * Request timeout. Longer than the gate's authentication timeout, because the gate closes bursts in small
+ * batches and `http` does not.
  */
 const REQUEST_MS_MAX = 5_000;
 /** From the end of a response to the next request. */
 const IDLE_MS_MAX = 2_500;
-/** How often that is looked at. */
+/** How often the timeouts are checked. */
 const CHECK_INTERVAL_MS = 500;
 const HEADER_BYTES_MAX = 8 * 1024;
 
@@ -39,11 +39,11 @@ export interface HttpPages {
   ready(): Verdict;
   /** Losing any one node now loses nothing. */
   safe(): Promise<Verdict>;
-  /** Anything that JSON can say. */
+  /** Any JSON-serialisable value. */
   status(): unknown;
   /** In the Prometheus text format. */
   metrics(options: MetricsOptions): string;
-  /** What a browser asks for; resolves to `undefined` for what is nothing of the kind. */
+  /** The dashboard's routes; resolves to `undefined` for other paths. */
   browser?(request: PageRequest): Promise<Answer | undefined>;
 }
 
@@ -72,8 +72,8 @@ const NOT_FOUND: Answer = {
 };
 
 /**
- * A server that does not listen yet and answers nothing until {@link servePages}. Upgrades are left to
- * whoever listens for them.
+ * A server that does not listen yet and answers nothing until {@link servePages}. Upgrades are left to the
+ * `upgrade` listeners.
  */
 export function createHttpServer({ tls, connectionsMax }: HttpOptions): Server {
   const limits = {
@@ -86,39 +86,39 @@ export function createHttpServer({ tls, connectionsMax }: HttpOptions): Server {
   };
   const server: Server =
     tls === undefined ? createServer(limits) : createTlsServer({ ...limits, ...tlsServerOptions(tls) });
-  // Node would drop the headers past a bound in silence. All are read, and who sends too many is refused.
+  // Node would silently drop excess headers. Read them all, and reject a request that has too many.
   server.maxHeadersCount = 0;
   server.maxConnections = connectionsMax;
-  // A connection that says nothing at all is none of the cases above. Links lift this when they take a socket
-  // over.
+  // The timeouts above do not cover a connection that sends nothing. Links clear this one when they take over
+  // a socket.
   server.setTimeout(REQUEST_MS_MAX + CHECK_INTERVAL_MS);
   return server;
 }
 
-/** Who may read the pages. */
+/** Authentication for the endpoints. */
 export interface HttpGuard {
-  /** Whether pages that tell about the cluster ask who reads them. */
+  /** Whether endpoints that reveal cluster state require authentication. */
   readonly isSecured: boolean;
-  /** As whom somebody acts who sent a name and a secret; `undefined` for wrong ones. */
+  /** Authenticates a name and secret; `undefined` when they are wrong. */
   accessOf(name: string, secret: Uint8Array): Access | undefined;
-  /** Somebody at `host:port` sent wrong ones. */
+  /** The client at `host:port` sent wrong credentials. */
   onWrongSecret?(remoteAddress: string): void;
-  /** Somebody at `host:port` is entitled to what they ask for. */
+  /** The client at `host:port` is authenticated, or needs no authentication. */
   onEntitled?(remoteAddress: string): void;
 }
 
 /**
- * Answers the server's requests from `pages`, asking for the secret where there is one. Who does not give it
- * is answered once per connection: keeping connections is not for strangers.
+ * Answers the server's requests from `pages`, asking for the secret where there is one. Unauthenticated
+ * connections get one response and no keep-alive.
  */
 export function servePages(server: Server, pages: HttpPages, guard: HttpGuard): void {
   const ending = new WeakSet<object>();
   server.on("request", (request: IncomingMessage, response: ServerResponse) => {
-    // Thousands of requests come in one read. The answer to the first ends the connection.
+    // One read may hold thousands of pipelined requests. The response to the first closes the connection.
     if (ending.has(request.socket)) return;
     const access = guard.isSecured ? accessIn(request.headers.authorization, guard) : OPEN_ACCESS;
     if (access !== undefined) guard.onEntitled?.(remoteOf(request));
-    // Whatever was asked for: the answer tells whether it was right.
+    // A failed attempt on any path: the response reveals whether the credentials were right.
     else if (request.headers.authorization !== undefined) guard.onWrongSecret?.(remoteOf(request));
     const answer = answerTo(pages, guard, request, access);
     // A body is not read, so the connection cannot carry another request.
@@ -156,8 +156,7 @@ function answerTo(
   access: Access | undefined,
 ): Answer | Promise<Answer> {
   if (hasTooManyHeaders(request)) return { status: 431, type: TEXT, body: "Too many headers\n" };
-  // Browsers say where their scripts come from, and a web page has no business here: as with links
-  // (io/link.ts).
+  // Reject cross-origin browser requests, as links do (io/link.ts).
   if (request.headers.origin !== undefined) return { status: 403, type: TEXT, body: "Not for web pages\n" };
   if (request.method !== "GET" && request.method !== "HEAD") {
     return { status: 405, type: TEXT, body: "Only GET and HEAD\n", headers: { allow: "GET, HEAD" } };
@@ -166,11 +165,11 @@ function answerTo(
   if (path === "/healthz") return verdict(pages.health());
   if (path === "/readyz") return verdict(pages.ready());
   if (path === "/safez") return pages.safe().then(verdict);
-  // A page whose own name was made to lead here (DNS rebinding) names no origin, but that name. Without a
-  // secret nodes listen on loopback only.
+  // DNS rebinding protection: such a page sends no Origin, but its own name as Host. Without a secret, nodes
+  // listen on loopback only.
   if (!guard.isSecured && !namesThisMachine(host))
     return { status: 403, type: TEXT, body: "Ask at localhost, or by the address\n" };
-  // Asked for before unknown paths are told apart: without the secret there is nothing to find out.
+  // Authenticate before routing, so that a 404 does not reveal which paths exist.
   if (access === undefined) {
     const headers = { "www-authenticate": CHALLENGES };
     return { status: 401, type: TEXT, body: "The cluster's secret is required\n", headers };
@@ -203,12 +202,12 @@ function verdict({ isGood, line }: Verdict): Answer {
 
 function accessIn(header: string | undefined, guard: HttpGuard): Access | undefined {
   const [, scheme = "", given = ""] = /^(Bearer|Basic) +(.+)$/i.exec(header ?? "") ?? [];
-  // Node reads header bytes as Latin-1, whatever the client meant by them. Nothing given is as wrong as
-  // anything.
+  // Node reads header bytes as Latin-1, whatever the client meant by them. Missing credentials are treated as
+  // wrong ones.
   if (scheme.toLowerCase() !== "basic") return guard.accessOf(DEFAULT_USER, Buffer.from(given, "latin1"));
   const pair = Buffer.from(given, "base64");
   const colon = pair.indexOf(":");
-  // Whoever leaves the name out (`curl -u :SECRET`) means the cluster's secret, as with Redis clients.
+  // An empty name (`curl -u :SECRET`) means the cluster's secret, as with Redis clients.
   const name = colon === 0 ? DEFAULT_USER : pair.toString("utf8", 0, Math.max(0, colon));
   return guard.accessOf(name, pair.subarray(colon + 1));
 }

@@ -1,9 +1,9 @@
-// Where a node's log lines leave the process: standard error, written to without ever waiting for it.
+// Non-blocking log output to standard error.
 //
-// A pipe that nobody reads (`2>&1 | less`, a log shipper that hangs), a terminal that was stopped with
-// Ctrl-S, a full disk: what they do not take waits here, up to a bound, and is tried again with the next line
-// and once a second. Lines beyond the bound are lost and counted. Once all that waited is out, the log goes
-// on with a line that says how many are missing at that place.
+// When the output is blocked (an unread pipe as in `2>&1 | less`, a hung log shipper, a terminal stopped with
+// Ctrl-S, a full disk), lines are buffered up to a limit, and retried with the next line and once a second.
+// Lines beyond the limit are dropped and counted. Once the buffer drains, a line reports how many are
+// missing.
 
 import { closeSync, constants, fstatSync, openSync, writeSync } from "node:fs";
 import { isatty } from "node:tty";
@@ -14,7 +14,7 @@ import { setTimeout } from "../../io/timers.ts";
  * reads them.
  */
 const WAITING_BYTES_MAX = 64 * 1024;
-/** How often a log that takes nothing is tried when there are no new lines. */
+/** Retry interval for blocked output when no new lines arrive. */
 const RETRY_MS = 1_000;
 
 const STDERR = 2;
@@ -22,17 +22,17 @@ const STDERR = 2;
 /** Writes some of the bytes and returns how many. Throws when it can write none now. */
 export type WriteSome = (bytes: Uint8Array) => number;
 
-/** See the top of the file. */
+/** A bounded buffer of log lines that drops lines instead of blocking. */
 export class LogSink {
   readonly #writeSome: WriteSome;
   readonly #onGap: (lines: number) => void;
   /** What has not been taken yet: whole lines, except perhaps the first. */
   #waiting: Uint8Array = new Uint8Array(0);
-  /** Lines that are missing behind what waits. */
+  /** Lines dropped after the buffered ones. */
   #lost = 0;
   #timer: NodeJS.Timeout | undefined;
 
-  /** @param onGap Told how many lines are missing where the log goes on, for a line that says so. */
+  /** @param onGap Called with the number of dropped lines when output resumes, to log the gap. */
   constructor(writeSome: WriteSome, onGap: (lines: number) => void) {
     this.#writeSome = writeSome;
     this.#onGap = onGap;
@@ -65,7 +65,7 @@ export class LogSink {
         this.#waiting = this.#waiting.subarray(this.#writeSome(this.#waiting));
       }
     } catch {
-      // Full, or nobody is there. The process does not stay for it.
+      // The output is full or has no reader. The retry does not keep the process alive.
       this.#timer ??= setTimeout(() => {
         this.#timer = undefined;
         this.#goOn();
@@ -77,10 +77,10 @@ export class LogSink {
 /**
  * Writes to standard error as it is when this is called.
  *
- * Whoever writes to a pipe or a terminal waits for it, unless the descriptor says otherwise, and it would say
- * so for all programs that share it. On Linux each write therefore opens the same pipe or terminal anew.
- * Elsewhere, and where that is not allowed, pipes are switched as Node does itself when a program uses
- * `process.stderr`, and a stopped terminal holds the node.
+ * Writes to a pipe or terminal block unless the descriptor is non-blocking, and that flag would affect every
+ * program that shares it. On Linux each write therefore opens the same pipe or terminal anew. Elsewhere, and
+ * where that is not allowed, pipes are switched as Node does itself when a program uses `process.stderr`, and
+ * a stopped terminal blocks the node.
  */
 export function stderrWriter(): WriteSome {
   const writeStderr: WriteSome = (bytes) => writeSync(STDERR, bytes);
@@ -106,7 +106,7 @@ function reopen(): number {
   return openSync(`/proc/self/fd/${STDERR}`, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY);
 }
 
-/** Opened for each write: nobody says when a logger is not needed any more. */
+/** Opens per write, because a logger has no `close`. */
 function writeReopened(bytes: Uint8Array): number {
   const file = reopen();
   try {

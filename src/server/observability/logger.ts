@@ -5,7 +5,7 @@
 import { pino } from "pino";
 import { LogSink, stderrWriter } from "./log-sink.ts";
 
-/** In rising order of talk. `"silent"` logs nothing. */
+/** In order of verbosity. `"silent"` logs nothing. */
 export const LOG_LEVELS = ["silent", "error", "warn", "info", "debug"] as const;
 
 /** See {@link LOG_LEVELS}. */
@@ -21,7 +21,7 @@ export interface NodeLogger {
 
 /**
  * A pino logger whose lines carry the node's name. A line is written at once: a node logs little, and the
- * last line before a crash is the one that matters. What cannot be written holds nobody up (log-sink.ts).
+ * last line before a crash is the one that matters. Blocked output does not block the node (log-sink.ts).
  *
  * @param destination where to, instead of stderr; for tests
  */
@@ -49,7 +49,7 @@ export function harmless(logger: NodeLogger): NodeLogger {
       try {
         logger[level](facts, text);
       } catch {
-        // There is nobody left to tell.
+        // The logger itself failed, so the error cannot be reported.
       }
     };
   return { error: log("error"), warn: log("warn"), info: log("info"), debug: log("debug") };

@@ -15,9 +15,9 @@ export interface ShellCounts {
   readonly messagesDroppedTotal: number;
   /** Connections turned away, by code. */
   readonly refusalsTotal: ReadonlyMap<string, number>;
-  /** Requests that their users may not make. */
+  /** Requests denied by ACLs. */
   readonly deniedTotal: number;
-  /** The Redis door: its connections, and the commands it was sent; `undefined` without one. */
+  /** The Redis server: its connections, and the commands it was sent; `undefined` without one. */
   readonly redis?: { readonly connections: number; readonly commandsTotal: number } | undefined;
   /** The event loop's worst lateness since the page was last read. */
   readonly loopLateMsMax: number;

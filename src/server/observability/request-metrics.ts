@@ -10,7 +10,7 @@ import type { MetricWriter } from "./prometheus.ts";
 export type RequestKind = Exclude<ClientRequest["kind"], "ping">;
 export type RequestOutcome = "ok" | ErrorCode;
 
-/** Not those by which a client only says what it has seen or done: `confirm` and `use`. */
+/** Excludes `confirm` and `use`, which are only notifications from the client. */
 const KINDS = [
   "get",
   "write",
@@ -26,7 +26,7 @@ const KINDS = [
   "follow",
   "await",
 ] as const satisfies RequestKind[];
-/** Answered when another client has done something, which says nothing of how quick the node is. */
+/** These wait for another client, so their latency says nothing about the node. */
 const WAITING: ReadonlySet<string> = new Set<RequestKind>(["claim", "await"]);
 const OUTCOMES: readonly RequestOutcome[] = ["ok", ...ERROR_CODES];
 /** Upper bounds in milliseconds: from a get out of memory to a write that waited for its deadline. */
@@ -55,7 +55,7 @@ export interface RequestTotals {
   readonly times: readonly number[];
 }
 
-/** See the top of the file. */
+/** Request counters and latency histograms. */
 export class RequestMetrics {
   readonly #kinds = new Map<string, KindMetrics>(
     KINDS.map((kind) => [

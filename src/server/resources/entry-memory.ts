@@ -1,26 +1,20 @@
-// Memory for entries. A node takes it as entries come, and only while the system has it to spare: Node itself
-// needs some at any moment, for frames, for values on their way and for its own heap, and a process that gets
-// none ends. Where the rest is for Node, the store evicts.
+// Allocates memory for entries on demand, and only while the system has some to spare. Node.js needs headroom
+// for frames, values in transit and its heap, and dies if an allocation fails. When only that headroom is
+// left, the store evicts instead.
 
 import type { AllocateMemory } from "../../core/store/segment-pool.ts";
 import type { NodeLogger } from "../observability/logger.ts";
 import { type MemoryLimit, memoryLimits, tightestLimit } from "./memory-limits.ts";
 
-/**
- * What is left to Node once entries get no more: frames and values that wait for a collection alone can be
- * half of it.
- */
+/** Headroom left to Node.js: frames and values awaiting garbage collection alone can take half of it. */
 const SPARE_BYTES = 64 * 2 ** 20;
-/** A refusal is asked for again every second or so. It is told of no more often than this. */
+/** Minimum interval between warnings; the store retries a refused allocation about every second. */
 const TOLD_SPACING_MS = 10 * 60_000;
 
-/**
- * What a node needs beside its entries, whatever their budget is: twice what it has when it starts, and what
- * is to be spare.
- */
+/** Memory that a node needs beyond its entry budget: twice its size at startup, plus the headroom. */
 const AROUND_BYTES = 128 * 2 ** 20 + SPARE_BYTES;
 
-/** Says so when a budget for entries cannot be used up here. */
+/** Warns when a system memory limit is too low for the entry budget. */
 export function warnOfMemory(memoryBytes: number, logger: NodeLogger, limits = memoryLimits): void {
   const [smallest] = [...limits()].sort((a, b) => a.bytes - b.bytes);
   const neededBytes = memoryBytes + AROUND_BYTES;
@@ -29,7 +23,7 @@ export function warnOfMemory(memoryBytes: number, logger: NodeLogger, limits = m
   logger.warn(facts, "the memory limit is too low for `memory`: values will be evicted before it is used up");
 }
 
-/** Returns where a store takes its memory from. */
+/** Returns the store's allocator. */
 export function entryMemory(logger: NodeLogger, nowMs: () => number, limits = memoryLimits): AllocateMemory {
   let toldMs = Number.NEGATIVE_INFINITY;
   const refuse = (limit: MemoryLimit | undefined): undefined => {

@@ -10,8 +10,8 @@ import { readFileSync } from "node:fs";
 const RESERVED = 48;
 
 /**
- * The most connections to accept: `connectionsMax`, or less where the limit of open files says so. Other
- * systems than Linux are taken at their word.
+ * The most connections to accept: `connectionsMax`, or less where the limit of open files says so. The limit
+ * is read only on Linux.
  *
  * @param limits The text of `/proc/self/limits`; for tests.
  */

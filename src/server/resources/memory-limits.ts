@@ -1,7 +1,7 @@
-// How much memory this process may still have: what its container, its own limits and the machine leave it.
-// Entries take memory as they come, so a node asks before it takes more, and evicts instead where the answer
-// is no (core/store/segment-pool.ts). That matters most where nobody refuses: a container that is full ends a
-// process without a word, and a strict limit ends it at whatever Node itself asks for next.
+// The memory limits of this process: cgroup (container), rlimit and machine. Entries take memory as they
+// come, so a node asks before it takes more, and evicts instead where the answer is no
+// (core/store/segment-pool.ts). That matters most where allocation does not fail cleanly: a full container
+// OOM-kills the process, and a strict limit kills it at Node's own next allocation.
 
 import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
@@ -30,10 +30,7 @@ export function tightestLimit(limits: readonly MemoryLimit[]): MemoryLimit | und
   return [...limits].sort((a, b) => room(a) - room(b))[0];
 }
 
-/**
- * Where the two versions of control groups say what they are limited to and use, and what of that are files,
- * which go when memory is wanted.
- */
+/** The cgroup v2 and v1 files for limit and usage, and the fields that count reclaimable page cache. */
 const GROUPS = [
   {
     path: /^0::(.*)$/m,

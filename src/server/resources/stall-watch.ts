@@ -1,16 +1,15 @@
-// Notices that the event loop stood still: a long garbage collection, a blocking call of the embedding
-// program, SIGSTOP, a paused virtual machine. A stalled node must not trust its own timers (the answers they
-// wait for lie unread in the sockets), and it may have missed writes that its peers went on to make without
-// it; so the core is told how long it was away.
+// Detects event loop stalls: a long garbage collection, a blocking call in the embedding program, SIGSTOP, a
+// paused virtual machine. A stalled node must not trust its timers (the replies they wait for are unread in
+// the sockets), and may have missed writes; so the core is told how long the stall lasted.
 //
-// Two observations, both in monotonic time, because neither sees everything:
-// 1. A steady beat every 100 ms. When it comes more than 100 ms late, the loop stalled by as much, however
-//    busy it looked.
-// 2. Anything that enters the driver. While the loop turns, the beat guarantees an observation every 100 ms;
-//    so a gap of more than 200 ms before any entry is a stall. This one matters after SIGSTOP: the process
-//    wakes up inside epoll, and reads its sockets before its timers, so a request of a client would be
-//    answered before the late beat is seen. A stall that an entry has reported is not reported again by the
-//    beat that follows it.
+// Two checks, both in monotonic time, because neither catches everything:
+// 1. A heartbeat timer every 100 ms. If it fires more than 100 ms late, the loop stalled for that long,
+//    however busy it looked.
+// 2. Every input to the driver. The heartbeat guarantees an observation every 100 ms, so a gap of more than
+//    200 ms before an input is a stall. This matters after SIGSTOP: the process wakes inside epoll and reads
+//    its sockets before running timers, so it would answer a request before seeing the late heartbeat.
+//
+// A stall that an input has reported is not reported again by the next heartbeat.
 
 /**
  * Milliseconds between beats. Half would double the wake-ups of an idle node; double would hide stalls as

@@ -1,5 +1,5 @@
-// What a client's request needs, and whether the user it came from may have it. Asked at the connection,
-// before the core hears of a request: the core and the other nodes trust what comes through.
+// Authorisation (ACL) of client requests. It is checked at the connection, before the core sees a request:
+// the core and the other nodes trust whatever passes.
 
 import { type CommandClass, isWithin, mayUse, mayUseAllKeys, mayUseKey } from "../../base/grants.ts";
 import type { ScanReply } from "../../core/messages/replies.ts";
@@ -10,7 +10,7 @@ import type { Access } from "../../io/link.ts";
 /** Characters of a key that a refusal shows. */
 const KEY_SHOWN_MAX = 64;
 
-/** Why the request is refused, in a sentence for the user; `undefined` when it may go on. */
+/** Why the request is denied, as a message for the user; `undefined` when it is allowed. */
 export function objectionTo(request: ClientRequest, access: Access): string | undefined {
   const { grants } = access;
   if (grants === undefined) return undefined;
@@ -26,16 +26,16 @@ export function objectionTo(request: ClientRequest, access: Access): string | un
     case "write": {
       const { change, key } = request;
       if (change.type !== "commit") return onKey(classOf(change), key, access);
-      // The key itself is the record's, and nobody's.
+      // The request's key is the internal transaction record; only the items' keys are checked.
       const objections = change.items.map((item) => onKey(classOfItem(item), item.key, access));
       return objections.find((objection) => objection !== undefined);
     }
     case "scan":
-      // Also where a page ends is a key: none outside of the prefixes may be one.
+      // The scan cursor is a key too, so the scan must stay within the user's prefixes.
       if (mayUse(grants, "read") && isWithin(grants, request.prefix)) return undefined;
       return denied(access, `list keys that begin with ${show(request.prefix)}`);
     case "follow":
-      // Hashes of keys, wherever they are.
+      // The change feed has hashes of keys under all prefixes.
       return mayUseAllKeys(grants, "read") ? undefined : denied(access, "follow the changes of all keys");
     case "count":
       return mayUseAllKeys(grants, "read") ? undefined : denied(access, "count all keys");
@@ -59,7 +59,7 @@ export function objectionTo(request: ClientRequest, access: Access): string | un
     case "snapshot":
       return mayUse(grants, "cluster") ? undefined : denied(access, "change the cluster");
     default:
-      // A request that this list does not know is nobody's but the holder's of the cluster's secret.
+      // Deny by default: other requests need the cluster's secret.
       return denied(access, "do that");
   }
 }

@@ -1,6 +1,5 @@
-// What a node knows its callers by, and shows of itself: secrets, users, certificates. Those that come from
-// files are read again when the files change. A file that cannot be used changes nothing: the log says why,
-// once, and what was valid stays valid.
+// A node's credentials: secrets, users and certificates. Those from files are hot-reloaded when the files
+// change. An invalid file is logged once, and the previous credentials stay in force.
 
 import { CacheError } from "../../base/errors.ts";
 import { equalGrants } from "../../base/grants.ts";
@@ -30,7 +29,7 @@ export interface CredentialOptions {
 /** What has changed. */
 export type CredentialPart = "secrets" | "users" | "certificates";
 
-/** See the top of the file. */
+/** Holds the current credentials, checks callers against them, and reloads them from their files. */
 export class Credentials {
   readonly #options: CredentialOptions;
   readonly #logger: NodeLogger;
@@ -38,7 +37,7 @@ export class Credentials {
   #secret: Secret | undefined;
   #users: Users;
   #tls: NodeTls | undefined;
-  /** Why a part could not be used when it was read last: said once. */
+  /** The last reload error of each part, so that it is logged only once. */
   readonly #objections = new Map<CredentialPart, string>();
   #onChange: (part: CredentialPart) => void = () => {};
 
@@ -71,7 +70,7 @@ export class Credentials {
     this.#onChange = () => {};
   }
 
-  /** Whether callers must prove anything. It never changes. */
+  /** Whether authentication is required. It never changes. */
   get isSecured(): boolean {
     return this.#secret !== undefined;
   }
@@ -93,8 +92,7 @@ export class Credentials {
   readonly findUser = (name: string): User | undefined => this.#users.get(name);
 
   /**
-   * As whom somebody acts who sent a secret as it is; `undefined` for a wrong one, at the same cost whoever
-   * it names.
+   * Authenticates a plaintext secret; `undefined` for a wrong one. Takes the same time for any name.
    *
    * @param name A user's, or {@link DEFAULT_USER} for the cluster's secret.
    */
@@ -109,7 +107,10 @@ export class Credentials {
       : undefined;
   }
 
-  /** Whether what was proved once is still so: the same grants, the same user, a secret that is accepted. */
+  /**
+   * Whether an earlier authentication still holds: same user, same grants, and a secret that is still
+   * accepted.
+   */
   isValid(access: Access): boolean {
     if (!this.isSecured) return true;
     const { user: name, grants, provedBy } = access;
@@ -120,8 +121,8 @@ export class Credentials {
   }
 
   /**
-   * Reads the files again, now. Returns whether the system let them all be read: what is wrong with a text
-   * stays wrong until it changes.
+   * Reloads the files. Returns false after an I/O error, which is worth retrying; invalid content stays
+   * invalid until it changes.
    */
   reload(): boolean {
     const { secretFile, usersFile, tls } = this.#options;
@@ -135,7 +136,7 @@ export class Credentials {
     return reads.every((isRead) => isRead);
   }
 
-  // Each returns whether it is another one than before.
+  // Each `take` method returns whether the part has changed.
 
   #takeSecret(secret: Secret): boolean {
     const isSame = isSameList(secret.fingerprints(), this.fingerprints);
@@ -156,7 +157,7 @@ export class Credentials {
     return !isSame;
   }
 
-  /** Returns whether the system let the file be read. */
+  /** Returns false after an I/O error. */
   #read(part: CredentialPart, take: () => boolean): boolean {
     try {
       const isNew = take();

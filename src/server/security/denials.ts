@@ -1,10 +1,11 @@
-// Counts requests that users were denied, and logs them at most once a second: whoever is denied asks often.
+// Counts requests that users were denied, and logs them at most once a second: a denied client tends to retry
+// often.
 
 import type { NodeLogger } from "../observability/logger.ts";
 
 const LOG_INTERVAL_MS = 1_000;
 
-/** See the top of the file. */
+/** A counter and rate-limited log of ACL denials. */
 export class Denials {
   readonly #logger: NodeLogger;
   readonly #nowMs: () => number;

@@ -1,18 +1,18 @@
-// Notices that files have changed, by looking at them once a second. No notifications of the system: they
-// miss files that are replaced through links, as mounted secrets are, and on some file systems everything.
+// Watches files by polling once a second. File system notifications miss files that are replaced through
+// symlinks, as mounted secrets are, and do not work at all on some file systems.
 //
-// A change is told when two looks in a row saw the same, so that what is being written, and a certificate
-// whose key comes a moment later, is not taken for the whole. It is told again at each look until whoever
-// reads the files could.
+// Changes are debounced: one is reported only after two polls in a row agree, so that a half-written file, or
+// a certificate whose key comes a moment later, is not loaded. It is reported again at each poll until the
+// files could be read.
 
 import { type Stats, statSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 
-/** Between two looks. A change is told after one to two of them. */
+/** Poll interval. A change is reported after one to two intervals. */
 export const LOOK_INTERVAL_MS = 1_000;
 
-/** See the top of the file. */
+/** Polls a set of files, and calls back when they have changed and are stable. */
 export class FileWatch {
   readonly #files: readonly string[];
   readonly #onChange: () => boolean;
@@ -22,10 +22,10 @@ export class FileWatch {
   #seen: string | undefined;
 
   /**
-   * What the files are now counts as told: whoever reads them does so after this, and misses nothing.
+   * Takes the files' current state as the baseline. The caller reads them afterwards, so it misses no change.
    *
-   * @param onChange Called after a change, not before {@link FileWatch.start}. Returns whether the system let
-   * the files be read.
+   * @param onChange Called after a change, not before {@link FileWatch.start}. Returns whether the files
+   * could be read.
    */
   constructor(files: readonly string[], onChange: () => boolean, intervalMs = LOOK_INTERVAL_MS) {
     this.#files = files;
@@ -34,7 +34,7 @@ export class FileWatch {
     this.#told = files.map(describeNow).join(", ");
   }
 
-  /** Begins to look. Does not keep the process alive. */
+  /** Starts polling. Does not keep the process alive. */
   start(): void {
     if (this.#files.length > 0) void this.#look();
   }

@@ -1,16 +1,16 @@
-// Who knows which secrets: nodes tell each other the fingerprints of theirs, so that a change of the secret
-// can be followed, and a node that lags a step is named before the step that would shut it out.
+// Tracks secret rotation. Nodes exchange the fingerprints of their secrets, so that a node that lags a step
+// is reported before the step that would lock it out.
 //
-// What most nodes say is taken for the cluster's state (this node's own word when there is no majority);
-// whoever says something else is behind. Fingerprints go only over links whose ends have proved a secret.
+// The majority's list is taken as the cluster's (this node's own when there is no majority); a member with a
+// different list is behind. Fingerprints are sent only over authenticated links.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { MemberStatus, SecretsStatus } from "../../core/status.ts";
 
-/** Members whose word is kept. Further ones are not listened to. */
+/** Members tracked; further ones are ignored. */
 const MEMBERS_MAX = 4_096;
 
-/** See the top of the file. */
+/** Records each member's secret fingerprints, and finds the members that differ from the majority. */
 export class SecretSharing {
   readonly #self: MemberId;
   readonly #told = new Map<MemberId, readonly string[]>();
@@ -25,8 +25,8 @@ export class SecretSharing {
   }
 
   /**
-   * What is known now. Forgets who is dead or gone; not who is only suspected, and says nothing anew when
-   * that is over.
+   * The rotation status. Forgets dead and departed members, but not suspects, which do not resend their list
+   * on recovery.
    *
    * @param own This node's fingerprints.
    */

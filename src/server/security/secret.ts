@@ -1,9 +1,9 @@
 // The cluster's secrets as a node keeps them: one in use, and those that are accepted beside it while the
 // secret is being changed.
 //
-// A secret is changed in three steps, each done on every node before the next: install (the new one is
-// accepted beside the old one), use (the new one is proved first), remove (the old one is no more). In a
-// secret file that is: append a line, move it to the top, delete the other.
+// Secret rotation happens in three steps, each done on every node before the next: install (the new one is
+// accepted beside the old one), use (the new one is proved first), remove (the old one is no longer
+// accepted). In a secret file that is: append a line, move it to the top, delete the other.
 
 import { CacheError } from "../../base/errors.ts";
 import { fingerprint, SECRETS_MAX, type SecretRing } from "../../io/proofs.ts";
@@ -70,14 +70,14 @@ export function resolveSecret(value: unknown): Secret | undefined {
 
 /**
  * Reads a secret file: a secret per line, the one in use first; white space around them, empty lines and
- * lines that begin with # do not count.
+ * lines that begin with # are ignored.
  *
- * @throws {CacheError} ERR_INVALID_OPTION naming the file and the reason, and nothing that stands in it
+ * @throws {CacheError} ERR_INVALID_OPTION naming the file and the reason, and none of its content
  */
 export function readSecretFile(file: string): Secret {
   const secrets = secretLines(readTextFile("secretFile", file));
-  // Two that differ in such letters alone would be the same one, and who types it elsewhere would have
-  // another.
+  // Secrets that differ only in undecodable bytes would collide, and would not match the same secret typed
+  // elsewhere.
   if (secrets.some((secret) => secret.includes(UNREADABLE)))
     throw invalidSecret(`${file} has a secret that is neither UTF-8 nor UTF-16: save it as UTF-8`);
   return secretOf(secrets, `${file} must`);

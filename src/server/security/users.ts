@@ -1,14 +1,12 @@
-// The users file: who may connect beside the holders of the cluster's secret, with which secret of its own,
-// and what it may do. JSON:
+// The users file (ACL): the users that may connect without the cluster's secret, their keys and their
+// permissions. JSON:
 //
-//   { "users": [
-//     { "name": "api", "keys": ["ringhold-1:..."], "classes": ["read", "write"], "prefixes": ["api:"] }
-//   ] }
+// { "users": [ { "name": "api", "keys": ["ringhold-1:..."], "classes": ["read", "write"], "prefixes":
+// ["api:"] } ] }
 //
-// `keys` are made of the user's secret (`ringhold user`; `io/proofs.ts` says how) and cannot be turned back
-// into it. A user has two while its secret is being changed. `prefixes` are those of the keys it may use, ""
-// for all. Nothing else is allowed in it: a mistyped restriction must not be taken for none. A file that is
-// not right as a whole changes nothing.
+// `keys` are derived one-way from the user's secret (`ringhold user`; see `io/proofs.ts`). A user has two
+// during rotation. `prefixes` limit the cache keys that it may use, "" for all. Unknown fields are errors, so
+// that a mistyped restriction is not silently ignored. A file with any error is rejected as a whole.
 
 import { CacheError } from "../../base/errors.ts";
 import {
@@ -34,7 +32,7 @@ export const USERS_MAX = 1_024;
 /** Characters of a users file: room for that many of the largest. */
 const FILE_CHARACTERS_MAX = 4 * 1024 * 1024;
 const KEY_FORM = "ringhold-1";
-/** What Redis clients call whoever gives no name: the holder of the cluster's secret. */
+/** Redis's name for the user when none is given. Here it means the cluster's secret. */
 export const DEFAULT_USER = "default";
 
 /** Users by name. */
@@ -121,7 +119,7 @@ function parsePrefixes(value: unknown, user: string): readonly string[] {
     if (!isShort) throw new BadUsers(`${user}: prefixes must be texts of at most ${PREFIX_BYTES_MAX} bytes`);
   }
   const prefixes = [...new Set(given as string[])].sort();
-  // What another one covers adds nothing.
+  // Drops prefixes that a shorter one covers.
   return prefixes.filter((prefix) => !prefixes.some((other) => other !== prefix && prefix.startsWith(other)));
 }
 
