@@ -25,7 +25,7 @@ export interface FolderOwner {
 export class DataFolder {
   readonly path: string;
   readonly #lock: FolderLock;
-  /** The newest snapshot that this process found or wrote. A newer one is another node's. */
+  /** The newest snapshot that this process found or wrote. A newer one was written by another node. */
   #latest: string | undefined;
 
   private constructor(path: string, lock: FolderLock) {
@@ -119,7 +119,7 @@ export class DataFolder {
     return this.#lock.release();
   }
 
-  /** A missing lock is taken again, unless another node has left snapshots here for its next start. */
+  /** Recreates a missing lock, unless another node has written snapshots here for its own next start. */
   async #confirmOwnership(): Promise<void> {
     const state = await this.#lock.check();
     if (state === "own") return;

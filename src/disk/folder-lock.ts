@@ -42,7 +42,7 @@ export class FolderLock {
   private constructor(file: string, text: string) {
     this.#file = file;
     this.#text = text;
-    // A folder that has gone is noticed with the next snapshot.
+    // A deleted folder is detected at the next snapshot.
     this.#timer = setInterval(() => void this.#touch().catch(() => {}), TOUCH_MS).unref();
   }
 
@@ -60,7 +60,7 @@ export class FolderLock {
     return new FolderLock(file, text);
   }
 
-  /** The process that has taken the lock from this one, in words, as last seen; else `undefined`. */
+  /** Describes the process last seen to have taken over the lock; `undefined` if none has. */
   get rival(): string | undefined {
     return this.#rival;
   }

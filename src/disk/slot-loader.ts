@@ -22,7 +22,7 @@ export class SlotLoader {
   readonly #store: Store;
   readonly #times: LoadTimes;
   readonly #damaged = new Set<Slot>();
-  /** The slot of which pieces are still to come, and how many entries it has so far. */
+  /** The slot whose last piece has not arrived yet, and its entry count so far. */
   #open: { readonly slot: Slot; readonly entries: number } | undefined;
   #last = -1;
   entries = 0;

@@ -24,7 +24,7 @@ export const FORMAT = 1;
 const MAGIC = Buffer.from("RINGHOLD\r\n\u001a\n", "latin1");
 export const PREAMBLE_BYTES = MAGIC.length + 4;
 
-/** Kinds of frames. A number is never used again. */
+/** Frame kinds. A number is never reused. */
 export const FRAME = { head: 1, slot: 2, rules: 3, end: 4 } as const;
 export const FRAME_HEADER_BYTES = 16;
 export const END_BYTES = FRAME_HEADER_BYTES + 24;
@@ -54,7 +54,7 @@ export interface SlotPiece {
   readonly entries: Iterable<PackedEntry>;
 }
 
-/** What the last frame says. */
+/** The contents of the end frame. */
 export interface SnapshotEnd {
   readonly frames: number;
   readonly entries: number;
@@ -67,7 +67,7 @@ export class DamagedSnapshot extends Error {
   override readonly name = "DamagedSnapshot";
 }
 
-/** A later release has written it. `message` completes "The file ...". */
+/** The file was written by a newer release. `message` completes "The file ...". */
 export class NewerFormat extends Error {
   override readonly name = "NewerFormat";
 }

@@ -58,7 +58,7 @@ export class SnapshotReader {
     this.#end = parts.end;
   }
 
-  /** @throws {DamagedSnapshot} when it is none, is cut short, or is of a newer format */
+  /** @throws {DamagedSnapshot} when it is no snapshot or is truncated; {NewerFormat} for a newer format */
   static async open(file: string): Promise<SnapshotReader> {
     const handle = await open(file, "r");
     try {
@@ -156,7 +156,7 @@ function wholeEnd(bytes: Buffer): SnapshotEnd {
   }
 }
 
-/** @param room Used again if it is large enough */
+/** @param room A buffer to reuse if it is large enough */
 async function readAt(
   handle: FileHandle,
   position: number,

@@ -39,7 +39,8 @@ export interface Written {
 }
 
 /**
- * Resolves when all of it was handed to the system. Rejects with the system's error, or the signal's reason.
+ * Writes the snapshot, and resolves when all of it has been passed to the OS. Rejects with the system's error
+ * or the signal's reason.
  */
 export async function writeSnapshot(
   handle: FileHandle,

@@ -15,7 +15,7 @@ export class StoreWalk {
   readonly #store: Store;
   readonly #frames: FrameBuffer;
   #slot = 0;
-  /** Of a slot that is written in pieces: the keys that are still to come, the next one last. */
+  /** For a slot written in pieces: the remaining keys, the next one last. */
   #rest: string[] | undefined;
   #frameCount = 0;
   #entryCount = 0;

@@ -217,7 +217,7 @@ function answering(address: string): LookupFunction {
   };
 }
 
-/** The code and the words for an error of the socket, of TLS, of Node's HTTP parser or of ws. */
+/** Maps an error of the socket, TLS, Node's HTTP parser or ws to an error code and a message. */
 function classify(error: Error): { readonly code: ErrorCode; readonly problem: string } {
   const system = systemCode(error);
   // OpenSSL's errors for a reply that is not TLS.
@@ -261,7 +261,7 @@ function systemCode(error: Error): string {
   return first instanceof Error && "code" in first && typeof first.code === "string" ? first.code : "";
 }
 
-/** The properties that have a value: ws passes `undefined` on to TLS, which takes it for one. */
+/** The properties that have a value: ws passes `undefined` on to TLS, which treats it as a value. */
 function definedOf(tls: {
   readonly [name: string]: string | Uint8Array | undefined;
 }): Record<string, string> {

@@ -65,7 +65,7 @@ export type HandshakeStep =
 
 /** The dialer's credentials. */
 export interface DialerProof {
-  /** One secret, or several of which the other side may know any: the one in use first. */
+  /** The secret, or several of which the peer may know any, the active one first. */
   readonly secret?: SecretBytes | SecretRing | undefined;
   /** The user that owns the secret; "" for the cluster's secret. */
   readonly user?: string | undefined;
@@ -337,7 +337,7 @@ function introduction(local: LocalIdentity): Introduction {
   return { protocolMin: PROTOCOL_MIN, protocolMax: PROTOCOL_MAX, identity };
 }
 
-/** The acceptor has chosen the version, so it stands for its whole range. */
+/** The acceptor has chosen the version, so its range is that one version. */
 function asIntroduction({ protocol, identity }: Welcome): Introduction {
   return { protocolMin: protocol, protocolMax: protocol, identity };
 }

@@ -90,7 +90,7 @@ export function hardening(maxPayload: number) {
   };
 }
 
-/** What a link is made of. */
+/** The dependencies of a link. */
 export interface LinkParts {
   readonly webSocket: WebSocket;
   readonly socket: Socket;
@@ -123,17 +123,17 @@ export class WebSocketLink implements Link, Writer {
   #queuedItems = 0;
   /** A flush is scheduled for this turn. */
   #isFlushDue = false;
-  /** Whether {@link #receive} is at work. It flushes at its end. */
+  /** Whether {@link #receive} is running. It flushes when it ends. */
   #isReceiving = false;
-  /** What the socket had read when the last frame was whole. */
+  /** The socket's `bytesRead` at the end of the last complete frame. */
   #bytesReadBefore: number;
-  /** Messages in the last frame, until anything comes back. */
+  /** Messages in the last frame sent; reset when any frame arrives. */
   #unanswered = 0;
   #gatherTimer: NodeJS.Timeout | undefined;
   #portion = 1;
   /** Decaying peak of recent read reply sizes, in bytes. */
   #answerBytes = 0;
-  /** Received messages that wait until output has been read. Only on a link that answers requests. */
+  /** Received messages held back by backpressure. Only on a link that serves requests. */
   #inbox: readonly Message[] = [];
   #isDelivering = false;
 
@@ -230,7 +230,7 @@ export class WebSocketLink implements Link, Writer {
     this.#parts.socket.unref();
   }
 
-  /** Sends what the turn has queued, in as many frames as it takes. */
+  /** Sends the queued messages, in as many frames as needed. */
   #flush(): void {
     this.#isFlushDue = false;
     if (this.#state !== "open" || this.#queue.length === 0) return;
@@ -308,7 +308,7 @@ export class WebSocketLink implements Link, Writer {
     sharing.unread.waits(this, bytes > UNREAD_BYTES_MIN ? bytes : 0);
   }
 
-  /** The operating system took a frame: there may be room for more answers. */
+  /** The OS has accepted a frame, so there may be room for more replies. */
   readonly #onSent = (): void => {
     this.#noteUnread();
     if (this.#parts.webSocket.isPaused && this.bufferedBytes <= OUTPUT_LOW_BYTES) this.#goOn();
@@ -356,7 +356,7 @@ export class WebSocketLink implements Link, Writer {
       this.#deliver();
       return;
     }
-    // Until then no more is read.
+    // Stop reading until that turn comes.
     this.#setPaused(true);
     sharing.turns.next(this.#deliver);
   }

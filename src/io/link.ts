@@ -1,7 +1,7 @@
-// Links: authenticated WebSocket connections that carry messages. `dialLink` opens one, and `LinkAcceptor`
-// accepts incoming ones. Callers see only messages: encoding, batching, the handshake and slow readers are
-// handled here. See `link-types.ts` for the interfaces, `link-socket.ts` for the established link,
-// `link-handshake.ts` for authentication and `link-dial.ts` for dialling.
+// Links: authenticated WebSocket connections that carry messages. This file has their interfaces. Callers see
+// only messages: encoding, batching, the handshake and slow readers are handled below them. `link-dial.ts`
+// opens links, `link-acceptor.ts` accepts them, `link-handshake.ts` authenticates both sides, and
+// `link-socket.ts` is the established link.
 
 import { type IncomingMessage, type Server, ServerResponse } from "node:http";
 import type { Server as SecureServer } from "node:https";
@@ -154,7 +154,7 @@ export interface DialOptions {
   readonly ip?: string | undefined;
   readonly path: Path;
   readonly identity: LocalIdentity;
-  /** Several when the other side may know any of them: the one in use first. */
+  /** The secret, or several of which the peer may know any, the active one first. */
   readonly secret?: SecretBytes | SecretRing | undefined;
   /** The user that owns the secret. @default "", the cluster's */
   readonly user?: string | undefined;
@@ -186,7 +186,7 @@ export function dialLink(options: DialOptions): Promise<Link> {
   });
 }
 
-/** A connection that was turned away. */
+/** A rejected connection. */
 export interface Refusal {
   readonly path: string;
   readonly remoteAddress: string;

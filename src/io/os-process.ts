@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 /** Identifies one process despite PID reuse. */
 export interface ProcessIdentity {
   readonly pid: number;
-  /** Opaque; equal means the same process. "" where the system does not tell. */
+  /** Opaque; equal values mean the same process. "" if the OS does not report it. */
   readonly startTime: string;
 }
 
@@ -20,7 +20,7 @@ export function identifyProcess(pid: number): ProcessIdentity | undefined {
   return facts === undefined || facts.state === "gone" ? undefined : { pid, startTime: facts.startTime };
 }
 
-/** Whether this very process still runs. */
+/** The state of this process; "gone" also when its PID has been reused. */
 export function processState(identity: ProcessIdentity): ProcessState {
   const facts = readFacts(identity.pid);
   if (facts === undefined) return "gone";
@@ -28,7 +28,7 @@ export function processState(identity: ProcessIdentity): ProcessState {
   return facts.state;
 }
 
-/** Signals this very process. Returns whether it was there to be signalled. */
+/** Signals the process unless its PID has been reused. Returns whether it was signalled. */
 export function signalProcess(identity: ProcessIdentity, signal: NodeJS.Signals): boolean {
   if (processState(identity) === "gone") return false;
   try {

@@ -27,7 +27,7 @@ import type { Grants } from "../base/grants.ts";
 /** Text counts as its bytes in UTF-8. */
 export type SecretBytes = string | Uint8Array;
 
-/** Secrets that are valid at a time: the one in use first. */
+/** The currently valid secrets, the active one first. */
 export type SecretRing = readonly SecretBytes[];
 
 /**
@@ -36,7 +36,7 @@ export type SecretRing = readonly SecretBytes[];
  */
 export const SECRETS_MAX = 4;
 
-/** Keys of one user at a time: the present one and the next. */
+/** Keys per user: the current one and, during rotation, the next. */
 export const USER_KEYS_MAX = 2;
 
 /** Bytes of a proof under one secret, of a key, and of a digest. */
@@ -59,7 +59,7 @@ export interface User {
 /** Finds a user by its name. */
 export type FindUser = (name: string) => User | undefined;
 
-/** A secret given in one of the forms that options take. */
+/** Normalises the secret option to a list. */
 export function secretRing(secret: SecretBytes | SecretRing | undefined): SecretRing {
   if (secret === undefined) return [];
   return typeof secret === "string" || secret instanceof Uint8Array ? [secret] : secret;
@@ -84,7 +84,7 @@ export function keyFingerprint({ stored }: UserKey): string {
   return sha256(stored).subarray(0, 8).toString("hex");
 }
 
-/** The proof under every secret of the ring, one after the other. */
+/** Concatenates the proofs for every secret of the ring. */
 export function proveSecrets(ring: SecretRing, input: Uint8Array): Uint8Array {
   return Buffer.concat(ring.slice(0, SECRETS_MAX).map((secret) => hmac(secret, input)));
 }
@@ -99,7 +99,7 @@ export function secretsProved(ring: SecretRing, input: Uint8Array, proof: Uint8A
   });
 }
 
-/** A user's proof under every secret it has, one after the other. */
+/** Concatenates a user's proofs for each of its secrets. */
 export function proveUser(name: string, ring: SecretRing, input: Uint8Array): Uint8Array {
   const proofs = ring.slice(0, SECRETS_MAX).map((secret) => {
     const { client } = derive(name, secret);
@@ -114,7 +114,7 @@ export function isNodeOfUser(name: string, ring: SecretRing, input: Uint8Array, 
   return fits.includes(true);
 }
 
-/** The key that the proof was made for; `undefined` for a wrong one, and for no user, at the same cost. */
+/** The key that the proof matches; `undefined` for a wrong proof or an unknown user, in the same time. */
 export function userKeyProved(
   user: User | undefined,
   input: Uint8Array,

@@ -29,8 +29,8 @@ export function decodeText(bytes: Uint8Array): string {
 }
 
 /**
- * Files of ours begin with an ASCII character, so in UTF-16 one of the first two bytes is 0 (RFC 4627 tells
- * encodings apart in this way).
+ * These files start with an ASCII character, so in UTF-16 one of the first two bytes is 0 (the detection of
+ * RFC 4627).
  */
 export function encodingOf([first, second]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";

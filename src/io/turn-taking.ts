@@ -7,11 +7,11 @@
 import { setImmediate, setTimeout } from "./timers.ts";
 
 /**
- * Bytes of answers in one turn of the loop. Copying, framing and handing them to the system takes less than
- * half a millisecond. One more answer may come on top.
+ * Reply byte budget per loop turn. Copying, framing and handing them to the system takes less than half a
+ * millisecond. One more reply may exceed it.
  */
 const TURN_BYTES = 256 * 1024;
-/** Steps in one turn of the loop, for connections whose answers come later. */
+/** Step budget per loop turn, for connections whose replies are asynchronous. */
 const TURN_STEPS_MAX = 64;
 
 /** Poll interval while all connections are blocked. */
@@ -45,7 +45,7 @@ export class TurnTaking {
   #schedule(): void {
     if (this.#isDue || this.#waiting.size === 0) return;
     this.#isDue = true;
-    // An immediate that is asked for within one comes with the turn after this one.
+    // An immediate scheduled from within another one runs in the next turn.
     setImmediate(this.#onTurn);
   }
 

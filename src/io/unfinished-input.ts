@@ -25,7 +25,7 @@ export interface Writer {
 /** Tracks each writer that has a partial frame, and closes the slowest while the limit is exceeded. */
 export class UnfinishedInput {
   readonly #bytesMax: number;
-  /** The connection that has been at one frame for longest comes first. */
+  /** Ordered by the age of the partial frame, oldest first. */
   #writers = new Map<Writer, { readonly since: number; readonly seenMs: number }>();
 
   constructor(bytesMax: number) {

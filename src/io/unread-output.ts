@@ -23,7 +23,7 @@ interface Waiting {
 export class UnreadOutput {
   readonly #bytesMax: number;
   readonly #nowMs: () => number;
-  /** The connection that has taken nothing for the longest comes first. */
+  /** Ordered by the time of the last progress, oldest first. */
   readonly #readers = new Map<Reader, Waiting>();
   #bytes = 0;
 

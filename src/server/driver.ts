@@ -45,7 +45,7 @@ export interface DriverPorts {
   publish(effect: PublishEffect): void;
   onEvent(event: NodeEvent): void;
   onReleased(): void;
-  /** Every {@link BEAT_MS}: how late the event loop was. */
+  /** Every {@link BEAT_MS}, with the event loop lag. */
   onBeat(lateMs: number): void;
   /** A bug: the core threw. It is stepped no more. */
   onFatal(error: unknown, inputKind: Input["kind"]): void;
@@ -85,7 +85,7 @@ export class Driver {
     this.#scheduler.arm(this.#ports.now().monoMs);
   }
 
-  /** Ends for good: no step and no effect follows. Does nothing when it is over already. */
+  /** Stops for good: no step or effect follows. Idempotent. */
   stop(): void {
     this.#isOver = true;
     this.#pending.length = 0;
@@ -126,7 +126,7 @@ export class Driver {
     return this.#isOver ? undefined : now;
   }
 
-  /** How long an input that came in now has waited already, in milliseconds: see base/turn-watch.ts. */
+  /** How long an input that arrives now has already waited, in milliseconds: see base/turn-watch.ts. */
   waitedMs(nowMs: number): number {
     return this.#scheduler.waitedMs(nowMs);
   }

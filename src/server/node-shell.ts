@@ -63,7 +63,7 @@ import { secureContext } from "./security/tls.ts";
 import { SlotWatchers } from "./slot-watchers.ts";
 import type { Snapshots } from "./snapshots.ts";
 
-/** For name lookup, connection, TLS and handshake together: six round trips of 300 ms. */
+/** Covers DNS lookup, TCP, TLS and handshake: six round trips of 300 ms. */
 const DIAL_TIMEOUT_MS = 2_000;
 
 /** What the shell needs from a core: {@link NodeCore}, or a test's. */
@@ -96,7 +96,7 @@ export type CreateCore = (options: NodeCoreOptions, now: Now) => NodeMachine;
 export interface ShellSetup {
   readonly options: ResolvedNodeOptions;
   readonly credentials: Credentials;
-  /** What the options say, or as much as the system affords. */
+  /** The option's value, capped by the file descriptor limit. */
   readonly connectionsMax: number;
   /** `host:port` that others reach this node at. */
   readonly address: string;
@@ -105,7 +105,7 @@ export interface ShellSetup {
   readonly createCore: CreateCore | undefined;
   /** The Redis server's listening socket and advertised address; `undefined` when it is disabled. */
   readonly door: ListeningRedisServer | undefined;
-  /** `undefined`: nothing touches a disk. */
+  /** `undefined` when persistence is off. */
   readonly snapshots: Snapshots | undefined;
 }
 
@@ -116,7 +116,7 @@ export interface ListeningRedisServer {
   readonly RedisServer: typeof RedisServerHandle;
 }
 
-/** What the lifecycle is told. */
+/** Callbacks to the lifecycle. */
 export interface ShellListener {
   /** Something happened; {@link NodeShell.status} may say something else now. At least each 100 ms. */
   onChange(): void;
@@ -160,7 +160,7 @@ export class NodeShell {
   #messagesDropped = 0;
   #loopLateMsMax = 0;
 
-  /** The core begins its life here; nothing runs until {@link NodeShell.start}. */
+  /** Creates the core; nothing runs until {@link NodeShell.start}. */
   constructor(setup: ShellSetup, listener: ShellListener) {
     const { options } = setup;
     const now = readNow();
@@ -324,7 +324,7 @@ export class NodeShell {
     return this.#page;
   }
 
-  /** Feeds the core a command of the lifecycle. */
+  /** Tells the core to leave the ring. */
   leave(): void {
     this.#driver.feed({ kind: "leave" });
   }
@@ -392,8 +392,7 @@ export class NodeShell {
   }
 
   /**
-   * Says farewell to the other nodes after all that is queued for them, then closes their links and dials no
-   * more.
+   * Sends the other nodes a farewell after their queued messages, then closes their links and stops dialling.
    */
   closePeers(): void {
     this.#driver.feed({ kind: "farewell" });
@@ -414,7 +413,7 @@ export class NodeShell {
     return this.#core.lineage;
   }
 
-  /** Ends it: no step follows, and what is still connected is cut. */
+  /** Stops the core and closes any remaining connections. */
   stop(): void {
     this.#credentials.stop();
     this.#gate.stop();
@@ -468,7 +467,7 @@ export class NodeShell {
   #onCredentials(part: CredentialPart, server: Server): void {
     if (part === "certificates") {
       const { tls } = this.#credentials;
-      // A server that began with certificates is one of TLS.
+      // A server created with certificates is a TLS server.
       if (tls !== undefined) (server as unknown as SecureServer).setSecureContext(secureContext(tls));
       this.#door?.renewCertificates();
       return;
@@ -595,7 +594,7 @@ export class NodeShell {
     }
   }
 
-  /** By address; of no use, and empty, while this node knows no cluster. */
+  /** The live members by address; empty while this node has no cluster. */
   #liveMembers(): ReadonlyMap<string, Introduction> {
     const { genesisId } = this.#core;
     const live = this.status().members.filter(({ liveness }) => liveness !== "dead");
@@ -658,7 +657,7 @@ export class NodeShell {
   }
 }
 
-/** For a link that is cut as it opens. */
+/** No-op handlers for a link that is closed as it opens. */
 const DEAF: LinkHandlers = Object.freeze({ onMessages: () => {}, onClose: () => {} });
 
 function coreOptions(options: ResolvedNodeOptions, address: string, generation: number): NodeCoreOptions {

@@ -248,7 +248,10 @@ class NodeServer implements RunningServer {
     return this.#shell.genesisId === "" ? this.#shell.seedErrors() : new Map();
   }
 
-  /** {@link RunningServer.ready}, unless it takes too long (0 is never) or cannot happen. */
+  /**
+   * Waits for {@link RunningServer.ready}. Rejects after the timeout (0 for none), or when every seed refuses
+   * this node.
+   */
   async readyWithin(timeoutMs: number): Promise<void> {
     const hopeless = deferred<never>();
     this.#onHopeless = hopeless.reject;

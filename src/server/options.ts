@@ -385,7 +385,7 @@ export function isWildcardHost(host: string): boolean {
 /** Throws for a key of `input` that is not among `known`, with the nearest one that is. */
 function checkNames(prefix: string, input: object, known: readonly string[]): void {
   for (const [name, value] of Object.entries(input)) {
-    // Everywhere else `null` would be taken for an option that is not given.
+    // Elsewhere `null` would be treated as an omitted option.
     if (value === null)
       throw invalidOption(`${prefix}${name.slice(0, 100)}`, "left out or given a value", value);
     if (known.includes(name)) continue;
@@ -480,7 +480,7 @@ function resolvePem(value: NodeTls): NodeTls {
   for (const name of ["cert", "key", "ca"] as const) {
     const pem = value[name];
     const isGiven = (typeof pem === "string" && pem.length > 0) || (types.isUint8Array(pem) && isPem(pem));
-    // What was given instead may be half a key: it is not shown.
+    // The invalid value may be part of a key, so it is not shown.
     if (!isGiven)
       throw invalidOption(`tls.${name}`, "a PEM text or bytes", pem === undefined ? pem : typeof pem);
   }

@@ -80,7 +80,7 @@ export class SlotWatchers implements StoreWatch {
     return { kind: "watching", id, round, seq: watcher.seq };
   }
 
-  /** The member is gone, or asks no more. */
+  /** Removes the subscription of a member that has disconnected or unsubscribed. */
   forget(member: MemberId): void {
     if (this.#watchers.delete(member)) this.#gatherWatched();
   }

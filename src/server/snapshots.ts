@@ -46,7 +46,7 @@ export class Snapshots {
   #writing: Promise<Written> | undefined;
   #writtenTotal = 0;
   #failuresTotal = 0;
-  /** Of the last attempt. */
+  /** The error of the last attempt. */
   #problem: string | undefined;
   /** Aborted when the node stops. */
   readonly #abort = new AbortController();
@@ -105,16 +105,16 @@ export class Snapshots {
     this.#watch.target = watch;
   }
 
-  /** Begins to write one every `snapshotEvery`. */
+  /** Starts writing a snapshot every `snapshotEvery`. */
   start(source: SnapshotSource): void {
     this.#source = source;
     this.#schedule();
   }
 
   /**
-   * Writes one now, or joins the one that is being written.
+   * Writes a snapshot now, or joins the one in progress (single-flight).
    *
-   * @throws {CacheError} ERR_INVALID_OPTION when the folder or its disk does not take it; {Error} when the
+   * @throws {CacheError} ERR_INVALID_OPTION when the folder or its disk rejects the write; {Error} when the
    * node has nothing to write yet
    */
   write(): Promise<Written> {

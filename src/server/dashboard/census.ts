@@ -66,7 +66,7 @@ function longest(pairs: readonly (readonly [string, number])[]): (readonly [stri
   return [...pairs].sort((a, b) => b[1] - a[1]).slice(0, SHOWN);
 }
 
-/** Up to the first `:`, `/` or `.`, as people name keys; "" where there is none. */
+/** The key up to its first `:`, `/` or `.`, the usual separators; "" if there is none. */
 function prefixOf(key: string): string {
   const end = key.search(/[:/.]/);
   return end === -1 || end >= PREFIX_CHARACTERS_MAX ? "" : key.slice(0, end + 1);

@@ -80,7 +80,7 @@ export class ClusterReports {
     this.#ports = ports;
   }
 
-  /** What is new since the round that a page has seen, 0 for none: a {@link ClusterReport} as JSON. */
+  /** The changes since the dashboard's last round (0 for everything), as a {@link ClusterReport} in JSON. */
   async since(round: number): Promise<string> {
     const untilMs = this.#ports.nowMs() + HOLD_MS;
     await this.#look();
@@ -223,7 +223,7 @@ function newIn({ last, samples, journal }: Heard, since: number): NodeReport {
   };
 }
 
-/** Slots with a replica that is dead or has not filled its slots, by owner. */
+/** Under-replicated slots by owner: those with a replica that is not alive or not yet in sync. */
 function lackingByOwner({ ring }: ClusterView, { members }: NodeStatus): Readonly<Record<string, number>> {
   const counts: Record<string, number> = {};
   if (ring === undefined) return counts;

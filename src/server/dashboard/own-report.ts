@@ -60,7 +60,7 @@ export class OwnReport {
     this.#journal.say(what, degree, this.nowMs);
   }
 
-  /** On each beat of the event loop. */
+  /** Called on each heartbeat; takes a sample when one is due. */
   beat(lateMs: number): void {
     this.#lateMs = Math.max(this.#lateMs, lateMs);
     const atMs = this.nowMs;

@@ -8,7 +8,7 @@ import type { Access } from "../../io/link.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
 import type { Answer } from "../observability/http.ts";
 
-/** What the routes are answered from. */
+/** The data sources of the routes. */
 export interface PageSources {
   /** A `ClusterReport` as JSON. */
   cluster(sinceRound: number): Promise<string>;

@@ -15,7 +15,7 @@ export interface Readings {
   readonly bytes: number;
   readonly bytesMax: number;
   readonly clients: number;
-  /** The event loop's worst lateness since the last readings. */
+  /** The maximum event loop lag since the last readings. */
   readonly lateMs: number;
 }
 

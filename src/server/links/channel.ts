@@ -24,7 +24,7 @@ export interface ChannelLimits {
   readonly bytesMax: number;
   /** Age at which a waiting message is dropped: by then its sender has timed out. */
   readonly ageMsMax: number;
-  /** First and longest pause between attempts to dial. */
+  /** Initial and maximum backoff between dials. */
   readonly backoffMsMin: number;
   readonly backoffMsMax: number;
   /** A link lost before this age counts as a failed attempt. */
@@ -63,13 +63,13 @@ interface Waiting {
 export class Channel {
   readonly #ports: ChannelPorts;
   readonly #limits: ChannelLimits;
-  /** In the order they opened. All are of one process of the member. */
+  /** Open links, oldest first. All lead to the same process of the member. */
   readonly #links: Link[] = [];
   /** When the latest link opened. */
   #openedMs = 0;
   #waiting: Waiting[] = [];
   #waitingBytes = 0;
-  /** Where to dial: as told with the latest send. */
+  /** The address to dial, from the latest send. */
   #address = "";
   #isDialing = false;
   #isClosed = false;
@@ -116,7 +116,7 @@ export class Channel {
     this.#openedMs = this.#ports.nowMs();
   }
 
-  /** Sends what waits; for when an added link is ready to be used. */
+  /** Sends the queued messages. Call it once an added link is ready. */
   flush(): void {
     const link = this.link;
     if (link === undefined) return;
@@ -157,7 +157,7 @@ export class Channel {
     void this.#dial(this.#address);
   }
 
-  /** Gives up what waits and dials no more. The links are the caller's to close. */
+  /** Drops the queue and stops dialling. The caller closes the links. */
   close(): void {
     this.#isClosed = true;
     clearTimeout(this.#retryTimer);
@@ -228,7 +228,7 @@ export class Channel {
   }
 }
 
-/** Whether the other side's version knows such messages. */
+/** Whether the peer's version supports the message. */
 export function mayReceive(link: Link, message: NodeMessage): boolean {
   const needed = capabilityFor(message);
   return needed === undefined || link.remote.capabilities.includes(needed);

@@ -16,7 +16,7 @@ import { asKnownTo } from "./legacy-peers.ts";
 
 /** What the links need from the rest of the shell. */
 export interface ClientLinksPorts {
-  /** Must carry the input out at once, unless it is called within a step. */
+  /** Must process the input synchronously, unless called within a step. */
   feed(input: Input): void;
   nowMs(): number;
   /** How long an input that arrives now has already waited. */
@@ -200,7 +200,7 @@ export class ClientLinks {
   }
 
   #receive(handle: ClientHandle, client: Client, messages: readonly Message[]): void {
-    // The wire lets only requests pass in this direction.
+    // The decoder admits only requests in this direction.
     const received = this.#permitted(client, messages as readonly ClientRequest[]);
     const requests = this.#isDraining ? this.#refuse(client, received) : received;
     if (requests.length === 0) return;
@@ -232,7 +232,7 @@ export class ClientLinks {
     this.#refused(handle, client, { kind: "overloaded", ids, retryAfterMs: RETRY_AFTER_MS });
   }
 
-  /** Remembers what the core has not answered at once. */
+  /** Records the requests that the core did not answer synchronously. */
   #noteUnanswered(handle: ClientHandle, requests: readonly ClientRequest[], feeding: Feeding): void {
     const client = this.#clients.get(handle);
     const { answered, sinceMs } = feeding;
@@ -253,7 +253,7 @@ export class ClientLinks {
     this.#inFlightCount += count;
   }
 
-  /** Answers the requests that the client or its user may not make, and returns the others. */
+  /** Rejects the requests that the client or its user may not make, and returns the rest. */
   #permitted({ link }: Client, received: readonly ClientRequest[]): readonly ClientRequest[] {
     const { access, clientId } = link.remote;
     const isForged = (request: ClientRequest): boolean =>

@@ -21,10 +21,7 @@ import { ignoreError } from "../../io/ignored-error.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import { TurnTaking } from "../../io/turn-taking.ts";
 
-/**
- * Addresses that are remembered. Past it those without connections are forgotten, and their failures with
- * them.
- */
+/** Addresses tracked. At the limit, those without connections are forgotten, along with their failures. */
 const ADDRESSES_MAX = 10_000;
 /** Time to authenticate, including TLS and HTTP. With the sweep interval, it stays within 5 s. */
 const STRANGER_MS_MAX = 4_500;
@@ -36,14 +33,14 @@ const WHOLE_TURN = Number.POSITIVE_INFINITY;
 /** Unauthenticated connections per address: enough for many clients reconnecting from behind one NAT. */
 const STRANGERS_PER_ADDRESS_MAX = 512;
 /**
- * Enough for nodes and clients whose secret is wrong, which try several times a second. A proof costs some 20
- * microseconds and its connection less than a millisecond, so this many cost little; and no number of guesses
- * finds a secret of 128 bits.
+ * Enough for misconfigured nodes and clients, which retry several times a second. A proof costs about 20
+ * microseconds and its connection under a millisecond, so this many are cheap; and a 128-bit secret cannot be
+ * guessed at any rate.
  */
 const FAILURES_MAX = 100;
 const FAILURES_PER_SECOND = 20;
 
-/** Why a connection was dropped as it came; `accept`: by the system. */
+/** Why a connection was dropped; `accept` means that the OS failed to accept it. */
 export type GateReason = "total" | "address" | "strangers" | "back-off" | "time" | "accept";
 
 export interface GateOptions {

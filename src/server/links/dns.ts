@@ -4,7 +4,7 @@ import { type LookupAddress, lookup as systemLookup } from "node:dns";
 import { CacheError } from "../../base/errors.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 
-/** A name server that takes longer is not waited for. */
+/** DNS timeout. */
 const LOOKUP_MS_MAX = 2_000;
 /** Addresses that one name may have. */
 const NAME_ADDRESSES_MAX = 256;

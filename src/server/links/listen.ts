@@ -1,4 +1,4 @@
-// Binding a node's port, and finding the address to tell others.
+// Binds a node's port, and determines its advertised address.
 
 import { isIP, type Server, type Socket } from "node:net";
 import { networkInterfaces } from "node:os";
@@ -7,7 +7,7 @@ import { CacheError } from "../../base/errors.ts";
 import { ignoreError } from "../../io/ignored-error.ts";
 import { isWildcardHost } from "../options.ts";
 
-/** What to do about the failures that people meet. */
+/** Advice for common bind errors. */
 const ADVICE: Readonly<Record<string, string>> = {
   EADDRINUSE: "another process listens there: stop it, or choose another port",
   EACCES: "this user may not listen there: choose a port above 1023",

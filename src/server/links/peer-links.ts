@@ -37,7 +37,7 @@ export type NodePath = "peer" | "gossip";
 
 /** Members (or seeds) remembered per path, connected ones excepted; past it idle ones are forgotten. */
 const CHANNELS_MAX = 1_024;
-/** Links kept open with one member on one path. Both sides may dial at once; past it the oldest is cut. */
+/** Open links per member and path, as both sides may dial at once. At the limit the oldest is closed. */
 const LINKS_MAX = 4;
 
 /** Grace period of a link being replaced, for messages in flight and for the new link to open. */
@@ -55,14 +55,14 @@ export interface PeerLinksPorts {
    * `ip`: which of the name's addresses to dial.
    */
   dial(address: string, path: NodePath, onLink: (link: Link) => LinkHandlers, ip?: string): Promise<unknown>;
-  /** Must carry the input out at once, unless it is called within a step. */
+  /** Must process the input synchronously, unless called within a step. */
   feed(input: Input): void;
   onEvent(event: NodeEvent): void;
   nowMs(): number;
   random(): number;
   /** Messages given up before they were sent. */
   onDropped(count: number): void;
-  /** For the log: a link came, went, or was turned away. */
+  /** Debug log of a link being opened, closed or rejected. */
   trace(text: "link opened" | "link closed" | "link turned away", facts: object): void;
   /** The answer to a request that came while this node was stopping. */
   refusal(requestId: number): Failure;

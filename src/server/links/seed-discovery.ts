@@ -83,7 +83,7 @@ export class SeedDiscovery {
     return refusals.length === this.#problems.size ? refusals[0] : undefined;
   }
 
-  /** Ends with one `looked`, within seconds. */
+  /** Runs one discovery round, and feeds one `looked` within seconds. */
   async look(at: readonly string[]): Promise<void> {
     const look: Look = {
       live: this.#ports.liveMembers(),

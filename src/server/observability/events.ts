@@ -1,9 +1,9 @@
-// Folds each event of the core into three uses: a log line (a fixed text at a fixed level, with the event's
-// fields as facts), a counter, and the listener of an embedding program. `describe` is the one list; the
-// compiler refuses an event that it does not name.
+// Turns each core event into a log line (fixed text and level, plus the event's fields), a counter, and a
+// call to the embedding program's listener. `describe` is the single table, and the compiler checks that it
+// covers every event.
 //
-// Levels: `error` a human must act, `warn` something went wrong and healed or will, `info` membership and
-// lifecycle, `debug` the rest, everything that can happen once per request included.
+// Levels: `error` needs an operator, `warn` is a fault that heals by itself, `info` is membership and
+// lifecycle, and `debug` is the rest, including everything that can happen per request.
 
 import { assertNever } from "../../base/assert.ts";
 import type { NodeEvent } from "../../core/events.ts";

@@ -41,7 +41,7 @@ export class HotKeys {
     for (const [each, old] of this.#counts) this.#counts.set(each, old / 2);
   }
 
-  /** The busiest, each with its share of all reads from 0 to 1, the largest first. */
+  /** The hottest keys, each with its share of all reads from 0 to 1, the largest first. */
   top(): readonly (readonly [key: string, share: number])[] {
     return [...this.#counts]
       .map(([key, count]) => [key, count / this.#samples] as const)

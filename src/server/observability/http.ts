@@ -19,7 +19,7 @@ import { METRICS_CONTENT_TYPE, type MetricsOptions } from "./prometheus.ts";
  * batches and `http` does not.
  */
 const REQUEST_MS_MAX = 5_000;
-/** From the end of a response to the next request. */
+/** Keep-alive timeout. */
 const IDLE_MS_MAX = 2_500;
 /** How often the timeouts are checked. */
 const CHECK_INTERVAL_MS = 500;
@@ -33,11 +33,11 @@ export interface Verdict {
 
 /** What the endpoints tell. Called at each request. */
 export interface HttpPages {
-  /** The process lives. */
+  /** Liveness probe: the process is running. */
   health(): Verdict;
-  /** It is in the ring and answers. */
+  /** Readiness probe: the node is in the ring and serving. */
   ready(): Verdict;
-  /** Losing any one node now loses nothing. */
+  /** Whether the cluster can lose any one node now without losing data. */
   safe(): Promise<Verdict>;
   /** Any JSON-serialisable value. */
   status(): unknown;
@@ -54,7 +54,7 @@ export interface HttpOptions {
   readonly connectionsMax: number;
 }
 
-/** What is sent back. */
+/** An HTTP response. */
 export interface Answer {
   readonly status: number;
   readonly type: string;

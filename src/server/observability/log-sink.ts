@@ -9,10 +9,7 @@ import { closeSync, constants, fstatSync, openSync, writeSync } from "node:fs";
 import { isatty } from "node:tty";
 import { setTimeout } from "../../io/timers.ts";
 
-/**
- * Bytes that wait for a log that cannot be written. More would keep lines that are old by the time somebody
- * reads them.
- */
+/** Buffer limit while the output is blocked. A larger one would only keep stale lines. */
 const WAITING_BYTES_MAX = 64 * 1024;
 /** Retry interval for blocked output when no new lines arrive. */
 const RETRY_MS = 1_000;
@@ -26,7 +23,7 @@ export type WriteSome = (bytes: Uint8Array) => number;
 export class LogSink {
   readonly #writeSome: WriteSome;
   readonly #onGap: (lines: number) => void;
-  /** What has not been taken yet: whole lines, except perhaps the first. */
+  /** Unwritten bytes: whole lines, except perhaps the first. */
   #waiting: Uint8Array = new Uint8Array(0);
   /** Lines dropped after the buffered ones. */
   #lost = 0;

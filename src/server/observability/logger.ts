@@ -41,7 +41,7 @@ export function createLogger(
   return logger;
 }
 
-/** A logger that does no harm when the one behind it throws, as a full disk makes some do. */
+/** Wraps a logger and swallows its exceptions, which some throw on a full disk. */
 export function harmless(logger: NodeLogger): NodeLogger {
   const log =
     (level: "error" | "warn" | "info" | "debug") =>

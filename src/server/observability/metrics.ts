@@ -19,7 +19,7 @@ export interface ShellCounts {
   readonly deniedTotal: number;
   /** The Redis server: its connections, and the commands it was sent; `undefined` without one. */
   readonly redis?: { readonly connections: number; readonly commandsTotal: number } | undefined;
-  /** The event loop's worst lateness since the page was last read. */
+  /** The maximum event loop lag since the last scrape. */
   readonly loopLateMsMax: number;
 }
 

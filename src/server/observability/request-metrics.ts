@@ -69,12 +69,12 @@ export class RequestMetrics {
   );
   readonly #outcomeIndex = new Map(OUTCOMES.map((outcome, index) => [outcome, index]));
 
-  /** To be told of each read. */
+  /** Callers report each read to it. */
   readonly hotKeys = new HotKeys();
   #hits = 0;
   #misses = 0;
 
-  /** A read was answered, with a value or with none. */
+  /** Counts a hit or a miss. */
   read(isFound: boolean): void {
     if (isFound) this.#hits++;
     else this.#misses++;

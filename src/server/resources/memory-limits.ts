@@ -19,7 +19,7 @@ export type ReadText = (path: string) => string;
 /** Kernels say "no limit" with numbers beyond this. */
 const BYTES_MAX = 2 ** 50;
 
-/** All limits that there are: none but on Linux. */
+/** All limits that apply; none outside Linux. */
 export function memoryLimits(read: ReadText = readText): readonly MemoryLimit[] {
   return [...containerLimits(read), ...processLimits(read), ...machineLimits(read)];
 }
@@ -48,7 +48,7 @@ const GROUPS = [
   },
 ] as const;
 
-/** Of the process's group and all above it. */
+/** The limits of the process's cgroup and its ancestors. */
 function containerLimits(read: ReadText): readonly MemoryLimit[] {
   const own = read("/proc/self/cgroup");
   return GROUPS.flatMap(({ path, top, limit, usage, files }) =>

@@ -70,7 +70,7 @@ export function onKey(commandClass: CommandClass, key: string, access: Access): 
   return denied(access, `${commandClass} ${show(key)}`);
 }
 
-/** The reply with those keys only that the user may know of. */
+/** Filters a scan reply to the keys that the user may see. */
 export function visible(reply: ScanReply, access: Access): ScanReply {
   if (access.grants === undefined) return reply;
   return { ...reply, keys: reply.keys.filter((key) => isWithin(access.grants, key)) };

@@ -80,7 +80,7 @@ export class Credentials {
     return this.#secret?.ring() ?? [];
   }
 
-  /** Names of the secrets, in their order. */
+  /** Fingerprints of the secrets, in order. */
   get fingerprints(): readonly string[] {
     return this.#secret?.fingerprints() ?? [];
   }

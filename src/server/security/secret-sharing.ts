@@ -54,7 +54,7 @@ function isSame(a: readonly string[], b: readonly string[]): boolean {
   return a.length === b.length && a.every((name, index) => name === b[index]);
 }
 
-/** What a node would have to do, in words. Its most urgent step first. */
+/** Describes how a member's list differs from the majority's, most urgent difference first. */
 function differenceOf(list: readonly string[], common: readonly string[]): string {
   const missing = common.find((name) => !list.includes(name));
   if (missing !== undefined) return `does not accept ${missing}`;

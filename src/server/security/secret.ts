@@ -38,7 +38,7 @@ export class Secret {
     return this.#texts;
   }
 
-  /** Names of all that are accepted, in their order: for people to compare, and safe to show. */
+  /** Fingerprints of all accepted secrets, in order. They are safe to show. */
   fingerprints(): readonly string[] {
     return this.#texts.map(fingerprint);
   }
@@ -60,7 +60,7 @@ export class Secret {
 export function resolveSecret(value: unknown): Secret | undefined {
   if (value === undefined) return undefined;
   const list: readonly unknown[] = Array.isArray(value) ? value : [value];
-  // What was given instead may be the secret in another form: only its type is shown.
+  // The invalid value may be the secret in another form, so only its type is shown.
   if (!list.every((text) => typeof text === "string"))
     throw invalidSecret(
       `must be a text, or a list of texts, received ${typeof list.find((text) => typeof text !== "string")}`,
