@@ -23,7 +23,8 @@ import { computeRingId, ringParameters } from "../src/core/ring/ring.ts";
 import { SegmentStore } from "../src/core/store/segment-store.ts";
 import { readNow } from "../src/io/clock.ts";
 import { loadHashes } from "../src/io/hashes.ts";
-import { clientIdentity, dialLink, type Link } from "../src/io/link.ts";
+import { clientIdentity, type Link } from "../src/io/link.ts";
+import { dialLink } from "../src/io/link-dial.ts";
 import { startServer } from "../src/server/node.ts";
 import { keepTo } from "./cores.ts";
 

@@ -15,13 +15,9 @@ import { MEMBERSHIP_DEFAULTS } from "../../src/core/options.ts";
 import { computeRingId, ringParameters } from "../../src/core/ring/ring.ts";
 import { readNow } from "../../src/io/clock.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
-import {
-  dialLink,
-  type Link,
-  LinkAcceptor,
-  type LinkHandlers,
-  type LocalIdentity,
-} from "../../src/io/link.ts";
+import type { Link, LinkHandlers, LocalIdentity } from "../../src/io/link.ts";
+import { LinkAcceptor } from "../../src/io/link-acceptor.ts";
+import { dialLink } from "../../src/io/link-dial.ts";
 
 const REPLICAS = 3;
 const { leaseMs, probeIntervalMs, syncIntervalMs } = MEMBERSHIP_DEFAULTS;

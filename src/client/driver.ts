@@ -15,7 +15,7 @@ import { Prng } from "../base/prng.ts";
 import type { Now } from "../core/machine.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
 import { monotonicMs, quickMs, readNow, wallMs } from "../io/clock.ts";
-import { dialLink } from "../io/link.ts";
+import { dialLink } from "../io/link-dial.ts";
 import { shareSignal } from "../io/shared-signal.ts";
 import { TickScheduler } from "../io/tick-scheduler.ts";
 import { clearTimeout, queueMicrotask, setImmediate, setTimeout } from "../io/timers.ts";

@@ -30,8 +30,23 @@ const ADDRESSES_MAX = 6;
 /** Of the forms of `net.connect` that its type has, ws uses the one with options. */
 const PLAIN = { createConnection: connectPlain as typeof connect };
 
+/**
+ * Opens a link. The message of a rejection says what happened and where.
+ *
+ * @throws {CacheError} ERR_UNREACHABLE on a timeout, or when the name is unknown or the connection was
+ * refused; ERR_UNAUTHORIZED when the secrets differ or one is missing, or a certificate was not accepted;
+ * ERR_PROTOCOL when something other than a Ringhold node of this cluster answered, or this node itself;
+ * ERR_CLOSED when aborted
+ */
+export function dialLink(options: DialOptions): Promise<Link> {
+  return new Promise((resolve, reject) => {
+    // It settles the promise; there is nothing else to do with it.
+    void new Dial(options, resolve, reject);
+  });
+}
+
 /** One attempt. Settles exactly once; when it fails, nothing of it is left open. */
-export class Dial {
+class Dial {
   readonly #options: DialOptions;
   readonly #limits: LinkLimits;
   readonly #handshake: DialerHandshake;

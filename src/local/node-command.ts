@@ -5,7 +5,8 @@
 import { SNAPSHOTS } from "../core/capabilities.ts";
 import type { CommandReply, Failure } from "../core/messages/replies.ts";
 import type { ClientRequest } from "../core/messages/requests.ts";
-import { clientIdentity, dialLink, type TlsOptions } from "../io/link.ts";
+import { clientIdentity, type TlsOptions } from "../io/link.ts";
+import { dialLink } from "../io/link-dial.ts";
 import { clearTimeout, setTimeout } from "../io/timers.ts";
 
 /**

@@ -25,16 +25,9 @@ import { ChangeLog } from "../core/store/change-log.ts";
 import { SegmentStore } from "../core/store/segment-store.ts";
 import { type Store, type StoreWatch, watchBoth } from "../core/store/store.ts";
 import { readNow } from "../io/clock.ts";
-import {
-  type Access,
-  type DialOptions,
-  dialLink,
-  type Link,
-  LinkAcceptor,
-  type LinkHandlers,
-  type LocalIdentity,
-  type Refusal,
-} from "../io/link.ts";
+import type { Access, DialOptions, Link, LinkHandlers, LocalIdentity } from "../io/link.ts";
+import { LinkAcceptor, type Refusal } from "../io/link-acceptor.ts";
+import { dialLink } from "../io/link-dial.ts";
 import { queueMicrotask, sleep } from "../io/timers.ts";
 import { reachedItself } from "../wire/handshake.ts";
 import { resolveLinkLimits } from "../wire/limits.ts";

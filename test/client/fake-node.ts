@@ -10,7 +10,8 @@ import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import type { ValueFormat } from "../../src/core/messages/values.ts";
 import { computeRingId, ringParameters } from "../../src/core/ring/ring.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
-import { type Link, LinkAcceptor, type LinkHandlers } from "../../src/io/link.ts";
+import type { Link, LinkHandlers } from "../../src/io/link.ts";
+import { LinkAcceptor } from "../../src/io/link-acceptor.ts";
 import { resolveLinkLimits } from "../../src/wire/limits.ts";
 
 type Request = Exclude<ClientRequest, { kind: "ping" }>;

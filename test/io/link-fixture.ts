@@ -6,16 +6,14 @@ import type { AddressInfo, Socket, Server as TcpServer } from "node:net";
 import WebSocket from "ws";
 import type { Message, Path } from "../../src/core/messages/message.ts";
 import {
-  type AcceptorOptions,
   clientIdentity,
   type DialOptions,
-  dialLink,
   type Link,
-  LinkAcceptor,
   type LinkHandlers,
   type LocalIdentity,
-  type Refusal,
 } from "../../src/io/link.ts";
+import { type AcceptorOptions, LinkAcceptor, type Refusal } from "../../src/io/link-acceptor.ts";
+import { dialLink } from "../../src/io/link-dial.ts";
 import { DialerHandshake } from "../../src/io/link-handshake.ts";
 
 export const NODE: LocalIdentity = {

@@ -1,12 +1,10 @@
 // The dashboard's HTTP routes: the page at `/`, and its API under `/page/`. All are read-only, so cross-site
 // request forgery (CSRF) through a logged-in browser can change nothing.
 
-import type { IncomingHttpHeaders } from "node:http";
 import { mayUseKey } from "../../base/grants.ts";
 import type { KeyReport } from "../../dashboard/report.ts";
-import type { Access } from "../../io/link.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
-import type { Answer } from "../observability/http.ts";
+import type { Answer, PageRequest } from "../observability/http.ts";
 
 /** The data sources of the routes. */
 export interface PageSources {
@@ -50,15 +48,6 @@ export async function pageAnswer(
   if (!mayUseKey(access.grants, "read", key))
     return json(JSON.stringify({ key, slot: 0, replicas: [], outcome: "forbidden" } satisfies KeyReport));
   return json(JSON.stringify(await sources.key(key)));
-}
-
-/** An authorised dashboard request. */
-export interface PageRequest {
-  readonly path: string;
-  /** Without the question mark. */
-  readonly query: string;
-  readonly headers: IncomingHttpHeaders;
-  readonly access: Access;
 }
 
 function json(body: string): Answer {

@@ -3,13 +3,18 @@
 // reveal cluster state require it (`Authorization: Bearer`), or a user of class `admin` (`Authorization:
 // Basic`).
 
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import {
+  createServer,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  type Server,
+  type ServerResponse,
+} from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import { isLoopbackHost, parseAddress } from "../../base/address.ts";
 import { mayUse } from "../../base/grants.ts";
 import { hasTooManyHeaders, targetOf } from "../../io/http-request.ts";
 import { type Access, OPEN_ACCESS } from "../../io/link.ts";
-import type { PageRequest } from "../dashboard/routes.ts";
 import { type NodeTls, tlsServerOptions } from "../security/tls.ts";
 import { DEFAULT_USER } from "../security/users.ts";
 import { METRICS_CONTENT_TYPE, type MetricsOptions } from "./prometheus.ts";
@@ -52,6 +57,15 @@ export interface HttpOptions {
   readonly tls: NodeTls | undefined;
   /** Further connections are dropped as they come. */
   readonly connectionsMax: number;
+}
+
+/** An authorised dashboard request. */
+export interface PageRequest {
+  readonly path: string;
+  /** Without the question mark. */
+  readonly query: string;
+  readonly headers: IncomingHttpHeaders;
+  readonly access: Access;
 }
 
 /** An HTTP response. */
@@ -156,7 +170,7 @@ function answerTo(
   access: Access | undefined,
 ): Answer | Promise<Answer> {
   if (hasTooManyHeaders(request)) return { status: 431, type: TEXT, body: "Too many headers\n" };
-  // Reject cross-origin browser requests, as links do (io/link.ts).
+  // Reject cross-origin browser requests, as links do (io/link-acceptor.ts).
   if (request.headers.origin !== undefined) return { status: 403, type: TEXT, body: "Not for web pages\n" };
   if (request.method !== "GET" && request.method !== "HEAD") {
     return { status: 405, type: TEXT, body: "Only GET and HEAD\n", headers: { allow: "GET, HEAD" } };

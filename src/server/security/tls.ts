@@ -1,5 +1,6 @@
 // Certificates of a node: where they come from, and how its servers use them. A node's links are TLS 1.2 or
-// later. A client certificate is requested on every connection, but required only of nodes (`io/link.ts`).
+// later. A client certificate is requested on every connection, but required only of nodes
+// (`io/link-acceptor.ts`).
 
 import { createSecureContext, type SecureContextOptions, type TlsOptions } from "node:tls";
 import { CacheError } from "../../base/errors.ts";

@@ -3,8 +3,13 @@ import { once } from "node:events";
 import { request } from "node:http";
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
-import { type PageRequest, type PageSources, pageAnswer } from "../../../src/server/dashboard/routes.ts";
-import { createHttpServer, type HttpPages, servePages } from "../../../src/server/observability/http.ts";
+import { type PageSources, pageAnswer } from "../../../src/server/dashboard/routes.ts";
+import {
+  createHttpServer,
+  type HttpPages,
+  type PageRequest,
+  servePages,
+} from "../../../src/server/observability/http.ts";
 import { createLogger } from "../../../src/server/observability/logger.ts";
 import { Credentials } from "../../../src/server/security/credentials.ts";
 import { Secret } from "../../../src/server/security/secret.ts";

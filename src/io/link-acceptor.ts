@@ -1,0 +1,271 @@
+// Accepts incoming links: checks each WebSocket upgrade (path, origin, connection limits, the certificate of
+// a node), runs the handshake under size and time limits, and keeps the established links.
+
+import { type IncomingMessage, type Server, ServerResponse } from "node:http";
+import type { Server as SecureServer } from "node:https";
+import type { Socket } from "node:net";
+import type { Duplex } from "node:stream";
+import { type WebSocket, WebSocketServer } from "ws";
+import type { ErrorCode } from "../base/errors.ts";
+import type { Path } from "../core/messages/message.ts";
+import { encodeHandshake } from "../wire/handshake.ts";
+import { HANDSHAKE_BYTES_MAX, type LinkLimits, resolveLinkLimits } from "../wire/limits.ts";
+import { CERTIFICATE_FAULTS, FAULT_HEADER } from "./certificate-words.ts";
+import { monotonicMs } from "./clock.ts";
+import { hasTooManyHeaders, targetOf } from "./http-request.ts";
+import { ignoreError } from "./ignored-error.ts";
+import type { Link, LinkHandlers, LocalIdentity } from "./link.ts";
+import { AcceptorHandshake, type HandshakeStep } from "./link-handshake.ts";
+import { CLOSE_CODES, hardening, WebSocketLink } from "./link-socket.ts";
+import { isCertifiedFor, nodeCertificateFault } from "./node-certificate.ts";
+import type { FindUser, SecretBytes, SecretRing } from "./proofs.ts";
+import { clearInterval, clearTimeout, setInterval, setTimeout } from "./timers.ts";
+import { tlsBinding } from "./tls-binding.ts";
+import { TurnTaking } from "./turn-taking.ts";
+import { LOOK_INTERVAL_MS, UnfinishedInput } from "./unfinished-input.ts";
+import { UnreadOutput } from "./unread-output.ts";
+
+/** A rejected connection. */
+export interface Refusal {
+  readonly path: string;
+  readonly remoteAddress: string;
+  readonly code: ErrorCode;
+  readonly reason: string;
+}
+
+export interface AcceptorOptions {
+  /** Read at each handshake: the cluster ID may become known later. */
+  readonly identity: () => LocalIdentity;
+  /** Dialers must prove one of these secrets. A function is called at each handshake. */
+  readonly secret?: SecretBytes | SecretRing | (() => SecretRing) | undefined;
+  /** Looks up users, which have their own secrets. @default no users */
+  readonly findUser?: FindUser | undefined;
+  readonly limits?: LinkLimits | undefined;
+  /**
+   * Mutual TLS: the CAs, in PEM. A dialling node must present a server certificate from one of them, valid
+   * for its advertised address. Needs a server with `requestCert`. Called for each node connection. @default
+   * nodes need no certificate
+   */
+  readonly nodeAuthorities?: (() => string | Uint8Array) | undefined;
+  readonly onLink: (link: Link) => LinkHandlers;
+  readonly onRefused?: ((refusal: Refusal) => void) | undefined;
+}
+
+const PATHS: ReadonlyMap<string, Path> = new Map([
+  ["/client", "client"],
+  ["/peer", "peer"],
+  ["/gossip", "gossip"],
+]);
+
+/**
+ * Accepts links on `/client`, `/peer` and `/gossip` of an HTTP server. Other upgrades, such as probes that
+ * offer HTTP/2, are answered as plain requests; WebSockets to other paths get a 404.
+ */
+export class LinkAcceptor {
+  readonly #options: AcceptorOptions;
+  readonly #limits: LinkLimits;
+  /** One per path, because each path has its own largest frame. */
+  readonly #webSocketServers: ReadonlyMap<Path, WebSocketServer>;
+  readonly #httpServers = new Map<Server | SecureServer, UpgradeListener>();
+  readonly #handshakes = new Set<WebSocket>();
+  readonly #links = new Set<WebSocketLink>();
+  readonly #unread: UnreadOutput;
+  readonly #unfinished: UnfinishedInput;
+  #lookTimer: NodeJS.Timeout | undefined;
+  readonly #turns = new TurnTaking(() => this.#unread.isFull());
+  #isClosed = false;
+
+  constructor(options: AcceptorOptions) {
+    this.#options = options;
+    this.#limits = options.limits ?? resolveLinkLimits();
+    this.#unread = new UnreadOutput(this.#limits.unreadBytesMax, () => monotonicMs());
+    this.#unfinished = new UnfinishedInput(this.#limits.unfinishedBytesMax);
+    const servers = new Map<Path, WebSocketServer>();
+    for (const path of PATHS.values()) {
+      const base = hardening(this.#limits.frameBytesMax[path]);
+      servers.set(path, new WebSocketServer({ ...base, noServer: true, clientTracking: false }));
+    }
+    this.#webSocketServers = servers;
+  }
+
+  /**
+   * Starts to handle the server's upgrades. May be called for several servers. Does nothing after
+   * {@link close}.
+   */
+  attach(server: Server | SecureServer): void {
+    if (this.#isClosed || this.#httpServers.has(server)) return;
+    const onUpgrade: UpgradeListener = (request, duplex, head) => {
+      // Only an HTTP parser of TCP or TLS connections emits upgrades.
+      const socket = duplex as Socket;
+      const isWebSocket = request.headers.upgrade?.toLowerCase() === "websocket";
+      if (isWebSocket) this.#onUpgrade(request, socket, head);
+      else answerPlainly(server, request, socket);
+    };
+    this.#httpServers.set(server, onUpgrade);
+    this.#lookTimer ??= setInterval(() => this.#lookAtInput(), LOOK_INTERVAL_MS).unref();
+    server.on("upgrade", onUpgrade);
+  }
+
+  /** Stops accepting, aborts handshakes and closes established links. The HTTP servers keep running. */
+  close(): void {
+    this.#isClosed = true;
+    clearInterval(this.#lookTimer);
+    for (const [server, onUpgrade] of this.#httpServers) server.off("upgrade", onUpgrade);
+    this.#httpServers.clear();
+    for (const webSocket of this.#handshakes) webSocket.terminate();
+    for (const link of [...this.#links]) link.close();
+  }
+
+  #onUpgrade(request: IncomingMessage, socket: Socket, head: Buffer): void {
+    const path = PATHS.get(targetOf(request).path);
+    if (hasTooManyHeaders(request)) {
+      refuseUpgrade(socket, "431 Request Header Fields Too Large");
+    } else if (path === undefined) {
+      refuseUpgrade(socket, "404 Not Found");
+    } else if (request.headers.origin !== undefined) {
+      // Browsers send an Origin header. Reject them: otherwise any site that a user visits could reach an
+      // unsecured node on loopback.
+      refuseUpgrade(socket, "403 Forbidden");
+    } else if (this.#isFull()) {
+      refuseUpgrade(socket, "503 Service Unavailable");
+    } else if (path === "client" || !this.#refuseCertificate(path, socket)) {
+      this.#webSocketServers.get(path)?.handleUpgrade(request, socket, head, (webSocket) => {
+        this.#shakeHands(webSocket, socket, path);
+      });
+    }
+  }
+
+  /** Rejects the upgrade if the node's certificate is invalid. Returns whether it did. */
+  #refuseCertificate(path: Path, socket: Socket): boolean {
+    const authorities = this.#options.nodeAuthorities?.();
+    const fault = authorities === undefined ? undefined : nodeCertificateFault(socket, authorities);
+    if (fault === undefined) return false;
+    refuseUpgrade(socket, `401 Unauthorized\r\n${FAULT_HEADER}: ${fault}`);
+    const [remoteAddress, reason] = [addressOf(socket), CERTIFICATE_FAULTS[fault]];
+    this.#options.onRefused?.({ path, remoteAddress, code: "ERR_UNAUTHORIZED", reason });
+    return true;
+  }
+
+  #lookAtInput(): void {
+    const clients = [...this.#links].filter(({ path }) => path === "client");
+    this.#unfinished.look(clients, monotonicMs());
+  }
+
+  #isFull(): boolean {
+    const { handshakesMax, connectionsMax } = this.#limits;
+    const handshakes = this.#handshakes.size;
+    return handshakes >= handshakesMax || handshakes + this.#links.size >= connectionsMax;
+  }
+
+  /** Runs the handshake with an unauthenticated peer, under tight size and time limits. */
+  #shakeHands(webSocket: WebSocket, socket: Socket, path: Path): void {
+    const { secret, findUser, identity } = this.#options;
+    const handshake = new AcceptorHandshake(identity(), path, {
+      secret: typeof secret === "function" ? secret() : secret,
+      findUser,
+      binding: tlsBinding(socket),
+    });
+    const remoteAddress = addressOf(socket);
+    let bytes = 0;
+    const end = () => {
+      this.#handshakes.delete(webSocket);
+      clearTimeout(timer);
+      socket.off("data", onData);
+      webSocket.off("message", onMessage);
+      webSocket.off("close", onClose);
+    };
+    const refuse = (code: ErrorCode, reason: string, frame?: Uint8Array) => {
+      if (!this.#handshakes.has(webSocket)) return;
+      end();
+      if (frame === undefined) {
+        webSocket.terminate();
+      } else {
+        webSocket.send(frame);
+        webSocket.close(CLOSE_CODES.policy);
+      }
+      this.#options.onRefused?.({ path, remoteAddress, code, reason });
+    };
+    const onClose = () => refuse("ERR_UNREACHABLE", "It closed the connection in the handshake");
+    const onData = (chunk: Buffer) => {
+      bytes += chunk.length;
+      if (bytes > HANDSHAKE_BYTES_MAX)
+        refuse("ERR_PROTOCOL", "It sent too much before the handshake was over");
+    };
+    const onMessage = (data: unknown, isBinary: boolean) => {
+      const step: HandshakeStep = isBinary ? handshake.receive(data as Uint8Array) : TEXT_FRAME;
+      if (step.kind === "refused") {
+        refuse(step.code, step.reason, step.frame);
+        return;
+      }
+      if (step.kind === "done" && !this.#isOwnAddress(path, socket, step.remote.address)) {
+        refuse(
+          "ERR_UNAUTHORIZED",
+          "Its certificate is not for the address that it gave",
+          FOREIGN_CERTIFICATE,
+        );
+        return;
+      }
+      if (step.frame !== undefined) webSocket.send(step.frame);
+      if (step.kind === "send") return;
+      end();
+      const { remote } = step;
+      const sharing = path === "client" ? { turns: this.#turns, unread: this.#unread } : undefined;
+      const limits = this.#limits;
+      const register = this.#links;
+      const parts = { webSocket, socket, path, remote, limits, sharing, isDialler: false, register };
+      new WebSocketLink(parts).start(this.#options.onLink);
+    };
+    const timer = setTimeout(() => {
+      refuse("ERR_TIMEOUT", `It did not finish the handshake within ${this.#limits.handshakeMs} ms`);
+    }, this.#limits.handshakeMs);
+    this.#handshakes.add(webSocket);
+    webSocket.on("error", ignoreError);
+    webSocket.on("message", onMessage);
+    webSocket.on("close", onClose);
+    socket.on("data", onData);
+  }
+
+  /** Whether the dialling node's certificate, if one is required, covers its advertised address. */
+  #isOwnAddress(path: Path, socket: Socket, address: string): boolean {
+    if (path === "client" || this.#options.nodeAuthorities === undefined) return true;
+    return isCertifiedFor(socket, address);
+  }
+}
+
+const FOREIGN_CERTIFICATE = encodeHandshake({
+  type: "refused",
+  code: "ERR_UNAUTHORIZED",
+  reason: "The certificate is not for the address that the node is reached at",
+});
+
+const TEXT_FRAME: HandshakeStep = {
+  kind: "refused",
+  code: "ERR_PROTOCOL",
+  reason: "It sent a text frame",
+  frame: undefined,
+};
+
+type UpgradeListener = (request: IncomingMessage, duplex: Duplex, head: Buffer) => void;
+
+/**
+ * Answers a non-WebSocket upgrade as plain HTTP. The socket has left the HTTP parser, so it closes
+ * afterwards.
+ */
+function answerPlainly(server: Server | SecureServer, request: IncomingMessage, socket: Socket): void {
+  const response = new ServerResponse(request);
+  response.shouldKeepAlive = false;
+  response.assignSocket(socket);
+  response.once("finish", () => socket.end(() => socket.destroy()));
+  socket.on("error", ignoreError);
+  server.emit("request", request, response);
+}
+
+function addressOf({ remoteAddress, remotePort }: Socket): string {
+  return `${remoteAddress ?? "unknown"}:${remotePort ?? 0}`;
+}
+
+/** Rejects an upgrade and closes the connection. */
+function refuseUpgrade(socket: Socket, status: string): void {
+  socket.on("error", ignoreError);
+  socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`, () => socket.destroy());
+}
