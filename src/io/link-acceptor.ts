@@ -22,7 +22,7 @@ import type { FindUser, SecretBytes, SecretRing } from "./proofs.ts";
 import { clearInterval, clearTimeout, setInterval, setTimeout } from "./timers.ts";
 import { tlsBinding } from "./tls-binding.ts";
 import { TurnTaking } from "./turn-taking.ts";
-import { LOOK_INTERVAL_MS, UnfinishedInput } from "./unfinished-input.ts";
+import { POLL_INTERVAL_MS, UnfinishedInput } from "./unfinished-input.ts";
 import { UnreadOutput } from "./unread-output.ts";
 
 /** A rejected connection. */
@@ -71,7 +71,7 @@ export class LinkAcceptor {
   readonly #links = new Set<WebSocketLink>();
   readonly #unread: UnreadOutput;
   readonly #unfinished: UnfinishedInput;
-  #lookTimer: NodeJS.Timeout | undefined;
+  #pollTimer: NodeJS.Timeout | undefined;
   readonly #turns = new TurnTaking(() => this.#unread.isFull());
   #isClosed = false;
 
@@ -102,14 +102,14 @@ export class LinkAcceptor {
       else answerPlainly(server, request, socket);
     };
     this.#httpServers.set(server, onUpgrade);
-    this.#lookTimer ??= setInterval(() => this.#lookAtInput(), LOOK_INTERVAL_MS).unref();
+    this.#pollTimer ??= setInterval(() => this.#pollInput(), POLL_INTERVAL_MS).unref();
     server.on("upgrade", onUpgrade);
   }
 
   /** Stops accepting, aborts handshakes and closes established links. The HTTP servers keep running. */
   close(): void {
     this.#isClosed = true;
-    clearInterval(this.#lookTimer);
+    clearInterval(this.#pollTimer);
     for (const [server, onUpgrade] of this.#httpServers) server.off("upgrade", onUpgrade);
     this.#httpServers.clear();
     for (const webSocket of this.#handshakes) webSocket.terminate();
@@ -146,7 +146,7 @@ export class LinkAcceptor {
     return true;
   }
 
-  #lookAtInput(): void {
+  #pollInput(): void {
     const clients = [...this.#links].filter(({ path }) => path === "client");
     this.#unfinished.look(clients, monotonicMs());
   }

@@ -58,19 +58,19 @@ const PORTION_MESSAGES_MAX = 1_024;
 /** Answers above this are large: copying and sending one costs as much as a hundred small requests. */
 const LARGE_ANSWER_BYTES = 64 * 1024;
 /** Decay factor, per reply, of the remembered peak reply size. */
-const ANSWER_MEMORY = 0.95;
+const ANSWER_DECAY = 0.95;
 
 /** A batch of this many messages is sent even while the previous frame is unanswered. */
-const GATHERED_MESSAGES = 64;
+const BATCH_MESSAGES = 64;
 /** A client sends a batch of this size at once: the frame's overhead is well amortised by then. */
 const FULL_FRAME_MESSAGES = 128;
 /** How long a smaller batch waits for the reply. Timers have no finer resolution. */
-const GATHER_MS = 1;
+const BATCH_DELAY_MS = 1;
 /** Up to this many unanswered messages do not delay the next frame. */
 const FEW_MESSAGES = 4;
 /** Messages between two checks of the output limit; a large message is always checked. */
-const LOOK_MESSAGES = 64;
-const LOOK_BYTES = 16 * 1024;
+const CHECK_MESSAGES = 64;
+const CHECK_BYTES = 16 * 1024;
 
 /**
  * Options that both ends give to ws: no compression (decompression bombs), frames of at most `maxPayload`
@@ -112,7 +112,7 @@ export class WebSocketLink implements Link, Writer {
   readonly remoteAddress: string;
   readonly #parts: LinkParts;
   /** Whether this is a client's end of the link, where small batches wait for replies. */
-  readonly #isAsking: boolean;
+  readonly #isClient: boolean;
   #handlers: LinkHandlers | undefined;
   #state: "open" | "closing" | "closed" = "open";
   /** Why the link closes, if this side knows. The first reason stays. */
@@ -129,7 +129,7 @@ export class WebSocketLink implements Link, Writer {
   #bytesReadBefore: number;
   /** Messages in the last frame sent; reset when any frame arrives. */
   #unanswered = 0;
-  #gatherTimer: NodeJS.Timeout | undefined;
+  #batchTimer: NodeJS.Timeout | undefined;
   #portion = 1;
   /** Decaying peak of recent read reply sizes, in bytes. */
   #answerBytes = 0;
@@ -139,7 +139,7 @@ export class WebSocketLink implements Link, Writer {
 
   constructor(parts: LinkParts) {
     this.#parts = parts;
-    this.#isAsking = parts.isDialler && parts.path === "client";
+    this.#isClient = parts.isDialler && parts.path === "client";
     this.path = parts.path;
     this.remote = parts.remote;
     this.remoteAddress = `${parts.socket.remoteAddress ?? "unknown"}:${parts.socket.remotePort ?? 0}`;
@@ -177,14 +177,14 @@ export class WebSocketLink implements Link, Writer {
   send(message: Message): void {
     if (this.#state !== "open") return;
     const { bytes, items } = costOf(message);
-    if (message.kind === "got") this.#answerBytes = Math.max(bytes, ANSWER_MEMORY * this.#answerBytes);
+    if (message.kind === "got") this.#answerBytes = Math.max(bytes, ANSWER_DECAY * this.#answerBytes);
     const count = this.#queue.push(message);
     this.#queuedBytes += bytes;
     this.#queuedItems += items;
-    const mustLook = count % LOOK_MESSAGES === 1 || bytes > LOOK_BYTES;
-    if (mustLook && this.bufferedBytes > this.#parts.limits.outputBytesMax[this.path]) {
+    const mustCheck = count % CHECK_MESSAGES === 1 || bytes > CHECK_BYTES;
+    if (mustCheck && this.bufferedBytes > this.#parts.limits.outputBytesMax[this.path]) {
       this.terminate("slow reader");
-    } else if (this.#isAsking && count >= FULL_FRAME_MESSAGES) {
+    } else if (this.#isClient && count >= FULL_FRAME_MESSAGES) {
       this.#flush();
     } else if (!this.#isFlushDue && !this.#isReceiving) {
       this.#scheduleFlush();
@@ -193,9 +193,9 @@ export class WebSocketLink implements Link, Writer {
 
   /** Schedules a flush for this turn or, where small frames wait, for the next answer. */
   #scheduleFlush(): void {
-    const isCrowd = this.#isAsking && this.#unanswered > FEW_MESSAGES;
-    if (isCrowd && this.#queue.length < GATHERED_MESSAGES && this.#queuedBytes < LOOK_BYTES) {
-      this.#gatherTimer ??= setTimeout(this.#onGathered, GATHER_MS);
+    const isBusy = this.#isClient && this.#unanswered > FEW_MESSAGES;
+    if (isBusy && this.#queue.length < BATCH_MESSAGES && this.#queuedBytes < CHECK_BYTES) {
+      this.#batchTimer ??= setTimeout(this.#onBatchDelay, BATCH_DELAY_MS);
     } else {
       this.#isFlushDue = true;
       setImmediate(this.#onTurnEnd);
@@ -204,8 +204,8 @@ export class WebSocketLink implements Link, Writer {
 
   readonly #onTurnEnd = (): void => this.#flush();
 
-  readonly #onGathered = (): void => {
-    this.#gatherTimer = undefined;
+  readonly #onBatchDelay = (): void => {
+    this.#batchTimer = undefined;
     this.#flush();
   };
 
@@ -234,9 +234,9 @@ export class WebSocketLink implements Link, Writer {
   #flush(): void {
     this.#isFlushDue = false;
     if (this.#state !== "open" || this.#queue.length === 0) return;
-    if (this.#gatherTimer !== undefined) {
-      clearTimeout(this.#gatherTimer);
-      this.#gatherTimer = undefined;
+    if (this.#batchTimer !== undefined) {
+      clearTimeout(this.#batchTimer);
+      this.#batchTimer = undefined;
     }
     const queue = this.#queue;
     const bytesMax = this.#parts.limits.frameBytesMax[this.path];
@@ -311,7 +311,7 @@ export class WebSocketLink implements Link, Writer {
   /** The OS has accepted a frame, so there may be room for more replies. */
   readonly #onSent = (): void => {
     this.#noteUnread();
-    if (this.#parts.webSocket.isPaused && this.bufferedBytes <= OUTPUT_LOW_BYTES) this.#goOn();
+    if (this.#parts.webSocket.isPaused && this.bufferedBytes <= OUTPUT_LOW_BYTES) this.#scheduleDelivery();
   };
 
   #receive(data: Uint8Array, isBinary: boolean): void {
@@ -339,7 +339,7 @@ export class WebSocketLink implements Link, Writer {
     } else if (this.#parts.sharing !== undefined) {
       if (this.#inbox.length === 0) this.#inbox = decoded.messages;
       else this.#inbox = [...this.#inbox, ...decoded.messages];
-      this.#goOn();
+      this.#scheduleDelivery();
     } else if (decoded.messages.length > 0) {
       this.#handlers?.onMessages(decoded.messages);
     }
@@ -350,7 +350,7 @@ export class WebSocketLink implements Link, Writer {
   }
 
   /** Delivers received messages, now or in this link's round-robin turn. */
-  #goOn(): void {
+  #scheduleDelivery(): void {
     const { sharing } = this.#parts;
     if (sharing === undefined || !this.#isLarge()) {
       this.#deliver();
@@ -381,7 +381,7 @@ export class WebSocketLink implements Link, Writer {
     this.#inbox = start < this.#inbox.length ? this.#inbox.slice(start) : NO_MESSAGES;
     this.#isDelivering = false;
     const bytes = this.#queuedBytes - bytesBefore;
-    if (this.#inbox.length > 0 && this.#hasRoom()) this.#goOn();
+    if (this.#inbox.length > 0 && this.#hasRoom()) this.#scheduleDelivery();
     else this.#setPaused(this.#inbox.length > 0 || !this.#hasRoom());
     return bytes;
   };
@@ -432,7 +432,7 @@ export class WebSocketLink implements Link, Writer {
     this.#parts.sharing?.turns.leave(this.#deliver);
     this.#noteUnread();
     this.#parts.socket.setTimeout(0, this.#onStalled);
-    clearTimeout(this.#gatherTimer);
+    clearTimeout(this.#batchTimer);
   }
 
   #noteReason(reason: string): void {

@@ -162,12 +162,12 @@ export function isEqual(expected: Uint8Array, received: Uint8Array): boolean {
 }
 
 /** A dummy key that no proof matches, because its hash is random. */
-const NOBODY: UserKey = { stored: randomBytes(PROOF_BYTES), server: randomBytes(PROOF_BYTES) };
+const DUMMY_KEY: UserKey = { stored: randomBytes(PROOF_BYTES), server: randomBytes(PROOF_BYTES) };
 
 /** Pads with dummy keys, so that timing does not reveal how many keys a user has. */
 function paddedKeys(user: User | undefined): readonly UserKey[] {
   const keys = user?.keys ?? [];
-  return Array.from({ length: USER_KEYS_MAX }, (_, index) => keys[index] ?? NOBODY);
+  return Array.from({ length: USER_KEYS_MAX }, (_, index) => keys[index] ?? DUMMY_KEY);
 }
 
 function derive(

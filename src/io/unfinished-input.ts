@@ -7,9 +7,9 @@
 // accounting.
 
 /** Poll interval. */
-export const LOOK_INTERVAL_MS = 500;
+export const POLL_INTERVAL_MS = 500;
 /** How long a frame may take while the limit is exceeded. */
-const PATIENCE_MS = 1_000;
+const GRACE_MS = 1_000;
 /** Smaller partial frames are ignored. */
 const UNFINISHED_BYTES_MIN = 4 * 1024;
 
@@ -45,7 +45,7 @@ export class UnfinishedInput {
     this.#writers = new Map(unfinished.map(({ writer, since, seenMs }) => [writer, { since, seenMs }]));
     let total = unfinished.reduce((sum, { bytes }) => sum + bytes, 0);
     for (const { writer, bytes, seenMs } of unfinished) {
-      if (total <= this.#bytesMax || nowMs - seenMs < PATIENCE_MS) return;
+      if (total <= this.#bytesMax || nowMs - seenMs < GRACE_MS) return;
       total -= bytes;
       writer.terminate("slow writer");
     }

@@ -7,7 +7,7 @@
 // Each connection may exceed the limit by one reply, until its replies are known to be large.
 
 /** How long a reader may make no progress while the limit is exceeded. */
-const PATIENCE_MS = 2_000;
+const GRACE_MS = 2_000;
 
 /** A connection with buffered output. */
 export interface Reader {
@@ -47,7 +47,7 @@ export class UnreadOutput {
   isFull(): boolean {
     while (this.#bytes > this.#bytesMax) {
       const [oldest] = this.#readers;
-      if (oldest === undefined || this.#nowMs() - oldest[1].sinceMs < PATIENCE_MS) return true;
+      if (oldest === undefined || this.#nowMs() - oldest[1].sinceMs < GRACE_MS) return true;
       const [reader] = oldest;
       this.waits(reader, 0);
       reader.terminate("slow reader");

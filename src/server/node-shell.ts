@@ -32,7 +32,7 @@ import { queueMicrotask, sleep } from "../io/timers.ts";
 import { reachedItself } from "../wire/handshake.ts";
 import { resolveLinkLimits } from "../wire/limits.ts";
 import { DashboardApi } from "./dashboard/dashboard-api.ts";
-import { PAGE_HANDLE } from "./dashboard/key-lookup.ts";
+import { DASHBOARD_HANDLE } from "./dashboard/key-lookup.ts";
 import type { PageSources } from "./dashboard/routes.ts";
 import { Driver } from "./driver.ts";
 import { ClientLinks, failuresOf } from "./links/client-links.ts";
@@ -97,7 +97,7 @@ export interface ShellSetup {
   readonly logger: NodeLogger;
   readonly createCore: CreateCore | undefined;
   /** The Redis server's listening socket and advertised address; `undefined` when it is disabled. */
-  readonly door: ListeningRedisServer | undefined;
+  readonly redis: ListeningRedisServer | undefined;
   /** `undefined` when persistence is off. */
   readonly snapshots: Snapshots | undefined;
 }
@@ -139,16 +139,16 @@ export class NodeShell {
   readonly #requests = new RequestMetrics();
   readonly #dials = new AbortController();
   readonly #refusals = new Map<string, number>();
-  readonly #door: RedisServerHandle | undefined;
+  readonly #redis: RedisServerHandle | undefined;
   readonly #snapshots: Snapshots | undefined;
   readonly #watchers: SlotWatchers;
-  readonly #page: DashboardApi;
+  readonly #dashboard: DashboardApi;
   /**
    * The time cached for the Redis server's local reads during one callback; `undefined` between callbacks.
    */
-  #lookedAt: Now | undefined;
-  readonly #forgetLook = (): void => {
-    this.#lookedAt = undefined;
+  #cachedNow: Now | undefined;
+  readonly #clearCachedNow = (): void => {
+    this.#cachedNow = undefined;
   };
   #messagesDropped = 0;
   #loopLateMsMax = 0;
@@ -187,12 +187,12 @@ export class NodeShell {
     this.#core = createCore(coreOptions(options, setup.address, generation), now);
     this.#snapshots = setup.snapshots;
     const feed = (input: Input) => this.#driver.feed(input);
-    this.#page = new DashboardApi({
+    this.#dashboard = new DashboardApi({
       coreStatus: () => this.#core.status(readNow()),
       status: () => this.status(),
       view: this.#core.view,
       store: () => store,
-      clients: () => this.#clients.count + (this.#door?.counts.connections ?? 0),
+      clients: () => this.#clients.count + (this.#redis?.counts.connections ?? 0),
       metrics: this.#requests,
       feed,
       wallMs: () => this.#core.wallMs(readNow()),
@@ -245,25 +245,25 @@ export class NodeShell {
       unlink: () => this.#peers.unlink(),
       look: (at) => void this.#seedDiscovery.look(at),
       reply: (client, message, atMs, isPart) => {
-        if (client === PAGE_HANDLE) this.#page.reply(message);
+        if (client === DASHBOARD_HANDLE) this.#dashboard.reply(message);
         else if (client !== REDIS_HANDLE) this.#clients.reply(client, message, atMs, isPart);
-        else if (message.kind === "topology") this.#door?.clusterChanged();
-        else if (message.kind !== "overloaded") this.#door?.reply(message);
-        else for (const failure of failuresOf(message)) this.#door?.reply(failure);
+        else if (message.kind === "topology") this.#redis?.clusterChanged();
+        else if (message.kind !== "overloaded") this.#redis?.reply(message);
+        else for (const failure of failuresOf(message)) this.#redis?.reply(failure);
       },
       publish: (effect) => {
         this.#clients.publish(effect);
-        this.#door?.clusterChanged();
+        this.#redis?.clusterChanged();
       },
       onEvent: (event) => {
         this.#events.fold(event, event.type === "waitingForSeeds" ? this.#seedReasons() : undefined);
-        this.#page.own.note(event);
+        this.#dashboard.own.note(event);
         listener.onChange();
       },
       onReleased: () => listener.onReleased(),
       onBeat: (lateMs) => {
         this.#loopLateMsMax = Math.max(this.#loopLateMsMax, lateMs);
-        this.#page.own.beat(lateMs);
+        this.#dashboard.own.beat(lateMs);
         listener.onChange();
       },
       onFatal: (error, inputKind) => {
@@ -271,7 +271,7 @@ export class NodeShell {
         listener.onFatal(error);
       },
     });
-    this.#door = setup.door === undefined ? undefined : this.#newRedisServer(setup.door, setup.hashes);
+    this.#redis = setup.redis === undefined ? undefined : this.#newRedisServer(setup.redis, setup.hashes);
     this.#acceptor = new LinkAcceptor({
       identity: () => this.#localIdentity(),
       secret: () => this.#credentials.secrets,
@@ -294,7 +294,7 @@ export class NodeShell {
     this.#driver.start();
     this.#startSnapshots();
     this.#credentials.start((part) => this.#onCredentials(part, server));
-    if (this.#door !== undefined) this.#driver.feed({ kind: "clientOpened", client: REDIS_HANDLE });
+    if (this.#redis !== undefined) this.#driver.feed({ kind: "clientOpened", client: REDIS_HANDLE });
   }
 
   /** Marks an HTTP connection as authenticated. From then on only the HTTP timeouts apply. */
@@ -309,12 +309,12 @@ export class NodeShell {
 
   /** `host:port` that Redis clients reach this node at; `undefined` without a Redis server. */
   get redisAddress(): string | undefined {
-    return this.#door?.address;
+    return this.#redis?.address;
   }
 
   /** The dashboard's data sources. */
   get page(): PageSources {
-    return this.#page;
+    return this.#dashboard;
   }
 
   /** Tells the core to leave the ring. */
@@ -329,7 +329,7 @@ export class NodeShell {
       return build === undefined ? member : { ...member, build };
     });
     const disk = this.#snapshots === undefined ? {} : { snapshots: this.#snapshots.status };
-    const status = { ...core, members, traffic: this.#page.own.traffic, ...disk };
+    const status = { ...core, members, traffic: this.#dashboard.own.traffic, ...disk };
     if (!this.#credentials.isSecured) return status;
     const secrets = this.#sharing.status(this.#credentials.fingerprints, status.members);
     return { ...status, secrets };
@@ -369,19 +369,19 @@ export class NodeShell {
   drain(): void {
     this.#clients.drain();
     this.#peers.drain();
-    this.#door?.drain();
+    this.#redis?.drain();
   }
 
   /** Whether every request that was taken on has been answered. */
   get isDrained(): boolean {
-    const isRedisDrained = this.#door === undefined || this.#door.isDrained;
+    const isRedisDrained = this.#redis === undefined || this.#redis.isDrained;
     return this.#clients.inFlightCount === 0 && isRedisDrained && this.status().pending === 0;
   }
 
   /** Sends what is queued for the clients, then closes their links. */
   closeClients(): void {
     this.#clients.close();
-    this.#door?.close();
+    this.#redis?.close();
   }
 
   /**
@@ -424,12 +424,12 @@ export class NodeShell {
       messagesDroppedTotal: this.#messagesDropped,
       refusalsTotal: this.#refusals,
       deniedTotal: this.#denials.total,
-      redis: this.#door?.counts,
+      redis: this.#redis?.counts,
       loopLateMsMax,
     });
   }
 
-  #newRedisServer(door: NonNullable<ShellSetup["door"]>, hashes: Hashes): RedisServerHandle {
+  #newRedisServer(redis: NonNullable<ShellSetup["redis"]>, hashes: Hashes): RedisServerHandle {
     const { redisCluster, valueBytesMax, memoryBytes, connectionsMax } = this.#options;
     const { read, write, replication } = this.#options;
     const options = {
@@ -439,7 +439,7 @@ export class NodeShell {
       isCluster: redisCluster,
       timeoutMs: replication.requestMsMax,
     };
-    return new door.RedisServer(door.server, door.address, options, {
+    return new redis.RedisServer(redis.server, redis.address, options, {
       feed: (input) => this.#driver.feed(input),
       getAlone: (key, read) => this.#getAlone(key, read),
       nowMs: () => readNow().monoMs,
@@ -462,7 +462,7 @@ export class NodeShell {
       const { tls } = this.#credentials;
       // A server created with certificates is a TLS server.
       if (tls !== undefined) (server as unknown as SecureServer).setSecureContext(secureContext(tls));
-      this.#door?.renewCertificates();
+      this.#redis?.renewCertificates();
       return;
     }
     const isInvalid = (access: Access) => !this.#credentials.isValid(access);
@@ -471,7 +471,7 @@ export class NodeShell {
       this.#peers.tellAll(this.#secretsMessage());
     }
     this.#clients.closeWhere(isInvalid);
-    this.#door?.closeWhere(isInvalid);
+    this.#redis?.closeWhere(isInvalid);
   }
 
   /** Logs the members whose secrets differ from the majority's, when that set changes. */
@@ -491,11 +491,11 @@ export class NodeShell {
 
   /** Reads locally, reading the clock only once per synchronous batch. */
   #getAlone(key: string, read: ReadMode): Entry | undefined | typeof NOT_ALONE {
-    if (this.#lookedAt === undefined) {
-      this.#lookedAt = this.#driver.look();
-      queueMicrotask(this.#forgetLook);
+    if (this.#cachedNow === undefined) {
+      this.#cachedNow = this.#driver.look();
+      queueMicrotask(this.#clearCachedNow);
     }
-    const now = this.#lookedAt;
+    const now = this.#cachedNow;
     return now === undefined ? NOT_ALONE : this.#core.getAlone(key, read, now);
   }
 
@@ -532,7 +532,7 @@ export class NodeShell {
   /** Handles the shell's own peer messages here, and feeds the rest to the core. */
   #feedFromPeers(input: Input): void {
     if (input.kind === "peer" && isForRedisServer(input.message)) {
-      this.#heard(input.from, input.message);
+      this.#onRedisMessage(input.from, input.message);
       return;
     }
     if (input.kind === "peer" && input.message.kind === "secrets") {
@@ -544,7 +544,7 @@ export class NodeShell {
       return;
     }
     if (input.kind === "peer" && isReport(input.message)) {
-      this.#page.hear(input.from, input.message);
+      this.#dashboard.hear(input.from, input.message);
       return;
     }
     this.#driver.feed(input);
@@ -555,19 +555,19 @@ export class NodeShell {
       this.#watchers.forget(input.member);
     }
     if (input.isUp && this.#credentials.isSecured) this.#peers.tell(input.member, this.#secretsMessage());
-    if (input.isUp) this.#door?.linkUp(input.member);
-    else this.#door?.linkDown(input.member);
+    if (input.isUp) this.#redis?.linkUp(input.member);
+    else this.#redis?.linkDown(input.member);
   }
 
-  #heard(from: MemberId, message: RedisServerMessage): void {
+  #onRedisMessage(from: MemberId, message: RedisServerMessage): void {
     if (message.kind === "watch") this.#tell(from, this.#watchers.take(from, message));
-    else this.#door?.heard(from, message);
+    else this.#redis?.heard(from, message);
   }
 
   /** Sends to a member or to this node itself; false when that is not possible. */
   #tell(member: MemberId, message: RedisServerMessage): boolean {
     if (member !== this.#options.name) return this.#peers.tell(member, message);
-    this.#heard(member, message);
+    this.#onRedisMessage(member, message);
     return true;
   }
 
@@ -629,7 +629,7 @@ export class NodeShell {
     return (link) => {
       if (this.#credentials.isValid(link.remote.access)) return onLink(link);
       link.terminate("its secret was removed meanwhile");
-      return DEAF;
+      return NO_HANDLERS;
     };
   }
 
@@ -640,7 +640,7 @@ export class NodeShell {
 
   #countRefusal(code: string): void {
     this.#refusals.set(code, (this.#refusals.get(code) ?? 0) + 1);
-    this.#page.own.say(`refuses connections (${code})`, "bad");
+    this.#dashboard.own.say(`refuses connections (${code})`, "bad");
   }
 
   #onRefused({ path, remoteAddress, code, reason }: Refusal): void {
@@ -651,7 +651,7 @@ export class NodeShell {
 }
 
 /** No-op handlers for a link that is closed as it opens. */
-const DEAF: LinkHandlers = Object.freeze({ onMessages: () => {}, onClose: () => {} });
+const NO_HANDLERS: LinkHandlers = Object.freeze({ onMessages: () => {}, onClose: () => {} });
 
 function coreOptions(options: ResolvedNodeOptions, address: string, generation: number): NodeCoreOptions {
   return resolveNodeCoreOptions({

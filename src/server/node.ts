@@ -127,7 +127,7 @@ class NodeServer implements RunningServer {
   readonly #released = deferred<void>();
   readonly #ended = deferred<Error | undefined>();
   /** Set while `readyWithin` waits; called when the start cannot succeed. */
-  #onHopeless: ((error: CacheError) => void) | undefined;
+  #failStart: ((error: CacheError) => void) | undefined;
   #isReady = false;
   #bug: Error | undefined;
   #stopping: Promise<void> | undefined;
@@ -169,28 +169,28 @@ class NodeServer implements RunningServer {
   }
 
   /** Holds early connections until the node is built. */
-  static async #listen(prepared: Omit<ShellSetup, "address" | "door">): Promise<NodeServer> {
+  static async #listen(prepared: Omit<ShellSetup, "address" | "redis">): Promise<NodeServer> {
     const { options, credentials, connectionsMax } = prepared;
     const redisModule = options.redis === undefined ? undefined : await import("./redis/redis-server.ts");
     const http = createHttpServer({ tls: credentials.tls, connectionsMax });
     const held = [holdConnections(http)];
     const bound = await listen(http, options.listen);
-    let door: ShellSetup["door"];
+    let redis: ShellSetup["redis"];
     try {
       const address = advertisedAddress(bound, options.advertise);
       if (redisModule !== undefined && options.redis !== undefined) {
         const server = redisModule.createRedisListener(credentials.tls);
         held.push(holdConnections(server));
-        const redis = await doorAddress(server, options.redis, address);
-        door = { server, address: redis, RedisServer: redisModule.RedisServerHandle };
+        const redisAt = await listenForRedis(server, options.redis, address);
+        redis = { server, address: redisAt, RedisServer: redisModule.RedisServerHandle };
       }
-      const setup = { ...prepared, address: formatAddress(address), door };
+      const setup = { ...prepared, address: formatAddress(address), redis };
       const handOver = held.map((release) => release());
       const node = new NodeServer(http, setup);
       for (const each of handOver) each();
       return node;
     } catch (error) {
-      door?.server.close();
+      redis?.server.close();
       http.close();
       throw error;
     }
@@ -253,15 +253,15 @@ class NodeServer implements RunningServer {
    * this node.
    */
   async readyWithin(timeoutMs: number): Promise<void> {
-    const hopeless = deferred<never>();
-    this.#onHopeless = hopeless.reject;
-    const onLate = () => hopeless.reject(this.#lateError(timeoutMs));
+    const failed = deferred<never>();
+    this.#failStart = failed.reject;
+    const onLate = () => failed.reject(this.#lateError(timeoutMs));
     const timer = timeoutMs > 0 ? setTimeout(onLate, timeoutMs) : undefined;
     try {
-      await Promise.race([this.ready, hopeless.promise]);
+      await Promise.race([this.ready, failed.promise]);
     } finally {
       clearTimeout(timer);
-      this.#onHopeless = undefined;
+      this.#failStart = undefined;
     }
   }
 
@@ -342,7 +342,7 @@ class NodeServer implements RunningServer {
   #onChange(): void {
     if (this.#isReady || this.#closing !== undefined) return;
     const { genesisId, refusal } = this.#shell;
-    if (genesisId === "" && refusal !== undefined) this.#onHopeless?.(this.#refusedError(refusal));
+    if (genesisId === "" && refusal !== undefined) this.#failStart?.(this.#refusedError(refusal));
     if (!this.#shell.isReady) return;
     this.#isReady = true;
     this.#logger.info({ address: this.address }, "ready");
@@ -419,7 +419,7 @@ class NodeServer implements RunningServer {
 }
 
 /** Binds the Redis server's port. On a wildcard it is reached at the node's own host. */
-async function doorAddress(server: NetServer, redis: Address, node: Address): Promise<Address> {
+async function listenForRedis(server: NetServer, redis: Address, node: Address): Promise<Address> {
   const bound = await listen(server, redis, "redis");
   return { host: isWildcardHost(bound.host) ? node.host : bound.host, port: bound.port };
 }

@@ -6,7 +6,7 @@
 // Messages have sequence numbers from a random start, so the watcher notices a lost message or a forgotten
 // subscription, and starts a new round. Nothing is retransmitted.
 //
-// Bounds: 2 KiB per watcher, at most one per member; `TOLD_MAX` changes per turn, above which the message
+// Bounds: 2 KiB per watcher, at most one per member; `CHANGES_MAX` changes per turn, above which the message
 // invalidates everything.
 
 import type { MemberId, Slot } from "../base/ids.ts";
@@ -25,7 +25,7 @@ import { CHANGED_KEYS_MAX } from "../wire/limits.ts";
 import { SlotSet } from "./slot-set.ts";
 
 /** Changes per turn that are reported individually. */
-const TOLD_MAX = 10_000;
+const CHANGES_MAX = 10_000;
 
 export interface SlotWatchersPorts {
   /** Sends to a member, this node itself included; may lose it. Never calls back. */
@@ -70,7 +70,7 @@ export class SlotWatchers implements StoreWatch {
     const watcher =
       known?.round === round ? known : { member, round, slots: new SlotSet(), seq: this.#ports.random() };
     this.#watchers.set(member, watcher);
-    if (known !== watcher && known !== undefined) this.#gatherWatched();
+    if (known !== watcher && known !== undefined) this.#rebuildWatched();
     // Flush earlier changes first, so that their sequence numbers precede the reply's.
     this.#flush();
     if (isAll) watcher.slots.addAll();
@@ -82,7 +82,7 @@ export class SlotWatchers implements StoreWatch {
 
   /** Removes the subscription of a member that has disconnected or unsubscribed. */
   forget(member: MemberId): void {
-    if (this.#watchers.delete(member)) this.#gatherWatched();
+    if (this.#watchers.delete(member)) this.#rebuildWatched();
   }
 
   // ---- what the store tells
@@ -107,7 +107,7 @@ export class SlotWatchers implements StoreWatch {
   #note(slot: Slot, item: ChangedKey): void {
     // Clients never read internal record keys.
     if (isRecordKey(item.key)) return;
-    if (this.#items.length >= TOLD_MAX) this.#isCleared = true;
+    if (this.#items.length >= CHANGES_MAX) this.#isCleared = true;
     if (!this.#isCleared) {
       this.#slots.push(slot);
       this.#items.push(item);
@@ -146,7 +146,7 @@ export class SlotWatchers implements StoreWatch {
     this.#ports.send(member, message);
   }
 
-  #gatherWatched(): void {
+  #rebuildWatched(): void {
     this.#watched = new SlotSet();
     for (const { slots } of this.#watchers.values()) this.#watched.addEvery(slots);
   }

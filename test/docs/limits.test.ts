@@ -79,8 +79,8 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "time for which a client with pending requests may read nothing": [links.readerStallMs],
   // An option: tables.test.ts compares its default.
   "connections per node, including Redis clients": [],
-  "unauthenticated connections": ["server STRANGERS_PER_ADDRESS_MAX", links.handshakesMax],
-  "time to authenticate": ["server STRANGER_MS_MAX", links.handshakeMs],
+  "unauthenticated connections": ["server UNAUTHENTICATED_PER_ADDRESS_MAX", links.handshakesMax],
+  "time to authenticate": ["server UNAUTHENTICATED_MS_MAX", links.handshakeMs],
   "input before authentication": ["wire HANDSHAKE_BYTES_MAX", "server HEADER_BYTES_MAX", "io HEADERS_MAX"],
   "HTTP requests per connection": ["server REQUEST_MS_MAX", "server IDLE_MS_MAX"],
   "failed authentication attempts per address": ["server FAILURES_MAX", "server FAILURES_PER_SECOND"],

@@ -24,9 +24,9 @@ import { clearTimeout, setTimeout, sleep } from "../../io/timers.ts";
 /** How long a round's result is reused. */
 const FRESH_MS = 800;
 /** Long-poll timeout, after which the dashboard gets a report with nothing new. */
-const HOLD_MS = 2_500;
+const LONG_POLL_MS = 2_500;
 /** How long a round waits for replies. */
-const PATIENCE_MS = 300;
+const REPLY_TIMEOUT_MS = 300;
 /** A node's last report is shown for this many rounds: the node may only be busy. */
 const RECENT_ROUNDS = 3;
 /** Cached reports are dropped after this long without a request. */
@@ -50,7 +50,7 @@ export interface ClusterReportPorts {
 }
 
 /** A node's reported data, each item tagged with the round in which it arrived. */
-interface Heard {
+interface CachedReport {
   last: NodeReport;
   round: number;
   readonly samples: (readonly [round: number, sample: Sample])[];
@@ -60,7 +60,7 @@ interface Heard {
 /** Polls the members for their reports, and serves incremental cluster reports to dashboards. */
 export class ClusterReports {
   readonly #ports: ClusterReportPorts;
-  readonly #heard = new Map<string, Heard>();
+  readonly #reports = new Map<string, CachedReport>();
   /** Members whose reply is outstanding. */
   readonly #asked = new Set<MemberId>();
   /** This round's responses, by `since` argument: long-open dashboards all send the same one. */
@@ -69,8 +69,8 @@ export class ClusterReports {
   /** The oldest round still cached. */
   #firstRound = 1;
   /** The last round that brought a change, and a summary of the state then. */
-  #newsRound = 0;
-  #standing = "";
+  #changedRound = 0;
+  #summary = "";
   #endedMs = 0;
   #inFlight: Promise<void> | undefined;
   #end: () => void = () => {};
@@ -82,11 +82,11 @@ export class ClusterReports {
 
   /** The changes since the dashboard's last round (0 for everything), as a {@link ClusterReport} in JSON. */
   async since(round: number): Promise<string> {
-    const untilMs = this.#ports.nowMs() + HOLD_MS;
-    await this.#look();
+    const untilMs = this.#ports.nowMs() + LONG_POLL_MS;
+    await this.#refresh();
     while (this.#hasSeenAll(round) && this.#ports.nowMs() < untilMs) {
       await sleep(FRESH_MS);
-      await this.#look();
+      await this.#refresh();
     }
     const known = this.#answers.get(round);
     if (known !== undefined) return known;
@@ -96,7 +96,7 @@ export class ClusterReports {
   }
 
   #hasSeenAll(round: number): boolean {
-    return !this.#isUnknown(round) && round >= this.#newsRound;
+    return !this.#isUnknown(round) && round >= this.#changedRound;
   }
 
   /** Whether the dashboard's round is outside the cached range. */
@@ -107,9 +107,9 @@ export class ClusterReports {
   #reportSince(round: number): ClusterReport {
     const isWhole = this.#isUnknown(round);
     const status = this.#ports.status();
-    const nodes = [...this.#heard.values()]
-      .filter((heard) => this.#round - heard.round < RECENT_ROUNDS)
-      .map((heard) => newIn(heard, isWhole ? 0 : round));
+    const nodes = [...this.#reports.values()]
+      .filter((cached) => this.#round - cached.round < RECENT_ROUNDS)
+      .map((cached) => newIn(cached, isWhole ? 0 : round));
     return {
       round: this.#round,
       isWhole,
@@ -142,7 +142,7 @@ export class ClusterReports {
     if (this.#asked.size === 0) this.#end();
   }
 
-  #look(): Promise<void> {
+  #refresh(): Promise<void> {
     clearTimeout(this.#idle);
     this.#idle = setTimeout(() => this.#forget(), IDLE_MS);
     this.#idle.unref();
@@ -150,44 +150,45 @@ export class ClusterReports {
       return Promise.resolve();
     this.#inFlight ??= this.#ask().finally(() => {
       this.#inFlight = undefined;
-      this.#noteNews();
+      this.#noteChanges();
       this.#endedMs = this.#ports.nowMs();
     });
     return this.#inFlight;
   }
 
   /** Records whether this round changed anything. Values that always change, such as uptime, are ignored. */
-  #noteNews(): void {
+  #noteChanges(): void {
     const { members, change } = this.#ports.status();
-    const nodes = [...this.#heard.values()].map(({ last, round }) => [
+    const nodes = [...this.#reports.values()].map(({ last, round }) => [
       ...[last.id, last.isSafe, last.verdict, last.slotsDone],
       this.#round - round < RECENT_ROUNDS,
     ]);
-    const standing = JSON.stringify([members, change.phase, nodes]);
-    const hasMore = [...this.#heard.values()].some(({ samples, journal }) =>
+    const summary = JSON.stringify([members, change.phase, nodes]);
+    const hasMore = [...this.#reports.values()].some(({ samples, journal }) =>
       [samples.at(-1), journal.at(-1)].some((last) => last?.[0] === this.#round),
     );
-    if (standing !== this.#standing || hasMore) this.#newsRound = this.#round;
-    this.#standing = standing;
+    if (summary !== this.#summary || hasMore) this.#changedRound = this.#round;
+    this.#summary = summary;
   }
 
   async #ask(): Promise<void> {
     this.#round++;
     this.#answers.clear();
     const { id: self, members } = this.#ports.status();
-    this.#keep(this.#ports.own(this.#heard.get(self)?.last.untilMs ?? 0));
+    this.#keep(this.#ports.own(this.#reports.get(self)?.last.untilMs ?? 0));
     const known = new Set<string>(members.map((member) => member.id));
-    for (const member of this.#heard.keys()) if (!known.has(member)) this.#heard.delete(member);
+    for (const member of this.#reports.keys()) if (!known.has(member)) this.#reports.delete(member);
     const hasHistory = members.length <= MEMBERS_WITH_HISTORY;
     this.#asked.clear();
     for (const { id: member, liveness } of members) {
       if (member === self || liveness === "dead") continue;
-      const sinceMs = this.#heard.get(member)?.last.untilMs ?? (hasHistory ? 0 : this.#ports.nowMs() - 5_000);
+      const sinceMs =
+        this.#reports.get(member)?.last.untilMs ?? (hasHistory ? 0 : this.#ports.nowMs() - 5_000);
       if (this.#ports.tell(member, { kind: "askReport", sinceMs })) this.#asked.add(member);
     }
     if (this.#asked.size === 0) return;
     await new Promise<void>((resolve) => {
-      const late = setTimeout(resolve, PATIENCE_MS);
+      const late = setTimeout(resolve, REPLY_TIMEOUT_MS);
       this.#end = () => {
         clearTimeout(late);
         resolve();
@@ -196,25 +197,25 @@ export class ClusterReports {
   }
 
   #keep(report: NodeReport): void {
-    const heard = this.#heard.get(report.id) ?? { last: report, round: 0, samples: [], journal: [] };
-    this.#heard.set(report.id, heard);
-    heard.round = this.#round;
-    heard.last = { ...report, samples: [], journal: [] };
-    for (const sample of report.samples) heard.samples.push([this.#round, sample]);
-    for (const entry of report.journal) heard.journal.push([this.#round, entry]);
-    heard.samples.splice(0, heard.samples.length - SAMPLES_MAX);
-    heard.journal.splice(0, heard.journal.length - JOURNAL_MAX);
+    const cached = this.#reports.get(report.id) ?? { last: report, round: 0, samples: [], journal: [] };
+    this.#reports.set(report.id, cached);
+    cached.round = this.#round;
+    cached.last = { ...report, samples: [], journal: [] };
+    for (const sample of report.samples) cached.samples.push([this.#round, sample]);
+    for (const entry of report.journal) cached.journal.push([this.#round, entry]);
+    cached.samples.splice(0, cached.samples.length - SAMPLES_MAX);
+    cached.journal.splice(0, cached.journal.length - JOURNAL_MAX);
   }
 
   #forget(): void {
-    this.#heard.clear();
+    this.#reports.clear();
     this.#asked.clear();
     this.#answers.clear();
     this.#firstRound = this.#round + 1;
   }
 }
 
-function newIn({ last, samples, journal }: Heard, since: number): NodeReport {
+function newIn({ last, samples, journal }: CachedReport, since: number): NodeReport {
   const isNew = ([round]: readonly [number, unknown]) => round > since;
   return {
     ...last,

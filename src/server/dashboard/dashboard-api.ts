@@ -66,7 +66,7 @@ export class DashboardApi implements PageSources {
     this.#reports.hear(from, message);
   }
 
-  /** Handles a reply of the core for `PAGE_HANDLE`. */
+  /** Handles a reply of the core for `DASHBOARD_HANDLE`. */
   reply(message: ClientReply): void {
     this.#lookup.reply(message);
   }

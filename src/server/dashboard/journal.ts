@@ -65,22 +65,22 @@ const MEMBERS_MAX = 2_048;
 export class Journal {
   readonly #entries: JournalEntry[] = [];
   /** Event type and member pairs already seen, most recent last. */
-  readonly #heard = new Set<string>();
+  readonly #seen = new Set<string>();
 
   note(event: NodeEvent, atMs: number): void {
-    const isFirst = this.#isFirstWord(event);
+    const isFirst = this.#isFirstEvent(event);
     const line = lineOf(event);
     if (line !== undefined && !isFirst) this.#add({ ...line, atMs });
   }
 
   /** A starting node learns each member's existing state. That first event is not a change. */
-  #isFirstWord(event: NodeEvent): boolean {
+  #isFirstEvent(event: NodeEvent): boolean {
     if (event.type !== "memberLiveness" && event.type !== "memberRingState") return false;
     const about = `${event.type} ${event.member}`;
-    const isFirst = !this.#heard.delete(about);
-    this.#heard.add(about);
-    const [oldest] = this.#heard;
-    if (this.#heard.size > 2 * MEMBERS_MAX) this.#heard.delete(oldest!);
+    const isFirst = !this.#seen.delete(about);
+    this.#seen.add(about);
+    const [oldest] = this.#seen;
+    if (this.#seen.size > 2 * MEMBERS_MAX) this.#seen.delete(oldest!);
     return isFirst;
   }
 

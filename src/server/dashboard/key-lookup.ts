@@ -10,7 +10,7 @@ import type { KeyReport } from "../../dashboard/report.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 
 /** The dashboard's client handle: link handles start at 1, and the Redis server's is 0. */
-export const PAGE_HANDLE = -1;
+export const DASHBOARD_HANDLE = -1;
 
 const LOOKUP_MS_MAX = 2_000;
 /** Concurrent lookups; further ones fail at once. */
@@ -60,13 +60,13 @@ export class KeyLookup {
       });
       const notAfter = monoMs() + LOOKUP_MS_MAX;
       const request = { kind: "get", id, key, read: "quorum", want: "entry", notAfter } as const;
-      feed({ kind: "client", client: PAGE_HANDLE, request });
+      feed({ kind: "client", client: DASHBOARD_HANDLE, request });
     });
     this.#waiting.delete(id);
     return { ...place, ...found };
   }
 
-  /** Takes an answer of the core for {@link PAGE_HANDLE}. Its bytes are valid during the call. */
+  /** Takes an answer of the core for {@link DASHBOARD_HANDLE}. Its bytes are valid during the call. */
   reply(message: ClientReply): void {
     if (message.kind === "got") this.#waiting.get(message.id)?.(this.#reportOf(message));
     if (message.kind === "failed")

@@ -103,7 +103,7 @@ export class Channel {
     this.#address = address;
     const link = this.link;
     if (link !== undefined) {
-      this.#say(link, message);
+      this.#sendOn(link, message);
       return;
     }
     this.#wait(message);
@@ -124,10 +124,10 @@ export class Channel {
     const waiting = this.#waiting;
     this.#waiting = [];
     this.#waitingBytes = 0;
-    for (const { message } of waiting) this.#say(link, message);
+    for (const { message } of waiting) this.#sendOn(link, message);
   }
 
-  #say(link: Link, message: NodeMessage): void {
+  #sendOn(link: Link, message: NodeMessage): void {
     if (mayReceive(link, message)) link.send(asKnownTo(link, message));
     else this.#ports.onUnknown(message);
   }

@@ -24,14 +24,14 @@ import { TurnTaking } from "../../io/turn-taking.ts";
 /** Addresses tracked. At the limit, those without connections are forgotten, along with their failures. */
 const ADDRESSES_MAX = 10_000;
 /** Time to authenticate, including TLS and HTTP. With the sweep interval, it stays within 5 s. */
-const STRANGER_MS_MAX = 4_500;
-const LOOK_INTERVAL_MS = 250;
+const UNAUTHENTICATED_MS_MAX = 4_500;
+const SWEEP_INTERVAL_MS = 250;
 /** Connections closed per event loop turn: half a millisecond. */
-const CUTS_MAX = 8;
+const CLOSES_MAX = 8;
 /** Uses up the turn's budget, so that only one connection is passed on per turn. */
 const WHOLE_TURN = Number.POSITIVE_INFINITY;
 /** Unauthenticated connections per address: enough for many clients reconnecting from behind one NAT. */
-const STRANGERS_PER_ADDRESS_MAX = 512;
+const UNAUTHENTICATED_PER_ADDRESS_MAX = 512;
 /**
  * Enough for misconfigured nodes and clients, which retry several times a second. A proof costs about 20
  * microseconds and its connection under a millisecond, so this many are cheap; and a 128-bit secret cannot be
@@ -52,17 +52,17 @@ export interface GateOptions {
 }
 
 /** What is known of one address. */
-interface Neighbour {
+interface Source {
   open: number;
-  strangers: number;
-  /** Tokens left for failed authentications, as of `creditMs`. */
-  credit: number;
-  creditMs: number;
+  unauthenticated: number;
+  /** Tokens left for failed authentications, as of `refilledMs`. */
+  tokens: number;
+  refilledMs: number;
 }
 
-interface Stranger {
+interface Unauthenticated {
   readonly socket: Socket;
-  readonly neighbour: Neighbour;
+  readonly source: Source;
   readonly address: string;
   readonly sinceMs: number;
 }
@@ -70,11 +70,11 @@ interface Stranger {
 /** Admits or drops incoming connections, and closes those that do not authenticate in time. */
 export class ConnectionGate {
   readonly #options: GateOptions;
-  readonly #neighbours = new Map<string, Neighbour>();
+  readonly #sources = new Map<string, Source>();
   /**
    * By server number and remote `host:port`, oldest first. One remote port may connect to several servers.
    */
-  readonly #strangers = new Map<string, Stranger>();
+  readonly #unauthenticated = new Map<string, Unauthenticated>();
   #servers = 0;
   /** Connections that have sent data and wait to be passed on. */
   readonly #turns = new TurnTaking();
@@ -90,8 +90,8 @@ export class ConnectionGate {
     return this.#open;
   }
 
-  get strangerCount(): number {
-    return this.#strangers.size;
+  get unauthenticatedCount(): number {
+    return this.#unauthenticated.size;
   }
 
   /**
@@ -114,7 +114,7 @@ export class ConnectionGate {
         for (const listener of listeners) listener.call(server, socket);
       };
       if (isOpen) handOn();
-      else socket.once("readable", () => this.#heard(socket, handOn));
+      else socket.once("readable", () => this.#onFirstBytes(socket, handOn));
     });
   }
 
@@ -125,18 +125,18 @@ export class ConnectionGate {
 
   /** Records a failed authentication from `host:port`. */
   failed(remoteAddress: string): void {
-    const neighbour = this.#neighbour(addressOf(remoteAddress));
-    neighbour.credit = Math.max(0, this.#creditOf(neighbour) - 1);
+    const source = this.#source(addressOf(remoteAddress));
+    source.tokens = Math.max(0, this.#refill(source) - 1);
   }
 
   /** Closes unauthenticated connections and stops the sweep timer. */
   stop(): void {
     clearTimeout(this.#timer);
-    for (const { socket } of this.#strangers.values()) socket.destroy();
+    for (const { socket } of this.#unauthenticated.values()) socket.destroy();
   }
 
   /** An unauthenticated connection has sent its first bytes, or ended without any. */
-  #heard(socket: Socket, handOn: () => void): void {
+  #onFirstBytes(socket: Socket, handOn: () => void): void {
     if (socket.readableLength === 0) {
       socket.destroy();
       return;
@@ -149,83 +149,83 @@ export class ConnectionGate {
   }
 
   #forget(key: string): void {
-    const stranger = this.#strangers.get(key);
-    if (stranger === undefined) return;
-    this.#strangers.delete(key);
-    stranger.neighbour.strangers--;
+    const connection = this.#unauthenticated.get(key);
+    if (connection === undefined) return;
+    this.#unauthenticated.delete(key);
+    connection.source.unauthenticated--;
   }
 
   /** Whether the connection stays. */
   #admit(socket: Socket, server: number): boolean {
     const remote = `${socket.remoteAddress ?? "unknown"}:${socket.remotePort ?? 0}`;
     const address = addressOf(remote);
-    const neighbour = this.#neighbour(address);
-    const reason = this.#objection(neighbour);
+    const source = this.#source(address);
+    const reason = this.#refusalReason(source);
     if (reason !== undefined) {
       socket.destroy();
       this.#options.onRefused(reason, address);
       return false;
     }
     this.#open++;
-    neighbour.open++;
-    neighbour.strangers++;
+    source.open++;
+    source.unauthenticated++;
     const key = `${server} ${remote}`;
     // An entry with the same endpoints is a closed connection whose `close` event has not arrived yet.
     this.#forget(key);
-    this.#strangers.set(key, { socket, neighbour, address, sinceMs: this.#options.nowMs() });
-    this.#timer ??= this.#lookIn(LOOK_INTERVAL_MS);
+    this.#unauthenticated.set(key, { socket, source, address, sinceMs: this.#options.nowMs() });
+    this.#timer ??= this.#sweepIn(SWEEP_INTERVAL_MS);
     socket.once("close", () => {
       this.#open--;
-      neighbour.open--;
-      if (this.#strangers.get(key)?.socket === socket) this.#forget(key);
+      source.open--;
+      if (this.#unauthenticated.get(key)?.socket === socket) this.#forget(key);
     });
     return true;
   }
 
-  #objection(neighbour: Neighbour): GateReason | undefined {
+  #refusalReason(source: Source): GateReason | undefined {
     const { connectionsMax, connectionsPerAddressMax } = this.#options;
     if (this.#open >= connectionsMax) return "total";
-    if (neighbour.open >= connectionsPerAddressMax) return "address";
-    if (neighbour.strangers >= STRANGERS_PER_ADDRESS_MAX) return "strangers";
+    if (source.open >= connectionsPerAddressMax) return "address";
+    if (source.unauthenticated >= UNAUTHENTICATED_PER_ADDRESS_MAX) return "strangers";
     // Each unauthenticated connection may cost a token. An address with a full bucket is not throttled.
-    const credit = this.#creditOf(neighbour);
-    return credit < FAILURES_MAX && neighbour.strangers + 1 > credit ? "back-off" : undefined;
+    const tokens = this.#refill(source);
+    return tokens < FAILURES_MAX && source.unauthenticated + 1 > tokens ? "back-off" : undefined;
   }
 
   /** Refills the token bucket and returns its level. */
-  #creditOf(neighbour: Neighbour): number {
+  #refill(source: Source): number {
     const nowMs = this.#options.nowMs();
-    const earned = ((nowMs - neighbour.creditMs) / 1_000) * FAILURES_PER_SECOND;
-    neighbour.credit = Math.min(FAILURES_MAX, neighbour.credit + earned);
-    neighbour.creditMs = nowMs;
-    return neighbour.credit;
+    const earned = ((nowMs - source.refilledMs) / 1_000) * FAILURES_PER_SECOND;
+    source.tokens = Math.min(FAILURES_MAX, source.tokens + earned);
+    source.refilledMs = nowMs;
+    return source.tokens;
   }
 
-  #neighbour(address: string): Neighbour {
-    const known = this.#neighbours.get(address);
+  #source(address: string): Source {
+    const known = this.#sources.get(address);
     if (known !== undefined) return known;
-    if (this.#neighbours.size >= ADDRESSES_MAX) this.#forgetIdle();
-    const neighbour = { open: 0, strangers: 0, credit: FAILURES_MAX, creditMs: this.#options.nowMs() };
-    this.#neighbours.set(address, neighbour);
-    return neighbour;
+    if (this.#sources.size >= ADDRESSES_MAX) this.#forgetIdle();
+    const source = { open: 0, unauthenticated: 0, tokens: FAILURES_MAX, refilledMs: this.#options.nowMs() };
+    this.#sources.set(address, source);
+    return source;
   }
 
   #forgetIdle(): void {
-    for (const [address, { open }] of this.#neighbours) if (open === 0) this.#neighbours.delete(address);
+    for (const [address, { open }] of this.#sources) if (open === 0) this.#sources.delete(address);
   }
 
-  #lookIn(ms: number): NodeJS.Timeout {
-    return setTimeout(() => this.#look(), ms).unref();
+  #sweepIn(ms: number): NodeJS.Timeout {
+    return setTimeout(() => this.#sweep(), ms).unref();
   }
 
   /** Closes connections that did not authenticate in time, oldest first, a few per event loop turn. */
-  #look(): void {
-    const oldestMs = this.#options.nowMs() - STRANGER_MS_MAX;
-    let delayMs = LOOK_INTERVAL_MS;
-    let cuts = 0;
-    for (const [key, { socket, address, sinceMs }] of this.#strangers) {
+  #sweep(): void {
+    const oldestMs = this.#options.nowMs() - UNAUTHENTICATED_MS_MAX;
+    let delayMs = SWEEP_INTERVAL_MS;
+    let closes = 0;
+    for (const [key, { socket, address, sinceMs }] of this.#unauthenticated) {
       if (sinceMs > oldestMs) break;
-      if (cuts++ === CUTS_MAX) {
+      if (closes++ === CLOSES_MAX) {
         delayMs = 1;
         break;
       }
@@ -233,7 +233,7 @@ export class ConnectionGate {
       socket.destroy();
       this.#options.onRefused("time", address);
     }
-    this.#timer = this.#strangers.size > 0 ? this.#lookIn(delayMs) : undefined;
+    this.#timer = this.#unauthenticated.size > 0 ? this.#sweepIn(delayMs) : undefined;
   }
 }
 

@@ -10,16 +10,16 @@ import type { Link } from "../../io/link.ts";
 
 /** Downgrades the message for the peer if needed; otherwise returns the same object. */
 export function asKnownTo<M extends Message>({ remote }: Link, message: M): M {
-  if (!knowsMetadata(message) || remote.capabilities.includes(LOADS)) return message;
-  return inPlainWords(message) as M;
+  if (!carriesMetadata(message) || remote.capabilities.includes(LOADS)) return message;
+  return withoutMetadata(message) as M;
 }
 
-function knowsMetadata(message: Message): boolean {
+function carriesMetadata(message: Message): boolean {
   switch (message.kind) {
     case "got":
       return hasMetadata(message.format, message.value);
     case "forwarded":
-      return knowsMetadata(message.reply);
+      return carriesMetadata(message.reply);
     case "replicate":
     case "readReply":
       return message.entry !== undefined && entryHasMetadata(message.entry);
@@ -30,12 +30,12 @@ function knowsMetadata(message: Message): boolean {
   }
 }
 
-function inPlainWords(message: Message): Message {
+function withoutMetadata(message: Message): Message {
   switch (message.kind) {
     case "got":
       return inPlainValue(message);
     case "forwarded":
-      return { ...message, reply: inPlainWords(message.reply) as typeof message.reply };
+      return { ...message, reply: withoutMetadata(message.reply) as typeof message.reply };
     case "replicate":
       return { ...message, entry: asHeldWithoutMetadata(message.entry) };
     case "readReply":

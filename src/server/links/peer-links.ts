@@ -44,7 +44,7 @@ const LINKS_MAX = 4;
 const RENEW_MS = 3_000;
 
 /** Gossip does not share a data link with more bytes than this buffered. */
-const CROWDED_BYTES = 64 * 1024;
+const SHARED_BUFFERED_BYTES_MAX = 64 * 1024;
 
 /** What the links need from the rest of the shell. */
 export interface PeerLinksPorts {
@@ -84,15 +84,15 @@ export class PeerLinks {
   send(effect: SendEffect): void {
     if (this.#isClosed) return;
     const { to, address, path, message } = effect;
-    const goesAlong = path === "gossip" && this.#sharedLink(to) !== undefined;
-    this.#memberChannel(goesAlong ? "peer" : path, to).send(message, address);
+    const isShared = path === "gossip" && this.#sharedLink(to) !== undefined;
+    this.#memberChannel(isShared ? "peer" : path, to).send(message, address);
   }
 
   /** The member's data link, if gossip may share it; otherwise `undefined`. */
   #sharedLink(member: MemberId): Link | undefined {
     const link = this.#members.peer.get(member)?.link;
     if (link === undefined || this.#members.gossip.get(member)?.link !== undefined) return undefined;
-    return link.remote.capabilities.includes(ONE_LINK) && link.bufferedBytes < CROWDED_BYTES
+    return link.remote.capabilities.includes(ONE_LINK) && link.bufferedBytes < SHARED_BUFFERED_BYTES_MAX
       ? link
       : undefined;
   }
@@ -141,26 +141,26 @@ export class PeerLinks {
    * @throws {CacheError} when the address is unreachable or the peer is rejected
    */
   async meet(address: string, ip: string): Promise<Introduction> {
-    let objection: Objection | undefined;
+    let rejection: Rejection | undefined;
     let met: Introduction | undefined;
     const onLink = (link: Link): LinkHandlers => {
       met = introductionOf(link);
-      objection = this.#objection(link, true);
-      return objection === undefined ? this.#open(link) : this.#turnAway(link, objection);
+      rejection = this.#rejectionOf(link, true);
+      return rejection === undefined ? this.#open(link) : this.#reject(link, rejection);
     };
     await this.#ports.dial(address, "gossip", onLink, ip);
-    if (objection !== undefined && objection !== CLUSTERLESS)
-      throw new CacheError(objection.code, `${address} ${objection.reason}`);
+    if (rejection !== undefined && rejection !== CLUSTERLESS)
+      throw new CacheError(rejection.code, `${address} ${rejection.reason}`);
     assert(met !== undefined, "a link was opened");
     return met;
   }
 
   /** Takes a link that another node opened. */
   accept(link: Link): LinkHandlers {
-    const objection = this.#objection(link, false);
+    const rejection = this.#rejectionOf(link, false);
     // Before the peer can act on the handshake reply: membership/formation.ts relies on that.
-    if (objection === TOO_EARLY) this.#ports.feed({ kind: "called", by: introductionOf(link) });
-    return objection === undefined ? this.#open(link) : this.#turnAway(link, objection);
+    if (rejection === TOO_EARLY) this.#ports.feed({ kind: "called", by: introductionOf(link) });
+    return rejection === undefined ? this.#open(link) : this.#reject(link, rejection);
   }
 
   /** From now on, rejects forwarded requests; other traffic continues. */
@@ -246,19 +246,19 @@ export class PeerLinks {
   }
 
   async #dial(address: string, path: NodePath, member: MemberId): Promise<void> {
-    let objection: Objection | undefined;
+    let rejection: Rejection | undefined;
     await this.#ports.dial(address, path, (link) => {
-      objection = this.#objection(link, true);
-      if (objection !== undefined) return this.#turnAway(link, objection);
+      rejection = this.#rejectionOf(link, true);
+      if (rejection !== undefined) return this.#reject(link, rejection);
       // Keep the link for the member that answered, but fail the dial for `member`.
-      if (link.remote.id !== member) objection = later(`is member ${link.remote.id} now`);
+      if (link.remote.id !== member) rejection = later(`is member ${link.remote.id} now`);
       return this.#open(link);
     });
-    if (objection !== undefined) throw new CacheError(objection.code, `${address} ${objection.reason}`);
+    if (rejection !== undefined) throw new CacheError(rejection.code, `${address} ${rejection.reason}`);
   }
 
   /** Why the link must be rejected; `undefined` if it is usable. */
-  #objection(link: Link, isDialled: boolean): Objection | undefined {
+  #rejectionOf(link: Link, isDialled: boolean): Rejection | undefined {
     const { id, generation, genesisId, address } = link.remote;
     const self = this.#ports.self();
     if (this.#isClosed) return later("came while this node was stopping");
@@ -280,7 +280,7 @@ export class PeerLinks {
     return undefined;
   }
 
-  #turnAway(link: Link, { reason }: Objection): LinkHandlers {
+  #reject(link: Link, { reason }: Rejection): LinkHandlers {
     this.#ports.trace("link turned away", { ...describe(link), reason });
     link.terminate(reason);
     return IGNORE;
@@ -326,7 +326,7 @@ export class PeerLinks {
       // The decoder admits no other kinds between nodes. Messages for the shell are fed singly, so that it
       // can intercept them.
       const data = taken as readonly PeerMessage[];
-      if (!comesAlone(first)) while (end < taken.length && !comesAlone(taken[end]!)) end++;
+      if (!isUnbatched(first)) while (end < taken.length && !isUnbatched(taken[end]!)) end++;
       if (end === start + 1) feed({ kind: "peer", from, message: data[start]! });
       else
         feed({
@@ -385,7 +385,7 @@ export class PeerLinks {
 }
 
 /** Whether the message is never batched: gossip, and messages that the shell handles. */
-function comesAlone(message: Message): boolean {
+function isUnbatched(message: Message): boolean {
   const { kind } = message;
   return (
     isGossip(message) ||
@@ -416,18 +416,18 @@ export function isForRedisServer(message: Message): message is RedisServerMessag
 }
 
 /** Why a link is not used. Reads as "<address> <reason>". */
-interface Objection {
+interface Rejection {
   readonly code: "ERR_UNREACHABLE" | "ERR_PROTOCOL";
   readonly reason: string;
 }
 
 /** Trying again may help. */
-function later(reason: string): Objection {
+function later(reason: string): Rejection {
   return { code: "ERR_UNREACHABLE", reason };
 }
 
 /** Only a configuration change helps. */
-function never(reason: string): Objection {
+function never(reason: string): Rejection {
   return { code: "ERR_PROTOCOL", reason };
 }
 

@@ -47,7 +47,7 @@ interface Answer {
 }
 
 /** One discovery round in flight. */
-interface Look {
+interface Round {
   readonly live: ReadonlyMap<string, Introduction>;
   readonly hadCluster: boolean;
   /** Several names may have one address, which is called once. */
@@ -55,7 +55,7 @@ interface Look {
 }
 
 /** The result for one seed. */
-interface Finding extends Sight {
+interface SeedResult extends Sight {
   readonly problem: Error | undefined;
 }
 
@@ -85,19 +85,19 @@ export class SeedDiscovery {
 
   /** Runs one discovery round, and feeds one `looked` within seconds. */
   async look(at: readonly string[]): Promise<void> {
-    const look: Look = {
+    const look: Round = {
       live: this.#ports.liveMembers(),
       hadCluster: this.#ports.hasCluster(),
       calls: new Map(),
     };
-    const findings = await Promise.all(at.map((each) => this.#lookAt(each, look)));
+    const results = await Promise.all(at.map((each) => this.#lookAt(each, look)));
     this.#problems = new Map(
-      findings.flatMap(({ at: each, problem }) => (problem === undefined ? [] : [[each, problem]])),
+      results.flatMap(({ at: each, problem }) => (problem === undefined ? [] : [[each, problem]])),
     );
-    this.#ports.feed({ kind: "looked", sights: findings });
+    this.#ports.feed({ kind: "looked", sights: results });
   }
 
-  async #lookAt(at: string, look: Look): Promise<Finding> {
+  async #lookAt(at: string, look: Round): Promise<SeedResult> {
     const answers = await this.#answersAt(at, look).catch((error: Error): Answer[] => [
       { ip: "", who: error },
     ]);
@@ -114,7 +114,7 @@ export class SeedDiscovery {
   }
 
   /** @throws {CacheError} when the name is not known */
-  async #answersAt(at: string, look: Look): Promise<readonly Answer[]> {
+  async #answersAt(at: string, look: Round): Promise<readonly Answer[]> {
     const address = parseAddress(at);
     if (address === undefined || at === this.#ports.ownAddress) return [{ ip: "", who: undefined }];
     const { host, port } = address;
@@ -132,7 +132,7 @@ export class SeedDiscovery {
     );
   }
 
-  async #call(at: string, ip: string, look: Look): Promise<Answer> {
+  async #call(at: string, ip: string, look: Round): Promise<Answer> {
     if (this.#calling >= CALLS_MAX) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     this.#calling++;
     try {

@@ -37,7 +37,7 @@ export class LogSink {
 
   /** Takes one line with its end. Neither throws nor waits. */
   write(line: string): void {
-    this.#goOn();
+    this.#resume();
     const bytes = Buffer.from(line);
     const isFull = this.#waiting.length > 0 && this.#waiting.length + bytes.length > WAITING_BYTES_MAX;
     if (isFull || this.#lost > 0) {
@@ -48,7 +48,7 @@ export class LogSink {
     this.#flush();
   }
 
-  #goOn(): void {
+  #resume(): void {
     this.#flush();
     if (this.#waiting.length > 0 || this.#lost === 0) return;
     const lost = this.#lost;
@@ -65,7 +65,7 @@ export class LogSink {
       // The output is full or has no reader. The retry does not keep the process alive.
       this.#timer ??= setTimeout(() => {
         this.#timer = undefined;
-        this.#goOn();
+        this.#resume();
       }, RETRY_MS).unref();
     }
   }

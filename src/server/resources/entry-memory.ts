@@ -9,15 +9,15 @@ import { type MemoryLimit, memoryLimits, tightestLimit } from "./memory-limits.t
 /** Headroom left to Node.js: frames and values awaiting garbage collection alone can take half of it. */
 const SPARE_BYTES = 64 * 2 ** 20;
 /** Minimum interval between warnings; the store retries a refused allocation about every second. */
-const TOLD_SPACING_MS = 10 * 60_000;
+const WARN_INTERVAL_MS = 10 * 60_000;
 
 /** Memory that a node needs beyond its entry budget: twice its size at startup, plus the headroom. */
-const AROUND_BYTES = 128 * 2 ** 20 + SPARE_BYTES;
+const OVERHEAD_BYTES = 128 * 2 ** 20 + SPARE_BYTES;
 
 /** Warns when a system memory limit is too low for the entry budget. */
 export function warnOfMemory(memoryBytes: number, logger: NodeLogger, limits = memoryLimits): void {
   const [smallest] = [...limits()].sort((a, b) => a.bytes - b.bytes);
-  const neededBytes = memoryBytes + AROUND_BYTES;
+  const neededBytes = memoryBytes + OVERHEAD_BYTES;
   if (smallest === undefined || smallest.bytes >= neededBytes) return;
   const facts = { memoryBytes, neededBytes, limitBytes: smallest.bytes, limitOf: smallest.of };
   logger.warn(facts, "the memory limit is too low for `memory`: values will be evicted before it is used up");
@@ -25,10 +25,10 @@ export function warnOfMemory(memoryBytes: number, logger: NodeLogger, limits = m
 
 /** Returns the store's allocator. */
 export function entryMemory(logger: NodeLogger, nowMs: () => number, limits = memoryLimits): AllocateMemory {
-  let toldMs = Number.NEGATIVE_INFINITY;
+  let warnedMs = Number.NEGATIVE_INFINITY;
   const refuse = (limit: MemoryLimit | undefined): undefined => {
-    if (nowMs() - toldMs < TOLD_SPACING_MS) return;
-    toldMs = nowMs();
+    if (nowMs() - warnedMs < WARN_INTERVAL_MS) return;
+    warnedMs = nowMs();
     logger.warn({ limit }, "no more memory for entries: values are evicted although `memory` is not used up");
   };
   return (bytes) => {

@@ -38,7 +38,7 @@ export class Credentials {
   #users: Users;
   #tls: NodeTls | undefined;
   /** The last reload error of each part, so that it is logged only once. */
-  readonly #objections = new Map<CredentialPart, string>();
+  readonly #errors = new Map<CredentialPart, string>();
   #onChange: (part: CredentialPart) => void = () => {};
 
   /**
@@ -161,13 +161,13 @@ export class Credentials {
   #read(part: CredentialPart, take: () => boolean): boolean {
     try {
       const isNew = take();
-      this.#objections.delete(part);
+      this.#errors.delete(part);
       if (!isNew) return true;
     } catch (error) {
       const reason = error instanceof Error ? error.message : "unknown reason";
-      if (this.#objections.get(part) !== reason)
+      if (this.#errors.get(part) !== reason)
         this.#logger.error({ part, reason }, "credentials cannot be used: the old ones stay valid");
-      this.#objections.set(part, reason);
+      this.#errors.set(part, reason);
       return !(error instanceof CacheError && error.details.systemCode !== undefined);
     }
     this.#logger.info({ part }, "credentials changed");

@@ -10,7 +10,7 @@ import { stat } from "node:fs/promises";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 
 /** Poll interval. A change is reported after one to two intervals. */
-export const LOOK_INTERVAL_MS = 1_000;
+export const POLL_INTERVAL_MS = 1_000;
 
 /** Polls a set of files, and calls back when they have changed and are stable. */
 export class FileWatch {
@@ -18,7 +18,7 @@ export class FileWatch {
   readonly #onChange: () => boolean;
   readonly #intervalMs: number;
   #timer: NodeJS.Timeout | undefined;
-  #told: string;
+  #reported: string;
   #seen: string | undefined;
 
   /**
@@ -27,16 +27,16 @@ export class FileWatch {
    * @param onChange Called after a change, not before {@link FileWatch.start}. Returns whether the files
    * could be read.
    */
-  constructor(files: readonly string[], onChange: () => boolean, intervalMs = LOOK_INTERVAL_MS) {
+  constructor(files: readonly string[], onChange: () => boolean, intervalMs = POLL_INTERVAL_MS) {
     this.#files = files;
     this.#onChange = onChange;
     this.#intervalMs = intervalMs;
-    this.#told = files.map(describeNow).join(", ");
+    this.#reported = files.map(describeNow).join(", ");
   }
 
   /** Starts polling. Does not keep the process alive. */
   start(): void {
-    if (this.#files.length > 0) void this.#look();
+    if (this.#files.length > 0) void this.#poll();
   }
 
   stop(): void {
@@ -45,13 +45,13 @@ export class FileWatch {
     this.#seen = STOPPED;
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const now = await describeFiles(this.#files);
     if (this.#seen === STOPPED) return;
-    if (now !== this.#told && now === this.#seen && this.#onChange()) this.#told = now;
+    if (now !== this.#reported && now === this.#seen && this.#onChange()) this.#reported = now;
     if (this.#seen === STOPPED) return;
     this.#seen = now;
-    this.#timer = setTimeout(() => void this.#look(), this.#intervalMs);
+    this.#timer = setTimeout(() => void this.#poll(), this.#intervalMs);
     this.#timer.unref();
   }
 }

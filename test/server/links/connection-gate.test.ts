@@ -80,13 +80,13 @@ describe("ConnectionGate", () => {
       return connect({ port, host: "127.0.0.1", localPort, localAddress: "127.0.0.1" }).resume();
     });
     open.push(...sockets);
-    await vi.waitFor(() => expect(gate.strangerCount).toBe(2));
+    await vi.waitFor(() => expect(gate.unauthenticatedCount).toBe(2));
 
     clock.nowMs = 5_000;
     await Promise.all(sockets.map((socket) => once(socket, "close")));
 
     expect(refused).toEqual(["time", "time"]);
-    expect(gate.strangerCount).toBe(0);
+    expect(gate.unauthenticatedCount).toBe(0);
   });
 
   test("counts a connection that the system could not accept, and goes on", async () => {
@@ -102,7 +102,7 @@ describe("ConnectionGate", () => {
   test("hands on one connection in a turn of the event loop when many speak at once", async () => {
     const { gate, dial, accepted } = await setUp();
     const sockets = [await dial(), await dial(), await dial(), await dial(), await dial()];
-    await vi.waitFor(() => expect(gate.strangerCount).toBe(sockets.length));
+    await vi.waitFor(() => expect(gate.unauthenticatedCount).toBe(sockets.length));
     const perTurn: number[] = [];
     let before = 0;
     const count = () => {
@@ -121,12 +121,12 @@ describe("ConnectionGate", () => {
   test("cuts strangers that take too long, and nobody else", async () => {
     const { gate, refused, clock, dial, remoteOf } = await setUp();
     const [stranger, friend] = [await dial(), await dial()];
-    await vi.waitFor(() => expect(gate.strangerCount).toBe(2));
+    await vi.waitFor(() => expect(gate.unauthenticatedCount).toBe(2));
     gate.proved(remoteOf(friend));
 
     clock.nowMs = 4_499;
     const late = await dial();
-    await vi.waitFor(() => expect(gate.strangerCount).toBe(2));
+    await vi.waitFor(() => expect(gate.unauthenticatedCount).toBe(2));
     clock.nowMs = 4_500;
     await once(stranger, "close");
 
@@ -137,7 +137,7 @@ describe("ConnectionGate", () => {
   test("drops strangers of one address that are too many", async () => {
     const { gate, refused, dial } = await setUp({ connectionsMax: 1_000, connectionsPerAddressMax: 1_000 });
     await Promise.all(Array.from({ length: 512 }, dial));
-    await vi.waitFor(() => expect(gate.strangerCount).toBe(512));
+    await vi.waitFor(() => expect(gate.unauthenticatedCount).toBe(512));
 
     await once(await dial(), "close");
 
@@ -196,15 +196,15 @@ describe("ConnectionGate", () => {
 
     for (const stranger of strangers) stranger.resetAndDestroy();
 
-    await vi.waitFor(() => expect([gate.count, gate.strangerCount]).toEqual([0, 0]));
+    await vi.waitFor(() => expect([gate.count, gate.unauthenticatedCount]).toEqual([0, 0]));
   });
 
   test("cuts a crowd that has grown old in small portions", async () => {
     const { gate, refused, clock, dial } = await setUp();
     const crowd = await Promise.all(Array.from({ length: 50 }, dial));
-    await vi.waitFor(() => expect(gate.strangerCount).toBe(50));
+    await vi.waitFor(() => expect(gate.unauthenticatedCount).toBe(50));
     const counts = new Set<number>();
-    const watch = setInterval(() => counts.add(gate.strangerCount), 0);
+    const watch = setInterval(() => counts.add(gate.unauthenticatedCount), 0);
 
     clock.nowMs = 4_500;
     await Promise.all(crowd.map((socket) => once(socket, "close")));
@@ -217,7 +217,7 @@ describe("ConnectionGate", () => {
   test("cuts its strangers when it stops", async () => {
     const { gate, dial } = await setUp();
     const stranger = await dial();
-    await vi.waitFor(() => expect(gate.strangerCount).toBe(1));
+    await vi.waitFor(() => expect(gate.unauthenticatedCount).toBe(1));
 
     gate.stop();
 
@@ -231,7 +231,7 @@ describe("ConnectionGate", () => {
 
     for (const socket of sockets) socket.destroy();
 
-    await vi.waitFor(() => expect([gate.count, gate.strangerCount]).toEqual([0, 0]));
+    await vi.waitFor(() => expect([gate.count, gate.unauthenticatedCount]).toEqual([0, 0]));
   });
 });
 
