@@ -170,7 +170,7 @@ const REASONS: Readonly<Record<string, string>> = {
   EPERM: "cannot be written: give this user the right to, or name another folder",
   EROFS: "is on a disk that is read-only: name another folder",
   ENOSPC: "is on a full disk: free some space, or name another folder",
-  EDQUOT: "is on a disk on which this user has used up its share: free some space, or name another folder",
+  EDQUOT: "is on a disk where this user is over quota: free some space, or name another folder",
   ENOTDIR: "is no folder: name another one",
   EEXIST: "is no folder: name another one",
 };

@@ -253,7 +253,7 @@ function classify(error: Error): { readonly code: ErrorCode; readonly problem: s
   return { code: "ERR_UNREACHABLE", problem: `${words} (${system === "" ? error.message : system})` };
 }
 
-const MAY_WANT_TLS = "a node with certificates does that to whoever speaks no TLS";
+const MAY_WANT_TLS = "a node with certificates does that to connections without TLS";
 
 const SYSTEM_ERRORS: Readonly<Record<string, string>> = {
   ECONNREFUSED: "nothing listens there",

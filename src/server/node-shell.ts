@@ -482,7 +482,7 @@ export class NodeShell {
     if (text === this.#behindLogged) return;
     this.#behindLogged = text;
     if (behind.length === 0) this.#logger.info({}, "all members have the same secrets");
-    else this.#logger.warn({ behind }, "members have other secrets than most");
+    else this.#logger.warn({ behind }, "members have secrets that differ from the majority's");
   }
 
   #secretsMessage(): Secrets {

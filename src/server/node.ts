@@ -401,7 +401,7 @@ class NodeServer implements RunningServer {
         "ERR_TIMEOUT",
         `Node ${this.id} was not in the ring ${within}: ${this.status().verdict}`,
       );
-    const message = `Node ${this.id} found no cluster ${within}, and founds none before all whom it is to join answer`;
+    const message = `Node ${this.id} found no cluster ${within}, and does not bootstrap one until all its seeds answer`;
     return new CacheError("ERR_UNREACHABLE", `${message}: ${this.#seedReasons()}`, {
       details: this.#seedDetails(),
     });
@@ -409,7 +409,7 @@ class NodeServer implements RunningServer {
 
   #seedReasons(): string {
     const reasons = [...this.seedErrors().values()].map(({ message }) => message);
-    return reasons.length === 0 ? "nobody has answered yet" : reasons.join("; ");
+    return reasons.length === 0 ? "no seed has answered yet" : reasons.join("; ");
   }
 
   #seedDetails(): { readonly seeds: Readonly<Record<string, string>> } {

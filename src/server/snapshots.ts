@@ -170,8 +170,7 @@ export class Snapshots {
   async #write(lineage: NodeCore["lineage"], options: WriteOptions): Promise<Written> {
     const isStopping = () => options.signal?.aborted === true;
     if (isStopping()) throw new Error(STOPPING);
-    if (lineage === undefined)
-      throw new Error("This node has not got all its copies yet: the last snapshot stays");
+    if (lineage === undefined) throw new Error("This node is not in sync yet: the previous snapshot is kept");
     const beganMs = monotonicMs();
     const wallMs = Math.floor(this.#source?.wallMs() ?? readNow().wallMs);
     const { name: node, cluster } = this.#options;
@@ -208,7 +207,7 @@ async function load(
   logger: NodeLogger,
 ): Promise<WarmStart> {
   const onDamaged = (file: string, reason: string) =>
-    logger.error({ file, reason }, "a snapshot is no use: the one before is taken, if there is one");
+    logger.error({ file, reason }, "a snapshot is unusable: falling back to the previous one, if any");
   const reader = await folder.newest(owner, onDamaged);
   if (reader === undefined) return NOTHING;
   const beganMs = monotonicMs();
@@ -217,7 +216,7 @@ async function load(
     const ms = Math.round(monotonicMs() - beganMs);
     const facts = { file: reader.file, entries, bytes, ms };
     if (slotsDamaged === 0) logger.info(facts, "snapshot loaded");
-    else logger.error({ ...facts, slotsDamaged }, "snapshot loaded, but for the slots that are damaged");
+    else logger.error({ ...facts, slotsDamaged }, "snapshot loaded, except for damaged slots");
     // A renamed node is still the same member, because it owns the same folder.
     const id = owner.node as MemberId; // checked with the options
     const members = head.members.filter((member) => member.id !== id || head.node === id);

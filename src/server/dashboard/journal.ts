@@ -28,19 +28,17 @@ export function lineOf(event: NodeEvent): Line | undefined {
         "news",
       );
     case "duplicateId":
-      return about(event.member, `has a double at ${event.address}`, "bad");
+      return about(event.member, `has a duplicate process at ${event.address}`, "bad");
     case "quarantined":
-      return about(event.member, "says what cannot be, and is not heard for a while", "bad");
+      return about(event.member, "sent forged messages and is quarantined", "bad");
     case "settled":
-      return about("", "has all copies that it should", "good");
+      return about("", "has all its replicas in sync", "good");
     case "overload":
       return event.isOverloaded
         ? about("", "is overloaded and refuses calls", "bad")
         : about("", "takes all calls again", "good");
     case "stalled":
-      return event.ms < 1_000
-        ? undefined
-        : about("", `stood still for ${(event.ms / 1000).toFixed(1)} s`, "bad");
+      return event.ms < 1_000 ? undefined : about("", `stalled for ${(event.ms / 1000).toFixed(1)} s`, "bad");
     case "clockOff":
       return event.isOff
         ? about("", "has a wrong clock, and takes no writes", "bad")

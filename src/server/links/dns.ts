@@ -21,10 +21,7 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 export function lookUp(host: string): Promise<readonly string[]> {
   return new Promise((resolve, reject) => {
     const fail = (problem: string) => reject(new CacheError("ERR_UNREACHABLE", `${host}: ${problem}`));
-    const timer = setTimeout(
-      () => fail(`nobody looked the name up within ${LOOKUP_MS_MAX} ms`),
-      LOOKUP_MS_MAX,
-    );
+    const timer = setTimeout(() => fail(`the DNS lookup timed out after ${LOOKUP_MS_MAX} ms`), LOOKUP_MS_MAX);
     const onEnd = (error: NodeJS.ErrnoException | null, found: readonly LookupAddress[]): void => {
       clearTimeout(timer);
       if (error !== null) {

@@ -77,17 +77,17 @@ export function describe(event: NodeEvent): EventDescription {
     case "forged":
       return {
         level: "warn",
-        text: "refused what no member in order can say: is this member ours?",
+        text: "refused a forged message: check that this member belongs to the cluster",
         counter: "forgeries_refused_total",
-        help: "Seconds in which a member said what it cannot know, by kind",
+        help: "Seconds in which a member sent forged messages, by kind",
         label: ["what", event.what],
       };
     case "quarantined":
       return {
         level: "error",
-        text: "a member is not heard for a while, because of what it said: find out who it is",
+        text: "a member is quarantined for forged messages: identify its process",
         counter: "quarantines_total",
-        help: "Times a member was not heard for a while because of forged messages",
+        help: "Times a member was quarantined for forged messages",
       };
     case "overload":
       return {
@@ -102,13 +102,13 @@ export function describe(event: NodeEvent): EventDescription {
         level: "warn",
         text: "event loop stalled",
         counter: STALLED_MS,
-        help: "Milliseconds for which the event loop stood still",
+        help: "Milliseconds for which the event loop was stalled",
         by: event.ms,
       };
     case "clockLeapt":
       return {
         level: "warn",
-        text: "the clock leapt forward: it was set, or this machine stood still",
+        text: "the clock leapt forward: it was set, or this machine was paused",
         counter: "clock_leaps_total",
         help: "Times the wall clock went forward by a second or more at once",
       };
@@ -166,9 +166,9 @@ export function describe(event: NodeEvent): EventDescription {
     case "filledFromFew":
       return {
         level: "warn",
-        text: "slots count again although fewer sources than promised could be copied",
+        text: "slots are in sync again, but were copied from too few replicas: writes may be lost",
         counter: "slots_filled_from_few_total",
-        help: "Slots that count although fewer sources than promised were copied",
+        help: "Slots marked in sync although they were copied from too few replicas",
         by: event.slots,
       };
     case "hintStored":
@@ -229,7 +229,7 @@ export function describe(event: NodeEvent): EventDescription {
         level: "debug",
         text: "no quorum",
         counter: "no_quorum_total",
-        help: "Requests that failed for want of a quorum",
+        help: "Requests that failed because there was no quorum",
         label: ["operation", event.write ? "write" : "read"],
       };
     case "clockOff":

@@ -56,7 +56,7 @@ function writeStatus(writer: MetricWriter, status: NodeStatus): void {
     1,
   );
   const earlier = new Set(Object.values(status.lacking ?? {}).flat());
-  const earlierHelp = "Members that have to be upgraded before everything new is on";
+  const earlierHelp = "Members that have to be upgraded before all new features are enabled";
   writer.single("ringhold_members_to_upgrade", "gauge", earlierHelp, earlier.size);
   writer.single("ringhold_ready", "gauge", "1 when in the ring and answering", Number(status.isReady));
   writer.single("ringhold_safe", "gauge", "1 when every slot has all its copies", Number(status.isSafe));
@@ -69,9 +69,9 @@ function writeStatus(writer: MetricWriter, status: NodeStatus): void {
     ["slots_warming", "Slots of this node that are still being filled", status.slotsWarming],
     ["slots_under_replicated", "Slots of which some copy is missing", status.slotsUnderReplicated],
     ["store_entries", "Live values", store.entries],
-    ["store_tombstones", "Remembered deletes", store.tombstones],
+    ["store_tombstones", "Tombstones of deleted keys", store.tombstones],
     ["store_bytes", "Bytes of entries and what is kept about them", store.bytes],
-    ["store_bytes_max", "Budget for them", store.bytesMax],
+    ["store_bytes_max", "Memory budget for entries", store.bytesMax],
     [
       "store_pinned_bytes",
       "Bytes of pinned entries and locks; writes fail at half of the budget",
@@ -79,8 +79,12 @@ function writeStatus(writer: MetricWriter, status: NodeStatus): void {
     ],
     ["hints", "Hints held for unreachable replicas", hints.count],
     ["hint_bytes", "Bytes of these hints", hints.bytes],
-    ["requests_pending", "Requests under way on this node", status.pending],
-    ["clock_skew_seconds", "This node's clock against the others'", status.clockSkewMs / 1000],
+    ["requests_pending", "Requests in flight on this node", status.pending],
+    [
+      "clock_skew_seconds",
+      "Clock skew of this node relative to the other members",
+      status.clockSkewMs / 1000,
+    ],
     ["uptime_seconds", "Since the node started", status.uptimeMs / 1000],
   ];
   for (const [name, help, value] of gauges) writer.single(`ringhold_${name}`, "gauge", help, value);
@@ -92,7 +96,7 @@ function writeStatus(writer: MetricWriter, status: NodeStatus): void {
   );
   writer.single("ringhold_store_expirations_total", "counter", "Values that expired", store.expirationsTotal);
   if (status.secrets !== undefined) {
-    const help = "Members that have other secrets than most";
+    const help = "Members whose secrets differ from the majority's";
     writer.single("ringhold_secrets_behind", "gauge", help, status.secrets.behind.length);
   }
   const { entriesTotal, bytesTotal } = status.copied;
@@ -130,7 +134,7 @@ function writeShell(writer: MetricWriter, shell: ShellCounts): void {
     writer.single("ringhold_redis_connections", "gauge", "Connections of Redis clients", connections);
     writer.single("ringhold_redis_commands_total", "counter", "Commands of Redis clients", commandsTotal);
   }
-  const help = "Worst lateness of the event loop since the last scrape";
+  const help = "Maximum event loop lag since the last scrape";
   writer.single("ringhold_event_loop_late_seconds_max", "gauge", help, shell.loopLateMsMax / 1000);
 }
 

@@ -70,7 +70,7 @@ export function parseUsers(text: string): Users {
   const users = new Map<string, User>();
   for (const [index, value] of list.entries()) {
     const user = parseUser(value, index);
-    if (users.has(user.name)) throw new BadUsers(`user ${user.name} stands there twice`);
+    if (users.has(user.name)) throw new BadUsers(`user ${user.name} is listed twice`);
     users.set(user.name, user);
   }
   return users;
@@ -128,7 +128,7 @@ function parseKey(value: unknown, user: string): UserKey {
   const bytes = parts.map((part) => Buffer.from(part, "base64url"));
   const isKey =
     form === KEY_FORM && bytes.length === 2 && bytes.every(({ length }) => length === PROOF_BYTES);
-  if (!isKey) throw new BadUsers(`${user}: a key is none (\`ringhold user\` makes them)`);
+  if (!isKey) throw new BadUsers(`${user}: a key is malformed (\`ringhold user\` makes them)`);
   return { stored: bytes[0]!, server: bytes[1]! };
 }
 
