@@ -1,5 +1,5 @@
-// Opens a link: name lookup, TCP, TLS, WebSocket and handshake under one time limit, the connection under a
-// shorter one of its own. Has one sentence for each way to fail.
+// Dials a link: DNS lookup, TCP, TLS, WebSocket upgrade and handshake under one timeout, with a shorter
+// timeout for the TCP connect. Each kind of failure has its own message.
 
 import dns from "node:dns";
 import { type connect, isIP, type LookupFunction, type Socket } from "node:net";
@@ -18,25 +18,35 @@ import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
 import { tlsBinding } from "./tls-binding.ts";
 
 /**
- * A connection that is not taken by then is given up, whatever time is left. The system would try again after
- * one second and after three. A host that has just come up, or a cut that has just been mended, is reached
- * sooner by dialling again.
+ * TCP connect timeout, however much of the dial's time is left. The kernel would retransmit after one and
+ * three seconds; redialling is faster when a host has just come up or a partition has just healed.
  *
- * Of a name with several addresses the system tries one after the other, each but the last for a quarter of
- * a second. The time is for each.
+ * The timeout is per address. A name's addresses are tried in turn, all but the last for 250 ms each.
  */
 const CONNECT_MS_MAX = 500;
-/**
- * Addresses of a name that are tried at a time: as many as a dial has time for. When there are more, each
- * dial tries others.
- */
+/** Addresses tried per dial: as many as fit in its timeout. With more, each dial picks a different subset. */
 const ADDRESSES_MAX = 6;
 
 /** Of the forms of `net.connect` that its type has, ws uses the one with options. */
 const PLAIN = { createConnection: connectPlain as typeof connect };
 
+/**
+ * Opens a link. The message of a rejection says what happened and where.
+ *
+ * @throws {CacheError} ERR_UNREACHABLE on a timeout, or when the name is unknown or the connection was
+ * refused; ERR_UNAUTHORIZED when the secrets differ or one is missing, or a certificate was not accepted;
+ * ERR_PROTOCOL when something other than a Ringhold node of this cluster answered, or this node itself;
+ * ERR_CLOSED when aborted
+ */
+export function dialLink(options: DialOptions): Promise<Link> {
+  return new Promise((resolve, reject) => {
+    // It settles the promise; there is nothing else to do with it.
+    void new Dial(options, resolve, reject);
+  });
+}
+
 /** One attempt. Settles exactly once; when it fails, nothing of it is left open. */
-export class Dial {
+class Dial {
   readonly #options: DialOptions;
   readonly #limits: LinkLimits;
   readonly #handshake: DialerHandshake;
@@ -60,8 +70,8 @@ export class Dial {
       ...hardening(this.#limits.frameBytesMax[path]),
       followRedirects: false,
       lookup: ip === undefined ? lookUpSome : answering(ip),
-      // Masks protect careless proxies from the scripts of browsers. No browser speaks this protocol, and a
-      // mask of zeros spares a copy and a pass over every frame at both ends.
+      // WebSocket masking protects naive proxies from browser scripts. No browser speaks this protocol, and a
+      // zero mask saves a copy and a pass over every frame at both ends.
       generateMask: (mask) => mask.fill(0),
       finishRequest: (request) => {
         request.on("socket", (socket) => {
@@ -96,7 +106,7 @@ export class Dial {
     });
     webSocket.on("unexpected-response", (_request, response) => {
       const status = response.statusCode ?? 0;
-      // A node that is full says 503; so do proxies whose node is away.
+      // A node at its connection limit answers 503; so does a proxy whose node is down.
       const isAway = status >= 502 && status <= 504;
       if (status === 401) this.#fail("ERR_UNAUTHORIZED", certificateFaultOf(response.headers[FAULT_HEADER]));
       else if (isAway) this.#fail("ERR_UNREACHABLE", `it answered with HTTP status ${status}`);
@@ -114,7 +124,7 @@ export class Dial {
     const begin = () => {
       clearTimeout(this.#connectTimer);
       if (this.#isSettled) return;
-      // What came while this process stood still is read first.
+      // Poll first: the connection may have completed while this process was stalled.
       this.#connectTimer = setTimeout(() => setImmediate(check), CONNECT_MS_MAX);
       if (this.#options.unref === true) this.#connectTimer.unref();
     };
@@ -201,7 +211,7 @@ export class Dial {
   }
 }
 
-/** The addresses of a name; when there are more than {@link ADDRESSES_MAX}, so many from anywhere on. */
+/** Resolves a name to at most {@link ADDRESSES_MAX} addresses, from a random offset if it has more. */
 const lookUpSome: LookupFunction = (name, options, callback) => {
   dns.lookup(name, options, (error, found, family) => {
     if (!Array.isArray(found) || found.length <= ADDRESSES_MAX) {
@@ -213,7 +223,7 @@ const lookUpSome: LookupFunction = (name, options, callback) => {
   });
 };
 
-/** Answers for any name with this address. */
+/** A lookup function that resolves every name to `address`. */
 function answering(address: string): LookupFunction {
   const family = isIP(address);
   return (_host, options, callback) => {
@@ -222,10 +232,10 @@ function answering(address: string): LookupFunction {
   };
 }
 
-/** The code and the words for an error of the socket, of TLS, of Node's HTTP parser or of ws. */
+/** Maps an error of the socket, TLS, Node's HTTP parser or ws to an error code and a message. */
 function classify(error: Error): { readonly code: ErrorCode; readonly problem: string } {
   const system = systemCode(error);
-  // What OpenSSL makes of an answer that is none of TLS.
+  // OpenSSL's errors for a reply that is not TLS.
   if (/wrong version number|packet length too long/.test(error.message))
     return { code: "ERR_PROTOCOL", problem: `it speaks no TLS, and this side does (${system})` };
   if (system.startsWith("HPE_") || system === "EPROTO" || system === "ERR_SSL_WRONG_VERSION_NUMBER") {
@@ -243,7 +253,7 @@ function classify(error: Error): { readonly code: ErrorCode; readonly problem: s
   return { code: "ERR_UNREACHABLE", problem: `${words} (${system === "" ? error.message : system})` };
 }
 
-const MAY_WANT_TLS = "a node with certificates does that to whoever speaks no TLS";
+const MAY_WANT_TLS = "a node with certificates does that to connections without TLS";
 
 const SYSTEM_ERRORS: Readonly<Record<string, string>> = {
   ECONNREFUSED: "nothing listens there",
@@ -266,7 +276,7 @@ function systemCode(error: Error): string {
   return first instanceof Error && "code" in first && typeof first.code === "string" ? first.code : "";
 }
 
-/** The properties that have a value: ws passes `undefined` on to TLS, which takes it for one. */
+/** The properties that have a value: ws passes `undefined` on to TLS, which treats it as a value. */
 function definedOf(tls: {
   readonly [name: string]: string | Uint8Array | undefined;
 }): Record<string, string> {

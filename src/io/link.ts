@@ -1,43 +1,24 @@
-// Links: authenticated connections that carry messages, over WebSockets. `dialLink` opens one, `LinkAcceptor`
-// takes those that others open. The users of a link see messages only: bytes, batching, the handshake and
-// slow readers are dealt with here. `link-socket.ts` has the established link, `link-handshake.ts` the
-// conversation before it, `link-dial.ts` the ways to fail.
+// Links: authenticated WebSocket connections that carry messages. This file has their interfaces. Callers see
+// only messages: encoding, batching, the handshake and slow readers are handled below them. `link-dial.ts`
+// opens links, `link-acceptor.ts` accepts them, `link-handshake.ts` authenticates both sides, and
+// `link-socket.ts` is the established link.
 
-import { type IncomingMessage, type Server, ServerResponse } from "node:http";
-import type { Server as SecureServer } from "node:https";
-import type { Socket } from "node:net";
-import type { Duplex } from "node:stream";
-import { type WebSocket, WebSocketServer } from "ws";
-import type { ErrorCode } from "../base/errors.ts";
 import type { Grants } from "../base/grants.ts";
 import type { Message, Path } from "../core/messages/message.ts";
-import { encodeHandshake } from "../wire/handshake.ts";
-import { HANDSHAKE_BYTES_MAX, type LinkLimits, resolveLinkLimits } from "../wire/limits.ts";
-import { CERTIFICATE_FAULTS, FAULT_HEADER } from "./certificate-words.ts";
-import { monotonicMs } from "./clock.ts";
-import { hasTooManyHeaders, targetOf } from "./http-request.ts";
-import { ignoreError } from "./ignored-error.ts";
-import { Dial } from "./link-dial.ts";
-import { AcceptorHandshake, type HandshakeStep } from "./link-handshake.ts";
-import { CLOSE_CODES, hardening, WebSocketLink } from "./link-socket.ts";
-import { isCertifiedFor, nodeCertificateFault } from "./node-certificate.ts";
-import type { FindUser, SecretBytes, SecretRing } from "./proofs.ts";
-import { clearInterval, clearTimeout, setInterval, setTimeout } from "./timers.ts";
-import { tlsBinding } from "./tls-binding.ts";
-import { TurnTaking } from "./turn-taking.ts";
-import { LOOK_INTERVAL_MS, UnfinishedInput } from "./unfinished-input.ts";
-import { UnreadOutput } from "./unread-output.ts";
+import type { LinkLimits } from "../wire/limits.ts";
+import type { SecretBytes, SecretRing } from "./proofs.ts";
 
 /**
- * What this process says of itself in the handshake. Protocol range, capabilities and ring parameters are
- * added inside.
+ * The identity that this process presents in the handshake. Protocol range, capabilities and ring parameters
+ * are added inside.
  */
 export interface LocalIdentity {
   readonly role: "client" | "node";
   /** A client may say "" for any cluster. */
   readonly clusterName: string;
   /**
-   * "" while not known: then any genesis is accepted (and `RemoteIdentity.genesisId` is the one to adopt).
+   * The cluster ID. While it is "", any cluster is accepted, and `RemoteIdentity.genesisId` is the one to
+   * adopt.
    */
   readonly genesisId: string;
   /** A node's member id; "" for a client. */
@@ -54,10 +35,7 @@ export interface LocalIdentity {
   readonly isWarm?: boolean;
 }
 
-/**
- * What a client says of itself. Without a cluster's name it is content with any, without a genesis id
- * likewise.
- */
+/** A client's identity. An omitted cluster name or cluster ID matches any cluster. */
 export function clientIdentity({
   clientId,
   clusterName = "",
@@ -68,7 +46,7 @@ export function clientIdentity({
   return { role: "client", clusterName, genesisId, clientId, ...noNode };
 }
 
-/** What the other side said of itself, and, where a secret is set, proved. */
+/** The identity that the peer presented; authenticated if a secret is set. */
 export interface RemoteIdentity extends LocalIdentity {
   /** The protocol version both sides speak on this link. */
   readonly protocol: number;
@@ -77,10 +55,7 @@ export interface RemoteIdentity extends LocalIdentity {
   readonly access: Access;
 }
 
-/**
- * As whom the client of a link acts, and how that was proved. It holds for as long as the link does, whatever
- * a message says.
- */
+/** The authenticated principal of a link. Fixed for the link's lifetime, whatever a message claims. */
 export interface Access {
   /** The user whose secret the dialer proved; "" for the cluster's, or where there is none. */
   readonly user: string;
@@ -114,9 +89,9 @@ export interface Link {
   /** Bytes accepted by {@link send} that the operating system has not taken yet. */
   readonly bufferedBytes: number;
   readonly isOpen: boolean;
-  /** Sends what is queued, then closes; cut after a second if the other side does not answer. */
+  /** Flushes the queue and closes; destroys the socket after a second if the peer does not respond. */
   close(): void;
-  /** Cuts the connection at once. `reason` is what onClose is told. */
+  /** Destroys the connection at once. `reason` is passed to `onClose`. */
   terminate(reason?: string): void;
   /** Keeps the process alive (the default). */
   ref(): void;
@@ -124,7 +99,7 @@ export interface Link {
   unref(): void;
 }
 
-/** What the user of a link wants to be told. None of these may throw. */
+/** A link's callbacks. None of them may throw. */
 export interface LinkHandlers {
   /**
    * The messages of one frame, in order, checked. Byte arrays are views of the frame: copy what is kept for
@@ -132,8 +107,8 @@ export interface LinkHandlers {
    */
   onMessages(messages: readonly Message[]): void;
   /**
-   * Exactly once. Reasons of this side: "closed", "terminated", "protocol: ...", "slow reader"; otherwise
-   * what is known of the other's.
+   * Exactly once. Reasons of this side: "closed", "terminated", "protocol: ...", "slow reader"; otherwise the
+   * peer's reason, if known.
    */
   onClose(reason: string): void;
   /** A message was not sent because it alone is larger than a frame may be. */
@@ -155,13 +130,13 @@ export interface TlsOptions {
 export interface DialOptions {
   /** `host:port`. */
   readonly address: string;
-  /** The one to take of the addresses that the host's name has. @default any that takes the connection */
+  /** Which of the host's IP addresses to dial. @default any that accepts the connection */
   readonly ip?: string | undefined;
   readonly path: Path;
   readonly identity: LocalIdentity;
-  /** Several when the other side may know any of them: the one in use first. */
+  /** The secret, or several of which the peer may know any, the active one first. */
   readonly secret?: SecretBytes | SecretRing | undefined;
-  /** Whose secret it is. @default "", the cluster's */
+  /** The user that owns the secret. @default "", the cluster's */
   readonly user?: string | undefined;
   /** When given, dials `wss:`. */
   readonly tls?: TlsOptions | undefined;
@@ -174,268 +149,4 @@ export interface DialOptions {
   readonly unref?: boolean | undefined;
   /** Called once, before the promise resolves and before any message is delivered. */
   readonly onLink: (link: Link) => LinkHandlers;
-}
-
-/**
- * Opens a link. The message of a rejection says what happened and where.
- *
- * @throws {CacheError} ERR_UNREACHABLE when nobody answered in time, the name is unknown or the connection
- * was refused; ERR_UNAUTHORIZED when the secrets differ or one is missing, or a certificate was not accepted;
- * ERR_PROTOCOL when something else than a Ringhold node of this cluster answered, or this node itself;
- * ERR_CLOSED when aborted
- */
-export function dialLink(options: DialOptions): Promise<Link> {
-  return new Promise((resolve, reject) => {
-    // It settles the promise; there is nothing else to do with it.
-    void new Dial(options, resolve, reject);
-  });
-}
-
-/** A connection that was turned away. */
-export interface Refusal {
-  readonly path: string;
-  readonly remoteAddress: string;
-  readonly code: ErrorCode;
-  readonly reason: string;
-}
-
-export interface AcceptorOptions {
-  /** Read at each handshake: the genesis id may become known later. */
-  readonly identity: () => LocalIdentity;
-  /** What dialers must prove to know one of. Read at each handshake when it is a function. */
-  readonly secret?: SecretBytes | SecretRing | (() => SecretRing) | undefined;
-  /** Clients that have secrets of their own. @default nobody */
-  readonly findUser?: FindUser | undefined;
-  readonly limits?: LinkLimits | undefined;
-  /**
-   * The authorities, in PEM, of one of which nodes must show a TLS certificate, for servers and for the
-   * address they are reached at. For servers that ask for one (`requestCert`). Read at each connection of a
-   * node. @default nodes need none
-   */
-  readonly nodeAuthorities?: (() => string | Uint8Array) | undefined;
-  readonly onLink: (link: Link) => LinkHandlers;
-  readonly onRefused?: ((refusal: Refusal) => void) | undefined;
-}
-
-const PATHS: ReadonlyMap<string, Path> = new Map([
-  ["/client", "client"],
-  ["/peer", "peer"],
-  ["/gossip", "gossip"],
-]);
-
-/**
- * Takes the connections that others open to `/client`, `/peer` and `/gossip` of an HTTP server. Upgrades to
- * something else than WebSockets, such as probes that offer HTTP/2, are answered as the requests that they
- * are; other WebSockets get a 404.
- */
-export class LinkAcceptor {
-  readonly #options: AcceptorOptions;
-  readonly #limits: LinkLimits;
-  /** One per path, because each path has its own largest frame. */
-  readonly #webSocketServers: ReadonlyMap<Path, WebSocketServer>;
-  readonly #httpServers = new Map<Server | SecureServer, UpgradeListener>();
-  readonly #handshakes = new Set<WebSocket>();
-  readonly #links = new Set<WebSocketLink>();
-  readonly #unread: UnreadOutput;
-  readonly #unfinished: UnfinishedInput;
-  #lookTimer: NodeJS.Timeout | undefined;
-  readonly #turns = new TurnTaking(() => this.#unread.isFull());
-  #isClosed = false;
-
-  constructor(options: AcceptorOptions) {
-    this.#options = options;
-    this.#limits = options.limits ?? resolveLinkLimits();
-    this.#unread = new UnreadOutput(this.#limits.unreadBytesMax, () => monotonicMs());
-    this.#unfinished = new UnfinishedInput(this.#limits.unfinishedBytesMax);
-    const servers = new Map<Path, WebSocketServer>();
-    for (const path of PATHS.values()) {
-      const base = hardening(this.#limits.frameBytesMax[path]);
-      servers.set(path, new WebSocketServer({ ...base, noServer: true, clientTracking: false }));
-    }
-    this.#webSocketServers = servers;
-  }
-
-  /**
-   * Starts to handle the server's upgrades. May be called for several servers. Does nothing after
-   * {@link close}.
-   */
-  attach(server: Server | SecureServer): void {
-    if (this.#isClosed || this.#httpServers.has(server)) return;
-    const onUpgrade: UpgradeListener = (request, duplex, head) => {
-      // Only an HTTP parser of TCP or TLS connections emits upgrades.
-      const socket = duplex as Socket;
-      const isWebSocket = request.headers.upgrade?.toLowerCase() === "websocket";
-      if (isWebSocket) this.#onUpgrade(request, socket, head);
-      else answerPlainly(server, request, socket);
-    };
-    this.#httpServers.set(server, onUpgrade);
-    this.#lookTimer ??= setInterval(() => this.#lookAtInput(), LOOK_INTERVAL_MS).unref();
-    server.on("upgrade", onUpgrade);
-  }
-
-  /**
-   * Takes no more connections, cuts those in the handshake and closes the established ones. The HTTP servers
-   * go on.
-   */
-  close(): void {
-    this.#isClosed = true;
-    clearInterval(this.#lookTimer);
-    for (const [server, onUpgrade] of this.#httpServers) server.off("upgrade", onUpgrade);
-    this.#httpServers.clear();
-    for (const webSocket of this.#handshakes) webSocket.terminate();
-    for (const link of [...this.#links]) link.close();
-  }
-
-  #onUpgrade(request: IncomingMessage, socket: Socket, head: Buffer): void {
-    const path = PATHS.get(targetOf(request).path);
-    if (hasTooManyHeaders(request)) {
-      refuseUpgrade(socket, "431 Request Header Fields Too Large");
-    } else if (path === undefined) {
-      refuseUpgrade(socket, "404 Not Found");
-    } else if (request.headers.origin !== undefined) {
-      // Browsers say where their scripts come from. A web page has no business here, least of all on a
-      // loopback node without a secret, which it could otherwise reach from any site that its user looks at.
-      refuseUpgrade(socket, "403 Forbidden");
-    } else if (this.#isFull()) {
-      refuseUpgrade(socket, "503 Service Unavailable");
-    } else if (path === "client" || !this.#refuseCertificate(path, socket)) {
-      this.#webSocketServers.get(path)?.handleUpgrade(request, socket, head, (webSocket) => {
-        this.#shakeHands(webSocket, socket, path);
-      });
-    }
-  }
-
-  /** Returns whether there was a reason to. */
-  #refuseCertificate(path: Path, socket: Socket): boolean {
-    const authorities = this.#options.nodeAuthorities?.();
-    const fault = authorities === undefined ? undefined : nodeCertificateFault(socket, authorities);
-    if (fault === undefined) return false;
-    refuseUpgrade(socket, `401 Unauthorized\r\n${FAULT_HEADER}: ${fault}`);
-    const [remoteAddress, reason] = [addressOf(socket), CERTIFICATE_FAULTS[fault]];
-    this.#options.onRefused?.({ path, remoteAddress, code: "ERR_UNAUTHORIZED", reason });
-    return true;
-  }
-
-  #lookAtInput(): void {
-    const clients = [...this.#links].filter(({ path }) => path === "client");
-    this.#unfinished.look(clients, monotonicMs());
-  }
-
-  #isFull(): boolean {
-    const { handshakesMax, connectionsMax } = this.#limits;
-    const handshakes = this.#handshakes.size;
-    return handshakes >= handshakesMax || handshakes + this.#links.size >= connectionsMax;
-  }
-
-  /** Speaks with a stranger: little is read, little is kept, and not for long. */
-  #shakeHands(webSocket: WebSocket, socket: Socket, path: Path): void {
-    const { secret, findUser, identity } = this.#options;
-    const handshake = new AcceptorHandshake(identity(), path, {
-      secret: typeof secret === "function" ? secret() : secret,
-      findUser,
-      binding: tlsBinding(socket),
-    });
-    const remoteAddress = addressOf(socket);
-    let bytes = 0;
-    const end = () => {
-      this.#handshakes.delete(webSocket);
-      clearTimeout(timer);
-      socket.off("data", onData);
-      webSocket.off("message", onMessage);
-      webSocket.off("close", onClose);
-    };
-    const refuse = (code: ErrorCode, reason: string, frame?: Uint8Array) => {
-      if (!this.#handshakes.has(webSocket)) return;
-      end();
-      if (frame === undefined) {
-        webSocket.terminate();
-      } else {
-        webSocket.send(frame);
-        webSocket.close(CLOSE_CODES.policy);
-      }
-      this.#options.onRefused?.({ path, remoteAddress, code, reason });
-    };
-    const onClose = () => refuse("ERR_UNREACHABLE", "It closed the connection in the handshake");
-    const onData = (chunk: Buffer) => {
-      bytes += chunk.length;
-      if (bytes > HANDSHAKE_BYTES_MAX)
-        refuse("ERR_PROTOCOL", "It sent too much before the handshake was over");
-    };
-    const onMessage = (data: unknown, isBinary: boolean) => {
-      const step: HandshakeStep = isBinary ? handshake.receive(data as Uint8Array) : TEXT_FRAME;
-      if (step.kind === "refused") {
-        refuse(step.code, step.reason, step.frame);
-        return;
-      }
-      if (step.kind === "done" && !this.#isOwnAddress(path, socket, step.remote.address)) {
-        refuse(
-          "ERR_UNAUTHORIZED",
-          "Its certificate is not for the address that it gave",
-          FOREIGN_CERTIFICATE,
-        );
-        return;
-      }
-      if (step.frame !== undefined) webSocket.send(step.frame);
-      if (step.kind === "send") return;
-      end();
-      const { remote } = step;
-      const sharing = path === "client" ? { turns: this.#turns, unread: this.#unread } : undefined;
-      const limits = this.#limits;
-      const register = this.#links;
-      const parts = { webSocket, socket, path, remote, limits, sharing, isDialler: false, register };
-      new WebSocketLink(parts).start(this.#options.onLink);
-    };
-    const timer = setTimeout(() => {
-      refuse("ERR_TIMEOUT", `It did not finish the handshake within ${this.#limits.handshakeMs} ms`);
-    }, this.#limits.handshakeMs);
-    this.#handshakes.add(webSocket);
-    webSocket.on("error", ignoreError);
-    webSocket.on("message", onMessage);
-    webSocket.on("close", onClose);
-    socket.on("data", onData);
-  }
-
-  /** Whether a node that needs a certificate has one for the address that it wants to be dialled at. */
-  #isOwnAddress(path: Path, socket: Socket, address: string): boolean {
-    if (path === "client" || this.#options.nodeAuthorities === undefined) return true;
-    return isCertifiedFor(socket, address);
-  }
-}
-
-const FOREIGN_CERTIFICATE = encodeHandshake({
-  type: "refused",
-  code: "ERR_UNAUTHORIZED",
-  reason: "The certificate is not for the address that the node is reached at",
-});
-
-const TEXT_FRAME: HandshakeStep = {
-  kind: "refused",
-  code: "ERR_PROTOCOL",
-  reason: "It sent a text frame",
-  frame: undefined,
-};
-
-type UpgradeListener = (request: IncomingMessage, duplex: Duplex, head: Buffer) => void;
-
-/**
- * Whoever offers another protocol takes an answer in this one. Its connection has left the parser, so it ends
- * with that.
- */
-function answerPlainly(server: Server | SecureServer, request: IncomingMessage, socket: Socket): void {
-  const response = new ServerResponse(request);
-  response.shouldKeepAlive = false;
-  response.assignSocket(socket);
-  response.once("finish", () => socket.end(() => socket.destroy()));
-  socket.on("error", ignoreError);
-  server.emit("request", request, response);
-}
-
-function addressOf({ remoteAddress, remotePort }: Socket): string {
-  return `${remoteAddress ?? "unknown"}:${remotePort ?? 0}`;
-}
-
-/** Answers an upgrade that is not to be, and cuts the connection. */
-function refuseUpgrade(socket: Socket, status: string): void {
-  socket.on("error", ignoreError);
-  socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`, () => socket.destroy());
 }

@@ -1,14 +1,13 @@
-// What the operating system knows of a process. A process id alone names nobody: ids are used again after a
-// reboot or a long day. So a process is remembered by id and start time, and is signalled only while both
-// still agree.
+// Process identity and state, from the operating system. PIDs are reused, so a process is identified by PID
+// and start time, and is signalled only while both still match.
 
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 
-/** One process, unmistakably. */
+/** Identifies one process despite PID reuse. */
 export interface ProcessIdentity {
   readonly pid: number;
-  /** Opaque; equal means the same process. "" where the system does not tell. */
+  /** Opaque; equal values mean the same process. "" if the OS does not report it. */
   readonly startTime: string;
 }
 
@@ -21,7 +20,7 @@ export function identifyProcess(pid: number): ProcessIdentity | undefined {
   return facts === undefined || facts.state === "gone" ? undefined : { pid, startTime: facts.startTime };
 }
 
-/** Whether this very process still runs. */
+/** The state of this process; "gone" also when its PID has been reused. */
 export function processState(identity: ProcessIdentity): ProcessState {
   const facts = readFacts(identity.pid);
   if (facts === undefined) return "gone";
@@ -29,14 +28,14 @@ export function processState(identity: ProcessIdentity): ProcessState {
   return facts.state;
 }
 
-/** Signals this very process. Returns whether it was there to be signalled. */
+/** Signals the process unless its PID has been reused. Returns whether it was signalled. */
 export function signalProcess(identity: ProcessIdentity, signal: NodeJS.Signals): boolean {
   if (processState(identity) === "gone") return false;
   try {
     process.kill(identity.pid, signal);
     return true;
   } catch {
-    // It ended between the look and the signal.
+    // It exited between the check and the signal.
     return false;
   }
 }

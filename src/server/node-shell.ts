@@ -1,5 +1,5 @@
-// The inside of a running node: core, driver, links, events and metrics, put together. It knows how to run,
-// drain and close; when it does so is the lifecycle's matter (node.ts).
+// Wires a running node together: core, driver, links, events and metrics. The shell can run, drain and close;
+// the lifecycle (node.ts) decides when.
 
 import { randomBytes } from "node:crypto";
 import type { Server } from "node:http";
@@ -25,21 +25,14 @@ import { ChangeLog } from "../core/store/change-log.ts";
 import { SegmentStore } from "../core/store/segment-store.ts";
 import { type Store, type StoreWatch, watchBoth } from "../core/store/store.ts";
 import { readNow } from "../io/clock.ts";
-import {
-  type Access,
-  type DialOptions,
-  dialLink,
-  type Link,
-  LinkAcceptor,
-  type LinkHandlers,
-  type LocalIdentity,
-  type Refusal,
-} from "../io/link.ts";
+import type { Access, DialOptions, Link, LinkHandlers, LocalIdentity } from "../io/link.ts";
+import { LinkAcceptor, type Refusal } from "../io/link-acceptor.ts";
+import { dialLink } from "../io/link-dial.ts";
 import { queueMicrotask, sleep } from "../io/timers.ts";
 import { reachedItself } from "../wire/handshake.ts";
 import { resolveLinkLimits } from "../wire/limits.ts";
 import { DashboardApi } from "./dashboard/dashboard-api.ts";
-import { PAGE_HANDLE } from "./dashboard/key-lookup.ts";
+import { DASHBOARD_HANDLE } from "./dashboard/key-lookup.ts";
 import type { PageSources } from "./dashboard/routes.ts";
 import { Driver } from "./driver.ts";
 import { ClientLinks, failuresOf } from "./links/client-links.ts";
@@ -63,7 +56,7 @@ import { secureContext } from "./security/tls.ts";
 import { SlotWatchers } from "./slot-watchers.ts";
 import type { Snapshots } from "./snapshots.ts";
 
-/** For name lookup, connection, TLS and handshake together: six round trips of 300 ms. */
+/** Covers DNS lookup, TCP, TLS and handshake: six round trips of 300 ms. */
 const DIAL_TIMEOUT_MS = 2_000;
 
 /** What the shell needs from a core: {@link NodeCore}, or a test's. */
@@ -86,7 +79,7 @@ export interface NodeMachine extends Machine<Input, Effect> {
   isServing?(now: Now): boolean;
 }
 
-/** Between two looks at the members' answers for /safez. */
+/** Poll interval for the members' replies to a /safez check. */
 const SAFETY_POLL_MS = 5;
 
 /** Builds the core of a node; for tests. */
@@ -96,27 +89,27 @@ export type CreateCore = (options: NodeCoreOptions, now: Now) => NodeMachine;
 export interface ShellSetup {
   readonly options: ResolvedNodeOptions;
   readonly credentials: Credentials;
-  /** What the options say, or as much as the system affords. */
+  /** The option's value, capped by the file descriptor limit. */
   readonly connectionsMax: number;
   /** `host:port` that others reach this node at. */
   readonly address: string;
   readonly hashes: Hashes;
   readonly logger: NodeLogger;
   readonly createCore: CreateCore | undefined;
-  /** The Redis door's server, which listens already, and where others reach it; `undefined` for no door. */
-  readonly door: ListeningRedisServer | undefined;
-  /** `undefined`: nothing touches a disk. */
+  /** The Redis server's listening socket and advertised address; `undefined` when it is disabled. */
+  readonly redis: ListeningRedisServer | undefined;
+  /** `undefined` when persistence is off. */
   readonly snapshots: Snapshots | undefined;
 }
 
-/** A Redis door's server, and the class that serves it: loaded only where there is a door. */
+/** The Redis listener and the class that serves it, which is loaded only when the Redis server is enabled. */
 export interface ListeningRedisServer {
   readonly server: NetServer;
   readonly address: Address;
   readonly RedisServer: typeof RedisServerHandle;
 }
 
-/** What the lifecycle is told. */
+/** Callbacks to the lifecycle. */
 export interface ShellListener {
   /** Something happened; {@link NodeShell.status} may say something else now. At least each 100 ms. */
   onChange(): void;
@@ -124,7 +117,7 @@ export interface ShellListener {
   onFatal(error: unknown): void;
 }
 
-/** See the top of the file. */
+/** Builds a node's components and routes messages between them. */
 export class NodeShell {
   readonly #options: ResolvedNodeOptions;
   readonly #credentials: Credentials;
@@ -132,7 +125,7 @@ export class NodeShell {
   readonly #gate: ConnectionGate;
   readonly #sharing: SecretSharing;
   #behindLogged = "[]";
-  /** What this node and those that a link is open to say of the build that they run. */
+  /** The build names of this node and of the connected members. */
   readonly #builds = new Map<MemberId, string>();
   readonly #core: NodeMachine;
   readonly #driver: Driver;
@@ -146,21 +139,21 @@ export class NodeShell {
   readonly #requests = new RequestMetrics();
   readonly #dials = new AbortController();
   readonly #refusals = new Map<string, number>();
-  readonly #door: RedisServerHandle | undefined;
+  readonly #redis: RedisServerHandle | undefined;
   readonly #snapshots: Snapshots | undefined;
   readonly #watchers: SlotWatchers;
-  readonly #page: DashboardApi;
+  readonly #dashboard: DashboardApi;
   /**
-   * When the door looked at what the node holds, for the rest of its callback; `undefined` between callbacks.
+   * The time cached for the Redis server's local reads during one callback; `undefined` between callbacks.
    */
-  #lookedAt: Now | undefined;
-  readonly #forgetLook = (): void => {
-    this.#lookedAt = undefined;
+  #cachedNow: Now | undefined;
+  readonly #clearCachedNow = (): void => {
+    this.#cachedNow = undefined;
   };
   #messagesDropped = 0;
   #loopLateMsMax = 0;
 
-  /** The core begins its life here; nothing runs until {@link NodeShell.start}. */
+  /** Creates the core; nothing runs until {@link NodeShell.start}. */
   constructor(setup: ShellSetup, listener: ShellListener) {
     const { options } = setup;
     const now = readNow();
@@ -194,12 +187,12 @@ export class NodeShell {
     this.#core = createCore(coreOptions(options, setup.address, generation), now);
     this.#snapshots = setup.snapshots;
     const feed = (input: Input) => this.#driver.feed(input);
-    this.#page = new DashboardApi({
+    this.#dashboard = new DashboardApi({
       coreStatus: () => this.#core.status(readNow()),
       status: () => this.status(),
       view: this.#core.view,
       store: () => store,
-      clients: () => this.#clients.count + (this.#door?.counts.connections ?? 0),
+      clients: () => this.#clients.count + (this.#redis?.counts.connections ?? 0),
       metrics: this.#requests,
       feed,
       wallMs: () => this.#core.wallMs(readNow()),
@@ -210,7 +203,7 @@ export class NodeShell {
     const waitedMs = (at: number) => this.#driver.waitedMs(at);
     this.#gate = new ConnectionGate({
       connectionsMax: setup.connectionsMax,
-      // The same share of what the system affords.
+      // Scaled down like `connectionsMax` when file descriptors are scarce.
       connectionsPerAddressMax: Math.ceil(
         (options.connectionsPerAddressMax * setup.connectionsMax) / options.connectionsMax,
       ),
@@ -252,25 +245,25 @@ export class NodeShell {
       unlink: () => this.#peers.unlink(),
       look: (at) => void this.#seedDiscovery.look(at),
       reply: (client, message, atMs, isPart) => {
-        if (client === PAGE_HANDLE) this.#page.reply(message);
+        if (client === DASHBOARD_HANDLE) this.#dashboard.reply(message);
         else if (client !== REDIS_HANDLE) this.#clients.reply(client, message, atMs, isPart);
-        else if (message.kind === "topology") this.#door?.clusterChanged();
-        else if (message.kind !== "overloaded") this.#door?.reply(message);
-        else for (const failure of failuresOf(message)) this.#door?.reply(failure);
+        else if (message.kind === "topology") this.#redis?.clusterChanged();
+        else if (message.kind !== "overloaded") this.#redis?.reply(message);
+        else for (const failure of failuresOf(message)) this.#redis?.reply(failure);
       },
       publish: (effect) => {
         this.#clients.publish(effect);
-        this.#door?.clusterChanged();
+        this.#redis?.clusterChanged();
       },
       onEvent: (event) => {
         this.#events.fold(event, event.type === "waitingForSeeds" ? this.#seedReasons() : undefined);
-        this.#page.own.note(event);
+        this.#dashboard.own.note(event);
         listener.onChange();
       },
       onReleased: () => listener.onReleased(),
       onBeat: (lateMs) => {
         this.#loopLateMsMax = Math.max(this.#loopLateMsMax, lateMs);
-        this.#page.own.beat(lateMs);
+        this.#dashboard.own.beat(lateMs);
         listener.onChange();
       },
       onFatal: (error, inputKind) => {
@@ -278,7 +271,7 @@ export class NodeShell {
         listener.onFatal(error);
       },
     });
-    this.#door = setup.door === undefined ? undefined : this.#newRedisServer(setup.door, setup.hashes);
+    this.#redis = setup.redis === undefined ? undefined : this.#newRedisServer(setup.redis, setup.hashes);
     this.#acceptor = new LinkAcceptor({
       identity: () => this.#localIdentity(),
       secret: () => this.#credentials.secrets,
@@ -294,37 +287,37 @@ export class NodeShell {
     });
   }
 
-  /** Begins to keep time and to take connections. */
+  /** Starts the timers and accepts connections. */
   start(server: Server): void {
     this.#acceptor.attach(server);
     this.#gate.attach(server);
     this.#driver.start();
     this.#startSnapshots();
     this.#credentials.start((part) => this.#onCredentials(part, server));
-    if (this.#door !== undefined) this.#driver.feed({ kind: "clientOpened", client: REDIS_HANDLE });
+    if (this.#redis !== undefined) this.#driver.feed({ kind: "clientOpened", client: REDIS_HANDLE });
   }
 
-  /** Whoever asked for a page may have it: no stranger, who has the patience of HTTP's own limits. */
+  /** Marks an HTTP connection as authenticated. From then on only the HTTP timeouts apply. */
   entitled(remoteAddress: string): void {
     this.#gate.proved(remoteAddress);
   }
 
-  /** Somebody sent a secret as it is that was wrong. */
+  /** Records a failed HTTP authentication. */
   wrongSecret(remoteAddress: string): void {
     this.#gate.failed(remoteAddress);
   }
 
-  /** `host:port` that Redis clients reach this node at; `undefined` without a door. */
+  /** `host:port` that Redis clients reach this node at; `undefined` without a Redis server. */
   get redisAddress(): string | undefined {
-    return this.#door?.address;
+    return this.#redis?.address;
   }
 
-  /** For the page in the browser. */
+  /** The dashboard's data sources. */
   get page(): PageSources {
-    return this.#page;
+    return this.#dashboard;
   }
 
-  /** Feeds the core a command of the lifecycle. */
+  /** Tells the core to leave the ring. */
   leave(): void {
     this.#driver.feed({ kind: "leave" });
   }
@@ -336,7 +329,7 @@ export class NodeShell {
       return build === undefined ? member : { ...member, build };
     });
     const disk = this.#snapshots === undefined ? {} : { snapshots: this.#snapshots.status };
-    const status = { ...core, members, traffic: this.#page.own.traffic, ...disk };
+    const status = { ...core, members, traffic: this.#dashboard.own.traffic, ...disk };
     if (!this.#credentials.isSecured) return status;
     const secrets = this.#sharing.status(this.#credentials.fingerprints, status.members);
     return { ...status, secrets };
@@ -362,12 +355,12 @@ export class NodeShell {
     return this.#core.genesisId;
   }
 
-  /** By address of those to join: why the last look there led to no cluster. */
+  /** By seed: why the last discovery round found no cluster there. */
   seedErrors(): ReadonlyMap<string, Error> {
     return this.#seedDiscovery.problems;
   }
 
-  /** Why this node is refused, if all whom it is to join refuse it. */
+  /** The error if every seed rejects this node. */
   get refusal(): CacheError | undefined {
     return this.#seedDiscovery.refusal;
   }
@@ -376,24 +369,23 @@ export class NodeShell {
   drain(): void {
     this.#clients.drain();
     this.#peers.drain();
-    this.#door?.drain();
+    this.#redis?.drain();
   }
 
   /** Whether every request that was taken on has been answered. */
   get isDrained(): boolean {
-    const isRedisDrained = this.#door === undefined || this.#door.isDrained;
+    const isRedisDrained = this.#redis === undefined || this.#redis.isDrained;
     return this.#clients.inFlightCount === 0 && isRedisDrained && this.status().pending === 0;
   }
 
   /** Sends what is queued for the clients, then closes their links. */
   closeClients(): void {
     this.#clients.close();
-    this.#door?.close();
+    this.#redis?.close();
   }
 
   /**
-   * Says farewell to the other nodes after all that is queued for them, then closes their links and dials no
-   * more.
+   * Sends the other nodes a farewell after their queued messages, then closes their links and stops dialling.
    */
   closePeers(): void {
     this.#driver.feed({ kind: "farewell" });
@@ -414,7 +406,7 @@ export class NodeShell {
     return this.#core.lineage;
   }
 
-  /** Ends it: no step follows, and what is still connected is cut. */
+  /** Stops the core and closes any remaining connections. */
   stop(): void {
     this.#credentials.stop();
     this.#gate.stop();
@@ -432,12 +424,12 @@ export class NodeShell {
       messagesDroppedTotal: this.#messagesDropped,
       refusalsTotal: this.#refusals,
       deniedTotal: this.#denials.total,
-      redis: this.#door?.counts,
+      redis: this.#redis?.counts,
       loopLateMsMax,
     });
   }
 
-  #newRedisServer(door: NonNullable<ShellSetup["door"]>, hashes: Hashes): RedisServerHandle {
+  #newRedisServer(redis: NonNullable<ShellSetup["redis"]>, hashes: Hashes): RedisServerHandle {
     const { redisCluster, valueBytesMax, memoryBytes, connectionsMax } = this.#options;
     const { read, write, replication } = this.#options;
     const options = {
@@ -447,7 +439,7 @@ export class NodeShell {
       isCluster: redisCluster,
       timeoutMs: replication.requestMsMax,
     };
-    return new door.RedisServer(door.server, door.address, options, {
+    return new redis.RedisServer(redis.server, redis.address, options, {
       feed: (input) => this.#driver.feed(input),
       getAlone: (key, read) => this.#getAlone(key, read),
       nowMs: () => readNow().monoMs,
@@ -462,13 +454,15 @@ export class NodeShell {
     });
   }
 
-  /** New connections meet what is valid now; those that stand on what is not valid any more end. */
+  /**
+   * Applies reloaded credentials to new connections, and closes connections whose credentials were revoked.
+   */
   #onCredentials(part: CredentialPart, server: Server): void {
     if (part === "certificates") {
       const { tls } = this.#credentials;
-      // A server that began with certificates is one of TLS.
+      // A server created with certificates is a TLS server.
       if (tls !== undefined) (server as unknown as SecureServer).setSecureContext(secureContext(tls));
-      this.#door?.renewCertificates();
+      this.#redis?.renewCertificates();
       return;
     }
     const isInvalid = (access: Access) => !this.#credentials.isValid(access);
@@ -477,10 +471,10 @@ export class NodeShell {
       this.#peers.tellAll(this.#secretsMessage());
     }
     this.#clients.closeWhere(isInvalid);
-    this.#door?.closeWhere(isInvalid);
+    this.#redis?.closeWhere(isInvalid);
   }
 
-  /** Logs whoever is behind, when that has changed. */
+  /** Logs the members whose secrets differ from the majority's, when that set changes. */
   #noteSecrets(member: MemberId, fingerprints: readonly string[]): void {
     this.#sharing.heard(member, fingerprints);
     const behind = this.status().secrets?.behind ?? [];
@@ -488,20 +482,20 @@ export class NodeShell {
     if (text === this.#behindLogged) return;
     this.#behindLogged = text;
     if (behind.length === 0) this.#logger.info({}, "all members have the same secrets");
-    else this.#logger.warn({ behind }, "members have other secrets than most");
+    else this.#logger.warn({ behind }, "members have secrets that differ from the majority's");
   }
 
   #secretsMessage(): Secrets {
     return { kind: "secrets", fingerprints: this.#credentials.fingerprints };
   }
 
-  /** Reads the clock once for all that is asked in one go. */
+  /** Reads locally, reading the clock only once per synchronous batch. */
   #getAlone(key: string, read: ReadMode): Entry | undefined | typeof NOT_ALONE {
-    if (this.#lookedAt === undefined) {
-      this.#lookedAt = this.#driver.look();
-      queueMicrotask(this.#forgetLook);
+    if (this.#cachedNow === undefined) {
+      this.#cachedNow = this.#driver.look();
+      queueMicrotask(this.#clearCachedNow);
     }
-    const now = this.#lookedAt;
+    const now = this.#cachedNow;
     return now === undefined ? NOT_ALONE : this.#core.getAlone(key, read, now);
   }
 
@@ -516,7 +510,7 @@ export class NodeShell {
     });
   }
 
-  /** Snapshots are no matter of the core. */
+  /** Handles snapshot requests here, and feeds the rest to the core. */
   #feedFromClients(input: Input): void {
     const isForDisk = input.kind === "client" && input.request.kind === "snapshot";
     if (isForDisk && this.#snapshots !== undefined)
@@ -535,10 +529,10 @@ export class NodeShell {
     this.#clients.reply(client, answer, readNow().monoMs);
   }
 
-  /** What doors and stores tell each other does not concern the core. */
+  /** Handles the shell's own peer messages here, and feeds the rest to the core. */
   #feedFromPeers(input: Input): void {
     if (input.kind === "peer" && isForRedisServer(input.message)) {
-      this.#heard(input.from, input.message);
+      this.#onRedisMessage(input.from, input.message);
       return;
     }
     if (input.kind === "peer" && input.message.kind === "secrets") {
@@ -550,7 +544,7 @@ export class NodeShell {
       return;
     }
     if (input.kind === "peer" && isReport(input.message)) {
-      this.#page.hear(input.from, input.message);
+      this.#dashboard.hear(input.from, input.message);
       return;
     }
     this.#driver.feed(input);
@@ -561,19 +555,19 @@ export class NodeShell {
       this.#watchers.forget(input.member);
     }
     if (input.isUp && this.#credentials.isSecured) this.#peers.tell(input.member, this.#secretsMessage());
-    if (input.isUp) this.#door?.linkUp(input.member);
-    else this.#door?.linkDown(input.member);
+    if (input.isUp) this.#redis?.linkUp(input.member);
+    else this.#redis?.linkDown(input.member);
   }
 
-  #heard(from: MemberId, message: RedisServerMessage): void {
+  #onRedisMessage(from: MemberId, message: RedisServerMessage): void {
     if (message.kind === "watch") this.#tell(from, this.#watchers.take(from, message));
-    else this.#door?.heard(from, message);
+    else this.#redis?.heard(from, message);
   }
 
-  /** To a member or to this node itself; false when nothing can be said to it. */
+  /** Sends to a member or to this node itself; false when that is not possible. */
   #tell(member: MemberId, message: RedisServerMessage): boolean {
     if (member !== this.#options.name) return this.#peers.tell(member, message);
-    this.#heard(member, message);
+    this.#onRedisMessage(member, message);
     return true;
   }
 
@@ -593,7 +587,7 @@ export class NodeShell {
     }
   }
 
-  /** By address; of no use, and empty, while this node knows no cluster. */
+  /** The live members by address; empty while this node has no cluster. */
   #liveMembers(): ReadonlyMap<string, Introduction> {
     const { genesisId } = this.#core;
     const live = this.status().members.filter(({ liveness }) => liveness !== "dead");
@@ -630,12 +624,12 @@ export class NodeShell {
     });
   }
 
-  /** Cuts a link whose handshake began while what it proved was still accepted. */
+  /** Closes a link whose credentials were revoked during its handshake. */
   #whileValid(onLink: (link: Link) => LinkHandlers): (link: Link) => LinkHandlers {
     return (link) => {
       if (this.#credentials.isValid(link.remote.access)) return onLink(link);
       link.terminate("its secret was removed meanwhile");
-      return DEAF;
+      return NO_HANDLERS;
     };
   }
 
@@ -646,7 +640,7 @@ export class NodeShell {
 
   #countRefusal(code: string): void {
     this.#refusals.set(code, (this.#refusals.get(code) ?? 0) + 1);
-    this.#page.own.say(`refuses connections (${code})`, "bad");
+    this.#dashboard.own.say(`refuses connections (${code})`, "bad");
   }
 
   #onRefused({ path, remoteAddress, code, reason }: Refusal): void {
@@ -656,8 +650,8 @@ export class NodeShell {
   }
 }
 
-/** For a link that is cut as it opens. */
-const DEAF: LinkHandlers = Object.freeze({ onMessages: () => {}, onClose: () => {} });
+/** No-op handlers for a link that is closed as it opens. */
+const NO_HANDLERS: LinkHandlers = Object.freeze({ onMessages: () => {}, onClose: () => {} });
 
 function coreOptions(options: ResolvedNodeOptions, address: string, generation: number): NodeCoreOptions {
   return resolveNodeCoreOptions({

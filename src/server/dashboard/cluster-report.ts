@@ -1,7 +1,7 @@
-// The whole cluster for the page in the browser: this node asks the others how they are, over the links that
-// it has with them. One round serves all pages that are open, and nobody is asked when none is. What was
-// heard is kept while pages ask, so that each gets only what it has not seen. A page that has seen all waits
-// for its answer until there is more: to answer costs more than to look.
+// Collects the dashboard's cluster report by polling the other nodes over the peer links. One polling round
+// serves all open dashboards (single-flight), and none runs while no dashboard is open. Results are cached,
+// so each dashboard gets only what it has not seen. An up-to-date dashboard long-polls, because a response
+// costs more than a round.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
@@ -21,21 +21,23 @@ import {
 } from "../../dashboard/report.ts";
 import { clearTimeout, setTimeout, sleep } from "../../io/timers.ts";
 
-/** A round is good for so long. */
+/** How long a round's result is reused. */
 const FRESH_MS = 800;
-/** A page waits so long at most for something new, and is told then that there is nothing. */
-const HOLD_MS = 2_500;
-/** For so long a round waits for those who do not answer. */
-const PATIENCE_MS = 300;
-/** What a node said so many rounds ago is shown until it says more: it may only be busy. */
+/** Long-poll timeout, after which the dashboard gets a report with nothing new. */
+const LONG_POLL_MS = 2_500;
+/** How long a round waits for replies. */
+const REPLY_TIMEOUT_MS = 300;
+/** A node's last report is shown for this many rounds: the node may only be busy. */
 const RECENT_ROUNDS = 3;
-/** When no page has asked for so long, what was heard is forgotten. */
+/** Cached reports are dropped after this long without a request. */
 const IDLE_MS = 60_000;
-/** Of larger clusters the charts begin when the page is opened, and the page asks less often. */
+/**
+ * In larger clusters the charts have no history from before the dashboard opened, and it polls less often.
+ */
 const MEMBERS_WITH_HISTORY = 64;
-/** Further ones are made anew for each page. */
+/** Responses cached per round; further ones are built per request. */
 const ANSWERS_MAX = 4;
-/** More pairs of who copies from whom nobody reads. */
+/** Transfer pairs (source, target) reported; more would be unreadable. */
 const MOVES_MAX = 100;
 
 export interface ClusterReportPorts {
@@ -43,32 +45,32 @@ export interface ClusterReportPorts {
   readonly view: ClusterView;
   own(sinceMs: number): NodeReport;
   nowMs(): number;
-  /** Says it to another member; false when nothing can be said to it. */
+  /** Sends to another member; false when that is not possible. */
   tell(member: MemberId, message: ReportMessage): boolean;
 }
 
-/** What was heard of a node, each with the round that it came in. */
-interface Heard {
+/** A node's reported data, each item tagged with the round in which it arrived. */
+interface CachedReport {
   last: NodeReport;
   round: number;
   readonly samples: (readonly [round: number, sample: Sample])[];
   readonly journal: (readonly [round: number, entry: JournalEntry])[];
 }
 
-/** See the top of the file. */
+/** Polls the members for their reports, and serves incremental cluster reports to dashboards. */
 export class ClusterReports {
   readonly #ports: ClusterReportPorts;
-  readonly #heard = new Map<string, Heard>();
-  /** Whom this node has asked since they answered last. */
+  readonly #reports = new Map<string, CachedReport>();
+  /** Members whose reply is outstanding. */
   readonly #asked = new Set<MemberId>();
-  /** Of this round, by what is asked for: pages that are open for longer all ask for the same. */
+  /** This round's responses, by `since` argument: long-open dashboards all send the same one. */
   readonly #answers = new Map<number, string>();
   #round = 0;
-  /** The first one that is remembered. */
+  /** The oldest round still cached. */
   #firstRound = 1;
-  /** The last one that brought something new, and how things stood then. */
-  #newsRound = 0;
-  #standing = "";
+  /** The last round that brought a change, and a summary of the state then. */
+  #changedRound = 0;
+  #summary = "";
   #endedMs = 0;
   #inFlight: Promise<void> | undefined;
   #end: () => void = () => {};
@@ -78,13 +80,13 @@ export class ClusterReports {
     this.#ports = ports;
   }
 
-  /** What is new since the round that a page has seen, 0 for none: a {@link ClusterReport} as JSON. */
+  /** The changes since the dashboard's last round (0 for everything), as a {@link ClusterReport} in JSON. */
   async since(round: number): Promise<string> {
-    const untilMs = this.#ports.nowMs() + HOLD_MS;
-    await this.#look();
+    const untilMs = this.#ports.nowMs() + LONG_POLL_MS;
+    await this.#refresh();
     while (this.#hasSeenAll(round) && this.#ports.nowMs() < untilMs) {
       await sleep(FRESH_MS);
-      await this.#look();
+      await this.#refresh();
     }
     const known = this.#answers.get(round);
     if (known !== undefined) return known;
@@ -94,10 +96,10 @@ export class ClusterReports {
   }
 
   #hasSeenAll(round: number): boolean {
-    return !this.#isUnknown(round) && round >= this.#newsRound;
+    return !this.#isUnknown(round) && round >= this.#changedRound;
   }
 
-  /** Whether the page has seen nothing that is remembered. */
+  /** Whether the dashboard's round is outside the cached range. */
   #isUnknown(round: number): boolean {
     return round < this.#firstRound || round > this.#round;
   }
@@ -105,9 +107,9 @@ export class ClusterReports {
   #reportSince(round: number): ClusterReport {
     const isWhole = this.#isUnknown(round);
     const status = this.#ports.status();
-    const nodes = [...this.#heard.values()]
-      .filter((heard) => this.#round - heard.round < RECENT_ROUNDS)
-      .map((heard) => newIn(heard, isWhole ? 0 : round));
+    const nodes = [...this.#reports.values()]
+      .filter((cached) => this.#round - cached.round < RECENT_ROUNDS)
+      .map((cached) => newIn(cached, isWhole ? 0 : round));
     return {
       round: this.#round,
       isWhole,
@@ -125,22 +127,22 @@ export class ClusterReports {
     };
   }
 
-  /** Takes what another node says: a question about this one, or an answer. */
+  /** Handles a peer's report request or report. */
   hear(from: MemberId, message: ReportMessage): void {
     if (message.kind === "askReport") {
       const text = Buffer.from(packReport(this.#ports.own(message.sinceMs)));
       this.#ports.tell(from, { kind: "report", text });
       return;
     }
-    // The answer may be to an earlier question. Then what it lacks comes with the next one.
+    // The reply may be to an earlier request. The next one then fills the gap.
     if (!this.#asked.delete(from)) return;
     const report = parseReport(Buffer.from(message.text).toString());
-    // Whatever it calls itself: it is who it proved to be.
+    // Use the authenticated member ID, not the one in the report.
     if (report !== undefined) this.#keep({ ...report, id: from });
     if (this.#asked.size === 0) this.#end();
   }
 
-  #look(): Promise<void> {
+  #refresh(): Promise<void> {
     clearTimeout(this.#idle);
     this.#idle = setTimeout(() => this.#forget(), IDLE_MS);
     this.#idle.unref();
@@ -148,44 +150,45 @@ export class ClusterReports {
       return Promise.resolve();
     this.#inFlight ??= this.#ask().finally(() => {
       this.#inFlight = undefined;
-      this.#noteNews();
+      this.#noteChanges();
       this.#endedMs = this.#ports.nowMs();
     });
     return this.#inFlight;
   }
 
-  /** What changes all the time, as uptimes do, is no news. */
-  #noteNews(): void {
+  /** Records whether this round changed anything. Values that always change, such as uptime, are ignored. */
+  #noteChanges(): void {
     const { members, change } = this.#ports.status();
-    const nodes = [...this.#heard.values()].map(({ last, round }) => [
+    const nodes = [...this.#reports.values()].map(({ last, round }) => [
       ...[last.id, last.isSafe, last.verdict, last.slotsDone],
       this.#round - round < RECENT_ROUNDS,
     ]);
-    const standing = JSON.stringify([members, change.phase, nodes]);
-    const hasMore = [...this.#heard.values()].some(({ samples, journal }) =>
+    const summary = JSON.stringify([members, change.phase, nodes]);
+    const hasMore = [...this.#reports.values()].some(({ samples, journal }) =>
       [samples.at(-1), journal.at(-1)].some((last) => last?.[0] === this.#round),
     );
-    if (standing !== this.#standing || hasMore) this.#newsRound = this.#round;
-    this.#standing = standing;
+    if (summary !== this.#summary || hasMore) this.#changedRound = this.#round;
+    this.#summary = summary;
   }
 
   async #ask(): Promise<void> {
     this.#round++;
     this.#answers.clear();
     const { id: self, members } = this.#ports.status();
-    this.#keep(this.#ports.own(this.#heard.get(self)?.last.untilMs ?? 0));
+    this.#keep(this.#ports.own(this.#reports.get(self)?.last.untilMs ?? 0));
     const known = new Set<string>(members.map((member) => member.id));
-    for (const member of this.#heard.keys()) if (!known.has(member)) this.#heard.delete(member);
+    for (const member of this.#reports.keys()) if (!known.has(member)) this.#reports.delete(member);
     const hasHistory = members.length <= MEMBERS_WITH_HISTORY;
     this.#asked.clear();
     for (const { id: member, liveness } of members) {
       if (member === self || liveness === "dead") continue;
-      const sinceMs = this.#heard.get(member)?.last.untilMs ?? (hasHistory ? 0 : this.#ports.nowMs() - 5_000);
+      const sinceMs =
+        this.#reports.get(member)?.last.untilMs ?? (hasHistory ? 0 : this.#ports.nowMs() - 5_000);
       if (this.#ports.tell(member, { kind: "askReport", sinceMs })) this.#asked.add(member);
     }
     if (this.#asked.size === 0) return;
     await new Promise<void>((resolve) => {
-      const late = setTimeout(resolve, PATIENCE_MS);
+      const late = setTimeout(resolve, REPLY_TIMEOUT_MS);
       this.#end = () => {
         clearTimeout(late);
         resolve();
@@ -194,25 +197,25 @@ export class ClusterReports {
   }
 
   #keep(report: NodeReport): void {
-    const heard = this.#heard.get(report.id) ?? { last: report, round: 0, samples: [], journal: [] };
-    this.#heard.set(report.id, heard);
-    heard.round = this.#round;
-    heard.last = { ...report, samples: [], journal: [] };
-    for (const sample of report.samples) heard.samples.push([this.#round, sample]);
-    for (const entry of report.journal) heard.journal.push([this.#round, entry]);
-    heard.samples.splice(0, heard.samples.length - SAMPLES_MAX);
-    heard.journal.splice(0, heard.journal.length - JOURNAL_MAX);
+    const cached = this.#reports.get(report.id) ?? { last: report, round: 0, samples: [], journal: [] };
+    this.#reports.set(report.id, cached);
+    cached.round = this.#round;
+    cached.last = { ...report, samples: [], journal: [] };
+    for (const sample of report.samples) cached.samples.push([this.#round, sample]);
+    for (const entry of report.journal) cached.journal.push([this.#round, entry]);
+    cached.samples.splice(0, cached.samples.length - SAMPLES_MAX);
+    cached.journal.splice(0, cached.journal.length - JOURNAL_MAX);
   }
 
   #forget(): void {
-    this.#heard.clear();
+    this.#reports.clear();
     this.#asked.clear();
     this.#answers.clear();
     this.#firstRound = this.#round + 1;
   }
 }
 
-function newIn({ last, samples, journal }: Heard, since: number): NodeReport {
+function newIn({ last, samples, journal }: CachedReport, since: number): NodeReport {
   const isNew = ([round]: readonly [number, unknown]) => round > since;
   return {
     ...last,
@@ -221,7 +224,7 @@ function newIn({ last, samples, journal }: Heard, since: number): NodeReport {
   };
 }
 
-/** Slots with a replica that is dead or has not filled its slots, by owner. */
+/** Under-replicated slots by owner: those with a replica that is not alive or not yet in sync. */
 function lackingByOwner({ ring }: ClusterView, { members }: NodeStatus): Readonly<Record<string, number>> {
   const counts: Record<string, number> = {};
   if (ring === undefined) return counts;
@@ -235,7 +238,7 @@ function lackingByOwner({ ring }: ClusterView, { members }: NodeStatus): Readonl
   return counts;
 }
 
-/** Who copies slots from whom for the change of the ring that is under way. */
+/** Slot transfers, by source and target, of the ring change in progress. */
 function movesOf(view: ClusterView): readonly Move[] {
   const { ring, previousRing } = view;
   const counts = new Map<string, { to: MemberId; from: MemberId; slots: number }>();

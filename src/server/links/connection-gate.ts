@@ -1,51 +1,46 @@
-// Who may connect, before anything is read: how many connections there are in all, from one address, and of
-// strangers, how long a stranger may take to prove itself, and how soon somebody may try again who has proved
-// something wrong.
+// Admission control for connections, before any byte is read. Limits total connections, connections and
+// unauthenticated connections per address, the time to authenticate, and the rate of failed authentications.
 //
-// A stranger is a connection that has neither become a link, nor a Redis connection that is let in, nor had
-// an HTTP request answered that it was entitled to make. Refusing costs the node an accept and a close,
-// whatever the other side would have sent. Established connections are not touched.
+// A connection is unauthenticated until it becomes a link, is admitted as a Redis client, or makes an
+// authorised HTTP request. A refusal costs only an accept and a close. Established connections are not
+// affected.
 //
-// The gate stands in front of a server's own listeners: they see a connection once it has said something, so
-// that parsers, TLS and their timers are not set up for who is turned away or says nothing. Node accepts one
-// connection per turn of its loop, and one that has spoken is handed on per turn: what a crowd says at once
-// would keep everybody else waiting until all of it is parsed and answered. Cutting keeps to small portions
-// too, because a crowd that came together grows old together, and closing 500 sockets at once holds everybody
-// else up for 40 ms.
+// The gate sits in front of a server's listeners, which see a connection only once it has sent data, so no
+// parser, TLS state or timer is set up for refused or silent ones. Node accepts one connection per event loop
+// turn, and the gate passes on one per turn; otherwise a burst would block all other clients until it was
+// parsed and answered. Timed-out connections are closed in small batches too: a burst times out together, and
+// closing 500 sockets at once blocks the loop for 40 ms.
 //
-// Back-off: an address has `FAILURES_MAX` wrong proofs to spend and gets `FAILURES_PER_SECOND` back; once it
-// has spent some, it may have as many strangers as it has left, and further connections are dropped. That
-// also concerns the honest neighbours of a guesser who shares their address, for as long as the guessing goes
-// on; those that are connected stay so.
+// Rate limiting: each address has a token bucket of `FAILURES_MAX` failed authentications, refilled at
+// `FAILURES_PER_SECOND`. While the bucket is not full, the address may have only as many unauthenticated
+// connections as it has tokens. This also affects legitimate clients that share an attacker's address while
+// the guessing lasts, but those already connected stay connected.
 
 import type { Server, Socket } from "node:net";
 import { ignoreError } from "../../io/ignored-error.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import { TurnTaking } from "../../io/turn-taking.ts";
 
-/**
- * Addresses that are remembered. Past it those without connections are forgotten, and their failures with
- * them.
- */
+/** Addresses tracked. At the limit, those without connections are forgotten, along with their failures. */
 const ADDRESSES_MAX = 10_000;
-/** From the connection on, TLS and HTTP included. Together with the interval of looking: within 5 s. */
-const STRANGER_MS_MAX = 4_500;
-const LOOK_INTERVAL_MS = 250;
-/** Cuts in one turn of the event loop: half a millisecond. */
-const CUTS_MAX = 8;
-/** As much as a turn of the event loop is for: nobody else is handed on in it. */
+/** Time to authenticate, including TLS and HTTP. With the sweep interval, it stays within 5 s. */
+const UNAUTHENTICATED_MS_MAX = 4_500;
+const SWEEP_INTERVAL_MS = 250;
+/** Connections closed per event loop turn: half a millisecond. */
+const CLOSES_MAX = 8;
+/** Uses up the turn's budget, so that only one connection is passed on per turn. */
 const WHOLE_TURN = Number.POSITIVE_INFINITY;
-/** Strangers of one address: as many handshakes as a reconnecting crowd behind one router has under way. */
-const STRANGERS_PER_ADDRESS_MAX = 512;
+/** Unauthenticated connections per address: enough for many clients reconnecting from behind one NAT. */
+const UNAUTHENTICATED_PER_ADDRESS_MAX = 512;
 /**
- * Enough for nodes and clients whose secret is wrong, which try several times a second. A proof costs some 20
- * microseconds and its connection less than a millisecond, so this many cost little; and no number of guesses
- * finds a secret of 128 bits.
+ * Enough for misconfigured nodes and clients, which retry several times a second. A proof costs about 20
+ * microseconds and its connection under a millisecond, so this many are cheap; and a 128-bit secret cannot be
+ * guessed at any rate.
  */
 const FAILURES_MAX = 100;
 const FAILURES_PER_SECOND = 20;
 
-/** Why a connection was dropped as it came; `accept`: by the system. */
+/** Why a connection was dropped; `accept` means that the OS failed to accept it. */
 export type GateReason = "total" | "address" | "strangers" | "back-off" | "time" | "accept";
 
 export interface GateOptions {
@@ -57,32 +52,31 @@ export interface GateOptions {
 }
 
 /** What is known of one address. */
-interface Neighbour {
+interface Source {
   open: number;
-  strangers: number;
-  /** Wrong proofs that it may still make, as of `creditMs`. */
-  credit: number;
-  creditMs: number;
+  unauthenticated: number;
+  /** Tokens left for failed authentications, as of `refilledMs`. */
+  tokens: number;
+  refilledMs: number;
 }
 
-interface Stranger {
+interface Unauthenticated {
   readonly socket: Socket;
-  readonly neighbour: Neighbour;
+  readonly source: Source;
   readonly address: string;
   readonly sinceMs: number;
 }
 
-/** See the top of the file. */
+/** Admits or drops incoming connections, and closes those that do not authenticate in time. */
 export class ConnectionGate {
   readonly #options: GateOptions;
-  readonly #neighbours = new Map<string, Neighbour>();
+  readonly #sources = new Map<string, Source>();
   /**
-   * By the number of the server and the other end's `host:port`, in the order they came. One end may be
-   * connected to several servers.
+   * By server number and remote `host:port`, oldest first. One remote port may connect to several servers.
    */
-  readonly #strangers = new Map<string, Stranger>();
+  readonly #unauthenticated = new Map<string, Unauthenticated>();
   #servers = 0;
-  /** Of those who have spoken and were not handed on yet. */
+  /** Connections that have sent data and wait to be passed on. */
   readonly #turns = new TurnTaking();
   #open = 0;
   #timer: NodeJS.Timeout | undefined;
@@ -96,16 +90,16 @@ export class ConnectionGate {
     return this.#open;
   }
 
-  get strangerCount(): number {
-    return this.#strangers.size;
+  get unauthenticatedCount(): number {
+    return this.#unauthenticated.size;
   }
 
   /**
-   * Guards a server's connections from now on: those who listen for them already hear of the admitted ones,
-   * with their first bytes, as the side that connects speaks first.
+   * Guards a server. Its existing listeners get an admitted connection once its first bytes arrive (the
+   * client always speaks first).
    *
-   * @param isOpen The server lets everybody in, who may then be silent for as long as they like: they are
-   * handed on as they come.
+   * @param isOpen The server needs no authentication, so connections may stay silent and are passed on at
+   * once.
    */
   attach(server: Server, isOpen = false): void {
     const listeners = server.listeners("connection") as ((socket: Socket) => void)[];
@@ -120,29 +114,29 @@ export class ConnectionGate {
         for (const listener of listeners) listener.call(server, socket);
       };
       if (isOpen) handOn();
-      else socket.once("readable", () => this.#heard(socket, handOn));
+      else socket.once("readable", () => this.#onFirstBytes(socket, handOn));
     });
   }
 
-  /** Connections from `host:port` are a stranger's no more. */
+  /** Marks the connections from `host:port` as authenticated. */
   proved(remoteAddress: string): void {
     for (let number = 0; number < this.#servers; number++) this.#forget(`${number} ${remoteAddress}`);
   }
 
-  /** Somebody at `host:port` has proved something wrong. */
+  /** Records a failed authentication from `host:port`. */
   failed(remoteAddress: string): void {
-    const neighbour = this.#neighbour(addressOf(remoteAddress));
-    neighbour.credit = Math.max(0, this.#creditOf(neighbour) - 1);
+    const source = this.#source(addressOf(remoteAddress));
+    source.tokens = Math.max(0, this.#refill(source) - 1);
   }
 
-  /** Cuts the strangers, and looks at no time any more. */
+  /** Closes unauthenticated connections and stops the sweep timer. */
   stop(): void {
     clearTimeout(this.#timer);
-    for (const { socket } of this.#strangers.values()) socket.destroy();
+    for (const { socket } of this.#unauthenticated.values()) socket.destroy();
   }
 
-  /** A stranger has said its first words, or has nothing to say. */
-  #heard(socket: Socket, handOn: () => void): void {
+  /** An unauthenticated connection has sent its first bytes, or ended without any. */
+  #onFirstBytes(socket: Socket, handOn: () => void): void {
     if (socket.readableLength === 0) {
       socket.destroy();
       return;
@@ -155,83 +149,83 @@ export class ConnectionGate {
   }
 
   #forget(key: string): void {
-    const stranger = this.#strangers.get(key);
-    if (stranger === undefined) return;
-    this.#strangers.delete(key);
-    stranger.neighbour.strangers--;
+    const connection = this.#unauthenticated.get(key);
+    if (connection === undefined) return;
+    this.#unauthenticated.delete(key);
+    connection.source.unauthenticated--;
   }
 
   /** Whether the connection stays. */
   #admit(socket: Socket, server: number): boolean {
     const remote = `${socket.remoteAddress ?? "unknown"}:${socket.remotePort ?? 0}`;
     const address = addressOf(remote);
-    const neighbour = this.#neighbour(address);
-    const reason = this.#objection(neighbour);
+    const source = this.#source(address);
+    const reason = this.#refusalReason(source);
     if (reason !== undefined) {
       socket.destroy();
       this.#options.onRefused(reason, address);
       return false;
     }
     this.#open++;
-    neighbour.open++;
-    neighbour.strangers++;
+    source.open++;
+    source.unauthenticated++;
     const key = `${server} ${remote}`;
-    // Of the same two ends: that one is gone, though nobody has heard of it yet.
+    // An entry with the same endpoints is a closed connection whose `close` event has not arrived yet.
     this.#forget(key);
-    this.#strangers.set(key, { socket, neighbour, address, sinceMs: this.#options.nowMs() });
-    this.#timer ??= this.#lookIn(LOOK_INTERVAL_MS);
+    this.#unauthenticated.set(key, { socket, source, address, sinceMs: this.#options.nowMs() });
+    this.#timer ??= this.#sweepIn(SWEEP_INTERVAL_MS);
     socket.once("close", () => {
       this.#open--;
-      neighbour.open--;
-      if (this.#strangers.get(key)?.socket === socket) this.#forget(key);
+      source.open--;
+      if (this.#unauthenticated.get(key)?.socket === socket) this.#forget(key);
     });
     return true;
   }
 
-  #objection(neighbour: Neighbour): GateReason | undefined {
+  #refusalReason(source: Source): GateReason | undefined {
     const { connectionsMax, connectionsPerAddressMax } = this.#options;
     if (this.#open >= connectionsMax) return "total";
-    if (neighbour.open >= connectionsPerAddressMax) return "address";
-    if (neighbour.strangers >= STRANGERS_PER_ADDRESS_MAX) return "strangers";
-    // Each stranger may prove something wrong. Where none has, a crowd is only a crowd.
-    const credit = this.#creditOf(neighbour);
-    return credit < FAILURES_MAX && neighbour.strangers + 1 > credit ? "back-off" : undefined;
+    if (source.open >= connectionsPerAddressMax) return "address";
+    if (source.unauthenticated >= UNAUTHENTICATED_PER_ADDRESS_MAX) return "strangers";
+    // Each unauthenticated connection may cost a token. An address with a full bucket is not throttled.
+    const tokens = this.#refill(source);
+    return tokens < FAILURES_MAX && source.unauthenticated + 1 > tokens ? "back-off" : undefined;
   }
 
-  /** Brought up to date. */
-  #creditOf(neighbour: Neighbour): number {
+  /** Refills the token bucket and returns its level. */
+  #refill(source: Source): number {
     const nowMs = this.#options.nowMs();
-    const earned = ((nowMs - neighbour.creditMs) / 1_000) * FAILURES_PER_SECOND;
-    neighbour.credit = Math.min(FAILURES_MAX, neighbour.credit + earned);
-    neighbour.creditMs = nowMs;
-    return neighbour.credit;
+    const earned = ((nowMs - source.refilledMs) / 1_000) * FAILURES_PER_SECOND;
+    source.tokens = Math.min(FAILURES_MAX, source.tokens + earned);
+    source.refilledMs = nowMs;
+    return source.tokens;
   }
 
-  #neighbour(address: string): Neighbour {
-    const known = this.#neighbours.get(address);
+  #source(address: string): Source {
+    const known = this.#sources.get(address);
     if (known !== undefined) return known;
-    if (this.#neighbours.size >= ADDRESSES_MAX) this.#forgetIdle();
-    const neighbour = { open: 0, strangers: 0, credit: FAILURES_MAX, creditMs: this.#options.nowMs() };
-    this.#neighbours.set(address, neighbour);
-    return neighbour;
+    if (this.#sources.size >= ADDRESSES_MAX) this.#forgetIdle();
+    const source = { open: 0, unauthenticated: 0, tokens: FAILURES_MAX, refilledMs: this.#options.nowMs() };
+    this.#sources.set(address, source);
+    return source;
   }
 
   #forgetIdle(): void {
-    for (const [address, { open }] of this.#neighbours) if (open === 0) this.#neighbours.delete(address);
+    for (const [address, { open }] of this.#sources) if (open === 0) this.#sources.delete(address);
   }
 
-  #lookIn(ms: number): NodeJS.Timeout {
-    return setTimeout(() => this.#look(), ms).unref();
+  #sweepIn(ms: number): NodeJS.Timeout {
+    return setTimeout(() => this.#sweep(), ms).unref();
   }
 
-  /** Cuts strangers that took too long, the oldest first, a few in each turn of the event loop. */
-  #look(): void {
-    const oldestMs = this.#options.nowMs() - STRANGER_MS_MAX;
-    let delayMs = LOOK_INTERVAL_MS;
-    let cuts = 0;
-    for (const [key, { socket, address, sinceMs }] of this.#strangers) {
+  /** Closes connections that did not authenticate in time, oldest first, a few per event loop turn. */
+  #sweep(): void {
+    const oldestMs = this.#options.nowMs() - UNAUTHENTICATED_MS_MAX;
+    let delayMs = SWEEP_INTERVAL_MS;
+    let closes = 0;
+    for (const [key, { socket, address, sinceMs }] of this.#unauthenticated) {
       if (sinceMs > oldestMs) break;
-      if (cuts++ === CUTS_MAX) {
+      if (closes++ === CLOSES_MAX) {
         delayMs = 1;
         break;
       }
@@ -239,13 +233,13 @@ export class ConnectionGate {
       socket.destroy();
       this.#options.onRefused("time", address);
     }
-    this.#timer = this.#strangers.size > 0 ? this.#lookIn(delayMs) : undefined;
+    this.#timer = this.#unauthenticated.size > 0 ? this.#sweepIn(delayMs) : undefined;
   }
 }
 
 /**
- * What one neighbour has of addresses: an IPv4 address, or the 64 bits in front of an IPv6 address, the rest
- * of which it chooses freely.
+ * The key for per-address limits: an IPv4 address, or the /64 prefix of an IPv6 address, since a host chooses
+ * the rest freely.
  */
 export function addressOf(remoteAddress: string): string {
   const host = remoteAddress.slice(0, remoteAddress.lastIndexOf(":"));

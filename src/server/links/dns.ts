@@ -1,10 +1,10 @@
-// Looking names up: all addresses that the system knows for one, and a sentence for each way to fail.
+// DNS lookup of all addresses of a name, with a timeout and readable errors.
 
 import { type LookupAddress, lookup as systemLookup } from "node:dns";
 import { CacheError } from "../../base/errors.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 
-/** A name server that takes longer is not waited for. */
+/** DNS timeout. */
 const LOOKUP_MS_MAX = 2_000;
 /** Addresses that one name may have. */
 const NAME_ADDRESSES_MAX = 256;
@@ -16,15 +16,12 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 
 /**
  * @throws {CacheError} ERR_UNREACHABLE when the name has no address, or more than {@link NAME_ADDRESSES_MAX},
- * or nobody says in time
+ * or the lookup times out
  */
 export function lookUp(host: string): Promise<readonly string[]> {
   return new Promise((resolve, reject) => {
     const fail = (problem: string) => reject(new CacheError("ERR_UNREACHABLE", `${host}: ${problem}`));
-    const timer = setTimeout(
-      () => fail(`nobody looked the name up within ${LOOKUP_MS_MAX} ms`),
-      LOOKUP_MS_MAX,
-    );
+    const timer = setTimeout(() => fail(`the DNS lookup timed out after ${LOOKUP_MS_MAX} ms`), LOOKUP_MS_MAX);
     const onEnd = (error: NodeJS.ErrnoException | null, found: readonly LookupAddress[]): void => {
       clearTimeout(timer);
       if (error !== null) {

@@ -1,5 +1,5 @@
-// What is said to a node or a client of an earlier build, in words that it knows: plain values instead of
-// those with terms. A program of that build would take the terms for a part of the value.
+// Backward compatibility: strips entry metadata from messages to older nodes and clients, which would take it
+// for part of the value.
 
 import { LOADS } from "../../core/capabilities.ts";
 import type { Message } from "../../core/messages/message.ts";
@@ -8,18 +8,18 @@ import type { Entry } from "../../core/messages/values.ts";
 import { asHeldWithoutMetadata, bareValue, freshUntil, hasMetadata } from "../../core/metadata.ts";
 import type { Link } from "../../io/link.ts";
 
-/** The message as it goes to the other side; the same one wherever it can be. */
+/** Downgrades the message for the peer if needed; otherwise returns the same object. */
 export function asKnownTo<M extends Message>({ remote }: Link, message: M): M {
-  if (!knowsMetadata(message) || remote.capabilities.includes(LOADS)) return message;
-  return inPlainWords(message) as M;
+  if (!carriesMetadata(message) || remote.capabilities.includes(LOADS)) return message;
+  return withoutMetadata(message) as M;
 }
 
-function knowsMetadata(message: Message): boolean {
+function carriesMetadata(message: Message): boolean {
   switch (message.kind) {
     case "got":
       return hasMetadata(message.format, message.value);
     case "forwarded":
-      return knowsMetadata(message.reply);
+      return carriesMetadata(message.reply);
     case "replicate":
     case "readReply":
       return message.entry !== undefined && entryHasMetadata(message.entry);
@@ -30,12 +30,12 @@ function knowsMetadata(message: Message): boolean {
   }
 }
 
-function inPlainWords(message: Message): Message {
+function withoutMetadata(message: Message): Message {
   switch (message.kind) {
     case "got":
       return inPlainValue(message);
     case "forwarded":
-      return { ...message, reply: inPlainWords(message.reply) as typeof message.reply };
+      return { ...message, reply: withoutMetadata(message.reply) as typeof message.reply };
     case "replicate":
       return { ...message, entry: asHeldWithoutMetadata(message.entry) };
     case "readReply":
@@ -47,7 +47,7 @@ function inPlainWords(message: Message): Message {
   }
 }
 
-/** What a read found, for who knows no terms. It is fresh, so there is a value in it. */
+/** A read reply without entry metadata. The entry is fresh, so it has a value. */
 export function inPlainValue(reply: GetReply): GetReply {
   if (!hasMetadata(reply.format, reply.value)) return reply;
   return { ...bareValue(reply), expiresAt: reply.expiresAt === 0 ? 0 : freshUntil(reply) };

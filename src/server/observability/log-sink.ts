@@ -1,20 +1,17 @@
-// Where a node's log lines leave the process: standard error, written to without ever waiting for it.
+// Non-blocking log output to standard error.
 //
-// A pipe that nobody reads (`2>&1 | less`, a log shipper that hangs), a terminal that was stopped with
-// Ctrl-S, a full disk: what they do not take waits here, up to a bound, and is tried again with the next line
-// and once a second. Lines beyond the bound are lost and counted. Once all that waited is out, the log goes
-// on with a line that says how many are missing at that place.
+// When the output is blocked (an unread pipe as in `2>&1 | less`, a hung log shipper, a terminal stopped with
+// Ctrl-S, a full disk), lines are buffered up to a limit, and retried with the next line and once a second.
+// Lines beyond the limit are dropped and counted. Once the buffer drains, a line reports how many are
+// missing.
 
 import { closeSync, constants, fstatSync, openSync, writeSync } from "node:fs";
 import { isatty } from "node:tty";
 import { setTimeout } from "../../io/timers.ts";
 
-/**
- * Bytes that wait for a log that cannot be written. More would keep lines that are old by the time somebody
- * reads them.
- */
+/** Buffer limit while the output is blocked. A larger one would only keep stale lines. */
 const WAITING_BYTES_MAX = 64 * 1024;
-/** How often a log that takes nothing is tried when there are no new lines. */
+/** Retry interval for blocked output when no new lines arrive. */
 const RETRY_MS = 1_000;
 
 const STDERR = 2;
@@ -22,17 +19,17 @@ const STDERR = 2;
 /** Writes some of the bytes and returns how many. Throws when it can write none now. */
 export type WriteSome = (bytes: Uint8Array) => number;
 
-/** See the top of the file. */
+/** A bounded buffer of log lines that drops lines instead of blocking. */
 export class LogSink {
   readonly #writeSome: WriteSome;
   readonly #onGap: (lines: number) => void;
-  /** What has not been taken yet: whole lines, except perhaps the first. */
+  /** Unwritten bytes: whole lines, except perhaps the first. */
   #waiting: Uint8Array = new Uint8Array(0);
-  /** Lines that are missing behind what waits. */
+  /** Lines dropped after the buffered ones. */
   #lost = 0;
   #timer: NodeJS.Timeout | undefined;
 
-  /** @param onGap Told how many lines are missing where the log goes on, for a line that says so. */
+  /** @param onGap Called with the number of dropped lines when output resumes, to log the gap. */
   constructor(writeSome: WriteSome, onGap: (lines: number) => void) {
     this.#writeSome = writeSome;
     this.#onGap = onGap;
@@ -40,7 +37,7 @@ export class LogSink {
 
   /** Takes one line with its end. Neither throws nor waits. */
   write(line: string): void {
-    this.#goOn();
+    this.#resume();
     const bytes = Buffer.from(line);
     const isFull = this.#waiting.length > 0 && this.#waiting.length + bytes.length > WAITING_BYTES_MAX;
     if (isFull || this.#lost > 0) {
@@ -51,7 +48,7 @@ export class LogSink {
     this.#flush();
   }
 
-  #goOn(): void {
+  #resume(): void {
     this.#flush();
     if (this.#waiting.length > 0 || this.#lost === 0) return;
     const lost = this.#lost;
@@ -65,10 +62,10 @@ export class LogSink {
         this.#waiting = this.#waiting.subarray(this.#writeSome(this.#waiting));
       }
     } catch {
-      // Full, or nobody is there. The process does not stay for it.
+      // The output is full or has no reader. The retry does not keep the process alive.
       this.#timer ??= setTimeout(() => {
         this.#timer = undefined;
-        this.#goOn();
+        this.#resume();
       }, RETRY_MS).unref();
     }
   }
@@ -77,10 +74,10 @@ export class LogSink {
 /**
  * Writes to standard error as it is when this is called.
  *
- * Whoever writes to a pipe or a terminal waits for it, unless the descriptor says otherwise, and it would say
- * so for all programs that share it. On Linux each write therefore opens the same pipe or terminal anew.
- * Elsewhere, and where that is not allowed, pipes are switched as Node does itself when a program uses
- * `process.stderr`, and a stopped terminal holds the node.
+ * Writes to a pipe or terminal block unless the descriptor is non-blocking, and that flag would affect every
+ * program that shares it. On Linux each write therefore opens the same pipe or terminal anew. Elsewhere, and
+ * where that is not allowed, pipes are switched as Node does itself when a program uses `process.stderr`, and
+ * a stopped terminal blocks the node.
  */
 export function stderrWriter(): WriteSome {
   const writeStderr: WriteSome = (bytes) => writeSync(STDERR, bytes);
@@ -106,7 +103,7 @@ function reopen(): number {
   return openSync(`/proc/self/fd/${STDERR}`, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY);
 }
 
-/** Opened for each write: nobody says when a logger is not needed any more. */
+/** Opens per write, because a logger has no `close`. */
 function writeReopened(bytes: Uint8Array): number {
   const file = reopen();
   try {
