@@ -1,4 +1,4 @@
-// What replication needs to know of the cluster: who this node is, the ring, and who can be talked to now.
+// Replication's view of the cluster: this node's ID, the ring, and which members are reachable.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import type { Ring } from "../ring/ring.ts";
@@ -11,27 +11,24 @@ export interface ClusterView {
   /** The ring before it; `undefined` when this node knew none. */
   readonly previousRing: Ring | undefined;
   /**
-   * Whether every member of the ring has said that it goes by it. Then nothing is acknowledged under the ring
-   * before any more.
+   * Whether every member has confirmed the current ring. From then on no write is acknowledged under the
+   * previous ring.
    */
   readonly isSettled: boolean;
   /** Whether the member is not dead and its data link answers. Always true for this node itself. */
   isUsable(member: MemberId): boolean;
   /**
-   * Whether the member has answered in the last moments. Where it was not asked it is asked now, so that the
-   * next question finds out.
+   * Whether the member has answered very recently. If it was not probed, this call probes it for the next
+   * call.
    */
   answers(member: MemberId): boolean;
-  /** Whether the member may count for slots: in the ring and not warming after a start. */
+  /** Whether the member can be an in-sync replica: it is in the ring and not warming after a start. */
   mayCount(member: MemberId): boolean;
-  /**
-   * Members that will keep the slot under the planned ring and do not now. They get a copy of what is written
-   * meanwhile.
-   */
+  /** Members that gain the slot under the planned ring. Writes are copied to them in the meantime. */
   newcomers(slot: Slot): readonly MemberId[];
   /** Whether the member can still come back to this ring. False once it left, was evicted, or is unknown. */
   isMember(member: MemberId): boolean;
-  /** Whether the member has been dead for so long that the planned ring is without it. */
+  /** Whether the member has been dead for so long that the planned ring excludes it. */
   isCondemned(member: MemberId): boolean;
   /**
    * Whether the member has left the ring while its process may still run. It may not know all that the others
@@ -39,24 +36,24 @@ export interface ClusterView {
    */
   hasLeft(member: MemberId): boolean;
   /**
-   * Members of the ring without the capability, and those that have not said yet. They are waited for until
-   * they are upgraded.
+   * Ring members that lack the capability or have not announced their capabilities yet. Features that need it
+   * wait until these members are upgraded.
    */
   lacking(capability: string): readonly MemberId[];
   /**
-   * Whether no member of the ring is known to lack the capability. Who has not said so yet may not be
-   * reachable for long: in a cluster of one build all members have to agree on this, whomever they can reach.
+   * Whether no ring member is known to lack the capability. A member that has not announced its capabilities
+   * is assumed to have it: it may be unreachable for long, and nodes of one build must agree on this answer.
    */
   canAll(capability: string): boolean;
   /**
-   * Translates an instant of ours to the member's monotonic clock, early rather than late; 0 while unknown.
+   * Converts a local instant to the member's monotonic clock, erring early; 0 while that clock is unknown.
    */
   toPeerMono(member: MemberId, monoMs: number): number;
 }
 
 /**
- * Translates the beginning of an operation in the same way. 1 stands for any instant before this process
- * began, and stays 1.
+ * Converts an operation's start time to the member's clock. The value 1 means "before this process started"
+ * and stays 1.
  */
 export function toPeerBegunAt(view: ClusterView, member: MemberId, begunAt: number): number {
   return begunAt <= 1 ? begunAt : view.toPeerMono(member, begunAt);
@@ -67,7 +64,7 @@ export function majorityOf(replicas: number): number {
   return Math.floor(replicas / 2) + 1;
 }
 
-/** N - W + 1: so many members of a preference list that one of them holds any acknowledged write. */
+/** N - W + 1: any set of this many replicas includes one that holds each acknowledged write. */
 export function sourcesNeeded(replicas: number): number {
   return replicas - majorityOf(replicas) + 1;
 }

@@ -1,13 +1,14 @@
 // The hybrid logical clock that orders writes (Kulkarni et al. 2014), as one number.
 //
-// A stamp is milliseconds since the epoch below times 4,096, plus a counter. Because stamps are plain
-// integers, "one more than the last, or the wall clock if that is ahead" is the whole algorithm: the counter
-// overflows into the next millisecond by itself. Stamps stay safe integers until 2094. Stamps follow causes:
-// a node observes every stamp it accepts, so what it writes later is newer. A stamp too far ahead of this
-// node's wall clock is refused, not observed: one bad clock must not drag the others (CockroachDB refuses
-// remote times beyond its maximum offset for the same reason). Where such a stamp was stored all the same (by
-// a cluster of one, or before all clocks were set back), the key's later stamps follow it and the clock does
-// not.
+// A stamp is milliseconds since the epoch below times 4,096, plus a counter. The next stamp is the last one
+// plus 1, or the wall clock if that is ahead; the counter overflows into the next millisecond. Stamps stay
+// safe integers until 2094. They respect causality: a node observes every stamp it accepts, so its later
+// writes are newer.
+//
+// Clock skew: a stamp too far ahead of this node's wall clock is refused, so that one bad clock cannot drag
+// the others forward (CockroachDB refuses remote times beyond its maximum offset for the same reason). If
+// such a stamp was stored anyway (by a one-node cluster, or before all clocks were set back), later stamps of
+// that key exceed it, but the clock does not advance to it.
 
 import type { Now } from "../machine.ts";
 
@@ -25,38 +26,36 @@ export function wallMsOf(stamp: number): number {
 }
 
 /**
- * Stamps further ahead than this many times the allowed skew come from no clock that is in order: a node may
- * be one skew ahead, who accepted its stamp another, and this node one behind.
+ * No healthy clock produces a stamp more than this many allowed skews ahead: the writer may be one skew
+ * ahead, a node that accepted its stamp another, and this node one behind.
  */
 const CREDIBLE_SKEWS = 3;
 
 /** Longer than it takes to measure this node's clock against the others' and to correct it. */
-const BEYOND_MS_MAX = 1_000;
+const IMPLAUSIBLE_MS_MAX = 1_000;
 
 /** Issues and observes stamps. One per node. */
 export class HybridClock {
   readonly #skewMsMax: number;
   #last = 0;
-  /** Since when the last stamp has been beyond belief; Infinity while it is not. */
-  #beyondSinceMs = Number.POSITIVE_INFINITY;
+  /** Since when the last stamp has been implausibly far ahead; Infinity while it is plausible. */
+  #implausibleSinceMs = Number.POSITIVE_INFINITY;
 
-  /**
-   * @param skewMsMax By how much the clocks of nodes that are in order may differ from the cluster's time.
-   */
+  /** @param skewMsMax The largest difference between a healthy node's clock and cluster time. */
   constructor(skewMsMax: number) {
     this.#skewMsMax = skewMsMax;
   }
 
   /**
-   * A stamp above every one issued or observed so far, and above `held`: what a replica of the key holds may
-   * come from a clock that was wrong, and must be overwritten all the same. This clock does not follow it.
+   * Returns a stamp above all issued or observed ones, and above `held`. A replica's version may come from a
+   * wrong clock and must still be overwritten; this clock does not advance to `held`.
    */
   next(wallMs: number, held = 0): number {
     this.#last = Math.max(this.#last + 1, stampOf(wallMs));
     return Math.max(this.#last, held + 1);
   }
 
-  /** Whether the stamps issued now would be further ahead of the wall clock than any that others take. */
+  /** Whether new stamps would be too far ahead of the wall clock for other nodes to accept. */
   isBeyondBelief(wallMs: number): boolean {
     return this.#last > this.#credibleMax(wallMs);
   }
@@ -67,14 +66,14 @@ export class HybridClock {
   }
 
   /**
-   * To be called every so often, with the wall clock as corrected to the cluster's. When the stamps have been
-   * beyond belief for a second, which is longer than a wrong clock takes to be noticed, they came from a
-   * clock that was wrong: they are forgotten. Nobody else has taken them.
+   * Resets the clock once its stamps have been implausibly far ahead for a second, which is longer than it
+   * takes to detect a wrong clock. No other node has accepted those stamps. Call it periodically, with
+   * cluster wall time.
    */
   review(now: Now): void {
-    if (this.#last <= this.#credibleMax(now.wallMs)) this.#beyondSinceMs = Number.POSITIVE_INFINITY;
-    else if (this.#beyondSinceMs === Number.POSITIVE_INFINITY) this.#beyondSinceMs = now.monoMs;
-    else if (now.monoMs - this.#beyondSinceMs > BEYOND_MS_MAX) this.#last = stampOf(now.wallMs);
+    if (this.#last <= this.#credibleMax(now.wallMs)) this.#implausibleSinceMs = Number.POSITIVE_INFINITY;
+    else if (this.#implausibleSinceMs === Number.POSITIVE_INFINITY) this.#implausibleSinceMs = now.monoMs;
+    else if (now.monoMs - this.#implausibleSinceMs > IMPLAUSIBLE_MS_MAX) this.#last = stampOf(now.wallMs);
   }
 
   #credibleMax(wallMs: number): number {
@@ -83,8 +82,8 @@ export class HybridClock {
 }
 
 /**
- * Whether `stamp` lies more than `skewMsMax` ahead both of the given wall clock and of `held`. What a replica
- * holds was accepted once, by whatever clock, and whoever writes over it has no choice but to go beyond it.
+ * Whether `stamp` is more than `skewMsMax` ahead of both the wall clock and `held`. The held version was
+ * accepted once, by whatever clock, and any write that replaces it must exceed it.
  */
 export function isTooFarAhead(
   stamp: number,

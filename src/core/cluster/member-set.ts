@@ -1,14 +1,14 @@
-// A set of members of one preference list: a handful, mostly three. Every write keeps five such sets, and
-// five of the language's own, each with a hash table of its own, would cost more than the write itself.
+// A small set of members of one preference list, usually three. Every write keeps five such sets, and five
+// native `Set`s with their hash tables would cost more than the write itself.
 
 import type { MemberId } from "../../base/ids.ts";
 
-/** As a `Set`, as far as it goes. In no particular order, but always in the same for the same calls. */
+/** A subset of the `Set` interface. The order is unspecified but deterministic. */
 export class MemberSet {
   #first: MemberId | undefined;
   #second: MemberId | undefined;
   #third: MemberId | undefined;
-  /** With more than three copies, or lists that have changed on the way. */
+  /** Overflow, for more than three replicas or a preference list that changed during the write. */
   #others: Set<MemberId> | undefined;
   #size = 0;
 
@@ -41,7 +41,7 @@ export class MemberSet {
     }
   }
 
-  /** Returns whether it was there. */
+  /** Returns whether the member was in the set. */
   delete(member: MemberId): boolean {
     if (this.#size === 0) return false;
     if (this.#first === member) this.#first = undefined;

@@ -1,5 +1,5 @@
-// Where the parts of a node put what they want done during one step. It knows members' addresses, so that the
-// parts need not.
+// The outbox collects the effects (messages, replies, events) that a node's components produce during one
+// step. It resolves member IDs to addresses for them.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { NodeEvent } from "../events.ts";
@@ -10,7 +10,7 @@ import type { ClientReply } from "../messages/replies.ts";
 
 /** Collects the effects of one step, in order. */
 export class Outbox {
-  /** Members that something was sent to, heartbeats excepted, while {@link notesReceivers}. */
+  /** Members that were sent a message other than a heartbeat while {@link notesReceivers} was set. */
   readonly receivers = new Set<MemberId>();
   notesReceivers = false;
   #effects: Effect[] = [];
@@ -31,7 +31,7 @@ export class Outbox {
     this.heartbeat(to, message);
   }
 
-  /** As {@link peer}, and nobody waits for what comes back. */
+  /** Like {@link peer}, but does not add the member to {@link receivers}: no request waits for the reply. */
   heartbeat(to: MemberId, message: PeerMessage): void {
     const address = this.#addressOf(to);
     if (address !== undefined) this.#effects.push({ kind: "send", to, address, path: "peer", message });
@@ -46,7 +46,7 @@ export class Outbox {
     this.#effects.push({ kind: "reply", client, message });
   }
 
-  /** One of several answers that the client waits for: another node's is the one that counts. */
+  /** Sends one of several replies that the client waits for; another node sends the main one. */
   replyInPart(client: ClientHandle, message: ClientReply): void {
     this.#effects.push({ kind: "reply", client, message, isPart: true });
   }
@@ -55,7 +55,7 @@ export class Outbox {
     this.#effects.push({ kind: "event", event });
   }
 
-  /** Hands the effects over and starts anew. */
+  /** Returns the collected effects and empties the outbox. */
   take(): readonly Effect[] {
     const taken = this.#effects;
     this.#effects = [];

@@ -1,69 +1,63 @@
-// What this node may say about each slot.
+// This node's replica state for each slot.
 //
-// - `none`: it is no replica.
-// - `counted`: it is a replica, and its answers count towards quorums.
-// - `warming`: it is a replica, but its copy of the slot is not complete. It stores what it is sent, and does
-//   not count.
-// - `former`: it counted under an earlier ring and is no replica now. Others may copy from it until everybody
-//   is settled.
+// - `none`: not a replica.
+// - `in sync`: a replica whose answers count towards quorums.
+// - `warming`: a replica with an incomplete copy. It stores the writes it receives but is in no quorum.
+// - `former`: in sync under an earlier ring, and no longer a replica. Other nodes may copy from it until the
+//   ring has settled.
 //
-// Why this keeps acknowledged writes (N replicas, W = floor(N / 2) + 1, reads ask W):
-// 1. An acknowledged write is held by W counted replicas of one ring. So at most N - W counted ones lack it.
-// 2. A ring change only takes members out of those that count. A newcomer counts after it has copied from
-//    N - W + 1 members that counted, and one of these has the write. So never more than N - W lack it, and
-//    every read quorum includes one that has it.
-// 3. No quorum mixes rings, because replicas refuse clients' writes under another ring than theirs.
-// 4. The ring may change again before a newcomer has copied. Then it copies from the same members as before:
-//    those of the ring that it came after, or of a later one.
+// Why acknowledged writes survive (N replicas, W = floor(N / 2) + 1, reads ask W):
+// 1. W in-sync replicas of one ring hold an acknowledged write. So at most N - W in-sync replicas lack it.
+// 2. A ring change only removes in-sync replicas. A new replica is in sync after it has copied from N - W + 1
+//    members that were in sync, and one of these has the write. So never more than N - W lack it, and every
+//    read quorum includes one that has it.
+// 3. No quorum mixes rings, because a replica refuses client writes sent under a different ring.
+// 4. If the ring changes again before a new replica has copied, its sources stay the same: the members of the
+//    ring before it gained the slot, or of a later one. Example: the slot's replicas are A B C, then A B D,
+//    then A E D. D copies from two of A, B and C, even if the third ring arrives first.
 //
-//    ring 1: A B C     ring 2: A B D     ring 3: A E D
-//    D comes with ring 2 and copies from two of A, B, C. It still does when ring 3 comes first.
+// A restarted node knows no earlier ring, and so no former replicas. Until the ring has settled, the members
+// that gained the slot may be the only others that will hold what it lost, so it waits for them. They copy
+// from the former replicas and wait only for unreachable members, so there is no deadlock, however many nodes
+// have restarted.
 //
-// A node that restarts knows no ring before the present one, and so no former replica. Until everybody is
-// settled, the members that gained the slot may be the only others that will hold what it lost. So it waits
-// for them. They ask the former replicas and wait for nobody but the absent, so nobody waits in a circle,
-// however many have restarted.
-//
-// A counted slot can be *doubtful*: a member has vanished that may have acknowledged writes without this
-// node. The slot still counts, because quorums cover for it. But this node must not answer for it alone until
-// it has compared it with the others. The comparison has to begin after the doubt arose: an earlier one may
-// have asked too early. A warming slot keeps its doubt for when it counts.
+// An in-sync slot can be *flagged for anti-entropy*: a member has vanished that may have acknowledged writes
+// without this node. The slot still takes part in quorums, which cover the gap. But this node must not serve
+// it alone until it has compared the slot with the other replicas. The comparison must start after the flag
+// was set: an earlier one may have asked too early. A warming slot keeps its flag for when it is in sync.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { Ring } from "../ring/ring.ts";
 
 const NONE = 0;
-const COUNTED = 1;
+const IN_SYNC = 1;
 const WARMING = 2;
 const FORMER = 3;
 
-/** Whether a slot is doubtful, or doubtful and being compared since the last doubt. */
-const DOUBTED = 1;
+/** Anti-entropy state of a slot: flagged, or flagged and being compared since it was last flagged. */
+const FLAGGED = 1;
 const COMPARED = 2;
 
 /** The state of every slot on this node. */
 export class SlotStates {
   readonly #states = new Uint8Array(SLOT_COUNT);
-  readonly #doubtful = new Uint8Array(SLOT_COUNT);
-  /** For a counted slot: since when it has counted, in monotonic time. */
-  readonly #countedSinceMs = new Float64Array(SLOT_COUNT).fill(Number.NEGATIVE_INFINITY);
+  readonly #repairStates = new Uint8Array(SLOT_COUNT);
+  /** For an in-sync slot: since when it has been in sync, in monotonic time. */
+  readonly #inSyncSinceMs = new Float64Array(SLOT_COUNT).fill(Number.NEGATIVE_INFINITY);
   /**
-   * For slots that the present ring took from this node: since when they had counted. Infinity for all
-   * others.
+   * For slots that the current ring took from this node: since when they were in sync. Otherwise Infinity.
    */
   readonly #heldSinceMs = new Float64Array(SLOT_COUNT).fill(Number.POSITIVE_INFINITY);
-  /** Slots that are warming because a ring change gave them to this node, and not because it forgot them. */
+  /** Slots that this node gained in a ring change, as opposed to slots that it refills after a restart. */
   readonly #gained = new Uint8Array(SLOT_COUNT);
   #warmingCount = 0;
   #repairCount = 0;
   #gainedCount = 0;
   #lostCount = 0;
 
-  /** When this node adopted the present ring, in monotonic time. Set by the caller of {@link adopt}. */
+  /** When this node adopted the current ring, in monotonic time. Set by the caller of {@link adopt}. */
   adoptedMs = Number.POSITIVE_INFINITY;
-  /**
-   * When all members were first seen settled on it: from then on no write completes under an earlier ring.
-   */
+  /** When this node first saw the ring settled. From then on no write completes under an earlier ring. */
   settledMs = Number.POSITIVE_INFINITY;
 
   get warmingCount(): number {
@@ -74,29 +68,31 @@ export class SlotStates {
     return this.#repairCount;
   }
 
-  /** How many slots the present ring gave to this node that are not filled yet. */
+  /** How many slots the current ring gave to this node that are not filled yet. */
   get gainedCount(): number {
     return this.#gainedCount;
   }
 
-  /** How many slots that had counted the present ring took from this node. */
+  /** How many in-sync slots the current ring took from this node. */
   get lostCount(): number {
     return this.#lostCount;
   }
 
   counts(slot: Slot): boolean {
-    return this.#states[slot] === COUNTED;
+    return this.#states[slot] === IN_SYNC;
   }
 
   /**
-   * Whether the slot counts, and has since `sinceMs`. What was copied before says nothing of writes that had
-   * been overwritten.
+   * Whether the slot has been in sync since `sinceMs`. Entries copied before then say nothing about writes
+   * that were already overwritten.
    */
   countsSince(slot: Slot, sinceMs: number): boolean {
-    return this.counts(slot) && this.#countedSinceMs[slot]! <= sinceMs;
+    return this.counts(slot) && this.#inSyncSinceMs[slot]! <= sinceMs;
   }
 
-  /** Whether the slot counts, and came to this node with a ring change. Then this node has never lost it. */
+  /**
+   * Whether the slot is in sync and was gained in a ring change, so that this node has never lost its data.
+   */
   isNewcomer(slot: Slot): boolean {
     return this.counts(slot) && this.#gained[slot] === 1;
   }
@@ -107,7 +103,7 @@ export class SlotStates {
     return this.isWarming(slot) && !this.isGained(slot) && Math.max(1, this.adoptedMs) < sinceMs;
   }
 
-  /** Whether the present ring took the slot from this node, where it had counted since `sinceMs`. */
+  /** Whether the current ring took the slot from this node, and it had been in sync here since `sinceMs`. */
   countedUntilLost(slot: Slot, sinceMs: number): boolean {
     return this.#heldSinceMs[slot]! <= sinceMs;
   }
@@ -122,38 +118,38 @@ export class SlotStates {
   }
 
   /**
-   * Whether the slot was gained and is not filled. This node knows who held it before, so it waits for no
-   * other newcomer.
+   * Whether the slot was gained and is not filled yet. This node knows the former replicas, so it waits for
+   * no other new replica.
    */
   isFilling(slot: Slot): boolean {
     return this.isWarming(slot) && this.isGained(slot);
   }
 
   needsRepair(slot: Slot): boolean {
-    return this.#doubtful[slot] !== 0;
+    return this.#repairStates[slot] !== 0;
   }
 
-  /** Whether a doubtful slot is being compared, and nothing has made it doubtful since then. */
+  /** Whether anti-entropy is comparing the slot, and the slot has not been flagged again since it began. */
   isCompared(slot: Slot): boolean {
-    return this.#doubtful[slot] === COMPARED;
+    return this.#repairStates[slot] === COMPARED;
   }
 
   /** Whether this node may answer for the slot alone. */
   isTrusted(slot: Slot): boolean {
-    return this.#states[slot] === COUNTED && this.#doubtful[slot] === 0;
+    return this.#states[slot] === IN_SYNC && this.#repairStates[slot] === 0;
   }
 
   /** Whether others may copy the slot from here. */
   isEntitled(slot: Slot): boolean {
-    return this.#states[slot] === COUNTED || this.#states[slot] === FORMER;
+    return this.#states[slot] === IN_SYNC || this.#states[slot] === FORMER;
   }
 
-  /** Whether nothing of the slot has to be kept. */
+  /** Whether this node is not a replica of the slot. */
   isForeign(slot: Slot): boolean {
     return this.#states[slot] === NONE || this.#states[slot] === FORMER;
   }
 
-  /** The slots of which something holds, ascending. */
+  /** The slots that satisfy the predicate, ascending. */
   where(holds: (slot: Slot) => boolean): readonly Slot[] {
     const slots: Slot[] = [];
     for (let index = 0; index < SLOT_COUNT; index++) if (holds(index as Slot)) slots.push(index as Slot);
@@ -163,11 +159,11 @@ export class SlotStates {
   /**
    * Moves every slot to its state under the next ring.
    *
-   * @param isFounding Whether there is nobody to copy from: new slots count at once.
-   * @param isChange Whether this node knew a ring before, so that it has never lost what it gains
+   * @param isFounding Whether there is no member to copy from: new slots are in sync at once.
+   * @param isChange Whether this node knew an earlier ring, so that it has never lost the slots it gains
    * ({@link isNewcomer}).
-   * @returns The slots that are new here. Some may come back while this node is still a source for them: of
-   * those it holds what others may lack.
+   * @returns The slots that are new here, except those that return while this node is still a former replica:
+   * it may hold entries of those that other replicas lack.
    */
   adopt(ring: Ring, self: MemberId, isFounding: boolean, isChange = false): readonly Slot[] {
     const added: Slot[] = [];
@@ -178,11 +174,11 @@ export class SlotStates {
       const slot = index as Slot;
       const state = this.#states[slot]!;
       const isReplica = ring.isReplica(slot, self);
-      const isLost = state === COUNTED && !isReplica;
-      this.#heldSinceMs[slot] = isLost ? this.#countedSinceMs[slot]! : Number.POSITIVE_INFINITY;
+      const isLost = state === IN_SYNC && !isReplica;
+      this.#heldSinceMs[slot] = isLost ? this.#inSyncSinceMs[slot]! : Number.POSITIVE_INFINITY;
       if (isReplica) {
-        if (state === COUNTED || state === WARMING) continue;
-        this.#set(slot, isFounding ? COUNTED : WARMING);
+        if (state === IN_SYNC || state === WARMING) continue;
+        this.#set(slot, isFounding ? IN_SYNC : WARMING);
         this.#gained[slot] = Number(isChange);
         if (isFounding) continue;
         this.#gainedCount++;
@@ -204,33 +200,31 @@ export class SlotStates {
   }
 
   /**
-   * A warming slot is filled, or a doubtful one was compared. That settles what was doubted before the
-   * comparison began.
+   * Marks a warming slot as in sync, or ends a flagged slot's comparison. A flag that was set after the
+   * comparison began stays.
    */
   settle(slot: Slot, nowMs: number): void {
     if (this.#states[slot] === WARMING) {
-      this.#set(slot, COUNTED);
-      this.#countedSinceMs[slot] = nowMs;
-    } else if (this.#doubtful[slot] === COMPARED) {
+      this.#set(slot, IN_SYNC);
+      this.#inSyncSinceMs[slot] = nowMs;
+    } else if (this.#repairStates[slot] === COMPARED) {
       this.#setRepairState(slot, 0);
     }
   }
 
-  /**
-   * From now on this node says nothing of what began before, where it has to have been there all the time.
-   */
+  /** Resets the slot's in-sync time to now, so that this node no longer vouches for earlier operations. */
   countAnew(slot: Slot, nowMs: number): void {
-    if (this.counts(slot)) this.#countedSinceMs[slot] = nowMs;
+    if (this.counts(slot)) this.#inSyncSinceMs[slot] = nowMs;
   }
 
-  /** Makes the slot doubtful. Does nothing unless this node is a replica of it. */
+  /** Flags the slot for anti-entropy. Does nothing unless this node is a replica of it. */
   flagForRepair(slot: Slot): void {
-    if (!this.isForeign(slot)) this.#setRepairState(slot, DOUBTED);
+    if (!this.isForeign(slot)) this.#setRepairState(slot, FLAGGED);
   }
 
   /**
-   * Makes every slot that is shared with the member doubtful. It is gone, and may have acknowledged writes
-   * with others that this node lacks.
+   * Flags every slot shared with the member for anti-entropy. The member is gone, and may have acknowledged
+   * writes that this node lacks.
    */
   flagShared(ring: Ring, member: MemberId): void {
     for (let index = 0; index < SLOT_COUNT; index++) {
@@ -240,9 +234,8 @@ export class SlotStates {
   }
 
   /**
-   * Makes the slots doubtful of which this node becomes the first replica. It answers for them alone from now
-   * on, and may have missed what the first replica before it acknowledged. A node that was first already, or
-   * is not first now, is asked for no more than it knows.
+   * Flags the slots whose first replica this node becomes. It serves their reads alone from now on, and may
+   * have missed writes that the previous first replica acknowledged. In other slots its duties do not grow.
    */
   flagInherited(from: Ring, to: Ring, self: MemberId): void {
     for (let index = 0; index < SLOT_COUNT; index++) {
@@ -251,9 +244,9 @@ export class SlotStates {
     }
   }
 
-  /** Notes that the comparison of a doubtful slot begins. */
+  /** Notes that anti-entropy starts to compare a flagged slot. */
   compare(slot: Slot): void {
-    if (this.#doubtful[slot] === DOUBTED) this.#setRepairState(slot, COMPARED);
+    if (this.#repairStates[slot] === FLAGGED) this.#setRepairState(slot, COMPARED);
   }
 
   /** Ends this node's role as a source for slots of an earlier ring. */
@@ -266,12 +259,12 @@ export class SlotStates {
     if (before === WARMING) this.#warmingCount--;
     if (state === WARMING) this.#warmingCount++;
     this.#states[slot] = state;
-    if (state !== COUNTED) this.#setRepairState(slot, 0);
+    if (state !== IN_SYNC) this.#setRepairState(slot, 0);
   }
 
-  #setRepairState(slot: Slot, flagForRepair: number): void {
-    const before = this.#doubtful[slot]!;
-    this.#doubtful[slot] = flagForRepair;
-    this.#repairCount += Math.sign(flagForRepair) - Math.sign(before);
+  #setRepairState(slot: Slot, repairState: number): void {
+    const before = this.#repairStates[slot]!;
+    this.#repairStates[slot] = repairState;
+    this.#repairCount += Math.sign(repairState) - Math.sign(before);
   }
 }
