@@ -1,16 +1,16 @@
-// A replica's part in deciding changes: it promises versions, and stores what was decided. `proposer.ts` is
-// the other side.
+// The Paxos acceptor for conditional writes: it promises versions (ballots) and stores decided entries.
+// `write/proposer.ts` is the proposer.
 //
-// There are two ways for a decided version to get here.
-// 1. Its version was promised by a majority first. It is stored unless a newer one was promised or stored
-//    since.
-// 2. It was decided without asking anybody, on what its coordinator holds. Only a replica that holds the very
-//    same stores it, and only one that counts: whoever is still filling its slots cannot tell. `proposer.ts`
-//    says why that is enough where a key has up to three copies.
+// A decided version arrives in one of two ways:
+// 1. After a prepare phase, in which a majority promised it. It is stored unless a newer version was promised
+//    or stored since.
+// 2. On the fast path: the coordinator skipped the prepare phase and decided on its own copy. Only an in-sync
+//    replica that holds the same base version stores it; a warming replica cannot check that.
+//    `write/proposer.ts` explains why this is safe with up to three replicas.
 //
-// A version may stand for many operations. Their list is kept beside the entry for as long as somebody may
-// repeat one of them, and goes wherever the version is decided again: who holds the version without the list
-// does not know what is in it.
+// One version may stand for a batch of operations. The batch's list is kept beside the entry for as long as a
+// client may retry one of them, and travels with the version when it is proposed again: without the list a
+// replica cannot tell which operations the version contains.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
@@ -42,11 +42,9 @@ import { ABOVE_HELD, PLAIN } from "./operations.ts";
 import { isSettledFrom } from "./prepared.ts";
 import { isDead, mayBeRepeated, type Replica, type ReplicaParts, wasStored } from "./replica.ts";
 
-/**
- * Versions whose operations are remembered as a list, the latest by key. Past it the oldest are forgotten.
- */
+/** Operation lists kept, the latest for each key. Past it the oldest are dropped. */
 const LISTS_MAX = 10_000;
-/** For so long somebody may repeat an operation of a list. */
+/** How long a client may retry an operation of a list. */
 const LIST_MS_MAX = 10_000;
 
 interface DecidedList {
@@ -55,7 +53,7 @@ interface DecidedList {
   readonly atMs: number;
 }
 
-/** See the top of the file. */
+/** Handles the prepare (`promise`) and accept (`decide`) messages of Paxos on one replica. */
 export class Acceptor {
   readonly #parts: ReplicaParts;
   readonly #replica: Replica;
@@ -68,8 +66,8 @@ export class Acceptor {
   }
 
   /**
-   * Promises the version, unless something at least as new is held or promised; and says what is held, in
-   * either case.
+   * Prepare phase: promises the version unless one at least as new is held or promised. The reply carries the
+   * held entry in either case.
    */
   promise(request: PromiseRequest, now: Now): PromiseReply {
     const { store, promises, clock, clockSkewMsMax: skewMsMax } = this.#parts;
@@ -85,12 +83,12 @@ export class Acceptor {
     const held = read.entry?.version ?? floor;
     const promised = promises.mayStore(slot, key, { version, origin }) ? 0 : promises.of(slot, key);
     const limit = Math.max(held, read.clearedVersion, promised);
-    // From a clock that is wrong: kept, the promise would shut out everybody until that time has come.
+    // The version comes from a wrong clock: promising it would block all other proposers until that time.
     if (isTooFarAhead(version, { wallMs: now.wallMs, skewMsMax, held: limit }))
       return { ...reply, status: "ring", entry: undefined, counts: false };
     clock.observe(version, now.wallMs);
     if (version <= limit) return { ...reply, refusedBy: limit };
-    // Nobody relies on one that does not count; and it has to take what it is being filled with.
+    // A replica that is not in sync promises nothing: no quorum relies on it, and it must accept copies.
     if (reply.counts) promises.make(slot, key, { version, origin }, now.monoMs);
     return { ...reply, operations: this.operationsOf(read.entry) };
   }
@@ -106,7 +104,7 @@ export class Acceptor {
     return { isPlain: (ofHeld & PLAIN) !== 0, wasAboveHeld: (ofAsked & ABOVE_HELD) !== 0 };
   }
 
-  /** Shuts out earlier attempts of the further operations as well. */
+  /** Looks up the other operations of a batch, and fences their earlier attempts. */
   #rememberedOf({ others, begunAt }: PromiseRequest, slot: Slot): readonly RememberedOperation[] {
     if (others.length === 0) return NONE;
     const { operations, slots } = this.#parts;
@@ -118,7 +116,7 @@ export class Acceptor {
     });
   }
 
-  /** The operations that made the entry, when they were several and this replica was told. */
+  /** The operations of the batch that produced the entry; empty for a single operation or an unknown list. */
   operationsOf(entry: Pick<Entry, "key" | "version" | "opSeq"> | undefined): readonly DecidedOperation[] {
     if (entry === undefined || !isOfSeveral(entry)) return NONE;
     const list = this.#lists.get(entry.key);
@@ -130,12 +128,14 @@ export class Acceptor {
     return this.#parts.promises.of(slot, key);
   }
 
-  /** This node is about to decide the version: it takes nothing older from others any more. */
+  /**
+   * Promises the version to this node's own proposer, so that older versions from other nodes are refused.
+   */
   promiseSelf(slot: Slot, key: string, version: EntryVersion, now: Now): void {
     this.#parts.promises.make(slot, key, version, now.monoMs);
   }
 
-  /** Stores a decided version. */
+  /** Accept phase: stores a decided version. */
   decide(message: Decide, from: MemberId, now: Now): ReplicateReply {
     const { entry } = message;
     const slot = slotOfKey(entry.key);
@@ -160,8 +160,9 @@ export class Acceptor {
   }
 
   /**
-   * What was held here is newer than what the majority agreed on, and older than what was decided on that: no
-   * majority has ever stored it, and none will. Where they had nothing, they may have forgotten it.
+   * Retracts the operations of a held version that lies between the majority's base version and the newly
+   * decided one: no majority has stored it, and none will. Without a base version nothing is retracted,
+   * because the majority may have purged the entry.
    */
   #retract(held: EntryHead, { entry, baseVersion }: Decide): void {
     if (baseVersion === 0 || held.version <= baseVersion || held.version >= entry.version) return;
@@ -199,15 +200,16 @@ export class Acceptor {
       store.invalidations.versionFor(entry.key, entry.format, entry.value),
     );
     const isNewer = held === undefined || compareVersions(entry, held) > 0;
-    const isCleared = message.hadValue && message.baseVersion <= cleared && !isBaseSpared(message, held);
+    const isCleared = message.hadValue && message.baseVersion <= cleared && !isBaseStillHeld(message, held);
     const isFitting = !isCleared && (basis !== "held" || this.#isBase(message, held, now));
     const isAbove = isNewer && entry.version > cleared;
-    // What is only stored again was decided without a look at what is prepared here, unless it came of that.
+    // A version that is only stored again was not checked against a transaction prepared here, unless the
+    // prepared entry is its base.
     const isBlind = basis === "again" && held !== undefined && message.baseVersion !== held.version;
     const isKept = isBlind && transactions.keeps(held, entry, now);
     const mayStore = !isKept && promises.mayStore(slot, entry.key, entry);
     if (isAbove && isFitting && mayStore) return reply("stored");
-    // As with other hints: it comes again, and by then whatever is being decided is over.
+    // As with other hints, the sender retries, and by then the Paxos round in progress is over.
     if (isAbove && isFitting && purpose === "hint") return reply("ring");
     if (isKept) return reply("newer", held.version);
     const heldVersion = Math.max(held?.version ?? 0, cleared, promises.of(slot, entry.key));
@@ -215,9 +217,10 @@ export class Acceptor {
   }
 
   /**
-   * A version that names an operation which it has replaced (`retry-outcome.ts`) may have come here without
-   * the name, by a reader. Whoever was promised something newer since was told that the operation is not
-   * known. That version; 0 for none, and for all other messages.
+   * Guards a version that names an operation which it replaced (`quorum/retry-outcome.ts`). A read repair may
+   * have brought the version here without that name, and a proposer that was promised a newer version since
+   * was told that the operation is unknown. Returns that newer version; 0 for none, and for all other
+   * messages.
    */
   #passedBy({ entry, operations }: Decide, slot: Slot, held: EntryHead | undefined): number {
     if (operations.length === 0 || isOfSeveral(entry)) return 0;
@@ -228,8 +231,8 @@ export class Acceptor {
   }
 
   /**
-   * Whether what is held is what the change was decided on. Of a delete that nobody repeats any more there
-   * need be nothing: each replica forgets those in its own time.
+   * Whether the held entry is the base that the write was decided on. A tombstone whose delete can no longer
+   * be retried may be missing: each replica drops those on its own schedule.
    */
   #isBase(message: Decide, held: EntryHead | undefined, now: Now): boolean {
     const { baseVersion: version, baseOrigin: origin, hadValue, entry } = message;
@@ -250,8 +253,8 @@ export class Acceptor {
   }
 
   /**
-   * A later attempt of one of the operations asked about it here. What is decided again is no attempt: it may
-   * have been stored long ago.
+   * Whether a later attempt of one of the operations has fenced this one. A version that is stored again is
+   * not an attempt: it may have been stored long ago.
    */
   #isFenced({ entry, operations, basis }: Decide): boolean {
     if (basis === "again") return false;
@@ -261,8 +264,8 @@ export class Acceptor {
   }
 
   /**
-   * Whether it is to store again what an attempt has left whose operation completed under another version,
-   * and something else came after that. Where nothing did, the two are as good as each other.
+   * Whether the message would restore a dead version (its operation completed under another version) over a
+   * later write. Without a later write the two versions are equivalent.
    */
   #isAbandoned({ entry, basis, baseVersion: version }: Decide, held: EntryHead | undefined): boolean {
     if (basis !== "again" || held === undefined) return false;
@@ -292,23 +295,23 @@ export class Acceptor {
 }
 
 /**
- * Whether the value that the change was decided on is still here: then it is the new one alone that has an
- * invalidated tag. What was loaded is as old as what it replaces.
+ * Whether the base value is still held, so that only the new value has an invalidated tag. A loaded value
+ * does not qualify: it is as old as the entry that it replaces.
  */
-function isBaseSpared({ entry, baseVersion, baseOrigin }: Decide, held: EntryHead | undefined): boolean {
+function isBaseStillHeld({ entry, baseVersion, baseOrigin }: Decide, held: EntryHead | undefined): boolean {
   const base = { version: baseVersion, origin: baseOrigin };
   return held?.size !== undefined && isSameVersion(held, base) && !isLoaded(entry);
 }
 
 /**
- * Whether this replica has missed the version, and is brought it by a hint: it is stored whatever the ring
- * is, and for as long as somebody remembers. All others have an end, but for what a node sends itself.
+ * Whether the message is a hinted handoff of a missed version, which is stored under any ring and has no
+ * deadline. All other messages have a deadline, except those that a node sends to itself.
  */
 function isHint({ basis, notAfter }: Decide, isOwn: boolean): boolean {
   return basis === "again" && notAfter === 0 && !isOwn;
 }
 
-/** As `rememberedOf` in `replica/decide.ts`; of several operations, which try it is. */
+/** Like `rememberedOf` in `decide.ts`; for a batch, the attempt number. */
 export function rememberedOfAny(entry: Entry): number {
   return isOfSeveral(entry) ? entry.opAttempt : rememberedOf(entry);
 }

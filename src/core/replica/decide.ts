@@ -1,5 +1,5 @@
-// What a write does to the value that is there: pure rules, one place. The coordinator finds the current
-// value, calls `decide`, and replicates what comes out.
+// The pure rules for applying a write to a key's current value. The coordinator finds the current value,
+// calls `decide`, and replicates the result.
 
 import { asciiBytes, asciiText } from "../../base/ascii.ts";
 import { assertNever } from "../../base/assert.ts";
@@ -16,7 +16,7 @@ import {
 import { isKept, isLive, isPrepared } from "../store/entry.ts";
 import { preparedOver } from "./prepared.ts";
 
-/** `keep`: nothing is to be written. `write`: this is. `refuse`: the call itself is wrong. */
+/** `keep`: write nothing. `write`: write this value. `refuse`: the call itself is invalid. */
 export type Decision =
   | { readonly type: "keep"; readonly outcome: Outcome }
   | {
@@ -29,12 +29,12 @@ export type Decision =
     }
   | { readonly type: "refuse"; readonly code: ErrorCode; readonly message: string };
 
-/** What a decision may depend on of the value that is there. */
+/** The fields of the current entry that a decision may depend on. */
 export type Current = Pick<Entry, "value" | "format" | "expiresAt" | "version">;
 
 /**
- * What the change is decided on, of what is held: what a reader would find. A `put` in place of a version
- * finds that also when it is stale or marks a load, for who loads the value replaces just that.
+ * The entry that the write is decided on: the one a reader would see. A compare-and-set `put` also sees a
+ * stale entry or a load placeholder, because that is what a loader replaces.
  */
 export function currentFor<Held extends Current>(
   change: Change,
@@ -46,13 +46,13 @@ export function currentFor<Held extends Current>(
   return (isReplacing ? isKept(held, wallMs) : isLive(held, wallMs)) ? held : undefined;
 }
 
-/** The bytes of the values that a change brings. */
+/** The total size of the values in a write, in bytes. */
 export function changeBytes(change: Change): number {
   if (change.type === "commit") return change.items.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
   return "value" in change ? (change.value?.length ?? 0) : 0;
 }
 
-/** Whether the decision depends on the value that is there. */
+/** Whether the decision depends on the current value. */
 export function needsCurrent(change: Change): boolean {
   if (change.type !== "set" && change.type !== "put") return true;
   return change.condition !== "none" || (change.type === "put" && isPrepared(change));
@@ -74,7 +74,7 @@ export function decide(change: Change, current: Current | undefined, wallMs: num
       return { type: "write", outcome: true, value: undefined, format: 0, expiresAt: 0 };
     case "touch": {
       if (current === undefined) return { type: "keep", outcome: false };
-      // What may be served for a while after its time still may.
+      // The entry keeps its stale-while-revalidate period.
       const staleMs = current.expiresAt - freshUntil(current);
       const expiresAt = instantAfter(change.ttlMs === 0 ? 0 : change.ttlMs + staleMs, wallMs);
       return { type: "write", outcome: true, value: current.value, format: current.format, expiresAt };
@@ -89,7 +89,7 @@ export function decide(change: Change, current: Current | undefined, wallMs: num
         return { type: "write", outcome: true, value: undefined, format: 0, expiresAt: 0 };
       if (change.condition !== "version" || hasMetadata(format, value) || standsForNothing(current!))
         return { type: "write", outcome: true, value, format, expiresAt };
-      // An edit of what is there: its tags stay, unless it brings its own.
+      // A compare-and-set edit keeps the entry's tags, unless it brings its own.
       const staleMs = current!.expiresAt - freshUntil(current!);
       const edited = withMetadataOf(current!, { value, format });
       return {
@@ -108,8 +108,8 @@ export function decide(change: Change, current: Current | undefined, wallMs: num
 }
 
 /**
- * 0 for no ttl. An instant beyond the exact integers could not be told to other nodes: they refuse the frame
- * it comes in.
+ * The expiry instant; 0 for no ttl. Capped at the largest safe integer, because peers refuse a frame with a
+ * larger one.
  */
 function instantAfter(ttlMs: number, wallMs: number): number {
   return ttlMs === 0 ? 0 : Math.min(Number.MAX_SAFE_INTEGER, Math.ceil(wallMs + ttlMs));
@@ -161,9 +161,8 @@ function increment(
 }
 
 /**
- * The number an entry holds; `undefined` when it holds something else. Text counts when it is written exactly
- * as the number would be ("10", not "010" or "1e1"): who cannot say "number", such as a Redis client, sets a
- * counter to such a text.
+ * The number that an entry holds; `undefined` for any other value. Text qualifies in canonical form only
+ * ("10", not "010" or "1e1"), because Redis clients have no number type and set counters as text.
  */
 export function numberIn(entry: Pick<Entry, "value" | "format">): number | undefined {
   const { format, value } = bareValue({ format: entry.format, value: entry.value });
@@ -174,20 +173,20 @@ export function numberIn(entry: Pick<Entry, "value" | "format">): number | undef
   return format === VALUE_FORMAT.number || String(number) === text ? number : undefined;
 }
 
-/** The `format` of a tombstone whose delete found nothing: its repeats say so again. */
+/** The `format` of a tombstone whose delete found nothing, so that retries get the same answer. */
 export const FOUND_NOTHING: ValueFormat = 1;
 
 /**
- * What replicas remember of an operation, to answer its repeats with: an increment's number,
- * {@link FOUND_NOTHING}, or 0.
+ * The result that replicas record to answer an operation's retries: an increment's number, {@link
+ * FOUND_NOTHING}, or 0.
  */
 export function rememberedOf(entry: Entry): number {
   return entry.value === undefined ? entry.format : (numberIn(entry) ?? 0);
 }
 
 /**
- * What an operation answered of which this is remembered, by one replica or another. Whoever has seen its
- * value expire says 0.
+ * An operation's outcome, from the results that replicas recorded. A replica on which the value has expired
+ * reports 0.
  */
 export function outcomeOf(change: Change, remembered: readonly number[]): Outcome {
   const number = remembered.find((each) => each !== 0) ?? 0;

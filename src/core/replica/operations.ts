@@ -1,21 +1,20 @@
-// What a replica remembers of recent operations, so that a retried write is recognised and an abandoned
-// attempt is shut out.
+// The deduplication table for idempotent retries: a replica records recent operations, so that it recognises
+// a retried write and fences an abandoned attempt.
 //
-// A client numbers its writes (client, seq) and each try of one write (attempt). Two things are kept for an
-// operation:
-// - the version under which it was stored here, and by which attempt;
-// - the fence: once a later attempt asked about the operation, earlier attempts are refused. This closes the
-//   race between "nobody knows this write" and the first attempt's messages that are still on their way.
-// The table is bounded; the oldest operations are forgotten first. An operation matters only while its caller
-// still waits, so the bound needs to cover the writes of a call's longest timeout.
+// A client numbers its writes (client, seq) and each try of one write (attempt). A record holds:
+// - the version under which the operation was stored here, and by which attempt;
+// - the fence: once a later attempt has asked about the operation, earlier attempts are refused. This closes
+//   the race between the answer "this write is unknown" and the first attempt's messages still in flight.
+// The table is bounded, and the oldest operations are dropped first. An operation matters only while its
+// caller waits, so the bound must cover the writes of the longest call timeout.
 //
-// Every write passes here on every replica, mostly to find nothing and to leave one record: so records lie in
-// typed arrays, in a circle from the oldest on. Those of one hash are chained from the newest to the
-// oldest, as deflate chains its window (RFC 1951, section 4), so forgetting the oldest moves nothing.
+// Every write passes here on every replica, usually to find nothing and add one record. So records lie in a
+// circular buffer of typed arrays. Records of one hash are chained from the newest to the oldest, as deflate
+// chains its window (RFC 1951, section 4), so dropping the oldest moves nothing.
 //
 // Invariants:
-// 1. The index names the newest record of each hash, and each record the one of its hash before it.
-// 2. A chain ends where it leads to a record that is not older: that place has been taken again.
+// 1. The index points to the newest record of each hash, and each record to the previous one of its hash.
+// 2. A chain ends where it leads to a record that is not older: that position has been reused.
 
 import { mix32 } from "../../base/hash.ts";
 
@@ -26,11 +25,11 @@ export interface KnownOperation {
   /** The version stored here, 0 when only the fence is known; and the latest attempt that wrote it. */
   readonly version: number;
   readonly attempt: number;
-  /** What its repeats are answered with (`rememberedOf` in decide.ts). */
+  /** The result that answers retries (`rememberedOf` in decide.ts). */
   readonly number: number;
   /**
-   * Whether this replica counted for the slot when it stored the version: then nothing acknowledged before
-   * was newer, as far as it goes.
+   * Whether this replica was in sync when it stored the version. If so, it knew of no newer acknowledged
+   * write.
    */
   readonly isCounted: boolean;
 }
@@ -43,24 +42,24 @@ const NOTHING: KnownOperation = Object.freeze({
   isCounted: false,
 });
 
-// How a version came here, as bits. They tell whether one plain write has replaced another
+// Flags for how a version arrived. They tell whether one plain write has replaced another
 // (`quorum/retry-outcome.ts`).
-/** As a caller's value that depends on nothing, and not as a copy of one. */
+/** An unconditional client write, not a copy or repair of one. */
 export const PLAIN = 1;
-/** From a node that gave it above all that it held. A client does not know what is held. */
+/** A coordinator chose the version above everything it held. A client cannot do that on the fast path. */
 export const ABOVE_HELD = 2;
 
-/** In a message about no operation at all. */
+/** The operation fields of a message that belongs to no client operation. */
 export const NO_OPERATION = Object.freeze({ opClient: 0, opSeq: 0, attempt: 0, begunAt: 0 });
 
-/** Records are numbered from 1, so that memory which was never written names none. */
+/** Records are numbered from 1, so that zeroed memory means "no record". */
 const NONE = 0;
 
 // The fields of a record, side by side: those that need a double, and those that have 32 bits.
 const DOUBLES = 4;
 const CLIENT = 0;
 const SEQ = 1;
-/** Negative where this replica did not count. */
+/** Negative if this replica was not in sync. */
 const VERSION = 2;
 const NUMBER = 3;
 const WORDS = 3;
@@ -71,7 +70,7 @@ const BEFORE = 2;
 /** Bounded memory of operations. Clients are numbered above 0. */
 export class OperationTable {
   readonly #countMax: number;
-  // Whole from the start: the system gives memory as it is written to, and growing would be a pause.
+  // Allocated in full: the OS commits pages on first write, and growing the arrays would cause a pause.
   readonly #doubles: Float64Array;
   readonly #words: Uint32Array;
   readonly #marks: Uint8Array;
@@ -106,7 +105,7 @@ export class OperationTable {
     };
   }
 
-  /** How the operation came here under that version; 0 when it is known by another, or not at all. */
+  /** The arrival flags of the operation; 0 when it is unknown or recorded under another version. */
   marksOf(client: number, seq: number, version: number): number {
     const record = this.#find(client, seq);
     return this.#isStoredAs(record, version) ? this.#marks[record]! : 0;
@@ -119,9 +118,8 @@ export class OperationTable {
   }
 
   /**
-   * Remembers that `attempt` of the operation is stored here as `version`. Of one version it remembers the
-   * latest attempt: replicas that had it before a later attempt completed it go on telling of it as the first
-   * one's.
+   * Records that `attempt` of the operation is stored here as `version`. For one version the latest attempt
+   * is kept: replicas that stored it before a later attempt completed it still report the first attempt.
    */
   record(client: number, seq: number, stored: Omit<KnownOperation, "fence">, marks = 0): void {
     if (client === 0) return;
@@ -131,13 +129,11 @@ export class OperationTable {
     this.#raise(record * WORDS + ATTEMPT, stored.attempt);
     this.#doubles[record * DOUBLES + VERSION] = stored.isCounted ? stored.version : -stored.version;
     this.#marks[record]! |= marks;
-    // What has expired meanwhile comes without its number.
+    // An entry that has expired in the meantime arrives without its number.
     if (stored.number !== 0) this.#doubles[record * DOUBLES + NUMBER] = stored.number;
   }
 
-  /**
-   * The version turned out to be in no history: the operation is not known by it any more. Its fence stays.
-   */
+  /** Forgets the operation's version, which turned out never to have been chosen. The fence stays. */
   retract(client: number, seq: number, version: number): void {
     const record = this.#find(client, seq);
     if (record !== NONE && this.#isStoredAs(record, version)) this.#unstore(record);
@@ -206,9 +202,8 @@ export class OperationTable {
 }
 
 /**
- * Sequence numbers of one client follow each other, and so do the messages about them: 256 of them lie side
- * by side in the index, so that memory is read in order. The rest is mixed, or clients at the same numbers
- * would get in each other's way.
+ * A client's sequence numbers arrive in order, so 256 consecutive ones are adjacent in the index, for cache
+ * locality. The other bits are mixed, or clients at the same sequence numbers would collide.
  */
 function hashOf(client: number, seq: number): number {
   const group = (seq >>> 8) ^ Math.imul(client >>> 0, 0x9e3779b1) ^ Math.floor(client / 0x1_0000_0000);

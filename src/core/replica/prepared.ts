@@ -1,12 +1,12 @@
-// What is held under a key while a transaction that is about it has not been decided: what was there, what is
-// to be there, and the key of the transaction's record, which says which of the two it is.
+// Prepared entries (write intents) of two-phase commit. While a transaction is undecided, each of its keys
+// holds the old value, the new value, and the key of the transaction record that decides between them.
 //
-// Such a value is an entry like any other, so stores, hints, copies and repairs carry it without knowing. It
-// is told from others by its expiry, an instant that no ttl comes to, so that no bytes need to be looked at.
+// A prepared entry is an ordinary entry to stores, hints, copies and repairs. It is recognised by a reserved
+// expiry that no ttl reaches, so its bytes need not be read.
 //
-// Once the transaction is decided, each replica puts the outcome in its place by itself. All of them arrive
-// at the same entry: the same version with a higher origin. So it is newer than the prepared one, wherever
-// that is still held, and older than all that is written later.
+// Once the transaction is decided, each replica replaces the entry with the outcome independently. All arrive
+// at the same entry: the same version with a higher origin. So it is newer than the prepared entry and older
+// than every later write.
 
 import { asciiText } from "../../base/ascii.ts";
 import {
@@ -19,10 +19,12 @@ import {
 } from "../messages/values.ts";
 import { PREPARED_UNTIL, RECORD_PREFIX } from "../store/entry.ts";
 
-/** How a transaction ended. `lost`: nobody can tell any more, and its values are gone as if evicted. */
+/**
+ * How a transaction ended. `lost`: the outcome is unknown for good, and its values are gone as if evicted.
+ */
 export type TransactionOutcome = "lost" | "aborted" | "committed";
 
-/** By how much the origin rises, so that who knows more wins. */
+/** How much each outcome raises the origin, so that the better-informed replica wins. */
 const ORIGIN_STEPS = { lost: 1, aborted: 2, committed: 3 } as const satisfies Record<
   TransactionOutcome,
   number
@@ -30,7 +32,7 @@ const ORIGIN_STEPS = { lost: 1, aborted: 2, committed: 3 } as const satisfies Re
 /** The highest origin of a node's versions: there must be room above it. */
 export const ORIGIN_MAX = 0xffff_ffff - ORIGIN_STEPS.committed;
 
-/** See the top of the file. */
+/** The decoded value of a prepared entry. */
 export interface Prepared {
   /** The key of the transaction's record. */
   readonly record: string;
@@ -45,7 +47,7 @@ export function recordKeyOf(id: string): string {
   return RECORD_PREFIX + id;
 }
 
-// Layout of the bytes: as with terms (`metadata.ts`), a msgpack extension that no caller's value has.
+// Byte layout: like entry metadata (`metadata.ts`), a msgpack extension that no caller's value uses.
 //   0 to 6     0xc9 (ext 32), the length from byte 6 on, 0x54, layout 2
 //   7          format before, format after (2 bits each); 16: there was a value; 32: there will be one;
 //              64: the key was only read
@@ -58,7 +60,7 @@ const LAYOUT = 2;
 const [HAD_VALUE, HAS_VALUE, IS_READ] = [16, 32, 64];
 const NOTHING: Content = Object.freeze({ value: undefined, format: 0, expiresAt: 0 });
 
-/** The change that prepares a key: what is there goes into it where it is decided. */
+/** The write that prepares a key. {@link preparedOver} adds the current value when the write is decided. */
 export function prepareChange(
   item: TransactionItem,
   record: string,
@@ -78,7 +80,7 @@ export function prepareChange(
   };
 }
 
-/** The prepared value over what is there. */
+/** The prepared value, with the current entry filled in as the old value. */
 export function preparedOver(
   prepared: Uint8Array | undefined,
   current: (Content & { readonly version: number }) | undefined,
@@ -92,7 +94,7 @@ export function preparedOver(
 }
 
 function pack({ record, preparedMs, before, after }: Prepared, isRead: boolean): Uint8Array {
-  // Of a key that was only read the value is there once.
+  // A key that was only read stores its value once.
   const valueAfter = isRead ? undefined : after.value;
   const [beforeBytes, afterBytes] = [before.value?.length ?? 0, valueAfter?.length ?? 0];
   const bytes = new Uint8Array(HEAD_BYTES + record.length + beforeBytes + afterBytes);
@@ -119,7 +121,7 @@ function pack({ record, preparedMs, before, after }: Prepared, isRead: boolean):
   return bytes;
 }
 
-/** What a broken prepared value comes to: nobody can tell what it was. */
+/** Stands in for a prepared value that cannot be decoded. */
 const BROKEN: Prepared = Object.freeze({
   record: `${RECORD_PREFIX}broken`,
   preparedMs: 0,
@@ -127,7 +129,7 @@ const BROKEN: Prepared = Object.freeze({
   after: NOTHING,
 });
 
-/** What the value of a prepared entry says. Shares its memory. */
+/** Decodes the value of a prepared entry. The result shares memory with `bytes`. */
 export function readPrepared(bytes: Uint8Array | undefined): Prepared {
   if (bytes === undefined || bytes.length < HEAD_BYTES || bytes[6] !== LAYOUT) return BROKEN;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -153,7 +155,7 @@ export function readPrepared(bytes: Uint8Array | undefined): Prepared {
   };
 }
 
-/** What takes the place of a prepared entry once its transaction has ended. The same on every replica. */
+/** The entry that replaces a prepared one once its transaction has ended. The same on every replica. */
 export function settledEntry(entry: Entry, outcome: TransactionOutcome): Entry {
   const { before, after } = readPrepared(entry.value);
   const { value, format, expiresAt } =

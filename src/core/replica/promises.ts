@@ -1,31 +1,28 @@
-// What a replica has promised: to store nothing under a key that is older than a certain version.
+// Paxos promises: a replica's commitments to store nothing under a key that is older than a given version.
 //
-// A node that decides a change has a majority promise the version that the change will get, before it looks
-// at what they hold (`proposer.ts`). So whatever they did not tell it of can never come up behind its back. A
-// promise is over when something at least as new is held under the key; mostly that is a round trip later.
+// A proposer has a majority promise the write's version (the ballot) before it uses their entries
+// (`write/proposer.ts`). So an older write that they did not report can never take effect later. A promise
+// ends when the key holds a version at least as new, usually one round trip later.
 //
 // Invariants:
-// 1. What a replica stores under a key is above all that it promised for it, or it is just the version that
-//    was promised.
-// 2. A promise is used within `PROMISE_MS` of the moment at which it was asked for, or not at all: what
-//    arrives later is refused as late.
-// 3. A replica forgets its promises with its memory. So after a start it copies nothing, and counts for
-//    nothing, until all that it may have promised before is over. A change of the ring needs no such pause:
-//    what was promised under one ring is not stored under another, and newcomers copy from those who have
-//    the new one.
-// 4. Past the bound the oldest promise becomes one for its whole slot. That costs a higher version, and
-//    nothing else.
+// 1. A version that a replica stores is above all its promises for the key, or is the promised version
+//    itself.
+// 2. A promise is used within `PROMISE_MS` of being requested, or not at all: later messages are refused.
+// 3. Promises are not durable. So after a start a replica copies nothing and joins no quorum until all its
+//    earlier promises have expired. A ring change needs no such pause: a version promised under one ring is
+//    not stored under another, and new replicas copy from members that have the new ring.
+// 4. Past the bound, the oldest promise is widened to its whole slot. That only costs a higher version.
 
 import type { Slot } from "../../base/ids.ts";
 import { type EntryVersion, isSameVersion } from "../store/entry.ts";
 
 /**
- * Milliseconds for which a promise may be used. An agreement and the storing of its outcome take two round
- * trips; a restarted node waits for as long before it copies.
+ * Milliseconds for which a promise may be used. The prepare and accept phases take two round trips. A
+ * restarted node waits this long before it copies.
  */
 export const PROMISE_MS = 1_000;
 
-/** Promises kept by key. Each is a change under way, or one whose node died before it was stored. */
+/** Promises kept by key. Each is a write in flight, or one whose proposer died before it was stored. */
 const PROMISES_MAX = 10_000;
 
 interface Promised extends EntryVersion {
@@ -33,16 +30,13 @@ interface Promised extends EntryVersion {
   readonly untilMs: number;
 }
 
-/** Instants are of the monotonic clock. */
+/** One replica's promises. Instants are monotonic. */
 export class Promises {
   /** Insertion order is age order, in both. */
   readonly #byKey = new Map<string, Promised>();
   readonly #bySlot = new Map<Slot, { readonly version: number; readonly untilMs: number }>();
 
-  /**
-   * Nothing of this or an older version is stored under the key, but for what {@link mayStore} says; 0 for no
-   * promise.
-   */
+  /** The newest version promised for the key or its slot; 0 for none. See {@link mayStore} for its effect. */
   of(slot: Slot, key: string): number {
     return Math.max(this.#bySlot.get(slot)?.version ?? 0, this.#byKey.get(key)?.version ?? 0);
   }
@@ -72,14 +66,14 @@ export class Promises {
     this.#bySlot.set(slot, { version: Math.max(version, before), untilMs: nowMs + PROMISE_MS });
   }
 
-  /** The version is held under the key now: a promise up to it is over. */
+  /** Notes that the key now holds the version, which ends any promise up to it. */
   stored(key: string, version: number): void {
     if (this.#byKey.size === 0) return;
     const promised = this.#byKey.get(key);
     if (promised !== undefined && promised.version <= version) this.#byKey.delete(key);
   }
 
-  /** Forgets what has lasted long enough (invariant 2). */
+  /** Drops expired promises (invariant 2). */
   review(nowMs: number): void {
     dropUntil(this.#byKey, nowMs);
     dropUntil(this.#bySlot, nowMs);

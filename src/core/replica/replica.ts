@@ -1,26 +1,26 @@
-// A replica: keeps versions of keys, refuses what is not newer, and says what it holds.
+// A replica: stores versions of keys, refuses those that are not newer, and reports what it holds.
 //
 // Invariants:
-// 1. A version is stored only over something older. Two majorities share a replica, so an acknowledged write
-//    is newer than every write that was acknowledged before it began, whatever the clocks say.
-// 2. A client's write is stored only under this node's ring, so no quorum is collected across two rings.
-// 3. An operation takes effect under one version:
-//    a. The fence: once a later attempt has asked about the operation here, earlier attempts are refused.
-//    b. Dead versions: once a later attempt has completed under another version, the version that an earlier
-//       attempt wrote is dead.
-//    c. Where the operation is stored, or was until something newer came, it is not stored under another
-//       version. A reader may have brought the first one to a majority and shown it.
-//    d. A reader may write what is held again, above a dead version that it names. That is no attempt.
-// 4. "I do not know this operation" means something only if the slot has counted here since before the
-//    operation began. What was copied into the slot before are entries, and not the writes that they
-//    replaced. A newcomer says that it is one. A replica that lost the slot with the present ring can still
-//    speak for the ring before, because it stores nothing under that one any more.
-// 5. A new write is refused if its version is from a clock too far ahead, unless it follows what is held
-//    here, and if the instant is past that its sender set. What other replicas hold already is taken however
-//    far ahead it is: otherwise the copies could never agree.
-// 6. A write that is refused for another reason than its version (the ring, the clock, the instant) may still
-//    be acknowledged by the others. So its slot is in doubt until it has been compared: the node that keeps
-//    the hint for this one may be gone before it hands it over.
+// 1. A version replaces only an older one. Any two majorities share a replica, so an acknowledged write is
+//    newer than every write acknowledged before it began, whatever the clocks say.
+// 2. A client write is stored only under this node's ring, so no quorum spans two rings.
+// 3. An operation takes effect under one version only:
+//    a. Fencing: once a later attempt has asked about the operation here, earlier attempts are refused.
+//    b. Dead versions: once a later attempt has completed under another version, the earlier attempt's
+//       version is dead.
+//    c. A replica that stores the operation, or did until a newer write came, does not store it under another
+//       version: read repair may have brought the first one to a majority and returned it.
+//    d. Read repair may rewrite the held entry above a dead version that it names. That is not an attempt.
+// 4. "This operation is unknown" is evidence only if the slot has been in sync here since before the
+//    operation began, because a copy brings entries but not the writes that they replaced. A new replica says
+//    that it is new. A replica that lost the slot with the current ring can still answer for the previous
+//    ring, because it stores nothing under that ring any more.
+// 5. A new write is refused if its deadline has passed, or if its version comes from a clock too far ahead
+//    and does not follow the held version. A version that other replicas already hold is accepted however far
+//    ahead it is: otherwise the replicas could never converge.
+// 6. A write refused for a reason other than its version (ring, clock, deadline) may still be acknowledged by
+//    the other replicas. So its slot is flagged for anti-entropy: the node that keeps the hint may be gone
+//    before the handoff.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
@@ -59,20 +59,20 @@ export interface ReplicaParts {
   readonly view: ClusterView;
   readonly outbox: Outbox;
   readonly clockSkewMsMax: number;
-  /** Whether this node may go by its clock. It may not in the first moments after a start. */
+  /** Whether this node's clock can be trusted. It cannot in the first moments after a start. */
   isTimeKnown(now: Now): boolean;
   readonly transactions: Pick<PreparedValues, "keeps">;
   /** The entry was stored, now or before. */
   onStored(entry: Entry, now: Now): void;
 }
 
-/** Named as the sender of what a client sends. */
+/** The sender ID of a message that comes directly from a client. */
 export const NO_MEMBER = "" as MemberId;
 
-/** For so long a write may be repeated. */
+/** How long a client may retry a write. */
 const REPEATED_MS_MAX = 60_000;
 
-/** This node's copies, as coordinators see them, this node's own included. */
+/** Serves the reads, writes and clears that coordinators, this node included, send to this replica. */
 export class Replica {
   readonly #parts: ReplicaParts;
 
@@ -100,7 +100,7 @@ export class Replica {
     const known = operations.find(request.opClient, request.opSeq);
     if (request.opClient > 0) operations.fence(request.opClient, request.opSeq, request.attempt);
     const entry = store.peek(slot, request.key);
-    // Every replica is asked, so the use needs no report.
+    // The read goes to every replica, so it needs no use report.
     if (entry?.value !== undefined) store.countUse(slot, store.hashOf(request.key));
     const knowledge = known.version > 0 ? { version: known.version, outcome: known.number } : undefined;
     if (isFormer) {
@@ -125,7 +125,7 @@ export class Replica {
   }
 
   /**
-   * Why this replica lacks a version that others hold. One that it has missed, it fetches by anti-entropy.
+   * Explains why this replica lacks a version that others hold. A missed write triggers anti-entropy.
    */
   explainAbsence(question: AbsenceQuestion): AbsenceCause {
     const slot = slotOfKey(question.key);
@@ -134,12 +134,12 @@ export class Replica {
     return cause;
   }
 
-  /** Whether this replica has ever stored the operation, whatever came later. */
+  /** Whether this replica has stored the operation, even if it was overwritten since. */
   knows(opClient: number, opSeq: number): boolean {
     return this.#parts.operations.find(opClient, opSeq).version > 0;
   }
 
-  /** What this replica remembers of the operation's outcome, to answer repeated attempts with. */
+  /** The operation's recorded result, for answering retries. */
   remembered(opClient: number, opSeq: number): number {
     return this.#parts.operations.find(opClient, opSeq).number;
   }
@@ -150,15 +150,14 @@ export class Replica {
   }
 
   /**
-   * The entry came with a copy of its slot. From then on a majority may hold it with this replica. Once it is
-   * overwritten nothing here tells of its write, and whoever repeats that would be told that it was never
-   * done.
+   * Records the operation of an entry that arrived by copy. This replica may now be part of a majority that
+   * holds it; without a record, a retry after an overwrite would be told that the write never happened.
    */
   copied(entry: Entry, slot: Slot, now: Now): void {
     const { operations, slots } = this.#parts;
     const { version, opClient, opSeq, opAttempt: attempt } = entry;
     if (!mayBeRepeated(version, now) || opClient === 0 || !slots.counts(slot)) return;
-    // Which operations these were, the entry does not say.
+    // The entry of a batch does not name its operations.
     if (isOfSeveral(entry)) slots.countAnew(slot, now.monoMs);
     else if (operations.find(opClient, opSeq).version === 0)
       operations.record(opClient, opSeq, { version, attempt, number: rememberedOf(entry), isCounted: false });
@@ -174,10 +173,10 @@ export class Replica {
     const reply = this.judge(request, { from, slot }, now);
     const { store, operations, clock, slots, promises, purges } = this.#parts;
     const { entry } = request;
-    // Another replica may store what is refused here as older or by a fence. What this node writes from now
-    // on has to be above it.
+    // Another replica may store a version that is refused here as older or fenced. This node's later writes
+    // must be above it.
     if (mayBeHeld(reply.status)) clock.observe(entry.version, now.wallMs);
-    // The others may acknowledge it without this node.
+    // The other replicas may acknowledge the write without this node (invariant 6).
     else if (request.purpose === "client") slots.flagForRepair(slot);
     if (reply.status !== "stored") return reply;
     const merged = store.merge(slot, entry, now.wallMs, request.purpose === "client" ? HOT : COLD);
@@ -230,20 +229,21 @@ export class Replica {
     const otherVersion = purpose === "client" && !isAgain ? otherVersionOf(request, held, known) : 0;
     if (otherVersion > 0)
       return { ...reply, status: "newer", heldVersion: Math.max(otherVersion, held?.version ?? 0) };
-    // A write that was decided on nothing (0) is not outdated by a later clear: there is still nothing.
+    // A write that was decided on an absent key (0) is not outdated by a later clear: the key is still
+    // absent.
     const heldVersion = held?.version ?? (request.over > 0 ? store.clearedVersion(slot) : 0);
-    const isSame = held !== undefined && (isSameWrite(held, entry) || isEarlierIssue(held, entry));
+    const isSame = held !== undefined && (isSameWrite(held, entry) || isEarlierRound(held, entry));
     const isKept = wasStored(entry, known, slots.counts(slot)) && !isHidden(entry, held);
     if (!isSame && !isKept && purpose === "client") {
       if (heldVersion > request.over) return { ...reply, status: "newer", heldVersion };
-      // A write that comes after an invalidation is above it, although its coordinator may not have heard of
-      // that.
+      // A write that follows an invalidation must have a higher version, even if its coordinator has not
+      // heard of the invalidation.
       const invalidated = store.invalidations.versionFor(entry.key, entry.format, entry.value);
       if (invalidated >= entry.version) return { ...reply, status: "newer", heldVersion: invalidated };
     }
     if (!isKept && (!this.#mayStore(slot, entry, held) || transactions.keeps(held, entry, now))) {
-      // Whoever brings what is held elsewhere comes again: by then the change is stored, or has to be decided
-      // by somebody else.
+      // The sender of a hint or repair retries. By then the pending write is stored, or another proposer has
+      // to decide it.
       if (purpose !== "client") return { ...reply, status: "ring" };
       const promised = promises.of(slot, entry.key);
       return { ...reply, status: "newer", heldVersion: Math.max(promised, held?.version ?? 0) };
@@ -251,7 +251,7 @@ export class Replica {
     return reply;
   }
 
-  /** Whether no promise forbids it. What is held already is held. */
+  /** Whether no promise forbids storing the entry. Always true for the version that is already held. */
   #mayStore(slot: Slot, entry: Entry, held: EntryHead | undefined): boolean {
     if (held !== undefined && compareVersions(held, entry) === 0) return true;
     return this.#parts.promises.mayStore(slot, entry.key, entry);
@@ -268,7 +268,7 @@ export class Replica {
     return purpose !== "client" && this.#parts.store.head(slotOfKey(entry.key), entry.key) === undefined;
   }
 
-  /** Why the version is not stored whatever is held; `undefined` for no such reason. */
+  /** Why the version is refused regardless of the held entry; `undefined` if there is no such reason. */
   refusalOf(
     request: Pick<Replicate, "ringId" | "purpose" | "entry" | "notAfter">,
     { from, slot }: { readonly from: MemberId; readonly slot: Slot },
@@ -276,7 +276,7 @@ export class Replica {
   ): ReplicateStatus | undefined {
     const { view, outbox, isTimeKnown } = this.#parts;
     const { entry, purpose } = request;
-    // "Not now": by a clock that is far ahead the value would have expired.
+    // `ring` means "retry later": by a clock that is far ahead, the value would count as expired.
     if (view.ring === undefined || !isTimeKnown(now)) return "ring";
     if (purpose === "client" && request.ringId !== view.ring.id) return "ring";
     if (!view.ring.isReplica(slot, view.self)) return "notReplica";
@@ -311,14 +311,14 @@ export class Replica {
       return { ...refusal, status: "ring", newest: 0, known: 0 };
     }
     const { fence, version: known } = operations.find(opClient, opSeq);
-    // Also of a clear that is refused: another replica may have cleared under this version.
+    // Observe a refused clear too: another replica may have cleared under this version.
     if (version > 0) clock.observe(version, now.wallMs);
     if (version > 0 && attempt < fence) return { ...refusal, status: "fenced", newest: 0, known };
     const counts = this.#countsForClear(request, known);
     if (version === 0) {
       if (opClient > 0) operations.fence(opClient, opSeq, attempt);
     } else {
-      // A clear that comes again costs no walk over the slot.
+      // A repeated clear does not scan the slot again.
       for (const slot of slots) if (version > store.clearedVersion(slot)) store.clear(slot, version);
       operations.record(opClient, opSeq, { version, attempt, number: 0, isCounted: true });
     }
@@ -326,8 +326,8 @@ export class Replica {
   }
 
   /**
-   * Invariant 4. It matters to a first attempt only where a change of the ring has brought this node the
-   * slot: a later attempt may be known to those who had it before.
+   * For each slot, whether this replica's answer counts (invariant 4). For a first attempt the invariant
+   * matters only in slots gained by a ring change: the former replicas may know a later attempt.
    */
   #countsForClear({ slots, version, attempt, begunAt }: ClearReplica, known: number): boolean[] {
     const { slots: states } = this.#parts;
@@ -339,18 +339,18 @@ export class Replica {
   }
 }
 
-/** Whether somebody may still repeat what gave the version. */
+/** Whether a client may still retry the operation that wrote the version. */
 export function mayBeRepeated(version: number, { wallMs }: Now): boolean {
   return version >= stampOf(wallMs - REPEATED_MS_MAX);
 }
 
-/** Only what a caller waits for has an end: what a reader writes again has none. */
+/** The write's arrival flags. Only a client's write has a deadline; a rewrite by read repair has none. */
 function marksOf({ purpose, entry, over, notAfter }: Replicate, from: MemberId): number {
   if (purpose !== "client" || notAfter === 0 || over !== entry.version - 1) return 0;
   return (entry.value === undefined ? 0 : PLAIN) | (from === NO_MEMBER ? 0 : ABOVE_HELD);
 }
 
-// What follows looks at what is known of an entry's operation. Of no operation (client 0) nothing is known:
+// The functions below inspect the record of an entry's operation. For client 0 (no operation) the record is
 // all zeros.
 
 /** A later attempt has asked about the operation here, so this one is not to be stored (invariant 3a). */
@@ -359,8 +359,8 @@ function isFenced({ opAttempt }: Entry, known: KnownOperation): boolean {
 }
 
 /**
- * Whether a reader writes again, above a dead version, what the operation is stored as here (invariant 3d).
- * Every attempt that asked about the operation was told of it, so none goes on as if it were unknown.
+ * Whether read repair is rewriting the operation's stored version above a dead one (invariant 3d). Every
+ * attempt that asked about the operation was told of it, so none proceeds as if it were unknown.
  */
 function isWrittenAgain(
   { entry, over }: Replicate,
@@ -382,9 +382,9 @@ export function isDead(
  * The other version under which the operation is stored here, if it may not be replaced; 0 for none
  * (invariant 3c).
  *
- * A majority told the coordinator that they do not know the write. Since then a reader may have brought it to
- * a majority and shown it. An earlier issue of the same attempt may be replaced while nothing came after it,
- * neither here nor where the new issue was decided.
+ * A majority told the coordinator that the write is unknown, but read repair may since have brought it to a
+ * majority and returned it. An earlier round of the same attempt may be replaced as long as no write followed
+ * it, either here or on the coordinator of the new round.
  */
 function otherVersionOf(
   { entry, over }: Replicate,
@@ -392,22 +392,22 @@ function otherVersionOf(
   known: KnownOperation,
 ): number {
   if (entry.opClient === 0) return 0;
-  if (held !== undefined && isEarlierIssue(held, entry)) return over <= held.version ? 0 : held.version;
+  if (held !== undefined && isEarlierRound(held, entry)) return over <= held.version ? 0 : held.version;
   return known.version !== entry.version && known.attempt <= entry.opAttempt ? known.version : 0;
 }
 
 /**
- * Stored before, and overwritten since. Its answer was lost, and "newer" would have it written once more on
- * top. But what was stored here while this replica was being filled may be older than what it has been
- * filled with, and others may refuse it for that.
+ * Whether the version was stored before and overwritten since. Its reply was lost, and answering "newer"
+ * would apply the write twice. The exception is a version stored while this replica was warming: it may be
+ * older than the entries copied since, and other replicas may refuse it for that.
  */
 export function wasStored({ version }: Entry, known: KnownOperation, countsNow: boolean): boolean {
   return known.version === version && (known.isCounted || !countsNow);
 }
 
 /**
- * Whether another version of the same operation lies over the entry, as may happen with a copy. Once this
- * entry is acknowledged that version is dead, and what it hides is not kept here.
+ * Whether a newer version of the same operation hides the entry, as can happen after a copy. Once this entry
+ * is acknowledged the newer version is dead, and the hidden entry is not stored here.
  */
 function isHidden(entry: Entry, held: EntryHead | undefined): boolean {
   return held !== undefined && isOf(held, entry) && held.version > entry.version;
@@ -422,17 +422,17 @@ const HOT = Object.freeze({ cold: false });
 const COLD = Object.freeze({ cold: true });
 
 /**
- * The version alone does not tell: a node that starts again after its clock was set back may give one twice.
+ * Compares the operation too: a node that restarts after its clock was set back may issue a version twice.
  */
 function isSameWrite(held: EntryHead, entry: Entry): boolean {
   return isOf(held, entry) && compareVersions(held, entry) === 0;
 }
 
 /**
- * The same attempt of the same operation under a lower version. It replaced nothing that the present one may
- * not replace.
+ * Whether `held` is from an earlier replication round of the same attempt. It replaced nothing that the
+ * current round may not replace.
  */
-function isEarlierIssue(held: EntryHead, entry: Entry): boolean {
+function isEarlierRound(held: EntryHead, entry: Entry): boolean {
   const { opClient, opSeq, opAttempt } = held;
   if (opClient === 0 || opClient !== entry.opClient || opSeq !== entry.opSeq) return false;
   return opAttempt === entry.opAttempt && held.version < entry.version;
