@@ -36,7 +36,7 @@ type ReadRoundSuccess = Extract<ReadRoundResult, { status: "ok" }>;
 
 export interface CheckedReadPlan {
   readonly request: ReadRoundRequest;
-  /** Versions that are to be passed over. */
+  /** Dead versions, which the read ignores. */
   readonly dead: DeadVersions;
   /** Whether the replicas that lack the value are asked even when a majority holds it. */
   readonly isRepair: boolean;
@@ -141,7 +141,7 @@ export class CheckedRead implements Task {
     else this.#remove(dispute, now);
   }
 
-  /** Whether replicas that are worth waiting for could complete a majority of holders (3 and 4). */
+  /** Whether replicas that are worth waiting for could complete a majority of holders (cases 3 and 4). */
   #mayBeMajority({ result, entry, holders, causes }: Dispute): boolean {
     const { view } = this.#context;
     const waitsForAll = isUnevictable(entry) && !causes.has("superseded");
@@ -165,7 +165,7 @@ export class CheckedRead implements Task {
     this.#again(now);
   }
 
-  /** At once the first time, later after a pause. */
+  /** Restarts the read: at once the first time, then with backoff. */
   #again(now: Now): void {
     this.#dispute = undefined;
     this.#context.register(this);
@@ -183,7 +183,7 @@ export class CheckedRead implements Task {
     if (this.#dispute?.waiting.has(member) === true) this.#again(now);
   }
 
-  /** Its answer, and its promise, were those of another process. */
+  /** The member's answer and promise came from its previous process, so the read restarts. */
   memberRestarted(_member: MemberId, now: Now): void {
     this.#again(now);
   }
@@ -209,7 +209,7 @@ function holds({ reply }: Answer, entry: Entry): boolean {
   return reply.entry !== undefined && isSameVersion(reply.entry, entry);
 }
 
-/** Only the answer to a promise tells the replica's floor. */
+/** Whether the replica may have purged the entry. Only a promise reply carries the replica's floor. */
 function mayHavePurged({ reply }: Answer, entry: Entry): boolean {
   return reply.entry === undefined && (reply.kind !== "promised" || reply.floor >= entry.version);
 }

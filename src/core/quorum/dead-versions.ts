@@ -1,5 +1,5 @@
-// Versions that count for nothing although a replica holds them: an attempt has left them whose operation
-// completed under another version.
+// Dead versions: a replica still holds them, but they are ignored. Each was left by an attempt whose
+// operation later completed under another version.
 
 import type { Entry } from "../messages/values.ts";
 import { type Answer, newestOf } from "./read-round.ts";
@@ -18,9 +18,9 @@ export function newestAlive(answers: readonly Answer[], dead: DeadVersions): Ent
 }
 
 /**
- * The attempt under which an entry is written again above dead ones. It may be of an attempt before a dead
- * one, completed by a later one. Under its own number it would lose to the dead version wherever that is
- * held.
+ * The attempt number for rewriting an entry above dead versions. The entry may come from an attempt before
+ * the dead one and have been completed by a later one. With its own number it would lose to the dead version
+ * on every replica that holds that.
  */
 export function attemptAbove({ opClient, opSeq, opAttempt }: Entry, dead: DeadVersions = NO_DEAD): number {
   let above = opAttempt;

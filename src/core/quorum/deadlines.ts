@@ -1,5 +1,5 @@
-// The times that a request carries, in the receiving node's monotonic clock: when its call began, and the
-// last instant at which it may still take effect.
+// A request's start time and deadline, in the receiving node's monotonic clock. After the deadline the
+// request must not take effect.
 
 import type { Now } from "../machine.ts";
 
@@ -14,14 +14,14 @@ export function knownBegunAt(begunAt: number, now: Now): number {
   return begunAt > 0 ? begunAt : Math.max(1, now.monoMs - BEGUN_MS_MAX);
 }
 
-/** Whether a request's last instant (0: it has none) is past. */
+/** Whether a request's deadline (0 for none) has passed. */
 export function isTooLate(notAfter: number, now: Now): boolean {
   return notAfter > 0 && now.monoMs > notAfter;
 }
 
 /**
- * Whether the call began later than now. Then this node has stood still, and its clock with it: the request
- * may have waited for any time, and its caller may have got it done elsewhere.
+ * Whether the call's start time is in the future. Then this node was paused together with its clock: the
+ * request may have waited for any length of time, and its caller may have completed it elsewhere.
  */
 export function isFromAhead(begunAt: number, now: Now): boolean {
   return begunAt > now.monoMs + AHEAD_MS_MAX;

@@ -1,4 +1,4 @@
-// Requests that this node handed on to another one, until the answer comes back or the member is lost.
+// Request forwarding: tracks requests sent on to another coordinator until it replies or is lost.
 
 import type { MemberId } from "../../base/ids.ts";
 import { type ClusterView, toPeerBegunAt } from "../cluster/cluster-view.ts";
@@ -22,7 +22,7 @@ interface Pending {
   readonly atMs: number;
 }
 
-/** Bounded by the coordinator, as all requests under way are. */
+/** The forwarded requests in flight. The coordinator's limit on requests in flight bounds them. */
 export class Forwards {
   readonly #parts: ForwardsParts;
   /** By message id. Insertion order is age order. */
@@ -50,9 +50,9 @@ export class Forwards {
   }
 
   /**
-   * The request with its instants in the member's clock. `undefined` for a write that must start in time
-   * where that clock is not known: it might be done long after its caller has given up. A late read does no
-   * harm.
+   * The request with its instants converted to the member's clock. `undefined` for a write with a deadline
+   * while that clock is unknown: it might be applied long after its caller has given up. A late read is
+   * harmless.
    */
   #inTimeOf(request: ForwardedRequest, member: MemberId): ForwardedRequest | undefined {
     if (!("notAfter" in request)) return request;

@@ -1,16 +1,14 @@
-// The replicas of a key agree on what it holds: a majority promises a version, and says what it has. The
-// newest of that is what was decided last, or what a decision has left that nobody can tell from one that was
-// acknowledged; so it counts, and is stored again, under the promised version, where a majority does not hold
-// it yet (Lamport's Paxos, for one register: Rystsov's CASPaxos, 2018). The same is done where only the first
-// replica lacks it, for that one answers reads alone.
+// The Paxos prepare phase for one key (Lamport's Paxos for a single register: Rystsov's CASPaxos, 2018). A
+// majority promises a version (the ballot) and reports its entries. The newest entry is either the last
+// decided one or an unfinished proposal that cannot be told from an acknowledged one, so it is adopted. If no
+// majority holds it yet, it is written back under the promised version. The same happens if only the first
+// replica lacks it, because that replica serves reads alone.
 //
-//   promise <--+ outbid: a higher version, after a pause
-//      |-------+
-//      v
-//   known? --> stored again, where it must be --> agreed
+// Steps: request promises (if outbid, back off and retry with a higher version), look up the retried
+// operations, write back if necessary, and return the result.
 //
-// What follows may be stored under the promised version: all that the majority did not tell of is older, and
-// refused by them from now on. Whoever asks because of an operation learns whether it is done
+// The next write may be stored under the promised version: every version that the majority did not report is
+// older, and is refused from now on. A caller that asks about an operation learns whether it was applied
 // (`retry-outcome.ts`).
 
 import { mix32 } from "../../base/hash.ts";
@@ -31,19 +29,19 @@ import type { Registration, Task, TaskContext } from "./tasks.ts";
 import { WriteRound, type WriteRoundOwner } from "./write-round.ts";
 
 /**
- * The longest pause before the next try is what the last one took, and so many milliseconds, for each try
- * before, and at most so many of them. Whoever comes back sooner than an agreement takes only keeps the
- * others from theirs.
+ * Randomised backoff: the longest pause is (the last try's duration + `PAUSE_MS`) times the number of tries,
+ * counting at most `PAUSE_TRIES_MAX`. A proposer that retries faster than a round takes only preempts the
+ * others.
  */
 const PAUSE_MS = 2;
 const PAUSE_TRIES_MAX = 8;
 
-/** Whether these operations are done is to be found out; earlier attempts of them are shut out. */
+/** Retried operations whose outcome the round looks up. Their earlier attempts are fenced. */
 export interface Asked {
   readonly operations: readonly RepeatedOperation[];
   /** When the first of them began, in this node's monotonic clock. */
   readonly begunAt: number;
-  /** Whether the first depends on nothing, and answers nothing but that it is done. */
+  /** Whether the first is an unconditional write, whose only result is success. */
   readonly isPlain: boolean;
 }
 
@@ -53,7 +51,7 @@ export interface PreparePlan {
   readonly deadlineMs: number;
   readonly asked: Asked | undefined;
   /**
-   * Versions that count for nothing although somebody holds them: what they hide is stored again above them.
+   * Dead versions that a replica still holds. The entry that they hide is written back above them.
    *
    * @default none
    */
@@ -70,11 +68,11 @@ type ReadRoundSuccess = Extract<ReadRoundResult, { status: "ok" }>;
 export type PrepareResult =
   | {
       readonly status: "ok";
-      /** What a majority holds, be it a tombstone or expired. */
+      /** The entry that a majority holds; it may be a tombstone or expired. */
       readonly entry: Entry | undefined;
-      /** Those that made the entry, when they were several. */
+      /** The operations that produced the entry, if it came from a batch. */
       readonly operations: readonly DecidedOperation[];
-      /** Promised by a majority, and nothing is stored under it; 0 when it was used up. */
+      /** The ballot that a majority promised, still unused; 0 if the write-back used it. */
       readonly version: number;
       /** Until then the version may be stored. */
       readonly untilMs: number;
@@ -86,41 +84,41 @@ export type PrepareResult =
 export type PrepareSuccess = Extract<PrepareResult, { status: "ok" }>;
 
 /**
- * Finds out what a key holds, for whoever wants to write on that and nothing else:
+ * Finds a key's current entry and reserves a version for a write that depends on it:
  *
  * ```ts
  * const plan = { key, slot, deadlineMs, asked: undefined };
- * new Agreement(context, plan, 0, (agreed, now) => { ... }).start(now);
+ * new PrepareRound(context, plan, 0, (result, now) => { ... }).start(now);
  * ```
  *
- * `done` is called exactly once, by the deadline. With `ok` it is given the entry that a majority holds (be
- * it a tombstone or expired; `undefined` for nothing) and a `version`. What the caller decides on the entry
- * may be stored under that version until `untilMs`, once: by an `WriteRound` with the basis `promised`,
- * {@link baseOf} the entry, and a deadline of `untilMs` at most. If that is outdated or late, begin with
- * another agreement, and ask about the operation (`asked`): it may be stored. Version 0 means that what was
- * there had to be stored again: begin anew. Storing nothing is allowed, too. It needs all members of the ring
- * to have the capability `EXACT` (`ClusterView.canAll`).
+ * `done` is called exactly once, by the deadline. With `ok` it receives the entry that a majority holds
+ * (possibly a tombstone or expired; `undefined` for none) and a `version`. The caller may store one write
+ * under that version until `untilMs`, or none: by a `WriteRound` with the basis `promised`, {@link baseOf}
+ * the entry, and a deadline of at most `untilMs`. If that round is outdated or late, start a new prepare
+ * round and ask about the operation (`asked`), because it may have been stored. Version 0 means that the
+ * write-back used the ballot: start again. All ring members must have the capability `EXACT`
+ * (`ClusterView.canAll`).
  */
 export class PrepareRound implements Task, WriteRoundOwner {
   registration: Registration | undefined;
   readonly #context: TaskContext;
   readonly #plan: PreparePlan;
   readonly #done: (result: PrepareResult, now: Now) => void;
-  /** The newest version that anybody was found to hold or to have promised. */
+  /** The newest version that any replica was found to hold or to have promised. */
   #newest: number;
   #tries = 0;
   #version = 0;
   /** Until when the promises for it may be used. */
   #untilMs = 0;
-  /** What is being stored again, and what will have been found then. */
+  /** The entry being written back, and the result to report afterwards. */
   #again:
     | (Pick<PrepareSuccess, "operations" | "retryOutcomes"> & Record<"entry" | "newest", Entry>)
     | undefined;
-  /** Brings that to the replicas, until enough of them have it. */
-  #issue: WriteRound | undefined;
-  /** Grows while replicas refuse what is to be stored again: they know that it is dead. */
+  /** The write-back in flight. */
+  #writeBack: WriteRound | undefined;
+  /** Grows when replicas refuse a write-back because they know that its version is dead. */
   readonly #dead: Map<number, Entry>;
-  /** A replica's floor refuses the newest value under its present version. */
+  /** A replica's floor refuses the newest value under its current version. */
   #needsNewVersion = false;
   #isOver = false;
 
@@ -142,7 +140,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
     this.#promise(now, false);
   }
 
-  /** @param wantsAll A majority did not tell, and the others get longer. */
+  /** @param wantsAll Whether to wait longer for all replicas, because a majority was inconclusive. */
   #promise(now: Now, wantsAll: boolean): void {
     const { clock, origin } = this.#context;
     const { key, slot, deadlineMs, asked } = this.#plan;
@@ -199,9 +197,9 @@ export class PrepareRound implements Task, WriteRoundOwner {
     const operations = operationsIn(newest, answers);
     const { asked } = this.#plan;
     const isOfThisRing = (asked?.begunAt ?? 0) > this.#context.slots.settledMs;
-    const terms = { operations, replicas, previousList, isOfThisRing };
+    const retryContext = { operations, replicas, previousList, isOfThisRing };
     const retryOutcomes = (asked?.operations ?? []).map((each, index) =>
-      retryOutcomeOf(each, index, result, terms),
+      retryOutcomeOf(each, index, result, retryContext),
     );
     const isDivided = isForgotten || retryOutcomes.includes("cannotTell");
     const open =
@@ -222,8 +220,8 @@ export class PrepareRound implements Task, WriteRoundOwner {
   }
 
   /**
-   * Under the promised version: what was decided since the old one, where nobody has said so, must not be
-   * newer than this.
+   * Writes the entry back under the promised version, so that no unreported proposal made since its old
+   * version can be newer.
    */
   #storeAgain(
     newest: Entry,
@@ -237,14 +235,14 @@ export class PrepareRound implements Task, WriteRoundOwner {
     this.#again = { entry, newest, operations, retryOutcomes };
     const { slot } = this.#plan;
     const deadlineMs = Math.min(this.#plan.deadlineMs, this.#untilMs);
-    this.#issue = new WriteRound(this.#context, { slot, deadlineMs, write: "quorum" }, this);
+    this.#writeBack = new WriteRound(this.#context, { slot, deadlineMs, write: "quorum" }, this);
     this.#context.outbox.event({ type: "readRepaired", replicas: 1 });
-    this.#issue.begin(entry, { basis: "again", ...baseOf(newest, now), operations }, now);
+    this.#writeBack.begin(entry, { basis: "again", ...baseOf(newest, now), operations }, now);
   }
 
   acknowledged(now: Now): void {
     const { entry, operations, retryOutcomes } = this.#again!; // set before anything was issued
-    this.#issue = undefined;
+    this.#writeBack = undefined;
     this.#finish({ status: "ok", entry, operations, retryOutcomes, version: 0, untilMs: 0 }, now);
   }
 
@@ -253,11 +251,11 @@ export class PrepareRound implements Task, WriteRoundOwner {
   }
 
   outdated(now: Now): void {
-    this.#issue?.abandon();
+    this.#writeBack?.abandon();
     this.#tryAgain(now);
   }
 
-  /** An attempt has left it whose operation completed under another version. */
+  /** The written-back version is dead: its operation completed under another version. */
   fenced(now: Now): void {
     const { entry, newest } = this.#again!; // as above
     for (const dead of [newest, entry]) this.#dead.set(dead.version, dead);
@@ -274,8 +272,8 @@ export class PrepareRound implements Task, WriteRoundOwner {
   }
 
   /**
-   * At once after the first time: this node's clock may just be behind. Later after a pause that differs from
-   * node to node, so that one of them wins.
+   * Retries at once the first time, because this node's clock may just be behind. Later retries back off with
+   * jitter, so that one of the duelling proposers wins.
    */
   #tryAgain(now: Now): void {
     if (now.monoMs >= this.#plan.deadlineMs) {
@@ -297,20 +295,20 @@ export class PrepareRound implements Task, WriteRoundOwner {
     else this.#finish({ status: "noQuorum" }, now);
   }
 
-  // While it pauses, nobody is waited for.
+  // The task is registered only during backoff, when it waits for no member.
   memberLost(): void {}
   ringChanged(): void {}
 
   #finish(result: PrepareResult, now: Now): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#issue?.end(now);
+    this.#writeBack?.end(now);
     this.#context.forget(this);
     this.#done(result, now);
   }
 }
 
-/** What a version was decided on, as {@link Decide} tells it. */
+/** The base fields of a {@link Decide} message: the entry that a write was decided on. */
 export function baseOf(
   held: Entry | undefined,
   { wallMs }: Now,
@@ -319,7 +317,7 @@ export function baseOf(
   return { baseVersion: held.version, baseOrigin: held.origin, hadValue: isKept(held, wallMs) };
 }
 
-/** The replicas that count and hold just this version. */
+/** The in-sync replicas that hold exactly this version. */
 function holdersOf(entry: Entry, answers: readonly Answer[]): readonly Answer[] {
   return answers.filter(
     ({ reply }) => reply.counts && reply.entry !== undefined && isSameVersion(reply.entry, entry),
@@ -337,7 +335,7 @@ function mayBeForgotten(entry: Entry, answers: readonly Answer[]): boolean {
   );
 }
 
-/** The operations that went into the entry, when they were several. */
+/** The operations that produced the entry, if it came from a batch. */
 function operationsIn(entry: Entry | undefined, answers: readonly Answer[]): readonly DecidedOperation[] {
   if (entry === undefined) return [];
   for (const { reply } of answers) {

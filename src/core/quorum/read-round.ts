@@ -1,28 +1,26 @@
-// Collects what the replicas of one key hold. Reads, conditional writes and repeated writes all begin with
-// it.
+// A quorum read: collects the entries that the replicas of one key hold. Reads, conditional writes and
+// retried writes all begin with it.
 //
-// All of the key's replicas that can be reached are asked at once. A replica that is warming answers what it
-// has, and its answer does not count. It is asked again until the deadline, as is a replica that uses another
-// ring: both states pass.
+// All reachable replicas are asked at once. A warming replica answers with what it has, but its answer does
+// not count towards the quorum. It is asked again until the deadline, as is a replica on a different ring:
+// both states are temporary.
 //
-// How long to wait:
-// - `quorum`: for a majority of answers that count. With `wantsAll`, for the other replicas as well, up to
-//   the replica timeout.
-// - `degraded`, for reads of mode `one` with replicas missing: the same, but one answer that counts will do
-//   once the replica timeout has passed or nobody is left to wait for, a replica that uses another ring
-//   included.
+// How long the round waits:
+// - `quorum`: for a majority of in-sync replicas. With `wantsAll`, for the other replicas as well, up to the
+//   replica timeout.
+// - `degraded`, for reads of mode `one` with replicas missing: the same, but one in-sync answer is enough
+//   once the replica timeout has passed or no replica is left to wait for, including any on a different ring.
 //
-// Nobody writes back after a `degraded` read. So where one of a majority holds something and another holds
-// nothing, the last replicas get a moment longer: the one that holds nothing may have evicted a newer
-// version.
+// No read repair follows a `degraded` read. So if one replica of the majority holds an entry and another
+// holds none, the round waits briefly for the rest: the empty one may have evicted a newer version.
 //
-// With `promise` all are asked to promise a version, too (`write/proposer.ts`). The first that has
-// promised or holds something newer ends it.
+// With `promise` the replicas are also asked for a Paxos promise (`write/proposer.ts`). The first replica
+// that has promised or holds a newer version ends the round.
 //
-// Newcomers to a slot cannot know a write that was stored before the ring changed. So the replicas of the
-// ring before are asked as well, those that lost the slot included. Once a majority of them has answered, the
-// answers of newcomers count towards the majority of the present ring. Then no majority of either ring can
-// have stored the write without one of the answers saying so.
+// A slot's new replicas cannot know a write that was stored before the ring changed. So the replicas of the
+// previous ring are asked as well, including those that lost the slot. Once a majority of them has answered,
+// the new replicas' answers count towards the majority of the current ring. Then, if a majority of either
+// ring stored the write, one of the answers reports it.
 
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { majorityOf, toPeerBegunAt } from "../cluster/cluster-view.ts";
@@ -33,8 +31,8 @@ import { compareVersions, type EntryVersion, isTombstone } from "../store/entry.
 import type { Registration, Task, TaskContext } from "./tasks.ts";
 
 /**
- * The pause before a replica that could not answer properly is asked again. It doubles each time: waiting
- * must not become load.
+ * Exponential backoff: the first pause before asking a replica again that gave no usable answer. It doubles
+ * each time, so that waiting does not become load.
  */
 export const ASK_AGAIN_MS = 25;
 const ASK_AGAIN_DOUBLINGS_MAX = 3;
@@ -45,7 +43,7 @@ const ASK_AGAIN_DOUBLINGS_MAX = 3;
  */
 export const EVERYBODY_MS = 20;
 
-/** The pause before the next round of asking, after so many rounds. */
+/** The backoff before the next round, after `rounds` rounds. */
 export function askAgainMs(rounds: number): number {
   return ASK_AGAIN_MS * 2 ** Math.min(rounds, ASK_AGAIN_DOUBLINGS_MAX);
 }
@@ -61,7 +59,7 @@ export interface ReadRoundRequest {
   /** When the operation began, in this node's monotonic clock; 0 without one. */
   readonly begunAt: number;
   readonly deadlineMs: number;
-  /** Members whose answers are used but do not count, besides those that say so themselves. */
+  /** Members whose answers are used but do not count towards the quorum, even if they are in sync. */
   readonly except?: ReadonlySet<MemberId>;
   /** Whether to wait for the other replicas too, within the replica timeout, once a majority has answered. */
   readonly wantsAll?: boolean;
@@ -81,17 +79,17 @@ export type ReadRoundResult =
   | {
       readonly status: "ok";
       readonly answers: readonly Answer[];
-      /** The newest version anybody holds, be it a tombstone or expired; `undefined` when there is none. */
+      /** The newest entry on any replica, possibly a tombstone or expired; `undefined` when there is none. */
       readonly newest: Entry | undefined;
       /**
-       * What the replicas that lost the slot with the present ring know of the operation. Only asked when
-       * there are newcomers.
+       * The answers of replicas that lost the slot with the current ring. They are asked only if the slot has
+       * new replicas.
        */
       readonly formers: readonly Answer[];
-      /** Whether every replica of the key answered, also those that do not count. */
+      /** Whether every replica of the key answered, in sync or not. */
       readonly isComplete: boolean;
     }
-  /** Not promised: `version` is held, or promised to somebody else. */
+  /** The promise was refused: `version` is held, or promised to another proposer. */
   | { readonly status: "outbid"; readonly version: number }
   | { readonly status: "noQuorum" };
 
@@ -106,7 +104,7 @@ export class ReadRound implements Task {
   /** Members that were asked and have not answered. */
   readonly #waiting = new Set<MemberId>();
   #list: readonly MemberId[] = [];
-  /** The slot's replicas under the ring before. */
+  /** The slot's replicas under the previous ring. */
   #previousList: readonly MemberId[] = [];
   #id = 0;
   #settleMs = 0;
@@ -137,7 +135,7 @@ export class ReadRound implements Task {
     this.ringChanged(now);
   }
 
-  /** Answers given under another ring do not count, so everybody is asked anew. */
+  /** Answers given under another ring do not count, so all replicas are asked again. */
   ringChanged(now: Now): void {
     const { ring, previousRing } = this.#context.view;
     this.#answers.clear();
@@ -162,7 +160,7 @@ export class ReadRound implements Task {
     if (this.#waiting.delete(member)) this.#maybeFinish(now);
   }
 
-  /** Its promise went with its memory. */
+  /** A restarted member has lost its promise, so it is asked again. */
   memberRestarted(member: MemberId, now: Now): void {
     if (this.#request.promise !== undefined && this.#answers.delete(member)) this.#ask(now);
   }
@@ -173,7 +171,7 @@ export class ReadRound implements Task {
       return;
     }
     if (now.monoMs >= this.#silentAtMs()) {
-      // After such a silence the question may have been lost.
+      // After this long without an answer, the request may have been lost.
       this.#waiting.clear();
       this.#askedMs = now.monoMs;
     }
@@ -182,7 +180,7 @@ export class ReadRound implements Task {
     this.#ask(now);
   }
 
-  /** Asks every usable replica that has given no answer that counts, unless one is on its way. */
+  /** Asks every usable replica that has given no in-sync answer and has no request in flight. */
   #ask(now: Now): void {
     const { view, isBehind } = this.#context;
     const ring = view.ring;
@@ -199,7 +197,7 @@ export class ReadRound implements Task {
     this.#maybeFinish(now);
   }
 
-  /** Where there are newcomers: asks every replica that lost the slot with the present ring, once a round. */
+  /** If the slot has new replicas, asks each replica that lost it with the current ring, once per round. */
   #askFormers(now: Now): void {
     const { view } = this.#context;
     if (this.#request.opClient === 0 || view.previousRing === undefined) return;
@@ -220,7 +218,7 @@ export class ReadRound implements Task {
     const begunAt = isOwn ? this.#request.begunAt : toPeerBegunAt(view, member, this.#request.begunAt);
     const id = this.#id;
     const message = { kind: "read", id, ringId, key, opClient, opSeq, attempt, begunAt } as const;
-    // Who lost the slot stores nothing in it any more.
+    // A former replica stores nothing in the slot any more, so it need not promise.
     const promising =
       promise === undefined || isFormer
         ? undefined
@@ -234,7 +232,7 @@ export class ReadRound implements Task {
     }
   }
 
-  /** How many of the answers count towards a majority. The top of the file has the rule for newcomers. */
+  /** How many of the answers count towards a majority. New replicas need a previous-ring majority. */
   #countOf(counting: readonly Answer[]): number {
     const vouching = counting.filter(({ reply }) => !reply.isNewcomer);
     if (vouching.length === counting.length) return counting.length;
@@ -281,7 +279,7 @@ export class ReadRound implements Task {
     this.#context.wake(this, Math.min(Math.max(nextMs, now.monoMs + 1), this.#request.deadlineMs));
   }
 
-  /** The newest version for which somebody has refused a promise; 0 for none. */
+  /** The newest version that made a replica refuse the promise; 0 for none. */
   #refusedBy(): number {
     if (this.#request.promise === undefined) return 0;
     let newest = 0;
@@ -290,7 +288,7 @@ export class ReadRound implements Task {
     return newest;
   }
 
-  /** The moment from which on replicas that have not answered count as silent. */
+  /** The instant at which unanswered requests time out. */
   #silentAtMs(): number {
     return (
       this.#askedMs +
@@ -314,8 +312,8 @@ export class ReadRound implements Task {
   }
 
   /**
-   * Whether a replica has not taken in the present ring yet, or is further. It will answer in a moment, and
-   * may be the one that has what the others lack.
+   * Whether a replica is on an older or newer ring. It will answer in a moment, and may hold a version that
+   * the others lack.
    */
   #isChangingRing(): boolean {
     for (const { status } of this.#answers.values()) if (status === "ring") return true;
@@ -323,14 +321,14 @@ export class ReadRound implements Task {
   }
 
   /**
-   * A copy that may have missed writes is not enough alone. The others come back, or are given up, within
-   * seconds. Where only the slot is in doubt, nobody is waited for but who can be reached: the others may be
-   * gone for long.
+   * Whether the only in-sync answer is this node's own, and it may have missed writes. That is not enough:
+   * the other replicas return, or are given up, within seconds. If the slot is merely flagged for
+   * anti-entropy, only reachable replicas are awaited, because the others may be gone for long.
    */
   #isOnlyOwnAndOutdated(): boolean {
     const { view, slots } = this.#context;
-    const isInDoubt = slots.needsRepair(this.#request.slot) && this.#waiting.size > 0;
-    if (!this.#isOwnOutdated && !isInDoubt) return false;
+    const needsRepair = slots.needsRepair(this.#request.slot) && this.#waiting.size > 0;
+    if (!this.#isOwnOutdated && !needsRepair) return false;
     for (const [member, reply] of this.#answers) if (reply.counts && member !== view.self) return false;
     return true;
   }
@@ -350,8 +348,8 @@ export class ReadRound implements Task {
 }
 
 /**
- * The newest entry among the answers, unless one of them knows of a later clear. Of one version a tombstone
- * wins: who has one knows that the value has expired or was invalidated.
+ * The newest entry among the answers, unless one of them reports a later clear. At equal versions a tombstone
+ * wins: its holder knows that the value has expired or was invalidated.
  */
 export function newestOf(answers: readonly Answer[]): Entry | undefined {
   let newest: Entry | undefined;

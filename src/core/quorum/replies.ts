@@ -1,5 +1,5 @@
-// Answers to requests, on the way they came: to a client of this node, or through the node that handed the
-// request on.
+// Reply routing: a reply goes back the way its request came, to a client of this node or through the node
+// that forwarded it.
 
 import type { ErrorCode } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
@@ -8,27 +8,27 @@ import type { ClientHandle, Now } from "../machine.ts";
 import type { Forwarded } from "../messages/replicas.ts";
 import type { ClientReply } from "../messages/replies.ts";
 
-/** The pause asked of a client whose request is one too many. */
+/** How long a client is asked to wait after its request was shed. */
 const RETRY_AFTER_MS = 100;
 
 /** Where an answer goes. */
 export type ReplyTo =
   | { readonly type: "client"; readonly client: ClientHandle; readonly id: number }
   | { readonly type: "peer"; readonly member: MemberId; readonly forwardId: number; readonly id: number }
-  /** This node asked. */
+  /** The request came from this node itself. */
   | { readonly type: "own"; readonly id: 0; tell(reply: ClientReply, now: Now): void };
 
-/** See the top of the file. */
+/** Sends replies to clients, to forwarding peers, and to this node's own requests. */
 export class Replies {
   readonly #outbox: Outbox;
-  /** To be told at the end of the step. */
+  /** Replies to this node's own requests, delivered at the end of the step. */
   #own: ((now: Now) => void)[] = [];
 
   constructor(outbox: Outbox) {
     this.#outbox = outbox;
   }
 
-  /** Tells this node's own answers. Returns whether there were any. */
+  /** Delivers the replies to this node's own requests. Returns whether there were any. */
   flush(now: Now): boolean {
     if (this.#own.length === 0) return false;
     const own = this.#own;
@@ -57,7 +57,7 @@ export class Replies {
     this.send(replyTo, { kind: "failed", id: replyTo.id, code, message, applied, elsewhere });
   }
 
-  /** One request too many. */
+  /** Load shedding: rejects a request because too many are in flight. */
   refuse(replyTo: ReplyTo, pending: number): void {
     if (replyTo.type === "client") {
       const { client, id } = replyTo;

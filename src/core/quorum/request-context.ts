@@ -1,5 +1,5 @@
-// What every kind of request goes by: who is answered, how much is under way, and what this node may do at
-// the moment.
+// The context that all request handlers share: reply routing, the number of requests in flight, and what this
+// node is currently allowed to do.
 
 import { LOADS } from "../capabilities.ts";
 import type { Now } from "../machine.ts";
@@ -16,16 +16,16 @@ export interface Permissions {
   /** Why this node must not answer reads now; `undefined` when it may. */
   readObstacle(now: Now): string | undefined;
   /**
-   * Whether this node is in touch with enough of the ring to begin and to acknowledge quorum operations
-   * (view-lease.ts).
+   * Whether this node holds its view lease: it is in contact with enough of the ring to start and acknowledge
+   * quorum operations (`node/view-lease.ts`).
    */
   hasLease(now: Now): boolean;
-  /** How long nothing is known of the member that has answered no heartbeat for the longest time. */
+  /** The longest time for which any member has answered no heartbeat. */
   silenceMs(now: Now): number;
   readonly valueBytesMax: number;
 }
 
-/** See the top of the file. */
+/** Gives request handlers their shared state, and checks requests for overload and capabilities. */
 export class RequestContext {
   readonly context: TaskContext;
   readonly state: Permissions;
@@ -41,12 +41,12 @@ export class RequestContext {
     this.#forwards = forwards;
   }
 
-  /** Requests under way, here or handed on. */
+  /** Requests in flight, local or forwarded. */
   get total(): number {
     return this.pending + this.#forwards.size;
   }
 
-  /** Whether there is too much under way for one more; then it is refused. */
+  /** Load shedding: rejects the request and returns true if too many are in flight. */
   isOverloaded(replyTo: ReplyTo): boolean {
     if (this.total < this.context.options.pendingMax) return false;
     this.replies.refuse(replyTo, this.total);
@@ -54,8 +54,9 @@ export class RequestContext {
   }
 
   /**
-   * What speaks against something that every member of the ring must know. Whoever has not been reached since
-   * this node started may know it: another node can tell.
+   * The error for a feature whose capability some ring member lacks or has not announced; otherwise
+   * `undefined`. A member not reached since this node started may have it, so the client can try another
+   * node.
    */
   olderMembers(what: string, capability = LOADS) {
     const { view } = this.context;

@@ -1,12 +1,14 @@
-// Whether an operation is done, as the replicas of its key tell it that were asked for a promise. These are
-// the cases, with N replicas and W a majority:
-// 1. The newest version came of the operation: it is done once a majority holds it.
-// 2. W replicas know it by one version, of this ring or of the one before: it is done, and was overwritten.
-// 3. N - W + 1 replicas do not know it, and would: it was never done, and cannot be any more. A replica that
-//    has been refilling since before the operation began is one of them, because it was in no majority.
-// 4. It depends on nothing, and so does the newest version, which took effect after its call began. Whether
-//    or not it was done, it may count as done just before that one ({@link isReplaced}).
-// 5. Anything else cannot be told. All replicas are asked; where that does not help, the caller hears
+// Retry deduplication: decides from the promise replies whether a retried operation was already applied. The
+// cases, with N replicas and a majority of W:
+// 1. The operation produced the newest version: it is applied once a majority holds that.
+// 2. W replicas of the current or the previous ring know it under one version: it was applied and
+//    overwritten.
+// 3. N - W + 1 replicas do not know it, and would if they had stored it: it was never applied, and no longer
+//    can be. A replica that has been refilling since before the operation began is one of them, because it
+//    was in no majority.
+// 4. The operation and the newest version are both unconditional writes, and the newest took effect after the
+//    call began. The operation can be linearized just before it, applied or not ({@link isReplaced}).
+// 5. Otherwise the outcome is unknown. All replicas are asked; if that does not help, the caller gets
 //    "maybe".
 
 import type { MemberId } from "../../base/ids.ts";
@@ -18,20 +20,20 @@ import { isSameVersion } from "../store/entry.ts";
 import type { Answer, ReadRoundResult } from "./read-round.ts";
 
 /**
- * What replicas remember of an operation when it is done, to answer its repeats with; `undefined` when it is
- * not done, and cannot be any more.
+ * The results that replicas recorded for an applied operation; `undefined` if it was not applied and no
+ * longer can be.
  */
 export type RetryOutcome = readonly number[] | undefined | "cannotTell";
 
 type ReadRoundSuccess = Extract<ReadRoundResult, { status: "ok" }>;
 
 export interface RetryContext {
-  /** Those that made the newest version. */
+  /** The operations that produced the newest version. */
   readonly operations: readonly DecidedOperation[];
   readonly replicas: number;
-  /** The replicas under the ring before. */
+  /** The replicas under the previous ring. */
   readonly previousList: readonly MemberId[];
-  /** The operation began after the present ring had settled. */
+  /** The operation began after the current ring had settled. */
   readonly isOfThisRing: boolean;
 }
 
@@ -69,12 +71,13 @@ export function retryOutcomeOf(
 }
 
 /**
- * Case 4, of the first operation that was asked about. After its call began, two replicas that count lacked
- * the newest version: one that stored the operation, and the node that gave it its version. With up to four
- * copies no majority had the newest then.
+ * Case 4, for the first operation asked about. After its call began, two in-sync replicas lacked the newest
+ * version: one that stored the operation, and the node that gave it its version. With up to four replicas, no
+ * majority had the newest version then.
  *
- * Another attempt may hear from other replicas that the operation was never done, and write it. So it is done
- * only once a majority has stored the newest version again, together with its name.
+ * Another attempt may hear from other replicas that the operation was never applied, and write it. So it
+ * counts as applied only once a majority has stored the newest version again, together with the operation's
+ * ID.
  */
 export function isReplaced(newest: Entry, answers: readonly Answer[], replicas: number): boolean {
   const replies = answers.flatMap(({ reply }) => (reply.kind === "promised" ? [reply] : []));
@@ -86,8 +89,8 @@ export function isReplaced(newest: Entry, answers: readonly Answer[], replicas: 
 }
 
 /**
- * The answers as they are about one of the further operations. Where there are newcomers to the slot, nobody
- * was asked who held it before: for that an operation has to be asked about alone.
+ * The answers as they apply to another operation of the batch. Former replicas were not asked about it: if
+ * the slot has new replicas, that takes a round for this operation alone.
  */
 function aboutOther(result: ReadRoundSuccess, index: number): ReadRoundSuccess {
   const answers = result.answers.map(({ member, reply }) => {
@@ -109,8 +112,8 @@ function versionOf(
 }
 
 /**
- * What the operation is remembered by, under its newest version: an earlier try may have left another number
- * somewhere.
+ * The results recorded under the operation's newest version. An earlier attempt may have left a different
+ * number on some replica.
  */
 function rememberedIn(
   answers: readonly Answer[],

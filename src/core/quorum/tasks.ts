@@ -1,6 +1,6 @@
-// The work under way on a node: one task per request that has to wait for other nodes. Tasks are small state
-// machines; this file routes replies to them by message id, wakes them when their timer is due, and tells
-// them about lost members and new rings.
+// The requests in flight on a node: one task per request that has to wait for other nodes. Tasks are small
+// state machines; this file routes replies to them by message id, wakes them when their timer is due, and
+// tells them about lost members and new rings.
 
 import { type Alarmed, Alarms } from "../../base/alarms.ts";
 import type { MemberId } from "../../base/ids.ts";
@@ -27,14 +27,14 @@ import type { PreparedValues } from "../replica/prepared-values.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Store } from "../store/store.ts";
 
-/** Something that waits for other nodes. Each method may end the task. */
+/** A state machine that waits for other nodes. Each method may end the task. */
 export interface Task {
   /** Kept by {@link Tasks}; `undefined` while the task is not registered. */
   registration: Registration | undefined;
   timer(now: Now): void;
   memberLost(member: MemberId, now: Now): void;
   ringChanged(now: Now): void;
-  /** The member is another process now: what it acknowledged is lost there. */
+  /** The member has restarted, and has lost the writes that it acknowledged. */
   memberRestarted?(member: MemberId, now: Now): void;
   readReplied?(from: MemberId, reply: ReadReplicaReply | PromiseReply, now: Now): void;
   replicated?(from: MemberId, reply: ReplicateReply, now: Now): void;
@@ -59,13 +59,12 @@ export interface TaskContext {
   readonly options: ReplicationOptions;
   /** For {@link Entry.origin}. */
   readonly origin: number;
-  /** Names a version that stands for several operations. */
+  /** Returns a new operation ID for a version that stands for a batch of operations. */
   nextOperation(): { readonly opClient: number; readonly opSeq: number };
   /** Whether this node may have missed writes. */
   isBehind(): boolean;
   /**
-   * Makes the replicas of a key agree, in the background; at most so many at a time, further ones are left to
-   * later syncs.
+   * Starts a background read repair of the key. Past the concurrency limit the key is left to later syncs.
    */
   repair(key: string, now: Now): void;
   /** Routes answers to a new message id to the task; replaces the task's earlier id. */
@@ -131,7 +130,7 @@ export class Tasks {
   tick(now: Now): void {
     for (let due = this.#alarms.takeDue(now.monoMs); due.length > 0; due = this.#alarms.takeDue(now.monoMs)) {
       for (const registration of due) {
-        // What came before may have ended it, or set its alarm anew.
+        // An earlier timer may have ended this task or reset its alarm.
         const isDue = registration.alarmMs === Number.POSITIVE_INFINITY;
         if (isDue && registration.task.registration === registration) registration.task.timer(now);
       }

@@ -1,16 +1,15 @@
-// One version of a write on its way to the replicas: sent to all of them at once, under one ring, until each
-// has it or a hint.
+// A replication round (quorum write): one version is sent to all replicas at once, under one ring, until each
+// has stored it or has a hint.
 //
-//   begin --> enough counted replicas stored it: acknowledged --> the others have it too, or a hint: over
-//         \-> too few can take it, because others hold something newer: outdated. The owner begins anew, with
-//         a higher version.
+// - Acknowledged: enough in-sync replicas stored it. The round ends when the others have it too, or a hint.
+// - Outdated: too few replicas can accept it, because others hold a newer version. The owner starts a new
+//   round with a higher version.
 //
-// A replica of another ring, or one that does not count yet, is sent the version again after a pause.
-// Acknowledgements given under another ring do not count: when the ring changes, the same version begins
-// again.
+// A replica that is on another ring or not yet in sync is sent the version again after a pause.
+// Acknowledgements under another ring do not count: when the ring changes, the same version starts again.
 //
-// One object serves all issues of a write, one after the other, because it remembers who may hold any of
-// them.
+// One object runs all rounds of a write in turn, because it tracks which members may hold any of its
+// versions.
 
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
@@ -27,9 +26,9 @@ import type { Registration, Task, TaskContext } from "./tasks.ts";
  */
 export const FIRST_REPLICA_MS = 50;
 
-/** Who gave the version, and decides how to go on. Each call may begin the next issue or end the last one. */
+/** Chooses the version and decides how to continue. Each callback may start a new round or end this one. */
 export interface WriteRoundOwner {
-  /** Enough counted replicas stored the version. Called once. */
+  /** Enough in-sync replicas stored the version. Called once. */
   acknowledged(now: Now): void;
   /** A replica holds this version, which is newer than what was sent. */
   overtaken(heldVersion: number, now: Now): void;
@@ -42,19 +41,19 @@ export interface WriteRoundOwner {
 }
 
 /**
- * What a replica must hold to take the version: nothing newer than `over`; or, for a change that was decided
- * on what is there, what {@link Decide} says.
+ * The condition for a replica to accept the version: it holds nothing newer than this number (`over`), or,
+ * for a Paxos write, the base that {@link Decide} names.
  */
 export type WriteBasis = number | Omit<Decide, "kind" | "id" | "ringId" | "entry" | "notAfter">;
 
-/** What does not change from issue to issue. */
+/** The parameters that all rounds of a write share. */
 export interface WriteRoundPlan {
   readonly slot: Slot;
   readonly write: WriteMode;
   readonly deadlineMs: number;
 }
 
-/** See the top of the file. */
+/** Replicates a write's version, collects the acknowledgements, and leaves hints for missing replicas. */
 export class WriteRound implements Task {
   registration: Registration | undefined;
   readonly #context: TaskContext;
@@ -63,24 +62,24 @@ export class WriteRound implements Task {
   #list: readonly MemberId[] = [];
   #ringId: RingId | undefined;
   #entry: Entry | undefined;
-  #terms: WriteBasis = 0;
+  #basis: WriteBasis = 0;
   #id = 0;
   #count = 0;
-  #issuedMs = 0;
-  /** Rounds of sending one issue again. */
+  #sentMs = 0;
+  /** How often the current version was resent. */
   #sendRounds = 0;
-  /** Acknowledged and counted; stored by a replica that does not count (yet); sent and not answered. */
-  readonly #counted = new MemberSet();
-  readonly #uncounted = new MemberSet();
+  /** Replicas that stored it and are in sync; that stored it and are not in sync; that have not answered. */
+  readonly #storedInSync = new MemberSet();
+  readonly #storedWarming = new MemberSet();
   readonly #waiting = new MemberSet();
-  /** Refused for a passing reason (another ring): to be sent again. */
+  /** Replicas to resend to, because they refused for a temporary reason (another ring). */
   readonly #again = new MemberSet();
-  /** Who stored some issue, or was sent one and has not refused it. Kept from issue to issue. */
+  /** Members that stored a version of this write, or were sent one and have not refused it. Spans rounds. */
   readonly #mayHold = new MemberSet();
   #wasSent = false;
-  /** This node is a replica and has not stored the issue yet. */
+  /** This node is a replica and has not stored the current version yet. */
   #isOwnDue = false;
-  /** Some replica holds something newer than what was issued last. */
+  /** A replica holds a newer version than the current one. */
   #isRefused = false;
   #isAcknowledged = false;
   #isOver = false;
@@ -91,36 +90,36 @@ export class WriteRound implements Task {
     this.#owner = owner;
   }
 
-  /** What was issued last; `undefined` before the first issue. */
+  /** The entry of the latest round; `undefined` before the first. */
   get entry(): Entry | undefined {
     return this.#entry;
   }
 
-  /** How many versions were issued. */
+  /** How many rounds were started. */
   get count(): number {
     return this.#count;
   }
 
-  /** Members that may hold some version that was issued. */
+  /** Members that may hold a version of this write. */
   get holders(): MemberSet {
     return this.#mayHold;
   }
 
   /**
-   * Whether any version was sent to, or stored by, anybody: then the write may take effect whatever becomes
-   * of it here.
+   * Whether any replica was sent or has stored a version. If so, the write may take effect even if it fails
+   * here.
    */
   get wasSent(): boolean {
     return this.#wasSent;
   }
 
-  begin(entry: Entry, terms: WriteBasis, now: Now): void {
+  begin(entry: Entry, writeBasis: WriteBasis, now: Now): void {
     const { view, clock } = this.#context;
     this.#adopt(entry);
-    this.#terms = terms;
+    this.#basis = writeBasis;
     this.#count++;
     this.#sendRounds = 0;
-    this.#issuedMs = now.monoMs;
+    this.#sentMs = now.monoMs;
     this.#isRefused = false;
     this.#isOwnDue = false;
     this.#id = this.#context.register(this);
@@ -133,7 +132,7 @@ export class WriteRound implements Task {
   }
 
   /**
-   * A reader has brought this issue to a majority: what is left is to tell newcomers, and to keep hints for
+   * Read repair has brought this version to a majority: notifies the planned replicas and leaves hints for
    * the others.
    */
   completed(entry: Entry, now: Now): void {
@@ -149,10 +148,10 @@ export class WriteRound implements Task {
     this.#entry = entry;
     this.#ringId = ring?.id;
     this.#list = ring?.preferenceList(this.#plan.slot) ?? [];
-    for (const set of [this.#counted, this.#uncounted, this.#waiting, this.#again]) set.clear();
+    for (const set of [this.#storedInSync, this.#storedWarming, this.#waiting, this.#again]) set.clear();
   }
 
-  /** Answers to this issue are not heard any more; the next one may begin. */
+  /** Ignores further replies to this round, so that the next one may begin. */
   abandon(): void {
     this.#context.forget(this);
     this.#waiting.clear();
@@ -163,18 +162,18 @@ export class WriteRound implements Task {
   end(now: Now): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    // Others may have stored what was then not stored here.
+    // A peer may hold a version that this node lacks: flag the slot for anti-entropy.
     const { view, slots } = this.#context;
     if (this.#mayHold.size > 0 && !this.#mayHold.has(view.self)) slots.flagForRepair(this.#plan.slot);
     for (const member of this.#list)
-      if (!this.#counted.has(member) && !this.#uncounted.has(member)) this.#hint(member, now);
+      if (!this.#storedInSync.has(member) && !this.#storedWarming.has(member)) this.#hint(member, now);
     this.#context.forget(this);
   }
 
   /**
-   * The own copy is asked first, for it refuses at once what is not newer, and stored last, once another
-   * replica that counts accepted: an attempt that others have shut out must leave nothing behind here that
-   * nobody else will ever hold. False when the write was issued anew, or ended.
+   * Checks the local replica first, because it refuses an old version at once. It stores last, after another
+   * in-sync replica has accepted: a fenced attempt must not leave a version that only this node holds.
+   * Returns false if the write was restarted or ended.
    */
   #admitSelf(now: Now): boolean {
     const { acceptor, replica, view } = this.#context;
@@ -216,8 +215,8 @@ export class WriteRound implements Task {
     }
     const message = this.#messageTo(member);
     if (message.kind === "decide" && message.notAfter === 0) {
-      // Where its clock is not known yet, the version might be stored long after the promises for it are
-      // over.
+      // The member's clock is unknown, so there is no deadline: it might store the version long after the
+      // promises have expired.
       this.#again.add(member);
       return;
     }
@@ -231,11 +230,11 @@ export class WriteRound implements Task {
     const { view } = this.#context;
     const notAfter = member === view.self ? 0 : view.toPeerMono(member, this.#plan.deadlineMs);
     const ringId = this.#ringId ?? ("" as RingId);
-    const [id, entry, terms] = [this.#id, this.#entry!, this.#terms];
-    if (typeof terms === "number")
-      return { kind: "replicate", id, ringId, purpose: "client", entry, over: terms, notAfter };
-    // Field by field: it is made four times for each change, and copying objects is slow.
-    const { basis, baseVersion, baseOrigin, hadValue, operations } = terms;
+    const [id, entry, writeBasis] = [this.#id, this.#entry!, this.#basis];
+    if (typeof writeBasis === "number")
+      return { kind: "replicate", id, ringId, purpose: "client", entry, over: writeBasis, notAfter };
+    // No spread: this message is built four times for each conditional write, and copying objects is slow.
+    const { basis, baseVersion, baseOrigin, hadValue, operations } = writeBasis;
     return {
       kind: "decide",
       id,
@@ -251,7 +250,7 @@ export class WriteRound implements Task {
   }
 
   #isChange(): boolean {
-    return typeof this.#terms !== "number";
+    return typeof this.#basis !== "number";
   }
 
   replicated(from: MemberId, reply: ReplicateReply, now: Now): void {
@@ -260,16 +259,16 @@ export class WriteRound implements Task {
       case "stored":
         this.#mayHold.add(from);
         this.#wasSent = true;
-        this.#uncounted.delete(from);
-        (reply.counts ? this.#counted : this.#uncounted).add(from);
+        this.#storedWarming.delete(from);
+        (reply.counts ? this.#storedInSync : this.#storedWarming).add(from);
         if (reply.counts) this.#storeOwn(now);
         break;
       case "newer":
         this.#isRefused = true;
         this.#owner.overtaken(reply.heldVersion, now);
-        // It would have said `stored` if it had ever held this version; an earlier issue is another matter.
+        // It would have said `stored` if it had ever held this version, but it may hold an earlier round's.
         if (this.#count === 1) this.#mayHold.delete(from);
-        // Nobody waits any more, but the replica holds something that the others may not.
+        // The caller has its answer, but the replica holds a version that the others may lack.
         if (this.#isAcknowledged) this.#repair(now);
         break;
       case "ring":
@@ -277,7 +276,7 @@ export class WriteRound implements Task {
         this.#again.add(from);
         break;
       case "fenced":
-        // What this attempt may have left somewhere is settled by a repair.
+        // A read repair resolves any version that this attempt left behind.
         this.#repair(now);
         if (this.#isAcknowledged) this.end(now);
         else this.#owner.fenced(now);
@@ -294,11 +293,11 @@ export class WriteRound implements Task {
     if (this.#entry !== undefined) this.#context.repair(this.#entry.key, now);
   }
 
-  /** Tells the owner when enough replicas have it; ends when nobody is left to wait for. */
+  /** Tells the owner when enough replicas have the version; ends when no reply is outstanding. */
   #progress(now: Now): void {
     if (!this.#isAcknowledged && this.#isEnough()) {
       if (this.#waitsForFirst(now)) {
-        this.#context.wake(this, this.#issuedMs + FIRST_REPLICA_MS);
+        this.#context.wake(this, this.#sentMs + FIRST_REPLICA_MS);
         return;
       }
       this.#tellNewcomers();
@@ -310,24 +309,25 @@ export class WriteRound implements Task {
       this.end(now);
       return;
     }
-    // Whoever accepted it proves that nothing newer was acknowledged before: only when too few can is it
-    // issued anew.
+    // A quorum that accepts proves that nothing newer was acknowledged before. So a new round starts only
+    // when too few replicas can still accept.
     const own = this.#isOwnDue ? 1 : 0;
-    const reachable = own + this.#counted.size + this.#uncounted.size + this.#waiting.size + this.#again.size;
+    const reachable =
+      own + this.#storedInSync.size + this.#storedWarming.size + this.#waiting.size + this.#again.size;
     if (!this.#isAcknowledged && this.#isRefused && reachable < this.#needed()) {
       this.#owner.outdated(now);
       return;
     }
     const { replicaTimeoutMs } = this.#context.options;
-    // Asking again helps only when those who are still waited for are too few.
-    const hasStragglers = this.#again.size > 0 || this.#uncounted.size > 0;
+    // Resending helps only when the outstanding replies cannot complete the quorum.
+    const hasStragglers = this.#again.size > 0 || this.#storedWarming.size > 0;
     const needsSoon =
       !this.#isAcknowledged &&
       hasStragglers &&
-      own + this.#counted.size + this.#waiting.size < this.#needed();
+      own + this.#storedInSync.size + this.#waiting.size < this.#needed();
     const nextMs = needsSoon
       ? now.monoMs + askAgainMs(this.#sendRounds)
-      : Math.max(now.monoMs + 1, this.#issuedMs + replicaTimeoutMs);
+      : Math.max(now.monoMs + 1, this.#sentMs + replicaTimeoutMs);
     this.#context.wake(this, this.#isAcknowledged ? nextMs : Math.min(nextMs, this.#plan.deadlineMs));
   }
 
@@ -340,11 +340,11 @@ export class WriteRound implements Task {
     const first = this.#list[0];
     const isFallback =
       this.#plan.write !== "async" && first !== undefined && first !== this.#context.view.self;
-    return isFallback && this.#waiting.has(first) && now.monoMs < this.#issuedMs + FIRST_REPLICA_MS;
+    return isFallback && this.#waiting.has(first) && now.monoMs < this.#sentMs + FIRST_REPLICA_MS;
   }
 
   #isEnough(): boolean {
-    return this.#counted.size >= this.#needed();
+    return this.#storedInSync.size >= this.#needed();
   }
 
   #needed(): number {
@@ -366,24 +366,22 @@ export class WriteRound implements Task {
       this.#progress(now);
     } else if (now.monoMs >= this.#plan.deadlineMs) {
       this.#owner.late(now);
-    } else if (this.#isRefused && now.monoMs - this.#issuedMs >= this.#context.options.replicaTimeoutMs) {
+    } else if (this.#isRefused && now.monoMs - this.#sentMs >= this.#context.options.replicaTimeoutMs) {
       this.#owner.outdated(now);
     } else {
       this.#sendAgain(now);
     }
   }
 
-  /**
-   * To replicas that answered for another ring or did not count, and to those that have been silent for long.
-   */
+  /** Resends to replicas that were on another ring or not in sync, and to those that timed out. */
   #sendAgain(now: Now): void {
     this.#sendRounds++;
     const { options, view } = this.#context;
-    const members = new Set([...this.#again.values(), ...this.#uncounted.values()]);
+    const members = new Set([...this.#again.values(), ...this.#storedWarming.values()]);
     this.#again.clear();
-    if (now.monoMs - this.#issuedMs >= options.replicaTimeoutMs) {
-      for (const member of this.#list) if (!this.#counted.has(member)) members.add(member);
-      this.#issuedMs = now.monoMs;
+    if (now.monoMs - this.#sentMs >= options.replicaTimeoutMs) {
+      for (const member of this.#list) if (!this.#storedInSync.has(member)) members.add(member);
+      this.#sentMs = now.monoMs;
     }
     for (const member of members) {
       if (member !== view.self) {
@@ -404,32 +402,32 @@ export class WriteRound implements Task {
   }
 
   /**
-   * An acknowledgement from before a restart does not count with later ones: the member may have filled up
-   * since, from others that had not stored the write yet, and would count without it.
+   * Discards an acknowledgement from before the member's restart. The member may have refilled from replicas
+   * that had not stored the write yet, and be in sync without it.
    */
   memberRestarted(member: MemberId, now: Now): void {
-    if (this.#isAcknowledged || !(this.#counted.has(member) || this.#uncounted.has(member))) return;
-    this.#counted.delete(member);
-    this.#uncounted.delete(member);
+    if (this.#isAcknowledged || !(this.#storedInSync.has(member) || this.#storedWarming.has(member))) return;
+    this.#storedInSync.delete(member);
+    this.#storedWarming.delete(member);
     this.#send(member, now);
     this.#progress(now);
   }
 
   /**
-   * Acknowledgements of another ring do not count: the same version goes to the new list. A change was
-   * promised by the one before.
+   * Acknowledgements under another ring do not count: the same version goes to the new preference list. A
+   * Paxos write is outdated instead, because its promises came from the previous list.
    */
   ringChanged(now: Now): void {
     if (this.#entry === undefined || this.#isOver) return;
     if (this.#isAcknowledged) this.end(now);
     else if (this.#isChange()) this.#owner.outdated(now);
-    else this.begin(this.#entry, this.#terms, now);
+    else this.begin(this.#entry, this.#basis, now);
   }
 
   /**
-   * What is stored while the next ring is rehearsed goes to its replicas as well. What they miss is found by
-   * the final comparison. Only what enough replicas stored: a write that ends without may have issued what
-   * all of them refused, and to a newcomer it would be the newest.
+   * During pre-copy, also sends the write to the planned ring's new replicas; the final comparison finds any
+   * that they miss. Only acknowledged writes are sent: a failed write's version may have been refused by all
+   * replicas, yet be the newest on a new one.
    */
   #tellNewcomers(): void {
     const { view, outbox } = this.#context;
@@ -442,8 +440,8 @@ export class WriteRound implements Task {
   }
 
   /**
-   * Mostly this node is a replica itself: the hint names the key, the store has the value. Where the ring has
-   * taken the slot from it meanwhile, the member is to compare it with the others.
+   * Leaves a hint for the member. Usually this node is a replica: the hint names the key, and the store has
+   * the value. If this node has lost the slot in the meantime, the member is told to run anti-entropy on it.
    */
   #hint(member: MemberId, now: Now): void {
     const { view, hints } = this.#context;
