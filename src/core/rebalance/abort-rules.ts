@@ -1,13 +1,13 @@
-// How long a member holds up a change of the ring before it gives way: the abort rules.
+// Timeouts for ring changes: how long a member may block a change before it gives up.
 //
-// A change waits until everybody in the planned ring has rehearsed it. A joiner that gets nowhere (it
-// gossips, but no copy reaches it) would hold up every later change, evictions included. It is the one who
-// knows, so it withdraws: it is out for a while, the others plan without it, and then it comes back as a new
-// member. Each time it stays out for longer, so that at last there is time for what the others have to do. A
-// joiner that is merely slow gets somewhere.
+// A change waits until every member of the planned ring has finished its pre-copy. A joining node that makes
+// no progress (it gossips, but receives no data) would block every later change, evictions included. Only
+// that node can tell, so it withdraws: the others plan without it, and it returns later as a new member. It
+// stays out longer each time (exponential backoff), so that the other changes eventually have time to finish.
+// A node that is slow but makes progress does not withdraw.
 //
-// A member that wants to leave waits for a majority to take over. Where none has answered for long, nobody
-// will: it goes as if it had been stopped, and the others see it die.
+// A leaving member waits for a majority to take over its slots. If no majority has answered for long, it
+// exits as if it had been stopped, and the others detect it as dead.
 
 /** A joiner without any progress for this long withdraws. Longer than any pause that heals itself. */
 const PROGRESS_MS_MAX = 60_000;
@@ -20,7 +20,7 @@ const OUT_MS_MAX = 480_000;
  */
 const LEAVE_MS_MAX = 120_000;
 
-/** A joiner's patience with its rehearsal. */
+/** Decides when a joining node whose pre-copy is stuck withdraws, and when it returns. */
 export class JoinPatience {
   #progress = "";
   #sinceMs = 0;
@@ -33,9 +33,9 @@ export class JoinPatience {
   }
 
   /**
-   * What to do now.
+   * Returns the action that is due now, if any.
    *
-   * @param progress Changes whenever the rehearsal gets anywhere; `undefined` while there is none.
+   * @param progress Changes whenever the pre-copy advances; `undefined` while there is no pre-copy.
    */
   look(progress: string | undefined, nowMs: number): "withdraw" | "return" | undefined {
     if (this.#backAtMs !== undefined) {
@@ -56,13 +56,14 @@ export class JoinPatience {
   }
 }
 
-/** A leaving member's patience with those who should take over. */
+/** Decides when a leaving member stops waiting for a majority to take over. */
 export class LeavePatience {
   #aloneSinceMs: number | undefined;
 
   /**
-   * Whether to go without handing over. @param isHopeful Whether a majority of the ring answers, or this node
-   * is not leaving.
+   * Whether to exit without handing over.
+   *
+   * @param isHopeful Whether a majority of the ring answers, or this node is not leaving.
    */
   isOver(isHopeful: boolean, nowMs: number): boolean {
     if (isHopeful) this.#aloneSinceMs = undefined;

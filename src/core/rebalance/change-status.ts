@@ -1,24 +1,23 @@
-// The change of the ring that is under way, as one node sees it and as people want to know it: is one being
-// rehearsed, or has one been enacted and the slots settle; who comes and goes, who is waited for, and how far
-// this node's own copying is. Pure: it follows from the member records, the plan made of them
-// (ring-change.ts) and the progress of the node's copies (fill.ts).
+// The status of the ring change in progress, for operators: its phase, which members join and leave, which
+// members it waits for, and this node's copy progress. A pure function of the member records, the plan
+// (`ring-change.ts`) and the progress of the node's copies (`repair/fill.ts`).
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 import { isInRing, type MemberRecord } from "../messages/members.ts";
-import type { FillProgress } from "../repair/fill.ts";
+import type { FillProgress } from "../repair/copy.ts";
 import type { RingPlan, RingStateChange } from "./ring-change.ts";
 
-/** See the top of the file. The slots are this node's own: what it copies for the change. */
+/** One node's view of the ring change. The slot counts are those that this node copies. */
 export interface ChangeStatus {
   /**
-   * `rehearsing`: the change is planned, and copied before it happens. `settling`: it happened, and what
-   * differs is copied.
+   * `rehearsing`: the change is planned, and nodes pre-copy their new slots. `settling`: the new ring is in
+   * use, and nodes copy the remaining differences.
    */
   readonly phase: "none" | "rehearsing" | "settling";
-  /** Who enters and who goes with the planned change; empty without one. */
+  /** The members that join and leave in the planned change; empty without one. */
   readonly entering: readonly MemberId[];
   readonly going: readonly MemberId[];
-  /** Who gets another weight or zone with it. */
+  /** The members whose weight or zone changes. */
   readonly moving: readonly MemberId[];
   /** Members alive that are not done with the phase, in the order of the records. */
   readonly waitingFor: readonly MemberId[];
@@ -40,9 +39,9 @@ export interface ChangeStatusInput {
   readonly monoMs: number;
 }
 
-const NOBODY: readonly MemberId[] = Object.freeze([]);
+const NO_MEMBERS: readonly MemberId[] = Object.freeze([]);
 
-/** Tells what is under way. Settling comes first: nothing is enacted before everybody settled. */
+/** Computes the status. Settling takes precedence: no change is enacted before all members have settled. */
 export function changeStatus(input: ChangeStatusInput): ChangeStatus {
   const { records, ringId, plan, plannedRingId, preCopy, warming } = input;
   const unsettled = records.filter(
@@ -60,7 +59,7 @@ export function changeStatus(input: ChangeStatusInput): ChangeStatus {
     return { phase: "settling", ...planned, waitingFor, ...progressOf(warming, input.monoMs) };
   }
   if (plan === undefined) {
-    return { phase: "none", ...planned, waitingFor: NOBODY, ...progressOf(undefined, input.monoMs) };
+    return { phase: "none", ...planned, waitingFor: NO_MEMBERS, ...progressOf(undefined, input.monoMs) };
   }
   const waitingFor = plan.members
     .filter(({ liveness, preparedRingId }) => liveness !== "dead" && preparedRingId !== plannedRingId)

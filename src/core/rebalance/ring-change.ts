@@ -1,38 +1,38 @@
-// When the ring changes, and for whom: one planned change at a time, rehearsed by all, enacted in one step.
+// Rebalancing: plans ring changes, one at a time. Each is planned, pre-copied by all members, enacted by the
+// arbiter in one step, and settled by all members before the next.
 //
-//   planned --> rehearsed by everybody --> enacted by the arbiter --> settled by everybody --> the next one
-//
-// **Planned.** The plan follows from the member records alone, so all members have the same:
-// - Members go that are condemned, or that asked to leave and live.
+// **Plan.** The plan is a function of the member records, so all members compute the same one:
+// - Members are removed if they are condemned, or are alive and asked to leave.
 // - Members that asked for another weight or zone get it.
-// - New members come: at most as many as are there already, or any number while there are fewer than copies,
-//   so that a young cluster becomes whole at once.
-// - Nobody comes or moves while a member is dead and may come back: a slot with a dead replica and a new one
+// - New members join: at most as many as the ring already has, or any number while it has fewer than N, so
+//   that a new cluster reaches full replication at once.
+// - No member joins or moves while a member is dead and may return: a slot with one dead and one new replica
 //   has no majority.
 //
-// **Rehearsed.** Everybody who will be in the planned ring copies what it would gain there, and says so in
-// its record. Writes go to the planned replicas as well meanwhile.
+// **Pre-copy.** Every member of the planned ring copies the slots that it would gain, and announces
+// completion in its record. Meanwhile writes also go to the planned replicas.
 //
-// **Enacted.** When all have rehearsed, and all are settled on the present ring, the arbiter writes the new
-// states of all members concerned in one message. It is the lowest id alive in the ring. So there are no
-// rings in between.
+// **Enact.** When all members have pre-copied and are settled on the current ring, the arbiter (the lowest
+// live id in the ring) writes the new states of all affected members in one message. So there are no
+// intermediate rings.
 //
-// A change is safe whenever it happens (`cluster/slot-states.ts` says why). The order is kept because two
-// changes at once can leave slots without enough counted replicas to serve. Two arbiters that disagree, in a
-// partition, can at worst make two changes. That costs availability for a moment, never data.
+// A change is safe at any time (`cluster/slot-states.ts` says why). Changes are serialised because two at
+// once can leave slots with too few in-sync replicas to serve. Two arbiters that disagree, in a partition,
+// can at worst make two changes. That costs availability for a moment, never data.
 //
-// Who is waited for:
-// - Dead members that stay, until they know the present ring, or go. A member that missed a ring would count
-//   for slots that it lost there, if the next one gave them back.
-// - Members that fill their slots, except before evictions: they may be waiting for the very members that are
-//   to go. (The next ring does not change whom they copy from: `repair/former-holders.ts`.)
+// A change waits for:
+// - Dead members that stay, until they know the current ring or are removed. A member that missed a ring
+//   would consider itself in sync for slots that it lost there, if the next ring gave them back.
+// - Members that are filling their slots, except before evictions: they may be waiting for the very members
+//   that are to be evicted. (The next ring does not change their sources: `repair/former-holders.ts`.)
 //
-//   joining --enacted--> warming --all slots count--> active
+// Ring states of a member:
+//   joining --enacted--> warming --all slots in sync--> active
 //   active --leave asked--> leaving --enacted--> left
 //   active --dead for long--> condemned --enacted--> evicted
 //
-// A joiner whose rehearsal gets nowhere withdraws, and comes back later (`abort-rules.ts`). A restart is
-// no ring change: the node comes back as `warming` at once.
+// A joining node whose pre-copy is stuck withdraws and returns later (`abort-rules.ts`). A restart is not a
+// ring change: the node comes back as `warming` at once.
 
 import { compareIds, type MemberId, type RingId } from "../../base/ids.ts";
 import {
@@ -45,17 +45,17 @@ import {
 } from "../messages/members.ts";
 import { RING_MEMBERS_MAX } from "../ring/ring.ts";
 
-/** What becomes of one member. */
+/** One member's transition in a ring change. */
 export interface RingStateChange {
   readonly id: MemberId;
-  /** The present state when only the member's place changes. */
+  /** The current state when only the member's place changes. */
   readonly ringState: RingState;
   readonly place?: Place;
 }
 
 /** A change of the ring. */
 export interface RingPlan {
-  /** Who will be in the ring, with the weights and zones that they will have. */
+  /** The members of the planned ring, with their future weights and zones. */
   readonly members: readonly MemberRecord[];
   readonly changes: readonly RingStateChange[];
 }
@@ -68,14 +68,11 @@ export interface RingChangeView {
   readonly plan: RingPlan | undefined;
   /** The ring that the plan makes; "" without one. */
   readonly plannedRingId: RingId | "";
-  /** Whether all slots of this node count. */
+  /** Whether all slots of this node are in sync. */
   readonly isFilled: boolean;
-  /** Whether the member answers now; a cut may be too young for suspicions. True for this node itself. */
+  /** Whether the member answers now; a new partition may not be suspected yet. True for this node itself. */
   isReachable(member: MemberId): boolean;
-  /**
-   * Whether the member's process has ended for certain. Then it is not part of the whole that a majority is
-   * counted of.
-   */
+  /** Whether the member's process has certainly ended. Then it is left out when a majority is computed. */
   isGone(member: MemberId): boolean;
 }
 
@@ -83,7 +80,7 @@ export interface RingChangeView {
  * The change that the records ask for; `undefined` when they ask for none.
  *
  * @param replicas Copies wanted of each key.
- * @param ringId The present ring, as the records have it.
+ * @param ringId The current ring, as the records have it.
  */
 export function planOf(
   records: readonly MemberRecord[],
@@ -92,8 +89,8 @@ export function planOf(
 ): RingPlan | undefined {
   const staying = records.filter(isStaying);
   const leaving = records.filter((record) => isInRing(record.ringState) && !isStaying(record));
-  // A member that fills its slots may be waiting for one that is gone. So those that are gone go first, and
-  // alone.
+  // A member that is filling its slots may be waiting for a dead one. So dead members are removed first, in a
+  // change of their own.
   const isFilling = staying.some(
     ({ ringState, settledRingId }) => ringState === "warming" || settledRingId !== ringId,
   );
@@ -111,8 +108,8 @@ export function planOf(
     const place = moving.find(({ id }) => id === record.id)?.place;
     return place === undefined ? record : placed(record, place);
   });
-  // When all who live leave, the lowest id of them stays until it is alone. There is no ring of nobody, nor
-  // of the dead.
+  // When all live members leave, the lowest id stays until it is alone. A ring needs at least one live
+  // member.
   const last = members.every(({ liveness }) => liveness === "dead") ? lowestAlive(leaving) : undefined;
   if (last !== undefined) members.push(last);
   if (members.length === 0) return undefined;
@@ -126,15 +123,15 @@ export function planOf(
   return changes.length === 0 ? undefined : { members, changes };
 }
 
-/** What this node is to become by itself, if anything. */
+/** The ring state that this node moves to without the arbiter, if any. */
 export function ownNextState({ self, records, ringId, isFilled }: RingChangeView): RingState | undefined {
   if (self.ringState === "warming" && isFilled && ringId !== "") return "active";
-  // The last one has nobody to hand over to.
+  // The last member has no peer to hand over to.
   const isAlone = records.every(({ id, ringState }) => id === self.id || !isInRing(ringState));
   return self.ringState === "leaving" && isAlone ? "left" : undefined;
 }
 
-/** What this node is to enact now as the arbiter; empty when it is not the one, or not all is ready. */
+/** The changes to enact now; empty unless this node is the arbiter and all members are ready. */
 export function changesToEnact(view: RingChangeView): readonly RingStateChange[] {
   const { self, records, ringId, plan, plannedRingId } = view;
   if (plan === undefined || ringId === "" || arbiterOf(records) !== self.id) return [];
@@ -150,10 +147,10 @@ export function changesToEnact(view: RingChangeView): readonly RingStateChange[]
     ({ settledRingId, ringState, liveness }) =>
       settledRingId === ringId || (isEviction && (ringState === "warming" || liveness !== "dead")),
   );
-  const isRehearsed = plan.members.every(
+  const isPreCopied = plan.members.every(
     ({ liveness, preparedRingId }) => liveness === "dead" || preparedRingId === plannedRingId,
   );
-  return isSettled && isRehearsed && hasMajority(view) ? plan.changes : [];
+  return isSettled && isPreCopied && hasMajority(view) ? plan.changes : [];
 }
 
 /** Whether a majority of the ring is alive and answers. */
@@ -168,7 +165,7 @@ export function arbiterOf(records: readonly MemberRecord[]): MemberId | undefine
   return lowestAlive(records.filter(({ ringState }) => isInRing(ringState)))?.id;
 }
 
-/** The change of a member that asks for another place and is there to take it. */
+/** The transition of a live member that asked for another weight or zone. */
 function moveOf(record: MemberRecord): readonly RingStateChange[] {
   const { id, ringState, liveness } = record;
   const place = wantedPlace(record);
@@ -177,9 +174,9 @@ function moveOf(record: MemberRecord): readonly RingStateChange[] {
 }
 
 /**
- * A condemned member that turns out to live stays; it is about to say so itself. One that leaves and is dead
- * goes when it is back or condemned. Before that it may have a lease, and a majority of some slot together
- * with others that leave (`view-lease.ts`).
+ * Whether the member stays in the ring. A condemned member that turns out to be alive stays: it is about to
+ * refute. A leaving member that is dead stays until it returns or is condemned. Until then it may hold a view
+ * lease, and form a majority of some slot with other leaving members (`node/view-lease.ts`).
  */
 function isStaying({ ringState, liveness }: MemberRecord): boolean {
   if (ringState === "condemned") return liveness !== "dead";

@@ -1,9 +1,10 @@
-// Compares doubtful slots: those that are shared with a member that vanished, and that may have acknowledged
-// writes without this node. They are compared with everybody who can be reached, and with N - W members at
-// least that count or counted for them: one of these has what this node missed.
+// Anti-entropy: compares flagged slots with the other replicas by digest and copies the differences. A slot
+// is flagged when this node may have missed writes, for example because a member that shared it vanished. It
+// is compared with every reachable replica, and with at least N - W that are or were in sync: one of these
+// has each missed write.
 //
-// Replicas that are still filling the slot cannot tell yet, and may hold a write that reached nobody else. So
-// what was compared during a change of the ring is compared once more when the ring has settled.
+// A replica that is still warming cannot be compared yet, and may hold a write that reached no other replica.
+// So slots compared during a ring change are compared again when the ring has settled.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { sourcesNeeded } from "../cluster/cluster-view.ts";
@@ -12,7 +13,7 @@ import type { Ring } from "../ring/ring.ts";
 import { Copy, type CopyParts } from "./copy.ts";
 import type { FormerHolders } from "./former-holders.ts";
 
-/** See the top of the file. */
+/** Runs the copy job that compares the flagged slots. */
 export class AntiEntropy {
   readonly #parts: CopyParts;
   readonly #holders: FormerHolders;
@@ -22,7 +23,7 @@ export class AntiEntropy {
    * times the slots.
    */
   readonly #notCompared = new Map<MemberId, Set<Slot>>();
-  /** Slots that were compared while a member of the ring was filling its own. */
+  /** Slots that were compared before the ring had settled. */
   readonly #early = new Set<Slot>();
 
   constructor(parts: CopyParts, holders: FormerHolders) {
@@ -30,7 +31,7 @@ export class AntiEntropy {
     this.#holders = holders;
   }
 
-  /** The copying that is under way. */
+  /** The copy job in progress. */
   get copy(): Copy | undefined {
     return this.#copy;
   }
@@ -40,7 +41,7 @@ export class AntiEntropy {
     return this.#early.size > 0;
   }
 
-  /** Begins anew. Slots that are done stay done. */
+  /** Drops the job in progress. Finished slots stay finished. */
   restart(): void {
     this.#copy = undefined;
   }
@@ -54,12 +55,12 @@ export class AntiEntropy {
     }
     const isDue = (this.#copy?.isStuck ?? true) && slots.repairCount > 0;
     const wanted = isDue ? slots.where((slot) => slots.needsRepair(slot) && slots.counts(slot)) : [];
-    // Slots that have come into doubt since do not wait for those that nobody can tell of now.
+    // Newly flagged slots do not wait for a job that is stuck on unavailable sources.
     const isNew = this.#copy === undefined || wanted.some((slot) => !slots.isCompared(slot));
     if (ring !== undefined && isNew && wanted.length > 0) {
       for (const slot of wanted) slots.compare(slot);
-      // The other replicas may all have come with this ring and have nothing to say yet. Then those of the
-      // ring before know.
+      // The other replicas may all be new with this ring and still warming. Then the previous ring's replicas
+      // have the data.
       const earlier = view.isSettled ? ring : (this.#holders.previous ?? ring);
       this.#copy = new Copy(this.#parts, {
         ringId: ring.id,
@@ -68,7 +69,7 @@ export class AntiEntropy {
         slots: wanted,
         candidates: (slot) => this.#holders.of(slot, ring, earlier),
         isOwing: () => true,
-        // Everybody who can be reached: it is not known which of them has the missed write.
+        // All reachable replicas: any of them may be the one with the missed write.
         needed: (slot) => ring.preferenceList(slot).length,
         // With this node itself they are N - W + 1. At least one, because not all writes wait for a majority.
         enough: (slot) => {
@@ -89,7 +90,7 @@ export class AntiEntropy {
     if (this.#copy?.isDone === true) this.#copy = undefined;
   }
 
-  /** Notes which members could not be asked about a doubtful slot. They are asked when they are back. */
+  /** Notes the members that were unreachable while the slot was compared. They are asked when they return. */
   #noteAbsent(slot: Slot, ring: Ring): void {
     const { view } = this.#parts;
     for (const member of this.#holders.of(slot, ring, ring)) {
@@ -100,7 +101,7 @@ export class AntiEntropy {
     }
   }
 
-  /** The member can be reached again: what was compared without it is in doubt. */
+  /** The member is reachable again: flags the slots that were compared without it. */
   memberBack(member: MemberId): void {
     for (const slot of this.#notCompared.get(member) ?? []) this.#parts.slots.flagForRepair(slot);
     this.#notCompared.delete(member);

@@ -1,12 +1,13 @@
-// After this node was out of touch it may have missed writes, and does not know which. Until it has asked
-// every other member whether they keep something for it, it must not answer reads alone.
+// Catch-up, the receiving side of hinted handoff. A node that was out of contact may have missed writes and
+// does not know which. It must not serve reads alone until every other member has confirmed that it keeps no
+// hints for it.
 //
-// Out of touch means that the process stalled, that others suspected it, or that a data link came back. The
-// members answer at once, and are asked again until nothing is left. An answer to a question from before does
-// not count: it may have waited in a socket while this node stood still.
+// Out of contact means that the process stalled, that other members suspected it, or that a data link
+// reconnected. Members reply at once, and are polled until their hints are drained. A reply to a request from
+// before the interruption is ignored: it may have waited in a socket while this node was paused.
 //
-// A member may be unable to hand over what it kept, because it is gone or its hints overflowed. Then the
-// slots shared with it become doubtful, and are compared with the other replicas.
+// A member may be unable to hand off its hints, because it is gone or they overflowed. Then the slots shared
+// with it are flagged for anti-entropy.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
@@ -17,14 +18,14 @@ import type { CatchUpReply } from "../messages/replicas.ts";
 const ASK_SPACING_MS = 50;
 /** A peer that has not been reachable for this long is given up as a source of hints. */
 const PATIENCE_MS = 2_000;
-/** Questions to one member whose late answers still count. */
-const QUESTIONS_MAX = 64;
+/** Requests to one member whose late replies are still accepted. */
+const REQUESTS_MAX = 64;
 
-/** A member that still has to say that nothing is left. */
+/** A member that has not yet confirmed that its hints are drained. */
 interface Pending {
   readonly sinceMs: number;
-  /** Ids of the questions since then, the latest ones. */
-  readonly questions: number[];
+  /** IDs of the latest requests since `sinceMs`. */
+  readonly requestIds: number[];
   askedMs: number;
 }
 
@@ -33,8 +34,8 @@ export interface CatchUpParts {
   readonly outbox: Outbox;
   readonly nextId: () => number;
   /**
-   * Makes the slots that are shared with a member doubtful, or those that it names, because it cannot hand
-   * them over.
+   * Flags for anti-entropy the slots shared with a member, or those that it names, because it cannot hand off
+   * their hints.
    */
   flagShared(member: MemberId): void;
   flagForRepair(slots: CatchUpReply["slots"]): void;
@@ -55,7 +56,7 @@ export class CatchUp {
     return this.#pending.size > 0;
   }
 
-  /** Whether the member still has to say that it keeps nothing for this node. */
+  /** Whether the member has yet to confirm that it keeps no hints for this node. */
   isAsking(member: MemberId): boolean {
     return this.#pending.has(member);
   }
@@ -65,14 +66,14 @@ export class CatchUp {
     if (this.#pending.size === 0) this.#sinceMs = now.monoMs;
     for (const member of members) {
       if (member === this.#parts.view.self) continue;
-      this.#pending.set(member, { sinceMs: now.monoMs, questions: [], askedMs: Number.NEGATIVE_INFINITY });
+      this.#pending.set(member, { sinceMs: now.monoMs, requestIds: [], askedMs: Number.NEGATIVE_INFINITY });
     }
     this.tick(now);
   }
 
   replied(from: MemberId, reply: CatchUpReply, now: Now): void {
     if (reply.slots.length > 0) this.#parts.flagForRepair(reply.slots);
-    if (!reply.isDrained || this.#pending.get(from)?.questions.includes(reply.id) !== true) return;
+    if (!reply.isDrained || this.#pending.get(from)?.requestIds.includes(reply.id) !== true) return;
     this.#pending.delete(from);
     this.#maybeFinish(now);
   }
@@ -87,8 +88,8 @@ export class CatchUp {
         if (now.monoMs - state.askedMs < ASK_SPACING_MS) continue;
         state.askedMs = now.monoMs;
         const id = nextId();
-        state.questions.push(id);
-        if (state.questions.length > QUESTIONS_MAX) state.questions.shift();
+        state.requestIds.push(id);
+        if (state.requestIds.length > REQUESTS_MAX) state.requestIds.shift();
         outbox.peer(member, { kind: "catchUp", id });
       } else if (now.monoMs - state.sinceMs > PATIENCE_MS) {
         this.#parts.flagShared(member);

@@ -1,75 +1,74 @@
-// One source of a copy, as the node that copies sees it: which slots are to be asked for there, and how fast.
+// The copying node's state for one source: the queue of slots to pull from it, and the pacing.
 //
-// One question at a time ("stop and wait"), of ascending slots. How long an answer takes says how busy both
-// ends are: what goes beyond the quickest one was spent waiting behind callers. So pauses grow with it, and a
-// cluster with nothing else to do copies as fast as it can. (Delay-based congestion control, as in LEDBAT,
-// RFC 6817.) Questions do not shrink: an answer is bounded whatever was asked, and twice as many questions
-// would be more work.
+// One pull is in flight at a time (stop-and-wait), for ascending slots. Pacing is delay-based congestion
+// control, as in LEDBAT (RFC 6817): any time beyond the fastest reply was spent queued behind client
+// requests. So pauses grow with that delay, and an idle cluster copies at full speed. Pulls do not shrink: a
+// reply is bounded whatever was requested, and twice as many pulls would be more work.
 //
-// While callers are served, each answer is followed by a rest of a few times what it took. The source rests,
-// and so does the asker where it serves callers too. Most of the time stays theirs, even before they are seen
-// to wait.
+// While clients are being served, each reply is followed by a rest of a few times its duration. The source
+// rests, and so does the copying node if it serves clients too. Clients keep most of the time, even before
+// any delay is measured.
 //
-// An answer may stop in the middle of a slot. The next question goes on after the last key that came.
+// A reply may stop in the middle of a slot. The next pull resumes after the last key received.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 
 /**
- * Slots in one question. The first ones are small, because nothing is known of the source yet. Larger
- * questions take either end a long step where digests agree, while callers wait.
+ * Slots in one pull. The first pulls are small, because the source's speed is unknown. Larger pulls would
+ * cause a long step at both ends when digests agree, which delays clients.
  */
 const SLOTS_START = 64;
 const SLOTS_MAX = 256;
 /** Some answers hold part of a slot, the next one several. */
 const SLOTS_USEFUL_MIN = 4;
-/** Waiting up to this long says nothing: timers and garbage collections do as much. */
+/** A delay up to this is noise: timers and garbage collections cause as much. */
 const DELAY_MS_QUIET = 4;
-/** Waiting longer than this makes the rests longer. */
+/** A delay above this lengthens the rests. */
 const DELAY_MS_BUSY = 12;
 const PAUSE_MS_MAX = 250;
 /**
- * Rest after an answer while callers are served, in multiples of what the answer took. It begins long,
- * because what is new to a process is slow in it. It falls with each quick answer, down to leaving callers
- * five sixths of the time, and grows with a slow one. With shorter rests a move ends sooner and callers
+ * Rest after a reply while clients are served, in multiples of the reply's duration. It starts long, because
+ * code is slow until the process has warmed up. It shrinks with each fast reply, until clients keep five
+ * sixths of the time, and grows with a slow one. With shorter rests a transfer ends sooner, but clients
  * notice it (`npm run bench:rebalance`).
  */
 const REST_SHARE_MIN = 5;
 const REST_SHARE_MAX = 12;
 const REST_SHARE_STEP = 0.9;
 
-/** What is known of a slot at a source. */
+/** The status of a slot at a source. */
 export const SLOT_UNKNOWN = 0;
 export const SLOT_COPIED = 1;
 export const SLOT_NO_AUTHORITY = 2;
-/** The slot is to be asked for, or has been. */
+/** The slot is queued or being pulled. */
 export const SLOT_QUEUED = 3;
-/** The source is no authority for the slot yet, or has sent what cannot be stored here yet. */
+/** The source is not in sync for the slot yet, or has sent entries that cannot be stored here yet. */
 export const SLOT_LATER = 4;
 
-/** A question under way. */
+/** A pull in flight. */
 export interface Asked {
   readonly id: number;
   readonly slots: readonly Slot[];
   readonly sentMs: number;
 }
 
-/** See the top of the file. Bounded: each slot is queued at most once. */
+/** Queues and paces the pulls from one member. Bounded: each slot is queued at most once. */
 export class CopySource {
   readonly member: MemberId;
   readonly status = new Uint8Array(SLOT_COUNT);
-  /** Whether the source can be asked now, and whether it may come back otherwise. As of the last look. */
+  /** Whether the source is reachable, and whether it may return if not. Refreshed by the copy job. */
   isUsable = false;
   isMember = false;
-  /** The question under way. */
+  /** The pull in flight. */
   asked: Asked | undefined;
   /** For the first queued slot: the last key that came, "" for none, and the keys that came so far. */
   after = "";
   partialKeys = new Set<string>();
   /** While that slot comes in parts: when the first was asked for, and the newest version held here then. */
   partialStart: { readonly askedMs: number; readonly newest: number } | undefined;
-  /** Slots of which something was sent that could not be stored yet. */
+  /** Slots with a received entry that could not be stored yet. */
   readonly refused = new Set<Slot>();
-  /** The next question may be sent from this instant on (monotonic ms). */
+  /** The next pull may be sent from this instant on (monotonic ms). */
   nextMs = Number.NEGATIVE_INFINITY;
   /** How long to rest after the last answer while callers are served. */
   restMs = 0;
@@ -78,10 +77,7 @@ export class CopySource {
   #todo: Slot[] = [];
   #head = 0;
   #slotsMax = SLOTS_START;
-  /**
-   * How many slots an answer has room for, as far as known. Digests of more would be computed and sent in
-   * vain.
-   */
+  /** An estimate of how many slots fit into a reply. Digests of more would be computed and sent in vain. */
   #slotsUseful = SLOTS_MAX;
   #quickestMs = Number.POSITIVE_INFINITY;
 
@@ -101,9 +97,9 @@ export class CopySource {
   }
 
   /**
-   * The slots to ask for next, ascending, from the head of the queue: urgent ones or others. They stay queued
-   * until {@link taken}. They are sorted here because they come in pieces from the sources that were asked
-   * before, and each piece would be a question of its own.
+   * The slots to pull next, ascending, from the head of the queue: all urgent or all not. They stay queued
+   * until {@link taken}. They are sorted here because they arrive in runs from the earlier sources, and each
+   * run would otherwise be a pull of its own.
    */
   next(): readonly Slot[] {
     const todo = this.#todo;
@@ -121,7 +117,7 @@ export class CopySource {
     return slots.slice(from);
   }
 
-  /** Asks again later for a slot that the source could not tell of yet. */
+  /** Makes a slot that the source could not serve yet eligible for another pull. */
   askAgain(slot: Slot): void {
     if (this.status[slot] === SLOT_LATER) this.status[slot] = SLOT_UNKNOWN;
   }
@@ -135,10 +131,7 @@ export class CopySource {
     this.#head = 0;
   }
 
-  /**
-   * Empties the queue and forgets the question under way. Returns the slots that were queued: nothing is
-   * known of them.
-   */
+  /** Empties the queue and forgets the pull in flight. Returns the queued slots, whose status is reset. */
   giveBack(): readonly Slot[] {
     const slots = this.#todo.slice(this.#head);
     for (const slot of slots) this.status[slot] = SLOT_UNKNOWN;
@@ -151,8 +144,8 @@ export class CopySource {
   }
 
   /**
-   * An answer came that was complete for the first `slotsDone` slots asked: sets the size of the next
-   * question and the pause before it. `rests`: callers are served meanwhile, and not waiting for these slots.
+   * Takes a reply that completed the first `slotsDone` slots, and sets the size of the next pull and the
+   * pause before it. `rests`: clients are being served, and are not waiting for these slots.
    */
   answered(
     { slots, sentMs }: Asked,

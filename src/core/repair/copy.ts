@@ -1,17 +1,16 @@
-// Copies slots from other members: one job, from the slots that are wanted to the last one done.
+// A copy job: pulls a set of slots from other members. Warming, anti-entropy and pre-copy all use it.
 //
-// The slot is the unit of progress, of resuming and of completeness. For each slot the job knows who may hold
-// it (the candidates) and how many of them it needs. It asks one after the other, best first;
-// `copy-source.ts` paces the questions. A slot whose digests agree costs a few bytes. A source that cannot
-// speak for a slot says so and is not asked again, unless it is filling the slot itself and will know.
+// The slot is the unit of progress, of resuming and of completeness. For each slot the job knows which
+// members may hold it (the candidates) and how many of them it needs. It pulls from one after the other, best
+// first; `copy-source.ts` paces the pulls. A slot whose digests agree costs a few bytes. A source that has no
+// in-sync copy of a slot says so and is not asked again, unless it is filling the slot itself.
 //
-// A slot is done when enough candidates have been copied, or when nobody is left who might add anything: the
-// others lost their memory too, or are gone for good. A candidate that cannot be reached or cannot tell yet
-// is waited for while fewer than `enough` were copied. It may hold acknowledged writes that nobody else here
-// has.
+// A slot is done when enough candidates have been copied, or when no remaining candidate can add anything:
+// they lost their memory too, or are gone for good. A candidate that is unreachable or still filling is
+// awaited while fewer than `enough` were copied. It may be the only one with some acknowledged writes.
 //
-// The job also passes on what it finds out about the sources. A source that holds something older, or lacks
-// what this node holds, gets a hint: two replicas may differ without either of them having a reason to ask.
+// The job also repairs its sources. A source that holds an older version, or lacks an entry that this node
+// holds, gets a hint: two replicas may differ without either having a reason to compare.
 
 import { slotOfKey } from "../../base/hash.ts";
 import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
@@ -60,7 +59,7 @@ export interface CopyParts extends UnmatchedValuesParts {
   readonly received: CopyCounts;
 }
 
-/** Entries that were copied from others since the start, and the bytes of their keys and values. */
+/** Entries copied from other members since the start, and the bytes of their keys and values. */
 export interface CopyCounts {
   entriesTotal: number;
   bytesTotal: number;
@@ -78,6 +77,13 @@ export interface CopyPace {
   readonly ms: number;
 }
 
+/** The progress of warming or pre-copy. Times are monotonic. */
+export interface FillProgress {
+  readonly slotsDone: number;
+  readonly slotsTotal: number;
+  readonly sinceMs: number;
+}
+
 /** The counts of a node that has copied nothing yet. */
 export function noCopies(): CopyCounts {
   return { entriesTotal: 0, bytesTotal: 0, largest: { entries: 0, bytes: 0, ms: 0 } };
@@ -87,25 +93,24 @@ export function noCopies(): CopyCounts {
 export interface CopyJob {
   readonly ringId: RingId;
   readonly isRehearsal: boolean;
-  /** Whether loaded copies are asked for, of members that may not count. */
+  /** Whether to pull copies loaded from snapshots, from members that need not be in sync. */
   readonly isOfLoaded?: boolean;
-  /** Asks only for what is above this version, and takes nothing else of a source for true. @default 0 */
+  /** Pulls only entries above this version, and ignores the source's floors and clears. @default 0 */
   readonly since?: number;
-  /** Whether this node holds the slots already and compares them with everybody who can be asked. */
+  /**
+   * Whether this is anti-entropy: this node already holds the slots and compares them with other replicas.
+   */
   readonly isComparison: boolean;
   readonly slots: readonly Slot[];
   /** Members that may hold the slot, best first, without this node. */
   candidates(slot: Slot): readonly MemberId[];
-  /**
-   * Whether the member is one of those that make the copy complete. Others are asked as well when these are
-   * too few.
-   */
+  /** Whether the member counts towards `needed`. Other candidates are pulled too when these are too few. */
   isOwing(slot: Slot, member: MemberId): boolean;
-  /** How many members that owe the slot make the copy complete; at least 1. */
+  /** How many such members must be copied to complete the slot; at least 1. */
   needed(slot: Slot): number;
   /**
-   * After how many of them nobody is waited for any more who cannot answer now. 0: wait for one answer,
-   * whatever it says.
+   * After this many are copied, unavailable candidates are no longer awaited. 0: wait for one reply, whatever
+   * it says.
    */
   enough(slot: Slot): number;
   /**
@@ -118,8 +123,9 @@ export interface CopyJob {
   /** Whether callers wait for the slot. Then it is copied without regard for other callers. */
   isUrgent(slot: Slot): boolean;
   /**
-   * Called for each slot that is done. @param sources How many members that owe it were copied, or had never
-   * held it, and so have nothing to tell.
+   * Called for each finished slot.
+   *
+   * @param sources How many members that count towards `needed` were copied or had never held the slot.
    */
   done(slot: Slot, sources: number, now: Now): void;
 }
@@ -136,7 +142,7 @@ interface SlotAnswer {
   readonly newest: number;
 }
 
-/** See the top of the file. Bounded by the number of members times slots. */
+/** Runs one {@link CopyJob}. Its state is bounded by the number of members times slots. */
 export class Copy {
   readonly #parts: CopyParts;
   readonly #job: CopyJob;
@@ -147,19 +153,16 @@ export class Copy {
   /** For each slot: how many sources were copied, and at how many it is queued. */
   readonly #copied = new Uint8Array(SLOT_COUNT);
   readonly #inFlight = new Uint8Array(SLOT_COUNT);
-  /** And how many that owe it are filling it themselves: it has never counted there. */
+  /** For each slot: how many required sources are still filling it and have never been in sync. */
   readonly #blank = new Uint8Array(SLOT_COUNT);
   /** Slots that have been queued nowhere yet: all of them, until the first {@link advance}. */
   #fresh: readonly Slot[];
   /** Slots that are queued nowhere any more, and slots whose candidates cannot be reached. */
   readonly #idle = new Set<Slot>();
-  /**
-   * Whether callers are being served here. Then one source is asked at a time, and after each answer none for
-   * a while.
-   */
+  /** Whether this node is serving clients. Then only one pull is in flight, with a rest after each reply. */
   #asksOne = false;
   #restUntilMs = Number.NEGATIVE_INFINITY;
-  /** Whether callers wait for what was asked last. */
+  /** Whether clients are waiting for the slots of the last pull. */
   #isUrgent = false;
   #askAgainMs = Number.NEGATIVE_INFINITY;
   #remaining: number;
@@ -214,10 +217,7 @@ export class Copy {
     return count;
   }
 
-  /**
-   * Looks again at what timed out and at the slots that nobody could be asked for, and asks what can be
-   * asked.
-   */
+  /** Handles timeouts, retries the slots that had no available source, and sends the pulls that are due. */
   advance(now: Now): void {
     for (const source of this.#sources.values()) {
       const isLost = source.asked !== undefined && now.monoMs - source.asked.sentMs >= PULL_TIMEOUT_MS;
@@ -237,7 +237,7 @@ export class Copy {
     this.pump(now);
   }
 
-  /** Sends the questions that are due: one to each source, or, while callers are served here, one in all. */
+  /** Sends the pulls that are due: one per source, or one in total while this node serves clients. */
   pump(now: Now): void {
     this.#asksOne = this.#parts.isServing(now) && !this.#isUrgent;
     while (!this.#isResting(now) && !this.#unmatched.isBacklogged) {
@@ -262,9 +262,9 @@ export class Copy {
   }
 
   /**
-   * Queues the slot at the next source that it needs, or ends it when nobody is left who might add anything.
-   * One source after the other: the digests of the second agree with what the first has brought. Asked at the
-   * same time, both would send it all.
+   * Queues the slot at its next source, or finishes it when no remaining source can add anything. Sources are
+   * pulled in turn, so that the second one's digests match the data from the first. Pulled in parallel, both
+   * would send everything.
    */
   #place(slot: Slot, now: Now): void {
     const needed = this.#job.needed(slot);
@@ -287,8 +287,7 @@ export class Copy {
       this.#idle.delete(slot);
       return;
     }
-    // A job that waits for nobody still wants one answer. Otherwise a node that is cut off would be done at
-    // once.
+    // A job with `enough` of 0 still needs one reply. Otherwise a partitioned node would finish at once.
     const isAnsweredOrVain = heard > 0 || candidates.every((source) => !source.isMember);
     const isExhausted = !isAnyAwaited && (enough > 0 || isAnsweredOrVain);
     if (this.#copied[slot]! >= needed || isExhausted) this.#finish(slot, now);
@@ -331,7 +330,7 @@ export class Copy {
     outbox.peer(source.member, pull);
   }
 
-  /** Takes in an answer and asks for more. Returns false when it was not for this job. */
+  /** Applies a pull reply and sends the next pull. Returns false when the reply was not for this job. */
   pulled(from: MemberId, reply: PullReply, now: Now): boolean {
     const source = this.#sources.get(from);
     const asked = source?.asked;
@@ -363,7 +362,7 @@ export class Copy {
     return true;
   }
 
-  /** It is finished, after so long: remembers that, when no other received more entries. */
+  /** Records the finished job's duration, if it received more entries than any job before it. */
   notePace(ms: number): void {
     const { received } = this.#parts;
     if (this.entriesReceived <= received.largest.entries) return;
@@ -377,17 +376,17 @@ export class Copy {
       const slot = slotOfKey(entry.key);
       const before = store.digest(slot).sum;
       bytes += entry.key.length + (entry.value?.length ?? 0);
-      // Taken however far it is ahead of this node's clock. Other replicas took it, and a copy without it
-      // would count all the same.
+      // Accepted however far it is ahead of this node's clock. Other replicas accepted it, and without it
+      // this replica would become in sync with an entry missing.
       clock.observe(entry.version, now.wallMs);
-      // What a dead version hides here may be acknowledged. The repair that follows the hint writes that
-      // again above it.
+      // The local entry that the dead version would hide may be acknowledged. The repair that follows the
+      // hint rewrites it above the dead version.
       if (isDead(entry) && store.head(slot, entry.key) !== undefined) {
         this.#tell(source, entry.key, slot, now);
         continue;
       }
-      // What a change was decided without must not come up behind its back. The slot is compared again: by
-      // then the others have something newer, or the promise is over.
+      // A version that a Paxos round did not see must not appear after the promise. The slot is compared
+      // again: by then the other replicas have a newer version, or the promise has expired.
       const isKept = () => transactions.keeps(store.head(slot, entry.key), entry, now);
       if (!promises.mayStore(slot, entry.key, entry) || isKept()) {
         slots.flagForRepair(slot);
@@ -452,8 +451,8 @@ export class Copy {
   }
 
   /**
-   * A source holds something older than this node. So may those that were not copied yet, and this node may
-   * lose the slot before it has looked: then nobody would know of it but that source.
+   * A source holds an older version than this node, so the replicas not yet copied get a hint too. They may
+   * also be behind, and if this node loses the slot before it has compared them, only that source would know.
    */
   #tellUncopied(key: string, slot: Slot, now: Now): void {
     const { view, lags } = this.#parts;
@@ -482,7 +481,7 @@ export class Copy {
         ? SLOT_COPIED
         : this.#statusWithout(slot, reply.isSame[index] === true);
       this.#inFlight[slot]! -= 1;
-      // Others may have acknowledged what was refused: before this node counts it has to have it.
+      // The refused entry may be acknowledged, so this node must have it before it is in sync.
       if (source.refused.delete(slot) && isEntitled && !this.#parts.slots.counts(slot)) {
         source.status[slot] = SLOT_LATER;
         if (this.#inFlight[slot] === 0) this.#place(slot, now);
@@ -499,12 +498,14 @@ export class Copy {
     }
   }
 
-  /** The state of a slot for which the source may not answer: whether it is to be asked again. */
+  /** The status of a slot that the source cannot serve: whether to pull it again later. */
   #statusWithout(slot: Slot, isFilling: boolean): number {
     return isFilling && this.#job.waitsForFilling(slot) ? SLOT_LATER : SLOT_NO_AUTHORITY;
   }
 
-  /** Takes over what the source knows of the slot beside its entries. */
+  /**
+   * Adopts the source's floor and clear version for the slot, and notes the entries that the source lacks.
+   */
   #takeOver(
     source: CopySource,
     slot: Slot,
@@ -512,7 +513,7 @@ export class Copy {
     now: Now,
   ): void {
     const { store, slots, purges } = this.#parts;
-    // What the source did not send may be older, and not missing.
+    // An entry that the source did not send may just be older than `since`.
     if ((this.#job.since ?? 0) > 0) return;
     const floor = reply.floors[index] ?? 0;
     const unsent =
@@ -522,7 +523,7 @@ export class Copy {
       { member: source.member, floor, askedMs },
       unsent.filter(({ version }) => version <= newest),
     );
-    // The source takes a hint for what is above its floor.
+    // The source gets a hint for each entry that it lacks above its floor.
     if (this.#job.isComparison)
       for (const { key, version } of unsent) if (version > floor) this.#tell(source, key, slot, now);
     if (slots.counts(slot)) store.raiseFloor(slot, floor);
@@ -531,13 +532,13 @@ export class Copy {
     if (cleared > store.clearedVersion(slot)) store.clear(slot, cleared);
   }
 
-  /** The member's answers are lost with its link. */
+  /** The member's link is down, and its pending reply is lost. */
   memberLost(member: MemberId, now: Now): void {
     const source = this.#sources.get(member);
     if (source !== undefined) this.#giveBack(source, now);
   }
 
-  /** What was queued at the source is asked elsewhere, or there again after a rest. */
+  /** Requeues the source's slots: at another source, or at the same one after a rest. */
   #giveBack(source: CopySource, now: Now): void {
     source.nextMs = Math.max(source.nextMs, now.monoMs + SOURCE_REST_MS);
     for (const slot of source.giveBack()) {
@@ -546,7 +547,7 @@ export class Copy {
     }
   }
 
-  /** Notes who can be asked now, once for all the slots of a step. */
+  /** Refreshes the sources' reachability, once for all the slots of a step. */
   #lookAtSources(): void {
     const { view } = this.#parts;
     for (const source of this.#sources.values()) {
@@ -557,7 +558,7 @@ export class Copy {
 
   #mayComeBack(member: MemberId): boolean {
     const { view } = this.#parts;
-    // The change that is rehearsed is made without this member. If it comes back, there is another plan.
+    // The planned ring excludes this member. If it returns, the plan changes.
     if (this.#job.isRehearsal && view.isCondemned(member)) return false;
     return view.isMember(member) || (this.#job.waitsForLeft() && view.hasLeft(member));
   }

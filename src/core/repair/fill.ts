@@ -1,10 +1,8 @@
-// Keeps this node's slots complete. There are three reasons to copy slots, and one mechanism (copy.ts):
+// Schedules the jobs that keep this node's slots complete. All three use `copy.ts`:
 //
-// - the ring gives them to this node, and it does not hold them (warming.ts);
-// - they are doubtful: it may have missed writes (anti-entropy.ts);
-// - a planned ring would give them to it (pre-copy.ts).
-//
-// This is when each of them goes on.
+// - warming: the ring assigns slots to this node that it does not hold (`warming.ts`);
+// - anti-entropy: this node may have missed writes in a slot (`anti-entropy.ts`);
+// - pre-copy: a planned ring would assign slots to this node (`pre-copy.ts`).
 
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import type { Now } from "../machine.ts";
@@ -13,60 +11,33 @@ import type { PullReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import type { Ring } from "../ring/ring.ts";
 import { AntiEntropy } from "./anti-entropy.ts";
-import type { Copy, CopyParts } from "./copy.ts";
+import type { Copy, FillProgress } from "./copy.ts";
 import { FormerHolders } from "./former-holders.ts";
 import { PreCopy } from "./pre-copy.ts";
-import { Warming } from "./warming.ts";
+import { Warming, type WarmingParts } from "./warming.ts";
 
 /**
- * How often unfinished copies are looked at, for what timed out or may be asked again. A look walks over all
- * their slots, so the pause grows while nothing gets done, as on the smaller side of a long cut. Members that
- * come back are asked at once.
+ * Interval for checking unfinished copies for timeouts and retries. A check scans all their slots, so the
+ * interval backs off while there is no progress, as on the minority side of a long partition. A member that
+ * returns is asked at once.
  */
 const ADVANCE_MS = 100;
 const ADVANCE_MS_MAX = 1_600;
 
-export interface FillParts extends CopyParts {
-  /**
-   * Whether this node may go by its clock. It may not in the first moments after a start, and copies nothing
-   * before.
-   */
-  isTimeKnown(now: Now): boolean;
-  /**
-   * Milliseconds for which members that left with the present ring are waited for when they cannot be
-   * reached.
-   */
-  readonly leftGraceMs: number;
-  /** When this process started, in its monotonic clock. */
-  readonly startedMs: number;
-  /**
-   * Of a node with snapshots: what it has loaded is whole up to this version, but for writes that it missed;
-   * 0 when it has loaded nothing. `undefined` for a node without.
-   */
-  readonly loadedVersion: number | undefined;
-}
-
-/** How far one kind of copying is. Times are monotonic. */
-export interface FillProgress {
-  readonly slotsDone: number;
-  readonly slotsTotal: number;
-  readonly sinceMs: number;
-}
-
-/** See the top of the file. */
+/** Drives the warming, anti-entropy and pre-copy jobs, and routes replies to them. */
 export class Fill {
-  readonly #parts: FillParts;
+  readonly #parts: WarmingParts;
   readonly #holders: FormerHolders;
   readonly #warming: Warming;
   readonly #comparison: AntiEntropy;
   readonly #preCopy: PreCopy;
   readonly #jobs: readonly { readonly copy: Copy | undefined }[];
   #advanceAtMs = Number.POSITIVE_INFINITY;
-  /** The pause between two looks. It doubles while nothing gets done. */
+  /** The interval between checks. It doubles while there is no progress. */
   #pauseMs = ADVANCE_MS;
   #remaining = 0;
 
-  constructor(parts: FillParts) {
+  constructor(parts: WarmingParts) {
     const holders = new FormerHolders(parts.view.self);
     this.#parts = parts;
     this.#holders = holders;
@@ -76,17 +47,17 @@ export class Fill {
     this.#jobs = [this.#warming, this.#comparison, this.#preCopy];
   }
 
-  /** The planned ring that has been rehearsed; "" for none. */
+  /** The planned ring whose pre-copy is complete; "" for none. */
   get preparedRingId(): RingId | "" {
     return this.#preCopy.preparedRingId;
   }
 
-  /** How much of the planned ring has been rehearsed; `undefined` without one. */
+  /** The pre-copy's progress; `undefined` without a planned ring. */
   get preCopyProgress(): FillProgress | undefined {
     return this.#preCopy.progress;
   }
 
-  /** How many of the slots that the present ring gave to this node count by now; `undefined` when all do. */
+  /** The progress of warming; `undefined` when no slots are being warmed. */
   get warmingProgress(): FillProgress | undefined {
     return this.#warming.progress;
   }
@@ -96,14 +67,14 @@ export class Fill {
     return this.#preCopy.includes(slot);
   }
 
-  /** Whether what this node holds of a slot that `ring` gives to it is kept when that ring comes. */
+  /** Whether this node keeps its data of a slot that it gains when `ring` takes effect. */
   keepsFor(ring: Ring, slot: Slot): boolean {
     return this.#preCopy.keepsFor(ring, slot);
   }
 
   /**
-   * Begins anew, because the ring changed or, without a previous one, because a start made slots warm. Slots
-   * that are done stay done.
+   * Restarts the jobs after a ring change or, without `previous`, after a start. Finished slots stay
+   * finished.
    */
   restart(previous: Ring | undefined, now: Now): void {
     const { slots, view } = this.#parts;
@@ -112,23 +83,23 @@ export class Fill {
       this.#holders.started();
     } else {
       const filling = slots.where((slot) => slots.isWarming(slot));
-      // `isSettled` still speaks of the ring before while a new one is taken in.
+      // While a new ring is being adopted, `isSettled` still refers to the previous one.
       this.#holders.ringChanged(previous, filling, view.isSettled);
       this.#warming.ringChanged(now);
     }
     this.#warming.restart();
     this.#comparison.restart();
-    const rehearsedRingId = this.#preCopy.ringChanged(now);
-    if (rehearsedRingId !== undefined) this.#warming.noteRehearsed(rehearsedRingId);
+    const preCopiedRingId = this.#preCopy.ringChanged(now);
+    if (preCopiedRingId !== undefined) this.#warming.notePreCopied(preCopiedRingId);
     this.advance(now);
   }
 
-  /** Copies what this node would hold under `target`. `undefined` ends the rehearsal. */
+  /** Pre-copies the slots that this node would hold under `target`. `undefined` ends the pre-copy. */
   rehearse(target: Ring | undefined, now: Now): void {
     if (this.#preCopy.begin(target, now)) this.advance(now);
   }
 
-  /** Something was written to a slot that is kept for a planned ring. */
+  /** Takes a write to a slot that is being pre-copied. */
   written(entry: Entry, now: Now): void {
     if (this.#parts.isTimeKnown(now)) this.#preCopy.written(entry, now);
   }
@@ -178,14 +149,14 @@ export class Fill {
     for (const copy of this.#copies()) copy.pump(now);
   }
 
-  /** There may be something new to do. */
+  /** Schedules an immediate check for new work. */
   wake(now: Now): void {
     this.#advanceAtMs = Math.min(this.#advanceAtMs, now.monoMs);
   }
 
   deadline(): number {
     let atMs = this.#advanceAtMs;
-    // Called after every step, so it makes no list of what is under way.
+    // Called after every step, so it avoids allocating the list of copies.
     for (const { copy } of this.#jobs) if (copy !== undefined) atMs = Math.min(atMs, copy.deadline());
     return atMs;
   }

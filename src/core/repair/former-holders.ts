@@ -1,35 +1,32 @@
-// Who may hold something of a slot that this node lacks: the members on the slot's list now, and those on its
-// lists under earlier rings.
+// The candidate sources for copying a slot: its current replicas, and its replicas under earlier rings.
 //
-// When the ring changes again while a slot is being filled, those who held it before it came are still asked:
-// nobody else may have it.
-//
-//    ring 1: A B C     ring 2: D E F     ring 3: D E G
-//    G comes with ring 3. If D and E have not copied the slot yet, only A, B and C have it.
+// If the ring changes again while a slot is being filled, the earlier replicas remain candidates, because
+// they may have the only copies. Example: the slot's replicas are A B C, then D E F, then D E G. If D and E
+// have not copied the slot when G gains it, only A, B and C have it.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { rememberByLists } from "../ring/list-pairs.ts";
 import type { Ring } from "../ring/ring.ts";
 
 /**
- * Rings that are remembered while one comes after the other before all are settled. Nobody is asked any more
- * because of older ones.
+ * Rings remembered while changes follow each other without settling. Replicas of older rings are no longer
+ * asked.
  */
 const OLDER_RINGS_MAX = 8;
 
 /** The members that kept a slot under earlier rings, the latest first, without repeats. */
 interface EarlierLists {
-  /** Members of the ring that the slot came after, and of later ones. */
+  /** The slot's replicas in the ring before this node gained it, and in later rings. */
   readonly owing: readonly MemberId[];
   /** These, and members of the rings before. */
   readonly all: readonly MemberId[];
 }
 
-/** See the top of the file. */
+/** Tracks each slot's replicas under earlier rings, and lists the members to copy it from. */
 export class FormerHolders {
   readonly #self: MemberId;
   #previous: Ring | undefined;
-  /** The rings before the previous one, back to the last that everybody was settled on; the latest first. */
+  /** The rings before the previous one, back to the last settled ring; the latest first. */
   #olderRings: readonly Ring[] = [];
   /** Of the slots that are being filled. */
   readonly #earlier = new Map<Slot, EarlierLists>();
@@ -44,16 +41,16 @@ export class FormerHolders {
     this.#others = othersThan(self);
   }
 
-  /** The ring before the present one. */
+  /** The ring before the current one. */
   get previous(): Ring | undefined {
     return this.#previous;
   }
 
   /**
-   * The ring has changed.
+   * Records a ring change.
    *
-   * @param filling the slots that are being filled, or are to be
-   * @param wasSettled whether everybody went by the ring before
+   * @param filling The slots that are being filled, or are about to be
+   * @param wasSettled Whether all members had confirmed the previous ring
    */
   ringChanged(previous: Ring, filling: readonly Slot[], wasSettled: boolean): void {
     const isKept = this.#previous !== undefined && !wasSettled;
@@ -71,9 +68,8 @@ export class FormerHolders {
   }
 
   /**
-   * A slot that was being filled before the last change may be held by nobody but replicas of a ring before
-   * that one. So may a slot that came with the last change, if those on its list before had not copied it
-   * either.
+   * A slot that was already filling before the last change may exist only on replicas of an older ring. So
+   * may a slot gained in the last change, if its previous replicas had not copied it either.
    */
   #noteEarlierLists(previous: Ring, filling: readonly Slot[]): void {
     const joined = rememberByLists((list, earlier) => [...new Set([...list, ...earlier])]);
@@ -89,7 +85,7 @@ export class FormerHolders {
     }
   }
 
-  /** Who may hold something of a slot that is being filled. */
+  /** The members that may hold entries of a slot that is being filled. */
   ofFilling(slot: Slot, ring: Ring): readonly MemberId[] {
     const earlier = this.#earlier.get(slot);
     if (earlier === undefined) return this.of(slot, ring, this.#previous);
@@ -108,8 +104,8 @@ export class FormerHolders {
   }
 
   /**
-   * Members of the slot's list under two rings: one of the earlier may hold what no present replica does.
-   * Without this node.
+   * The slot's replicas under both rings, without this node. An earlier replica may hold an entry that no
+   * current one does.
    */
   of(slot: Slot, ring: Ring | undefined, earlier: Ring | undefined): readonly MemberId[] {
     const list = ring?.preferenceList(slot) ?? [];

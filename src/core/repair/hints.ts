@@ -1,24 +1,23 @@
-// Hinted handoff: what a replica that could not be reached has missed, kept until it is back.
+// Hinted handoff: records the writes that an unreachable replica missed, and replays them when it returns.
 //
-// A hint is the name of a key and no value. This node is a replica of the key as well, so it looks the newest
-// version up in its store when it replays the hint. That keeps hints small, makes one of any number of writes
-// of a key, and never replays an old version.
+// A hint holds a key but no value. This node is a replica of the key too, so it reads the newest version from
+// its store at replay. That keeps hints small, coalesces all writes of a key, and never replays an old
+// version.
 //
-// Hints never count towards a quorum, and never slow or fail a write. Past a bound, or after their time, the
-// slot is marked instead, and the target pulls it. The same happens when the key is no longer held here at
-// replay: its tombstone may have been dropped early, and the target would go on answering with what was
-// deleted.
+// Hints never count towards a quorum, and never slow or fail a write. When hints overflow or expire, the slot
+// is marked instead, and the target pulls it by anti-entropy. The same happens when the key is no longer held
+// here at replay: its tombstone may have been dropped early, and the target would keep serving the deleted
+// value.
 //
-// Clears are kept as slots with a version. Any node may coordinate a clear, also of slots that are not its
-// own:
-// - Such a coordinator may be gone before it has told a replica, and nobody would doubt the slots, since it
-//   shared none of them. So every replica to which a clear is news tells the others.
-// - A later attempt may have shut this one out. So what a coordinator keeps names the attempt.
-// - A coordinator may have cleared nothing itself, because nobody told it in time that they had. It does once
-//   the hint has been taken.
+// A clear is hinted as slots with a version. Any node may coordinate a clear, even of slots it does not hold:
+// - Such a coordinator may die before it has told a replica, and no replica would flag the slots, because it
+//   shared none of them. So every replica that first learns of a clear tells the other replicas.
+// - A later attempt may have fenced this one. So a coordinator's hint names the attempt.
+// - A coordinator may not have cleared its own copy, because no replica confirmed in time. It does so once
+//   the target has accepted the hint.
 //
-// Replay is paced by a window of unanswered messages, so a node that returns is fed no faster than it
-// answers. The window is small while callers have to wait here: they come first.
+// Backpressure: replay uses a window of unanswered messages, so a returning node is fed no faster than it
+// answers. The window is small while client requests are queueing here.
 
 import { compareIds, type MemberId, type RingId, type Slot } from "../../base/ids.ts";
 import { EXACT } from "../capabilities.ts";
@@ -47,23 +46,21 @@ const HINT_OVERHEAD_BYTES = 320;
 /** An unanswered hint is sent again after this. */
 const REPLAY_TIMEOUT_MS = 1_000;
 const CLEAR_SLOTS_MAX = 1_024;
-/**
- * Unanswered hints for one target while callers have to wait. Hints go on, and are no load worth speaking of.
- */
+/** Hints in flight to one target while client requests are queueing. Replay continues at negligible load. */
 const BUSY_IN_FLIGHT_MAX = 4;
-/** How often a target hears at most that it must pull slots: while there is news, and otherwise. */
-const TELL_NEWS_MS = 1_000;
+/** Minimum interval for telling a target to pull slots: after new missed writes, and as a reminder. */
+const TELL_NEW_WRITES_MS = 1_000;
 const TELL_AGAIN_MS = 10_000;
 
 interface Hint {
   readonly key: string;
   readonly slot: Slot;
   readonly storedMs: number;
-  /** When the hint was last sent; -Infinity when it is not under way. */
+  /** When the hint was last sent; -Infinity when it is not in flight. */
   sentMs: number;
 }
 
-/** A clear and the attempt that it is of. All zeros where a replica tells of a clear that it holds. */
+/** A clear and its attempt. The operation fields are 0 when a replica passes on a clear that it holds. */
 export type ClearHint = Pick<ClearReplica, "version" | "opClient" | "opSeq" | "attempt">;
 
 interface Target {
@@ -78,7 +75,7 @@ interface Target {
   toldMs: number;
   /** Slots that were cleared while the target was away. */
   readonly cleared: Map<Slot, ClearHint>;
-  /** Clears under way, by the id of their message. */
+  /** Clears in flight, by message id. */
   readonly clearsInFlight: Map<number, { readonly message: ClearReplica; readonly sentMs: number }>;
   readonly inFlight: Map<number, { readonly key: string; readonly version: number; readonly sentMs: number }>;
   replayed: number;
@@ -104,9 +101,9 @@ export class Hints {
     readonly outbox: Outbox;
     readonly options: ReplicationOptions;
     readonly nextId: () => number;
-    /** Whether callers have to wait on this node now. Then fewer hints are on their way. */
+    /** Whether client requests are queueing on this node. Then fewer hints are sent at a time. */
     givesWay(now: Now): boolean;
-    /** Makes the replicas of a key agree. */
+    /** Starts a read repair of the key. */
     repair(key: string, now: Now): void;
     /** Clears this node's own copies. */
     clearOwn(message: ClearReplica, now: Now): void;
@@ -137,7 +134,7 @@ export class Hints {
   add(member: MemberId, hint: { readonly key: string; readonly slot: Slot }, now: Now): void {
     const target = this.#target(member);
     if (target.slotsToSync.has(hint.slot)) {
-      // What the target was told of the slot before does not include this.
+      // The target must be told again: its last notice for the slot does not cover this write.
       target.overflowMs = now.monoMs;
       return;
     }
@@ -157,7 +154,7 @@ export class Hints {
     this.#outbox.event({ type: "hintStored", target: member });
   }
 
-  /** Remembers that `member` lacks something of the slot that this node does not hold either. */
+  /** Marks the slot for `member` to pull: it missed a write that this node does not hold either. */
   addSlot(member: MemberId, slot: Slot, now: Now): void {
     this.#markForSync(this.#target(member), slot, now);
   }
@@ -202,10 +199,10 @@ export class Hints {
     return { isDrained: target.hints.size === 0 && target.cleared.size === 0, slots };
   }
 
-  /** Whether the member has all that this node kept for it, and has heard of all that it must pull. */
+  /** Whether the member has received all its hints, and has been told of every slot that it must pull. */
   isHandedOver(member: MemberId): boolean {
     const target = this.#targets.get(member);
-    return target === undefined || (this.drain(member).isDrained && !hasNews(target));
+    return target === undefined || (this.drain(member).isDrained && !hasUntoldWrites(target));
   }
 
   /**
@@ -229,7 +226,7 @@ export class Hints {
    * Tells the target which slots it must pull. It may not know that it missed anything, so it does not ask.
    */
   #tellSlots(member: MemberId, target: Target, now: Now): void {
-    const spacingMs = hasNews(target) ? TELL_NEWS_MS : TELL_AGAIN_MS;
+    const spacingMs = hasUntoldWrites(target) ? TELL_NEW_WRITES_MS : TELL_AGAIN_MS;
     if (target.slotsToSync.size === 0 || now.monoMs - target.toldMs < spacingMs) return;
     target.toldMs = now.monoMs;
     const { isDrained, slots } = this.drain(member);
@@ -273,8 +270,8 @@ export class Hints {
   }
 
   /**
-   * Before the member copies the entry from here: which operations made it, where they were several. Whoever
-   * holds it without their list cannot tell those who repeat one of them whether it is done.
+   * Sends the member a batch entry's operation list before it copies the entry from here. Without the list a
+   * replica cannot tell a retrying client whether its operation was applied.
    */
   explain(member: MemberId, entry: Entry): void {
     const ringId = this.#view.ring?.id;
@@ -282,7 +279,9 @@ export class Hints {
     if (message) this.#outbox.peer(member, message);
   }
 
-  /** The entry with the list; `undefined` where it came of one operation, or nobody has told this node. */
+  /**
+   * A message with the entry and its operation list; `undefined` for a single operation or an unknown list.
+   */
   #explained(entry: Entry, ids: Pick<Replicate, "id" | "ringId">): Decide | undefined {
     const operations = this.#view.canAll(EXACT) ? this.#acceptor.operationsOf(entry) : [];
     if (operations.length === 0) return undefined;
@@ -334,8 +333,8 @@ export class Hints {
   }
 
   /**
-   * A later attempt has shut this clear out. It may have come in place of an earlier one, which this node has
-   * cleared by.
+   * A later attempt has fenced this clear. Its hint may have replaced that of an earlier clear which this
+   * node applied, so the earlier one is hinted again.
    */
   #tellOwn(member: MemberId, { slots, version }: ClearReplica): void {
     for (const slot of slots) {
@@ -344,7 +343,9 @@ export class Hints {
     }
   }
 
-  /** Clears this node's own copy as well, where it had not because nobody else had. */
+  /**
+   * Applies the clear to this node's own copy, if it had held back because no other replica had confirmed.
+   */
   #followClear(message: ClearReplica, now: Now): void {
     const { ring, self } = this.#view;
     const slots = message.slots.filter(
@@ -380,7 +381,7 @@ export class Hints {
 
   #expire(member: MemberId, target: Target, now: Now): void {
     // What the target was told may have been lost with its link.
-    const isTold = !hasNews(target) && this.#view.isUsable(member);
+    const isTold = !hasUntoldWrites(target) && this.#view.isUsable(member);
     if (isTold && now.monoMs - target.overflowMs > this.#options.hintWindowMs) target.slotsToSync.clear();
     // Hints are in the order of their age, so the first young one ends the search.
     for (const hint of target.hints.values()) {
@@ -444,14 +445,14 @@ export class Hints {
     return target;
   }
 
-  /** Members with something left for them, sorted. For status pages. */
+  /** The members that have pending hints, sorted. For status pages. */
   targets(): readonly MemberId[] {
     return [...this.#targets.keys()].sort(compareIds);
   }
 }
 
-/** Whether the target has missed more in slots that it must pull since it was told of them. */
-function hasNews({ slotsToSync, toldMs, overflowMs }: Target): boolean {
+/** Whether the target has missed more writes in its marked slots since it was last told to pull them. */
+function hasUntoldWrites({ slotsToSync, toldMs, overflowMs }: Target): boolean {
   return slotsToSync.size > 0 && toldMs <= overflowMs;
 }
 

@@ -1,6 +1,6 @@
-// Copies slots that this node would hold under a planned ring, before the ring changes, so that afterwards
-// only what changed meanwhile has to move. (Live migration of virtual machines does the same: copy first,
-// then a short final pass.)
+// Pre-copy for rebalancing: copies the slots that this node would gain under a planned ring before the ring
+// changes, so that afterwards only the recent writes have to move. (Live migration of virtual machines does
+// the same: copy first, then a short final pass.)
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { RingId, Slot } from "../../base/ids.ts";
@@ -8,17 +8,16 @@ import { sourcesNeeded } from "../cluster/cluster-view.ts";
 import type { Now } from "../machine.ts";
 import type { Entry } from "../messages/values.ts";
 import type { Ring } from "../ring/ring.ts";
-import { Copy, type CopyParts } from "./copy.ts";
-import type { FillProgress } from "./fill.ts";
+import { Copy, type CopyParts, type FillProgress } from "./copy.ts";
 import type { FormerHolders } from "./former-holders.ts";
 
-/** See the top of the file. */
+/** Runs the copy job for a planned ring, and stores the writes that arrive for its slots meanwhile. */
 export class PreCopy {
   readonly #parts: CopyParts;
   readonly #holders: FormerHolders;
   #copy: Copy | undefined;
   #ring: Ring | undefined;
-  /** The ring that was rehearsed last since the present one came, even if the rehearsal was given up. */
+  /** The planned ring last pre-copied under the current ring, even if that pre-copy was abandoned. */
   #latestRingId: RingId | "" = "";
   #slots = 0;
   #sinceMs = 0;
@@ -29,17 +28,17 @@ export class PreCopy {
     this.#holders = holders;
   }
 
-  /** The copying that is under way. */
+  /** The copy job in progress. */
   get copy(): Copy | undefined {
     return this.#copy;
   }
 
-  /** The planned ring that has been rehearsed; "" for none. */
+  /** The planned ring whose pre-copy is complete; "" for none. */
   get preparedRingId(): RingId | "" {
     return this.#preparedRingId;
   }
 
-  /** How much of the planned ring has been rehearsed; `undefined` without one. */
+  /** The pre-copy's progress; `undefined` without a planned ring. */
   get progress(): FillProgress | undefined {
     if (this.#ring === undefined) return undefined;
     const slotsDone = this.#slots - (this.#copy?.remaining ?? 0);
@@ -52,15 +51,15 @@ export class PreCopy {
   }
 
   /**
-   * Whether what this node holds of a slot that `ring` gives to it is kept when that ring comes. It is kept
-   * also when the rehearsal was given up: the member that makes the change may hear the reason later than
-   * that all were prepared.
+   * Whether this node keeps its data of a slot that it gains when `ring` takes effect. It does even if the
+   * pre-copy was abandoned: the arbiter may learn that all members were ready before it learns the reason to
+   * abandon.
    */
   keepsFor(ring: Ring, slot: Slot): boolean {
     return ring.id === this.#latestRingId || this.includes(slot);
   }
 
-  /** Rehearses the ring, or ends the rehearsal. Returns whether a new one has begun. */
+  /** Starts the pre-copy for the ring, or ends it for `undefined`. Returns whether a new one has begun. */
   begin(ring: Ring | undefined, now: Now): boolean {
     if (ring?.id === this.#ring?.id) return false;
     this.#ring = ring;
@@ -69,7 +68,7 @@ export class PreCopy {
     if (ring === undefined) return false;
     this.#latestRingId = ring.id;
     const { slots, view } = this.#parts;
-    // Slots that are filling under the present ring are copied anyway.
+    // Slots that are warming under the current ring are copied anyway.
     const wanted = ring
       .replicaSlots(view.self)
       .filter((slot) => !slots.counts(slot) && !slots.isWarming(slot));
@@ -93,8 +92,8 @@ export class PreCopy {
   }
 
   /**
-   * The ring has changed. Returns the new one's id when it was rehearsed to the end; "" when it was rehearsed
-   * in part; `undefined` when another one was, or none.
+   * Handles a ring change. Returns the new ring's id if its pre-copy was complete, "" if it was partial, and
+   * `undefined` if that ring was not being pre-copied.
    */
   ringChanged(now: Now): RingId | "" | undefined {
     const isThis = this.#ring !== undefined && this.#ring.id === this.#parts.view.ring?.id;
@@ -104,10 +103,7 @@ export class PreCopy {
     return isThis ? preparedRingId : undefined;
   }
 
-  /**
-   * Keeps what is written to a slot while it is rehearsed, so that little is left to be copied when the ring
-   * changes.
-   */
+  /** Stores a write to a slot that is being pre-copied, so that little is left to copy at the ring change. */
   written(entry: Entry, now: Now): void {
     const slot = slotOfKey(entry.key);
     if (!this.includes(slot)) return;

@@ -1,4 +1,4 @@
-// The other end of a copy: answers a pull from what this node holds. Stateless: the cursor is the last key
+// The serving side of a copy: answers a pull from this node's store. Stateless: the cursor is the last key
 // sent, in key order, so a lost answer or a restart of either side costs one message.
 
 import type { Slot } from "../../base/ids.ts";

@@ -1,14 +1,13 @@
-// Fills the slots that the ring gives to this node and that it does not hold: after a join, an eviction, a
-// restart. A slot counts again when N - W + 1 members that counted for it have been copied, or when nobody is
-// left who might add anything.
+// Warming: copies the slots that the ring assigns to this node and that it does not hold, after a join, an
+// eviction or a restart. A slot is in sync once N - W + 1 members that were in sync for it have been copied,
+// or no remaining member can add anything.
 //
-// A member that left and cannot be reached may not know that it left, and may have acknowledged writes with
-// another one that left. So it is waited for as long as a dead one.
+// An unreachable member that left may not know that it left, and may have acknowledged writes together with
+// another one that left. So it is awaited as long as a dead member is.
 //
-// When more members were away than that, nobody is left who has all that was acknowledged. Then nodes with
-// snapshots put the copies of a slot together that they have loaded, of all replicas that can be reached, and
-// the newest version of each key counts. Nobody's copy counts before that, so a delete is not forgotten that
-// only some of them know.
+// If more members than that were down, no in-sync source has all acknowledged writes. Then nodes with
+// snapshots merge the loaded copies of all reachable replicas, and the newest version of each key wins. No
+// replica is in sync before that merge, so a delete that only some of them know is not lost.
 
 import type { RingId, Slot } from "../../base/ids.ts";
 import { SNAPSHOTS } from "../capabilities.ts";
@@ -17,50 +16,69 @@ import type { Now } from "../machine.ts";
 import { PROMISE_MS } from "../replica/promises.ts";
 import { rememberByLists } from "../ring/list-pairs.ts";
 import type { Ring } from "../ring/ring.ts";
-import { Copy } from "./copy.ts";
-import type { FillParts, FillProgress } from "./fill.ts";
+import { Copy, type CopyParts, type FillProgress } from "./copy.ts";
 import type { FormerHolders } from "./former-holders.ts";
 
-/** See the top of the file. */
+/** The parts of a copy job, and those that warming needs in addition. */
+export interface WarmingParts extends CopyParts {
+  /**
+   * Whether this node's clock can be trusted. It cannot just after a start, and nothing is copied until then.
+   */
+  isTimeKnown(now: Now): boolean;
+  /**
+   * Milliseconds for which members that left with the present ring are waited for when they cannot be
+   * reached.
+   */
+  readonly leftGraceMs: number;
+  /** When this process started, in its monotonic clock. */
+  readonly startedMs: number;
+  /**
+   * The loaded snapshot is complete up to this version, except for writes that the node missed. 0 if nothing
+   * was loaded; `undefined` if snapshots are off.
+   */
+  readonly loadedVersion: number | undefined;
+}
+
+/** Runs the copy jobs that bring warming slots in sync. */
 export class Warming {
-  readonly #parts: FillParts;
+  readonly #parts: WarmingParts;
   readonly #holders: FormerHolders;
   #copy: Copy | undefined;
-  /** Whether it only brings loaded copies up to date. */
+  /** Whether the current job only brings the loaded snapshot up to date. */
   #isRefreshing = false;
-  /** Slots that nobody counts for: their loaded copies are put together next. */
+  /** Slots without enough in-sync sources. Their replicas' loaded copies are merged next. */
   #orphans: Slot[] = [];
   /**
-   * Who comes back to a ring that it is in waits: what it promised before its restart may still be used
+   * When copying may start. A restarted ring member waits until its earlier Paxos promises have expired
    * (`replica/promises.ts`).
    */
   #fromMs = Number.NEGATIVE_INFINITY;
   #slots = 0;
   #sinceMs = 0;
   #filledFromFew = 0;
-  /** Until when members that left with the present ring are waited for. */
+  /** Until when members that left with the current ring are awaited. */
   #leftUntilMs = Number.NEGATIVE_INFINITY;
   #isLeftAwaited = false;
-  /** The present ring, if it was rehearsed to the end before it came. */
-  #rehearsedRingId: RingId | "" = "";
+  /** The current ring, if its pre-copy was complete before it took effect. */
+  #preCopiedRingId: RingId | "" = "";
 
-  constructor(parts: FillParts, holders: FormerHolders) {
+  constructor(parts: WarmingParts, holders: FormerHolders) {
     this.#parts = parts;
     this.#holders = holders;
   }
 
-  /** The copying that is under way. */
+  /** The copy job in progress. */
   get copy(): Copy | undefined {
     return this.#copy;
   }
 
-  /** How many of the slots that the present ring gave to this node count by now; `undefined` when all do. */
+  /** The progress of warming; `undefined` when no slots are being warmed. */
   get progress(): FillProgress | undefined {
     if (this.#copy === undefined) return undefined;
     return { slotsDone: this.#slots - this.#copy.remaining, slotsTotal: this.#slots, sinceMs: this.#sinceMs };
   }
 
-  /** A start made the slots warm, not a change of the ring. */
+  /** Notes that the slots are warming because the node started, not because the ring changed. */
   started(): void {
     const { startedMs, view } = this.#parts;
     if (view.ring?.has(view.self) === true) this.#fromMs = startedMs + PROMISE_MS;
@@ -70,12 +88,12 @@ export class Warming {
     this.#leftUntilMs = now.monoMs + this.#parts.leftGraceMs;
   }
 
-  /** The present ring was rehearsed before it came. @param ringId "" when not to the end */
-  noteRehearsed(ringId: RingId | ""): void {
-    this.#rehearsedRingId = ringId;
+  /** Notes that the current ring was pre-copied. @param ringId "" if the pre-copy was incomplete */
+  notePreCopied(ringId: RingId | ""): void {
+    this.#preCopiedRingId = ringId;
   }
 
-  /** Begins anew. Slots that are done stay done. */
+  /** Drops the job in progress. Finished slots stay finished. */
   restart(): void {
     this.#copy = undefined;
     this.#isRefreshing = false;
@@ -90,7 +108,7 @@ export class Warming {
     if (this.#copy === undefined) return;
     this.#copy.advance(now);
     if (this.#copy.isDone && this.#isRefreshing) this.#copyAll(view.ring!, now); // else there is no copy
-    if (this.#copy.isDone && this.#orphans.length > 0) this.#gather(view.ring!, now); // else there is no copy
+    if (this.#copy.isDone && this.#orphans.length > 0) this.#mergeLoaded(view.ring!, now); // else there is no copy
     if (this.#copy.isDone) this.#finish(this.#copy, now);
   }
 
@@ -105,8 +123,8 @@ export class Warming {
   }
 
   /**
-   * Brings loaded copies up to date: only what is newer than the snapshot has to be sent. Nothing counts for
-   * it. The copying that follows finds most slots to be as they are at the source.
+   * Brings the loaded snapshot up to date by pulling only newer entries. This makes no slot in sync, but the
+   * full copy that follows finds that most digests match.
    */
   #refresh(ring: Ring, now: Now): void {
     const { slots, loadedVersion = 0 } = this.#parts;
@@ -134,8 +152,8 @@ export class Warming {
     const { slots } = this.#parts;
     const holders = this.#holders;
     const isUrgent = this.#urgency(ring);
-    // What was acknowledged under the ring before is on a majority of its replicas. These may have been more
-    // than there are now.
+    // A write acknowledged under the previous ring is on a majority of that ring's replicas, which may have
+    // been more numerous than now.
     const previous = holders.previous ?? ring;
     const owed = (slot: Slot) => sourcesNeeded(previous.preferenceList(slot).length);
     const needed = (slot: Slot) => Math.max(owed(slot), sourcesNeeded(ring.preferenceList(slot).length));
@@ -166,13 +184,13 @@ export class Warming {
     this.#copy.advance(now);
   }
 
-  /** Members of earlier builds know nothing of loaded copies; who waits for them would do so for ever. */
+  /** Whether loaded copies can be merged. Older builds cannot serve them, and would be awaited for ever. */
   #hasSnapshots(): boolean {
     return this.#parts.loadedVersion !== undefined && this.#parts.view.canAll(SNAPSHOTS);
   }
 
-  /** Puts together what the replicas of the orphaned slots have loaded. */
-  #gather(ring: Ring, now: Now): void {
+  /** Merges the copies that the replicas of the orphaned slots have loaded from snapshots. */
+  #mergeLoaded(ring: Ring, now: Now): void {
     const { slots } = this.#parts;
     const holders = this.#holders;
     const orphans = this.#orphans;
@@ -186,8 +204,8 @@ export class Warming {
       candidates: (slot) => holders.ofFilling(slot, ring),
       isOwing: () => true,
       needed: (slot) => ring.preferenceList(slot).length,
-      // With this node's own copy they are N - W + 1: one of these has what was acknowledged before all of
-      // them were written.
+      // With this node's own copy they are N - W + 1: one of these has each write that was acknowledged
+      // before all of the snapshots were taken.
       enough: (slot) => sourcesNeeded(ring.preferenceList(slot).length) - 1,
       waitsForFilling: () => false,
       waitsForLeft: () => false,
@@ -210,15 +228,15 @@ export class Warming {
   }
 
   /**
-   * Which slots are copied first. Those that lost their majority of counted replicas with the ring before:
-   * they serve nobody until a newcomer counts. And those that were rehearsed: they are soon done, and until
-   * then each read of them asks several replicas.
+   * Which slots are copied first. Slots that lost their in-sync majority in the ring change are unavailable
+   * until a new replica is in sync. Pre-copied slots finish quickly, and until then each read of them asks
+   * several replicas.
    */
   #urgency(ring: Ring): (slot: Slot) => boolean {
     const previous = this.#holders.previous;
     if (previous === undefined) return () => false;
     const { slots } = this.#parts;
-    if (this.#rehearsedRingId === ring.id) return (slot) => slots.isGained(slot);
+    if (this.#preCopiedRingId === ring.id) return (slot) => slots.isGained(slot);
     const keepsMajority = rememberByLists(
       (list, earlier) => list.filter((member) => earlier.includes(member)).length >= majorityOf(list.length),
     );
