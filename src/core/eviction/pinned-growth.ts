@@ -24,7 +24,7 @@ export function isPinning(change: Change): boolean {
  * @param peek The entry under the key on this node
  */
 export function pinnedGrowth(key: string, change: Change, peek: () => Entry | undefined): number {
-  // An edit of a version keeps the entry's metadata, and with it the pin.
+  // A compare-and-set edit keeps the entry's metadata, and with it the pin.
   const isEdit = change.type === "put" && change.condition === "version" && !isPrepared(change);
   if (change.type === "commit" || !(isEdit || isPinning(change))) return 0;
   const held = peek();
@@ -36,7 +36,7 @@ export function pinnedGrowth(key: string, change: Change, peek: () => Entry | un
   return isPinning(change) ? RECORD_BYTES + key.length + bytes : 0;
 }
 
-/** What the key is to hold in the end. */
+/** The value that the key will finally hold; for a prepared write, the value after commit. */
 function contentOf(change: Extract<Change, { type: "set" | "put" }>): Pick<Content, "format" | "value"> {
   return change.type === "put" && isPrepared(change) ? readPrepared(change.value).after : change;
 }

@@ -14,13 +14,13 @@ import type { Now } from "../machine.ts";
 import { PINNED_SHARE_MAX, type Store } from "../store/store.ts";
 
 /**
- * The part of the room that all coordinators together keep in flight. A coordinator learns of the others'
- * writes a round trip or two late, so the whole room would be given away more than once.
+ * The fraction of the free quota that all coordinators together keep in flight. A coordinator learns of the
+ * others' writes a round trip or two late, so admitting all of it would overcommit.
  */
 const IN_FLIGHT_SHARE = 1 / 4;
-/** The room is reported again when it has changed by this part. */
+/** The free quota is reported again when it has changed by this fraction. */
 const CHANGE_SHARE = 1 / 16;
-/** While less than this part of the quota is left, the report is repeated every so often. */
+/** While less than this fraction of the quota is free, the report is repeated periodically. */
 const SHORT_SHARE = 1 / 4;
 const REPEAT_MS = 1_000;
 /** An older report is ignored: its sender has room again, or is gone. */

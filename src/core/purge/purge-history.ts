@@ -1,7 +1,7 @@
-// What this node knows of the keys that it does not hold: whether it purged a version, or never received it.
+// Explains why this node lacks a key: it purged the version, or never received it.
 //
-// The purge log answers for this process's own purges. Purges from before this node held the slot are known
-// only as a floor that came with a snapshot or a copy: the *inherited floor*.
+// The purge log covers this process's own purges. Purges from before this node held the slot are known only
+// as a floor that came with a snapshot or a copy: the *inherited floor*.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
@@ -36,7 +36,7 @@ export class PurgeHistory {
       this.#inheritedMax[slot] = Math.max(store.floor(slot), store.newest(slot));
   }
 
-  /** The store has purged a version. A copy of a slot that this node has no part in yet concerns no peer. */
+  /** Logs a version that the store has purged, unless this node is not yet a replica of the slot. */
   purged(purged: HashedVersion): void {
     const { log, slots, peers } = this.#parts;
     const { slot } = purged;
@@ -74,7 +74,7 @@ export class PurgeHistory {
     return this.loggedCauseOf(slot, { ...question, holders });
   }
 
-  /** The same by the log alone, for a node that is copying the slot: its sources answer for older purges. */
+  /** Like {@link causeOf}, from the log alone. For a warming node, whose sources answer for older purges. */
   loggedCauseOf(slot: Slot, question: AbsenceQuestion): AbsenceCause {
     const { log, store } = this.#parts;
     const { key, version, isUnevictable, holders, askedAt } = question;

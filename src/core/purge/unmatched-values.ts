@@ -1,4 +1,4 @@
-// Anti-entropy's verdict on the values that this node holds and a source of a copy does not.
+// Anti-entropy's decision on values that this node holds and a copy source lacks: missed write, or stale?
 //
 // A source's floor alone proves nothing about a key, so nothing is decided before all sources of the slot are
 // copied. A value that no source's floor covers stays. For the others:
@@ -6,7 +6,7 @@
 // 1. So many sources lack it that no majority can hold it: it is discarded.
 // 2. Otherwise the sources that lack it are asked why (`purge-history.ts`). If all have missed it, it stays.
 //    If not, a node that is still copying the slot discards it, and an in-sync replica leaves the decision to
-//    a quorum read (`checked-read.ts`).
+//    a quorum read (`quorum/checked-read.ts`).
 //
 // Copies loaded from snapshots, and members without the capability, have no purge log to ask: there a value
 // is discarded when any source lacks it below its floor.
