@@ -107,8 +107,8 @@ export class Warming {
     if (this.#copy === undefined && isDue && view.ring !== undefined) this.#begin(view.ring, now);
     if (this.#copy === undefined) return;
     this.#copy.advance(now);
-    if (this.#copy.isDone && this.#isRefreshing) this.#copyAll(view.ring!, now); // else there is no copy
-    if (this.#copy.isDone && this.#orphans.length > 0) this.#mergeLoaded(view.ring!, now); // else there is no copy
+    if (this.#copy.isDone && this.#isRefreshing) this.#copyAll(view.ring!, now); // a copy has a ring
+    if (this.#copy.isDone && this.#orphans.length > 0) this.#mergeLoaded(view.ring!, now); // as above
     if (this.#copy.isDone) this.#finish(this.#copy, now);
   }
 
