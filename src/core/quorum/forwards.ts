@@ -40,7 +40,7 @@ export class Forwards {
     const { outbox, replies, nextId } = this.#parts;
     const translated = this.#inTimeOf(request, member);
     if (translated === undefined) {
-      const message = "The clock of the node that is to coordinate the write is not known yet";
+      const message = "Cannot forward the write: the coordinator's clock offset is not known yet";
       replies.fail(replyTo, "ERR_NO_QUORUM", message, { elsewhere: true });
       return;
     }

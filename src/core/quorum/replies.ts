@@ -64,7 +64,7 @@ export class Replies {
       this.#outbox.reply(client, { kind: "overloaded", ids: [id], retryAfterMs: RETRY_AFTER_MS });
       return;
     }
-    const message = `This node has ${pending} requests under way`;
+    const message = `This node has ${pending} requests in flight`;
     this.fail(replyTo, "ERR_OVERLOADED", message, { elsewhere: false });
   }
 }

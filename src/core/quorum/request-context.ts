@@ -70,4 +70,4 @@ export class RequestContext {
 }
 
 export const NOT_IN_RING = "This node is not in the ring yet";
-export const OUT_OF_TOUCH = "This node has not heard from half of the cluster of late";
+export const OUT_OF_TOUCH = "This node has not heard from half of the cluster recently";

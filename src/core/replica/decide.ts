@@ -149,7 +149,7 @@ function increment(
   const sum = base + by;
   const isExact = !Number.isInteger(base) || !Number.isInteger(by) || Number.isSafeInteger(sum);
   if (!Number.isFinite(sum) || !isExact) {
-    const message = `Cannot increment ${base} by ${by}: the sum is outside the exact integers of a number`;
+    const message = `Cannot increment ${base} by ${by}: the sum is outside the safe integer range`;
     return { type: "refuse", code: "ERR_NOT_A_NUMBER", message };
   }
   const expiresAt = current?.expiresAt ?? instantAfter(ttlMs, wallMs);
