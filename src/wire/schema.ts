@@ -11,10 +11,10 @@
 
 import { SLOT_COUNT } from "../base/ids.ts";
 import { DEPARTED_MAX } from "../core/membership/departed.ts";
+import type { Forwarded, ForwardedRequest } from "../core/messages/forwards.ts";
 import type { GossipMessage } from "../core/messages/members.ts";
 import type { Message, Path, PeerMessage } from "../core/messages/message.ts";
 import type { Listeners } from "../core/messages/redis-server.ts";
-import type { Forwarded, ForwardedRequest } from "../core/messages/replicas.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
 import type { ClientRequest } from "../core/messages/requests.ts";
 import { PACKED_ITEMS_MAX, PACKED_KEY_BYTES, PACKED_VERSION_BYTES } from "../core/purge/packed-keys.ts";

@@ -16,12 +16,10 @@ import { majorityOf } from "../cluster/cluster-view.ts";
 import { isPinning, pinnedGrowth } from "../eviction/pinned-growth.ts";
 import { Removals } from "../invalidation/removals.ts";
 import type { Now } from "../machine.ts";
+import type { Forward, Forwarded, ForwardedRequest } from "../messages/forwards.ts";
 import type { AbsenceReply } from "../messages/purges.ts";
 import type {
   ClearReplicaReply,
-  Forward,
-  Forwarded,
-  ForwardedRequest,
   Invalidated,
   PromiseReply,
   ReadReplicaReply,

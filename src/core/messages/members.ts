@@ -1,4 +1,4 @@
-// What nodes say to each other about who there is, on the path `gossip`.
+// Membership (SWIM) messages between nodes, on the path `gossip`.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 
@@ -6,12 +6,12 @@ export type Liveness = "alive" | "suspect" | "dead";
 
 /**
  * `joining`: not in the ring yet. `warming`, `active`, `leaving`, `condemned`: in the ring. `left`,
- * `evicted`: out of it for good. `condemned` is what others write of a dead member that is to be evicted once
- * its copies have been made anew; if it lives, it says so, and is what it was.
+ * `evicted`: out of it for good. Others mark a dead member `condemned` to evict it once its replicas are
+ * rebuilt; if it is alive, it refutes and returns to its earlier state.
  */
 export type RingState = "joining" | "warming" | "active" | "leaving" | "condemned" | "left" | "evicted";
 
-/** What a member asks to be in the ring. A later wish of one boot has a greater number, from 1 on. */
+/** A member's requested zone and weight. `seq` counts its requests within one generation, from 1. */
 export interface Place {
   readonly seq: number;
   readonly zone: string;
@@ -23,13 +23,13 @@ export interface MemberRecord {
   readonly id: MemberId;
   /** `host:port` others reach it at. Not part of the ring. */
   readonly address: string;
-  /** As the ring has it: a running member's place changes like the ring, by a plan that was rehearsed. */
+  /** The zone in the ring. For a running member it changes through a ring change, with pre-copy. */
   readonly zone: string;
   /** Integer from 1 to 64: share of the ring against the others. */
   readonly weight: number;
-  /** Number of the wish that zone and weight are from; 0 as the member started. */
+  /** The `seq` of the request that zone and weight come from; 0 for those at startup. */
   readonly placeSeq: number;
-  /** The member's last wish; `undefined` when it had none. Only the member itself writes it. */
+  /** The member's last requested place; `undefined` for none. Only the member itself writes it. */
   readonly wanted: Place | undefined;
   /**
    * Boot number: greater at every start of the node. Milliseconds since 1970, at least one more than before.
@@ -44,9 +44,9 @@ export interface MemberRecord {
    */
   readonly ringSeq: number;
   readonly ringState: RingState;
-  /** The last ring for which every slot of this member is filled and counts; "" for none. */
+  /** The last ring for which all slots of this member are filled and in sync; "" for none. */
   readonly settledRingId: RingId | "";
-  /** The planned ring for which this member has rehearsed its new slots; "" for none. */
+  /** The planned ring for which this member has pre-copied its new slots; "" for none. */
   readonly preparedRingId: RingId | "";
 }
 
@@ -60,7 +60,7 @@ export interface Update {
   readonly accuser: MemberId | "";
 }
 
-/** SWIM probe. `target` names whom the sender believes it probes: an answer of anyone else is no answer. */
+/** SWIM probe. Only the member named in `target` may answer it. */
 export interface Probe {
   readonly kind: "probe";
   readonly seq: number;
@@ -100,7 +100,7 @@ export interface Sync {
   readonly records: readonly MemberRecord[];
 }
 
-/** A boot of a member that is out of the ring for good, and with it all before. */
+/** A member's generation that is out of the ring for good, as are all earlier ones. */
 export interface DepartedBoot {
   readonly id: MemberId;
   readonly address: string;
@@ -109,7 +109,9 @@ export interface DepartedBoot {
   readonly outForMs: number;
 }
 
-/** Who left or was evicted long ago, for a node that has just started. Capability `departed`. */
+/**
+ * The members that left or were evicted long ago, for a node that has just started. Capability `departed`.
+ */
 export interface Departed {
   readonly kind: "departed";
   readonly boots: readonly DepartedBoot[];
@@ -117,13 +119,13 @@ export interface Departed {
 
 export type GossipMessage = Probe | ProbeAck | ProbeRequest | ProbeNack | Gossip | Sync | Departed;
 
-/** The place that the member asks for and has not got; `undefined` when it is content. */
+/** The member's pending request for a zone and weight; `undefined` for none. */
 export function wantedPlace({ placeSeq, wanted, zone, weight }: MemberRecord): Place | undefined {
   if (wanted === undefined || wanted.seq <= placeSeq) return undefined;
   return wanted.zone === zone && wanted.weight === weight ? undefined : wanted;
 }
 
-/** The record of a member that got the place. */
+/** The record with the given zone and weight applied. */
 export function placed(record: MemberRecord, { zone, weight, seq }: Place): MemberRecord {
   return { ...record, zone, weight, placeSeq: seq };
 }

@@ -2,6 +2,7 @@
 // each other. Messages are plain data. The wire layer turns them into bytes and back, and checks every
 // field's type and range on the way in, so that the core may rely on their types.
 
+import type { Forward, Forwarded } from "./forwards.ts";
 import type { GossipMessage } from "./members.ts";
 import type { About, ReportMessage, SafetyQuery, SafetyReply, Secrets } from "./nodes.ts";
 import type { PurgeMessage } from "./purges.ts";
@@ -12,8 +13,6 @@ import type {
   ClearReplica,
   ClearReplicaReply,
   Decide,
-  Forward,
-  Forwarded,
   Invalidate,
   Invalidated,
   PromiseReply,

@@ -1,10 +1,10 @@
-// What nodes tell each other of themselves. All but the safety messages are for the shell, not for the core.
+// Messages about nodes themselves. The shell handles all but the safety messages; they never reach the core.
 
 import type { RingId } from "../../base/ids.ts";
 
 /**
- * Names of the secrets that the sender accepts, the one in use first. Said once per connection, and when they
- * change.
+ * Fingerprints of the secrets that the sender accepts, the one in use first. Sent once per connection, and
+ * when they change.
  */
 export interface Secrets {
   readonly kind: "secrets";
@@ -19,10 +19,10 @@ export interface About {
   readonly build: string;
 }
 
-/** "What do you say of yourself?", for the page in the browser. */
+/** Requests the receiver's report for the dashboard. */
 export interface AskReport {
   readonly kind: "askReport";
-  /** What happened later than this moment of the receiver's. */
+  /** Only events after this instant of the receiver's clock. */
   readonly sinceMs: number;
 }
 
@@ -33,10 +33,10 @@ export interface Report {
   readonly text: Uint8Array;
 }
 
-/** For the shell, as well. */
+/** Dashboard messages, handled by the shell. */
 export type ReportMessage = AskReport | Report;
 
-/** "Do you hold all that you should?", for /safez (`node/safety-check.ts`). */
+/** Asks whether the receiver is in sync, for /safez (`node/safety-check.ts`). */
 export interface SafetyQuery {
   readonly kind: "safetyQuery";
   /** In the sender's monotonic clock. */

@@ -1,11 +1,8 @@
-// What Redis doors, and the stores behind them, say to each other: for the shell, not for the core.
+// Messages between the Redis (RESP) servers of different nodes. The shell handles them, not the core.
 
 import type { Slot } from "../../base/ids.ts";
 
-/**
- * What the sender tells of its Redis door: `host:port` that Redis clients reach it at, "" for none. Said once
- * per connection.
- */
+/** The `host:port` of the sender's Redis server, "" for none. Sent once per connection. */
 export interface DoorAddress {
   readonly kind: "doorAddress";
   readonly address: string;
@@ -21,13 +18,13 @@ export interface Publish {
   readonly payload: Uint8Array;
 }
 
-/** Asks a door who listens at its node: Redis clients ask one node, and mean the cluster. */
+/** Asks for a node's pub/sub subscriptions: Redis clients ask one node about the whole cluster. */
 export interface Listeners {
   readonly kind: "listeners";
   readonly id: number;
   /**
-   * How many listen to each of `names`; to which channels somebody listens that match the pattern `names[0]`;
-   * or by which patterns.
+   * `names`: subscriber counts of `names`. `channels`: subscribed channels that match the pattern `names[0]`.
+   * `patterns`: subscribed patterns.
    */
   readonly of: "names" | "channels" | "patterns";
   /** At most 10,000. */
@@ -51,9 +48,9 @@ export interface ListenedTo {
 }
 
 /**
- * "From now on, tell me of every change in these slots." Added to what was asked before in the same `round`;
- * a later round starts anew, and 0 ends it. Without slots it only asks whether all is as it was. For doors
- * whose clients cache what they read.
+ * Subscribes to all changes in these slots, for Redis client-side caching. It adds to earlier requests of the
+ * same `round`; a later round starts afresh, and 0 unsubscribes. Without slots it only checks the
+ * subscription.
  */
 export interface Watch {
   readonly kind: "watch";
@@ -66,14 +63,14 @@ export interface Watch {
   readonly slots: readonly Slot[];
 }
 
-/** Answer to {@link Watch}: whatever is stored here from now on is told. */
+/** Answer to {@link Watch}: every later write on this node is reported. */
 export interface Watching {
   readonly kind: "watching";
   readonly id: number;
   readonly round: number;
   /**
-   * Of the last {@link Changed} to this member; it began at a random number when the round did, so that
-   * whoever forgot is found out.
+   * The `seq` of the last {@link Changed} to this member. Each round starts at a random number, so that a
+   * lost subscription is detected.
    */
   readonly seq: number;
 }
@@ -84,15 +81,13 @@ export interface Changed {
   readonly round: number;
   /** One more than in the message before: a gap means that one was lost. */
   readonly seq: number;
-  /**
-   * Whole slots were cleared, or more changed than can be told: nothing that was read before is vouched for.
-   */
+  /** Whole slots were cleared, or too many keys changed to list: all earlier reads are invalid. */
   readonly isCleared: boolean;
   /** At most 1,000. */
   readonly items: readonly ChangedKey[];
 }
 
-/** A key, and the version that is held under it now; 0 when the value went by time or for space. */
+/** A key and its current version; 0 when the value expired or was evicted. */
 export interface ChangedKey {
   readonly key: string;
   readonly version: number;
@@ -101,8 +96,5 @@ export interface ChangedKey {
   readonly opSeq: number;
 }
 
-/**
- * What doors, and the stores behind them, say to each other: for the shell, not for the core. Only to nodes
- * that know it (see `wire/handshake.ts`).
- */
+/** Messages between Redis servers. Sent only to nodes that support them (see `wire/handshake.ts`). */
 export type RedisServerMessage = DoorAddress | Publish | Listeners | Listening | Watch | Watching | Changed;

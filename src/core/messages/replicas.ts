@@ -1,19 +1,17 @@
-// What nodes say to each other about data, on the path `peer`. `id` is unique per sender among those in
-// flight. `ringId` is the sender's: a replica of another ring answers `ring` and both sides exchange records,
-// so that no quorum is ever collected across two rings.
+// Replication messages between nodes, on the path `peer`. `id` is unique per sender among those in flight.
+// `ringId` is the sender's: a replica with another ring answers `ring` and both sides exchange records, so
+// that no quorum is ever collected across two rings.
 
 import type { RingId, Slot } from "../../base/ids.ts";
 import type { InvalidationRules } from "../store/invalidations.ts";
-import type { CountReply, Failure, GetReply, ScanReply, WriteReply } from "./replies.ts";
-import type { CountRequest, GetRequest, ScanRequest, WriteRequest } from "./requests.ts";
 import type { Entry, Outcome } from "./values.ts";
 
-/** A member's copy of one key, whatever it is. */
+/** Reads a replica's entry for one key, including a tombstone or an expired entry. */
 export interface ReadReplica {
   readonly kind: "read";
   readonly id: number;
   /**
-   * The sender's ring. Or the one before it: who lost the key's slot since is to say whether it knows the
+   * The sender's ring, or the previous one to ask a former replica of the slot whether it knows the
    * operation.
    */
   readonly ringId: RingId;
@@ -23,8 +21,8 @@ export interface ReadReplica {
   readonly opSeq: number;
   readonly attempt: number;
   /**
-   * When the operation began, in the receiver's monotonic clock; a replica that has counted for less time
-   * cannot vouch that nobody knows it. 0 without an operation.
+   * When the operation began, in the receiver's monotonic clock; 0 without an operation. A replica that came
+   * into sync later cannot vouch that the operation was never applied.
    */
   readonly begunAt: number;
 }
@@ -34,14 +32,15 @@ export interface ReadReplicaReply {
   readonly id: number;
   readonly status: "ok" | "ring" | "notReplica";
   /**
-   * False while this replica is warming for the slot: its answer must not count towards a quorum. With
-   * `notReplica`: whether it can tell of the ring before that the asked operation is not known there.
+   * Whether this replica is in sync for the slot. False while it is warming: its answer must not count
+   * towards a quorum. With `notReplica`: whether it can vouch that the operation is unknown to it under the
+   * previous ring.
    */
   readonly counts: boolean;
   /**
-   * It counts, and cannot know the asked operation: a change of the ring has given it the slot since the
-   * operation began. That it does not know it means something only when a majority of the replicas of the
-   * ring before do not know it either.
+   * With `counts`: a ring change gave this replica the slot after the operation began, so it cannot know the
+   * operation. That proves something only if a majority of the previous ring's replicas do not know it
+   * either.
    *
    * Without `counts`: it has been refilling since before the operation began, so it was in no majority for
    * it.
@@ -56,9 +55,9 @@ export interface ReadReplicaReply {
 }
 
 /**
- * Store one version. `purpose` `client` is a foreground write, bound to the ring; the others merge by
- * version. `rehearsal` goes to who will keep the key under the planned ring, and is not answered. Clients
- * send it as well (`write/direct-writes.ts`).
+ * Stores one version. `purpose` `client` is a foreground write, bound to the ring; the others merge by
+ * version. `rehearsal` (pre-copy) goes to the key's replicas in the planned ring, and is not answered.
+ * Clients also send this message, on the fast path (`write/direct-writes.ts`).
  */
 export interface Replicate {
   readonly kind: "replicate";
@@ -99,19 +98,20 @@ export interface ReplicateReply {
 }
 
 /**
- * "Store nothing older than this version under the key from now on, and say what you hold": how a change
- * begins that cannot be decided here alone (`write/proposer.ts`). For the rest as {@link ReadReplica}.
+ * Paxos prepare: the replica promises to store nothing older than this ballot under the key, and returns its
+ * entry. It starts a conditional write that the coordinator cannot decide from its own copy
+ * (`write/proposer.ts`). Other fields as in {@link ReadReplica}.
  */
 export interface PromiseRequest extends Omit<ReadReplica, "kind"> {
   readonly kind: "promise";
-  /** What the change will be stored as. */
+  /** The ballot: the version that the write will be stored as. */
   readonly version: number;
   readonly origin: number;
-  /** Further operations that are asked about like the first; none began before `begunAt`. */
+  /** Further retried operations to look up like the first; none began before `begunAt`. */
   readonly others: readonly RepeatedOperation[];
 }
 
-/** An attempt at an operation that may be done already. */
+/** A retry of an operation that may already have been applied. */
 export interface RepeatedOperation {
   readonly opClient: number;
   readonly opSeq: number;
@@ -124,30 +124,27 @@ export interface RememberedOperation {
   readonly number: number;
 }
 
-/** For the rest as {@link ReadReplicaReply}. */
+/** Paxos promise. Other fields as in {@link ReadReplicaReply}. */
 export interface PromiseReply extends Omit<ReadReplicaReply, "kind"> {
   readonly kind: "promised";
-  /**
-   * Nothing was promised, because something at least as new as this is held, or promised to somebody; 0 when
-   * it was.
-   */
+  /** The version, held or promised, that made the replica refuse the ballot; 0 when it promised. */
   readonly refusedBy: number;
-  /** Where nothing is held: it may have been forgotten up to this version. */
+  /** When no entry is held: one may have been purged, up to this version. */
   readonly floor: number;
   /** The operations that made the held entry, when they were several. */
   readonly operations: readonly DecidedOperation[];
-  /**
-   * One for each of the request's `others`. Empty when it has not counted since they began, and cannot tell.
-   */
+  /** One for each of the request's `others`. Empty if the replica has not been in sync since they began. */
   readonly others: readonly RememberedOperation[];
-  /** The held entry came as a caller's value that depends on nothing. */
+  /** The held entry came from an unconditional write. */
   readonly isPlain: boolean;
-  /** This replica counted when it stored `known`, whose version a node gave above all that it held. */
+  /**
+   * This replica was in sync when it stored `known`, whose version a node assigned above all that it held.
+   */
   readonly wasAboveHeld: boolean;
 }
 
 /**
- * One of the operations that went into a version, and what its repeats are answered with (`rememberedOf` in
+ * One of the operations batched into a version, and the outcome for its retries (`rememberedOf` in
  * decide.ts).
  */
 export interface DecidedOperation {
@@ -158,11 +155,13 @@ export interface DecidedOperation {
 }
 
 /**
- * Store what came out of changes that were decided on what is held. Answered with {@link ReplicateReply}.
+ * Paxos accept: stores the result of conditional writes. Answered with {@link ReplicateReply}.
  *
- * `basis`: `held`, it was decided on what the sender holds, and only a replica stores it that holds just that
- * version, or no value where there was none. `promised`: a majority has promised the entry's version.
- * `again`: so it has, and this is an older version that may have been stored by too few, under a new one.
+ * `basis` is one of:
+ * - `held`: decided on the sender's own entry, without a prepare phase. A replica accepts only if it holds
+ *   exactly that version, or no value where the sender had none.
+ * - `promised`: a majority has promised the entry's version.
+ * - `again`: as `promised`, but it proposes again an older version that too few replicas may have stored.
  */
 export interface Decide {
   readonly kind: "decide";
@@ -177,14 +176,12 @@ export interface Decide {
   readonly baseVersion: number;
   readonly baseOrigin: number;
   readonly hadValue: boolean;
-  /** Those that it stands for; of an entry of one operation at most one that it has replaced. */
+  /** The operations in this version. For an entry of a single operation: at most one that it replaced. */
   readonly operations: readonly DecidedOperation[];
   readonly notAfter: number;
 }
 
-/**
- * A transaction has ended: what is prepared for it under these keys gives way to the outcome. Not answered.
- */
+/** Ends a transaction: commits or aborts its prepared values under these keys. Not answered. */
 export interface Settle {
   readonly kind: "settle";
   /** The key of its record. */
@@ -194,9 +191,8 @@ export interface Settle {
 }
 
 /**
- * Clears whole slots up to a version on one replica. Version 0 only asks: how new what they hold is, and
- * whether the operation is known (`opClient` 0: no operation); its attempts below `attempt` are refused from
- * then on.
+ * Clears whole slots up to a version on one replica. Version 0 only asks for the slots' newest version and
+ * whether the operation is known (`opClient` 0: no operation), and fences its attempts below `attempt`.
  */
 export interface ClearReplica {
   readonly kind: "clearReplica";
@@ -216,7 +212,9 @@ export interface ClearReplicaReply {
   readonly id: number;
   /** `fenced`: a later attempt of the same operation took over. */
   readonly status: "ok" | "ring" | "fenced";
-  /** Per slot of the request: whether this replica counts for it, and can vouch for what it does not know. */
+  /**
+   * Per slot of the request: whether this replica is in sync, and can vouch that it never saw the operation.
+   */
   readonly counts: readonly boolean[];
   /** At or above the versions of all that the slots held before. */
   readonly newest: number;
@@ -224,35 +222,13 @@ export interface ClearReplicaReply {
   readonly known: number;
 }
 
-/**
- * A client's request handed on, once, to a node that can coordinate it. Its answer comes back in
- * {@link Forwarded}.
- */
-export interface Forward {
-  readonly kind: "forward";
-  readonly id: number;
-  readonly request: ForwardedRequest;
-}
-
-/**
- * What a node may hand on: what any replica can do, and questions about slots that only their replicas can
- * answer.
- */
-export type ForwardedRequest = GetRequest | WriteRequest | ScanRequest | CountRequest;
-
-export interface Forwarded {
-  readonly kind: "forwarded";
-  readonly id: number;
-  readonly reply: GetReply | WriteReply | ScanReply | CountReply | Failure;
-}
-
-/** Asks a source for slots. A slot whose digest equals the source's is done without moving an entry. */
+/** Requests slots from a source, for transfer or anti-entropy. A slot with equal digests moves no entries. */
 export interface Pull {
   readonly kind: "pull";
   readonly id: number;
   /** The ring for which the slots are wanted: the sender's current ring, or the one it would like to join. */
   readonly ringId: RingId;
-  /** A rehearsal before the ring changes: the source answers from whatever ring it has. */
+  /** A pre-copy before the ring changes: the source answers under whatever ring it has. */
   readonly isRehearsal: boolean;
   /** At most 1,024, strictly ascending. */
   readonly slots: readonly Slot[];
@@ -263,15 +239,16 @@ export interface Pull {
 }
 
 /**
- * The same for copies that the receiver loaded from a snapshot, whether they count or not: where nobody is
- * left who counted, the newest of them do.
+ * A {@link Pull} of data that the receiver loaded from a snapshot, in sync or not. When no in-sync replica is
+ * left, the newest loaded copies are used.
  */
 export interface PullLoaded extends Omit<Pull, "kind" | "isRehearsal"> {
   readonly kind: "pullLoaded";
 }
 
 /**
- * The same for what is newer than the asker's snapshot: a {@link Pull} follows, and finds most slots alike.
+ * A {@link Pull} of entries newer than the sender's snapshot. A full pull follows, and finds most slots
+ * equal.
  */
 export interface PullNewer extends Omit<Pull, "kind" | "isRehearsal"> {
   readonly kind: "pullNewer";
@@ -306,20 +283,21 @@ export interface PullReply {
   readonly cleared: readonly number[];
   readonly entitled: readonly boolean[];
   /**
-   * For each done slot: whether the digests were equal, so that no entry had to move. Of a slot that the
-   * source may not answer for, whether it is about to be: a change of the ring gave it the slot, and it has
-   * not lost it since.
+   * For each done slot: whether the digests were equal, so that no entry had to move. If the source is not
+   * entitled to answer for the slot: whether it soon will be, because a ring change gave it the slot and it
+   * has not lost it since.
    */
   readonly isSame: readonly boolean[];
   /** Within the slot after the done ones: the last key sent; "" when none was. */
   readonly after: string;
-  /** The source serves callers: the next question should leave it some time. */
+  /** Backpressure: the source is serving clients, so the next pull should wait a little. */
   readonly isBusy: boolean;
 }
 
 /**
- * What was invalidated, as the sender knows it. Without rules it only asks how new what the receiver holds
- * is. Sent by whoever invalidates, and by everybody before anything that may make the receiver answer alone.
+ * The sender's invalidation rules. Without rules it only asks for the receiver's newest version. Sent by the
+ * coordinator of an invalidation, and by any node before a message that may let the receiver answer reads
+ * alone.
  */
 export interface Invalidate extends InvalidationRules {
   readonly kind: "invalidate";
@@ -334,7 +312,8 @@ export interface Invalidated {
 }
 
 /**
- * "Is there anything you still keep for me?" Answered at once; the asker repeats it until the answer is yes.
+ * Hinted handoff: asks whether the receiver still holds hints for the sender. Answered at once; the sender
+ * repeats it until they are drained.
  */
 export interface CatchUp {
   readonly kind: "catchUp";

@@ -1,4 +1,4 @@
-// What a node answers its clients, and what it tells them unasked: the topology.
+// A node's replies to clients, and the topology that it pushes to them.
 
 import type { ErrorCode } from "../../base/errors.ts";
 import type { MemberId, RingId } from "../../base/ids.ts";
@@ -41,14 +41,14 @@ export interface ClearReply {
 }
 
 /**
- * Answer to {@link ClaimRequest}. `fresh`: here it is. `yours`: load it, and `put` it in place of this
- * version. `taken`: another client loads it. With the latter two the value may be one that is not fresh any
- * more.
+ * Answer to {@link ClaimRequest}. `fresh`: the value is included. `yours`: the client has the load lease, and
+ * should `put` the value in place of `version`. `taken`: another client has the lease. The last two may
+ * include a stale value.
  */
 export interface ClaimReply {
   readonly kind: "claimed";
   readonly id: number;
-  /** So that a right which comes too late can be given back. */
+  /** Lets the client release a lease that arrives too late. */
   readonly key: string;
   readonly status: "fresh" | "yours" | "taken";
   readonly found: boolean;
@@ -61,9 +61,9 @@ export interface ClaimReply {
 }
 
 /**
- * Answer to {@link FollowRequest}. `current`: what was read here since the question before, and is not under
- * `changed`, is what a read would find now. `behind`: the node may have missed changes, and tells of them
- * later. `lost`: it cannot tell what has changed.
+ * Answer to {@link FollowRequest}. `current`: values read here since the previous request are still valid,
+ * except those in `changed`. `behind`: the node may have missed changes, and will report them later. `lost`:
+ * it cannot tell what has changed.
  */
 export interface FollowReply {
   readonly kind: "followed";
@@ -81,7 +81,7 @@ export interface FollowReply {
 export interface AwaitReply {
   readonly kind: "awaited";
   readonly id: number;
-  /** Whether the entry has the tag. Then here it is, without its terms. */
+  /** Whether the entry has the tag. If so, its value is included, without metadata. */
   readonly isTurn: boolean;
   readonly format: ValueFormat;
   readonly value: Uint8Array;
@@ -123,7 +123,7 @@ export interface Failure {
 }
 
 /**
- * These requests of one frame were not begun: the node has more to do than it can. Sent to clients with the
+ * Load shedding: these requests of one frame were rejected before they started. Sent to clients with the
  * capability `overloaded`.
  */
 export interface Overloaded {
@@ -167,13 +167,13 @@ export interface TopologyMember {
 }
 
 /**
- * What has changed in the {@link Topology} since the sender's last word on it, for clients with the
- * capability `topology-news`. Who is not well is told whole, so that what another node said of it is over.
+ * The changes since the sender's last {@link Topology} or update, for clients with the capability
+ * `topology-news`. The lists of suspect and dead members are complete, so they replace another node's.
  */
 export interface TopologyNews {
   readonly kind: "topologyNews";
   readonly ringId: RingId;
-  /** Those that are new in the ring, or of which something else than the liveness has changed. */
+  /** Members that are new in the ring, or changed in more than their liveness. */
   readonly members: readonly TopologyMember[];
   /** Those that are not in the ring any more. */
   readonly gone: readonly MemberId[];

@@ -1,5 +1,5 @@
-// What clients ask of a node. `id` is unique per connection among those in flight (uint32). `notAfter` is an
-// instant of the receiver's monotonic clock past which it must not start the work; 0 for none.
+// Client requests to a node. `id` is unique per connection among those in flight (uint32). `notAfter` is a
+// deadline in the receiver's monotonic clock, past which it must not start the work; 0 for none.
 
 import type { RingId, Slot } from "../../base/ids.ts";
 import type { Replicate } from "./replicas.ts";
@@ -30,10 +30,7 @@ export interface WriteRequest {
   readonly opSeq: number;
   /** 1 for the first try of the operation, one more for each that follows on any node. */
   readonly attempt: number;
-  /**
-   * A replica that gets this hands it on to nobody: the one that would decide otherwise is slow, as the
-   * caller has found.
-   */
+  /** The receiving replica must not forward the write: the client has found the usual coordinator slow. */
   readonly isDecidedHere: boolean;
   readonly notAfter: number;
   /**
@@ -54,8 +51,7 @@ export interface ScanRequest {
   /** 1 to 1,000 keys. */
   readonly limit: number;
   /**
-   * Nobody else is asked: only slots are answered for of which this node's copy is known to have what was
-   * acknowledged.
+   * Answers from this node alone, and only for slots in which it is known to have all acknowledged writes.
    */
   readonly isAlone: boolean;
 }
@@ -91,8 +87,8 @@ export interface CommandRequest {
 }
 
 /**
- * Asks the node for another place in the ring; what is `undefined` stays as it is. Answered when it is noted,
- * long before it has the place.
+ * Requests another zone or weight for the node; `undefined` keeps the value. Answered when the request is
+ * recorded, long before the ring changes.
  */
 export interface PlaceRequest {
   readonly kind: "place";
@@ -115,32 +111,31 @@ export interface Ping {
 }
 
 /**
- * Asks for a value that the client can load: the fresh value, or the right to load it. One client at a time
- * has the right; it is over when its connection ends, or is silent for a second. Only to nodes that can
- * `loads`.
+ * Stampede protection: asks for the fresh value, or else for a load lease. One client at a time holds the
+ * lease, which ends when its connection closes or is silent for a second. Needs the capability `loads`.
  */
 export interface ClaimRequest {
   readonly kind: "claim";
   readonly id: number;
   readonly key: string;
   /**
-   * With a `waitMs` of 0: the value is fresh and about to end, and the client asks to load it anew. With
-   * more: the client has waited long enough for another one's load, and asks to load it as well.
+   * With a `waitMs` of 0: early refresh of a fresh value that is about to expire. With more: the client has
+   * waited long enough for another client's load, and asks to load as well.
    */
   readonly isEarly: boolean;
-  /** For how long the client waits for the value where another one loads it and nothing stale is there. */
+  /** How long the client waits for another client's load when there is no stale value. */
   readonly waitMs: number;
   readonly notAfter: number;
 }
 
-/** The client will not load it after all. */
+/** Releases a load lease. */
 export interface ReleaseRequest {
   readonly kind: "release";
   readonly id: number;
   readonly key: string;
   readonly version: number;
   /**
-   * For so long nobody else is to load it, as long as something stale can be served. It also tells how the
+   * How long no other client should load the key, provided a stale value can be served. It also tells how the
    * load ended. 0: it tried to store. {@link ABANDONED_REST_MS}: its callers left, and it may still store.
    * More: it failed or had nothing to store.
    */
@@ -150,23 +145,20 @@ export interface ReleaseRequest {
 /** See {@link ReleaseRequest.restMs}. */
 export const ABANDONED_REST_MS = 1;
 
-/**
- * Ends every entry that was written before the request came and has one of the tags, or a key that begins
- * with one of the prefixes.
- */
+/** Invalidates every entry written before the request arrived that has one of the tags or key prefixes. */
 export interface InvalidateRequest {
   readonly kind: "invalidateAll";
   readonly id: number;
-  /** Hashes of the tags, as in the terms of values. */
+  /** Hashes of the tags, as in entry metadata. */
   readonly tags: readonly number[];
   readonly prefixes: readonly string[];
   readonly notAfter: number;
 }
 
 /**
- * An invalidation in two steps, each of which may be repeated or arrive late without harm. With `version` 0
- * it changes nothing, and is answered with a version above every acknowledged write. With that version it
- * ends the entries up to it. The answer is `written`. Only to nodes that know `invalidate-up-to`.
+ * An idempotent invalidation in two steps, each of which may be repeated or arrive late. With `version` 0 it
+ * changes nothing, and is answered with a version above every acknowledged write. With that version it
+ * invalidates the entries up to it. The answer is `written`. Needs the capability `invalidate-up-to`.
  */
 export interface InvalidateUpToRequest extends Omit<InvalidateRequest, "kind"> {
   readonly kind: "invalidateUpTo";
@@ -174,8 +166,8 @@ export interface InvalidateUpToRequest extends Omit<InvalidateRequest, "kind"> {
 }
 
 /**
- * Asks what has changed under the keys of which the node is the first replica. `term` and `next` are those of
- * the answer before, 0 at first. Only to nodes that can `follow`.
+ * Polls the change log of the keys whose first replica is this node, for the near cache. `term` and `next`
+ * come from the previous answer, 0 at first. Needs the capability `follow`.
  */
 export interface FollowRequest {
   readonly kind: "follow";
@@ -187,14 +179,14 @@ export interface FollowRequest {
 }
 
 /**
- * Asks to be told as soon as the entry under the key has the tag, as this node holds it, or there is none.
- * Only to nodes that know `turns`.
+ * Long poll of a lock waiter: answered as soon as this node's entry for the key has the tag, or is absent.
+ * Needs the capability `turns`.
  */
 export interface AwaitRequest {
   readonly kind: "await";
   readonly id: number;
   readonly key: string;
-  /** The hash of the tag, as in the terms of values. */
+  /** The hash of the tag, as in entry metadata. */
   readonly tag: number;
   /** It is answered after so long in any case. */
   readonly waitMs: number;
@@ -216,8 +208,8 @@ export interface QueueRequest {
 }
 
 /**
- * All replicas have what this client sent them itself (`Replicate`), up to a number, but for what is named:
- * the node is to see to that. Only to nodes that take such writes (`direct`).
+ * Confirms that all replicas have this client's fast-path writes (`Replicate`) up to `upTo`, except those in
+ * `lacking`, which the node must repair. Needs the capability `direct`.
  */
 export interface ConfirmRequest {
   readonly kind: "confirm";
@@ -225,7 +217,7 @@ export interface ConfirmRequest {
   /** Sequence numbers of operations. */
   readonly upTo: number;
   readonly lacking: readonly number[];
-  /** How many the client has named on this link before. */
+  /** How many `lacking` writes the client has reported on this link before. */
   readonly namedBefore: number;
 }
 

@@ -1,5 +1,5 @@
-// What messages carry of a key: its versions, what may be done to it, and what that comes to. Value bytes are
-// opaque here: only the client knows what they mean.
+// Entries, changes and outcomes as messages carry them. Value bytes are opaque here: only the client decodes
+// them.
 
 /**
  * `1`: UTF-8 text. `2`: raw bytes. `3`: a finite number as decimal text. `0`: msgpack. Only clients look
@@ -19,7 +19,7 @@ export const READ_MODES = ["one", "quorum"] as const;
 
 export type ReadMode = (typeof READ_MODES)[number];
 
-/** What a request asks for: `any` is `one` by whichever replica the client picked, as it has it. */
+/** A request's read mode. `any` is `one`, answered from whichever replica the client picked. */
 export type ReadScope = ReadMode | "any";
 
 /**
@@ -50,9 +50,9 @@ export interface Entry {
 }
 
 /**
- * What a write asks for. `ttlMs` 0 means no expiry. `put` leaves exactly this behind, with an absolute expiry
- * (0 for none): it is how a decision that was taken outside the core, on a version that `condition` names, is
- * written; without a value it deletes. `integersOnly`: refuses to add to a number that is not a safe integer.
+ * What a write asks for. `ttlMs` 0 means no expiry. `put` stores exactly this content with an absolute expiry
+ * (0 for none), or deletes if it has no value. It is the compare-and-set for results computed outside the
+ * core. `integersOnly`: refuses to add to a number that is not a safe integer.
  */
 export type Change =
   | {
@@ -74,7 +74,9 @@ export type Change =
       readonly integersOnly?: true;
       /** Pins the counter. Not together with `integersOnly`. */
       readonly isPinned?: true;
-      /** The tags of a counter that this change creates, as the terms of an empty value (`metadata.ts`). */
+      /**
+       * The tags for a counter that this change creates, as the metadata of an empty value (`metadata.ts`).
+       */
       readonly terms?: Uint8Array;
     }
   | {
@@ -96,7 +98,7 @@ export interface TransactionItem extends Content {
   readonly key: string;
   readonly condition: Condition;
   readonly ifVersion: number;
-  /** The transaction has only read the key: what is there stays. */
+  /** The transaction only read the key: its value stays unchanged. */
   readonly isRead: boolean;
 }
 

@@ -4,7 +4,7 @@ import type { MemberId } from "../../base/ids.ts";
 import { type ClusterView, toPeerBegunAt } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { Now } from "../machine.ts";
-import type { Forwarded, ForwardedRequest } from "../messages/replicas.ts";
+import type { Forwarded, ForwardedRequest } from "../messages/forwards.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
 
 export interface ForwardsParts {

@@ -5,7 +5,7 @@ import type { ErrorCode } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { ClientHandle, Now } from "../machine.ts";
-import type { Forwarded } from "../messages/replicas.ts";
+import type { Forwarded } from "../messages/forwards.ts";
 import type { ClientReply } from "../messages/replies.ts";
 
 /** The pause asked of a client whose request is one too many. */

@@ -4,7 +4,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
 import { slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
-import type { Forward } from "../../../src/core/messages/replicas.ts";
+import type { Forward } from "../../../src/core/messages/forwards.ts";
 import type { WriteRequest } from "../../../src/core/messages/requests.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
 import { withMetadata } from "../../../src/core/metadata.ts";
