@@ -100,7 +100,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   ],
   "addresses in `--join` or in a client's URL": ["base SEEDS_MAX"],
   "members in the ring": ["core/ring RING_MEMBERS_MAX"],
-  "newly discovered members": ["core/membership STRANGERS_MAX", "core/membership STRANGERS_MS"],
+  "newly discovered members": ["core/membership NEW_MEMBERS_MAX", "core/membership NEW_MEMBERS_WINDOW_MS"],
   "evictions of dead nodes": ["core/membership BOUND_WINDOW_MS"],
   "remembered names of nodes that left or were evicted": ["core/membership DEPARTED_MAX"],
   "forged messages from a member, such as a version a year in the future": ["core/node OFFENCES_MAX"],

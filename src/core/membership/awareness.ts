@@ -1,7 +1,7 @@
-// Local health awareness (Lifeguard): a node that gets no answers should first doubt itself. The score rises
-// with signs that this node is slow (unanswered probes without nacks, having to refute, stalls) and falls
-// with every answered probe. It stretches the interval between our probes, not their timeout: a doubtful node
-// accuses less often, and hears as well.
+// Local health awareness (Lifeguard): a node that gets no answers should first suspect itself. The score
+// rises with signs that this node is slow (unanswered probes without nacks, refutations, stalls) and falls
+// with every answered probe. It stretches the probe interval, not the probe timeout: an unhealthy node
+// accuses less often.
 // Source: Lifeguard (Dadgar, Phillips, Currey 2017), section 3; memberlist awareness.go.
 
 /** A counter from 0 (healthy) to `scoresMax` - 1. */
@@ -13,7 +13,7 @@ export class Awareness {
     this.#scoresMax = scoresMax;
   }
 
-  /** 0 while this node has no reason to doubt itself. */
+  /** 0 while this node is healthy. */
   get score(): number {
     return this.#score;
   }

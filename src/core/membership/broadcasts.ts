@@ -1,10 +1,10 @@
-// News waiting to be spread: SWIM's infection-style dissemination. Each update rides on mult x ceil(log10(n +
-// 1)) messages and is then dropped: by then every member has heard it with high probability, and full syncs
-// mend the rest.
+// The broadcast queue: SWIM's infection-style dissemination. Each update is piggybacked on mult x
+// ceil(log10(n + 1)) messages and then dropped. By then every member has it with high probability, and full
+// syncs repair the rest.
 //
 // Invariants:
 // 1. At most one update per member, the newest: an older one would only be merged away.
-// 2. What was sent least goes first, so fresh news is never starved; among equals the newest goes first.
+// 2. The least-sent update goes first, so fresh updates never starve; among equals the newest goes first.
 // Source: SWIM section 4.1; memberlist queue.go.
 
 import type { MemberId } from "../../base/ids.ts";
@@ -61,8 +61,8 @@ export class Broadcasts {
   }
 
   /**
-   * Invariant 2. By how often they were sent, which is seldom: a sort would cost most of a message when a
-   * large cluster starts.
+   * Invariant 2. A bucket sort by transmit count, which is small: a comparison sort would dominate the cost
+   * of a message when a large cluster starts.
    */
   #inOrder(): readonly Item[] {
     const bySent: Item[][] = [];

@@ -1,39 +1,33 @@
-// How a node finds the others, and finds them again. Three situations, one idea: somebody is tried again for
-// ever.
+// Schedules seed discovery and partition healing. A "look" is one discovery round, which dials a list of
+// addresses. Three kinds of target are retried forever:
 //
-// 1. Until it has the table of a cluster, everybody is looked for whom `--join` names, and whoever called
-//    this node.
-// 2. Afterwards those of the named are looked for that are not in view: names may stand for nodes at new
-//    addresses by then.
-// 3. And each `healIntervalMs` a dead member is tried again (never one that left or was evicted). One try
-//    that gets through joins the two halves of a partition, however long it lasted, because a member of the
-//    ring is never forgotten.
+// 1. Until this node has a cluster's member table: all seeds (`--join`), and the nodes that dialled it.
+// 2. Afterwards: the seeds that match no live member, since a name may resolve to new addresses by then.
+// 3. Every `healIntervalMs`: one dead member (never one that left or was evicted). One successful attempt
+//    heals a partition of any duration, because ring members are never forgotten.
 //
-// A look comes at once and then after pauses of an eighth of the time that has passed in vain, within bounds:
-// whoever comes back is found soon in proportion to how long it was away, and an address that nobody has any
-// more costs next to nothing. When there is news (a member died, somebody new called) they begin anew. One
-// look ends before the next one begins. While a node has no cluster the operator is told so, at growing
-// intervals.
+// Backoff: the first round starts at once. Each pause is an eighth of the time spent without success, within
+// bounds, so a returning node is found in time proportional to its absence, and an unused address costs
+// almost nothing. A death or a new caller brings the next round forward. Rounds never overlap. A node without
+// a cluster tells the operator so at growing intervals.
 // Source: serf's reconnect, ringpop's partition healing (docs/partitions.md).
 
 import type { MemberId } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { Introduction, Sight } from "../machine.ts";
 
-/** Pauses between two looks for a cluster. */
+/** Bounds of the pause between discovery rounds while this node has no cluster. */
 const ALONE_MS_MIN = 250;
 const ALONE_MS_MAX = 15_000;
-/** The longest pause between two looks for those that are missing; the shortest is `healIntervalMs`. */
+/** The longest pause between discovery rounds for missing seeds; the shortest is `healIntervalMs`. */
 const MISSING_MS_MAX = 60_000;
-/** Share of the time that has passed in vain. */
+/** The pause, as a share of the time spent without success. */
 const PAUSE_SHARE = 1 / 8;
-/** Who called is remembered for so long: who still looks for a cluster calls again sooner. */
+/** How long a caller is remembered. A node that still has no cluster dials again sooner than this. */
 const CALLER_MS = 30_000;
-/** Further callers are not looked for; they look for this node. */
+/** Past this the oldest callers are forgotten; they keep dialling this node. */
 const CALLERS_MAX = 64;
-/**
- * When without a cluster for this long the operator is told; then at doubling intervals up to the longest.
- */
+/** The first `waitingForSeeds` event comes after this long; the interval then doubles up to the maximum. */
 const WAITING_MS_MIN = 2_000;
 const WAITING_MS_MAX = 60_000;
 
@@ -42,20 +36,20 @@ interface Caller {
   readonly atMs: number;
 }
 
-/** See the top of the file. All times are monotonic milliseconds. */
+/** Decides when to dial seeds and dead members, and which. All times are monotonic milliseconds. */
 export class Contacts {
-  /** Whom `--join` names: `host:port` texts without repeats. This node itself may be among them. */
+  /** The `--join` addresses as `host:port`, without repeats. This node's own may be among them. */
   readonly seeds: readonly string[];
   readonly #healIntervalMs: number;
   readonly #prng: Prng;
   readonly #callers = new Map<MemberId, Caller>();
-  /** By address: whom the last look met there, if everybody answered. */
-  readonly #stoodFor = new Map<string, readonly MemberId[]>();
+  /** By address: the members that the last round met there, if all of them answered. */
+  readonly #membersBySeed = new Map<string, readonly MemberId[]>();
   #isLooking = false;
-  /** Whether the next look follows the present one without a pause. */
+  /** Whether the next round follows the current one without a pause. */
   #isHurried = false;
   #lookAtMs: number;
-  /** Since when looks have been in vain. */
+  /** When the backoff was last reset. */
   #sinceMs: number;
   #waitingMs = WAITING_MS_MIN;
   #waitingAtMs: number;
@@ -75,9 +69,7 @@ export class Contacts {
     this.#healAtMs = nowMs + config.healIntervalMs * prng.float();
   }
 
-  /**
-   * When the next look is due, given that there is somebody to look for; `Infinity` while one is under way.
-   */
+  /** When the next round is due, if there is an address to dial; `Infinity` while a round is in flight. */
   get lookDeadlineMs(): number {
     return this.#isLooking ? Number.POSITIVE_INFINITY : this.#lookAtMs;
   }
@@ -94,78 +86,76 @@ export class Contacts {
     return this.#healAtMs;
   }
 
-  /** Whom to look for without a cluster. */
-  everybody(nowMs: number): readonly string[] {
-    const met = new Set(this.seeds.flatMap((seed) => this.#stoodFor.get(seed) ?? []));
+  /** The addresses to dial while this node has no cluster: seeds and recent callers. */
+  discoveryAddresses(nowMs: number): readonly string[] {
+    const met = new Set(this.seeds.flatMap((seed) => this.#membersBySeed.get(seed) ?? []));
     const callers = [...this.#callers.values()]
       .filter(({ by, atMs }) => nowMs - atMs < CALLER_MS && !met.has(by.id))
       .map(({ by }) => by.address);
     return [...new Set([...this.seeds, ...callers])];
   }
 
-  /**
-   * Those of the named that stand for nobody who is in view. `isLive`: whether a member lives, by id or by
-   * address.
-   */
+  /** The seeds that match no live member. `isLive` takes a member id or an address. */
   missing(isLive: (who: string) => boolean): readonly string[] {
-    return this.seeds.filter((seed) => !isLive(seed) && !(this.#stoodFor.get(seed)?.every(isLive) ?? false));
+    return this.seeds.filter(
+      (seed) => !isLive(seed) && !(this.#membersBySeed.get(seed)?.every(isLive) ?? false),
+    );
   }
 
-  /** Whether to look now. If so, the look is under way until {@link looked}. */
+  /** Starts a round if one is due, and returns whether it did. It is in flight until {@link looked}. */
   beginsLook(nowMs: number): boolean {
     if (nowMs < this.lookDeadlineMs) return false;
     this.#isLooking = true;
     return true;
   }
 
-  /** A look has ended. `isAlone`: this node has no cluster still. */
+  /** Ends a round and schedules the next. `isAlone`: this node still has no cluster. */
   looked(sights: readonly Sight[], isAlone: boolean, nowMs: number): void {
     for (const { at, met, isWhole } of sights) {
       const ids = met.map(({ id }) => id);
-      if (isWhole) this.#stoodFor.set(at, ids);
-      else this.#stoodFor.delete(at);
+      if (isWhole) this.#membersBySeed.set(at, ids);
+      else this.#membersBySeed.delete(at);
     }
     const [leastMs, mostMs] = isAlone ? [ALONE_MS_MIN, ALONE_MS_MAX] : [this.#healIntervalMs, MISSING_MS_MAX];
     const pauseMs = Math.min(mostMs, Math.max(leastMs, (nowMs - this.#sinceMs) * PAUSE_SHARE));
-    // Up to a tenth more, so that nodes started together do not knock in step.
+    // Up to 10 % jitter, so that nodes started together do not dial in step.
     this.#lookAtMs = this.#isHurried ? nowMs : nowMs + pauseMs * (1 + this.#prng.float() / 10);
     this.#isLooking = false;
     this.#isHurried = false;
   }
 
-  /** The next look comes as soon as it can. */
+  /** Schedules the next round as early as possible. */
   hurry(nowMs: number): void {
     this.#lookAtMs = Math.min(this.#lookAtMs, nowMs);
     this.#isHurried = this.#isLooking;
   }
 
   /**
-   * Another node called while this one knew no cluster: it is looked for as well, and at once if it is new,
-   * or knows more than before.
+   * Records a node that dialled this one while it had no cluster. The caller is dialled back, at once if it
+   * is new or its generation or cluster ID has changed.
    */
   called(by: Introduction, nowMs: number): void {
     const known = this.#callers.get(by.id)?.by;
-    const isNews = known?.generation !== by.generation || known.genesisId !== by.genesisId;
+    const isChanged = known?.generation !== by.generation || known.genesisId !== by.genesisId;
     this.#callers.delete(by.id);
     this.#callers.set(by.id, { by, atMs: nowMs });
     const [oldest] = this.#callers.keys();
     if (this.#callers.size > CALLERS_MAX && oldest !== undefined) this.#callers.delete(oldest);
-    if (isNews) this.hurry(nowMs);
+    if (isChanged) this.hurry(nowMs);
   }
 
   /**
-   * Whom to name when it is time to tell that this node still waits: those of the named that did not answer,
-   * or all.
+   * The seeds to name in a `waitingForSeeds` event, if one is due: those that did not answer, or else all.
    */
   waitingFor(nowMs: number): readonly string[] | undefined {
     if (nowMs < this.#waitingAtMs || this.seeds.length === 0) return undefined;
     this.#waitingMs = Math.min(WAITING_MS_MAX, this.#waitingMs * 2);
     this.#waitingAtMs = nowMs + this.#waitingMs;
-    const silent = this.seeds.filter((seed) => !this.#stoodFor.has(seed));
+    const silent = this.seeds.filter((seed) => !this.#membersBySeed.has(seed));
     return silent.length > 0 ? silent : this.seeds;
   }
 
-  /** Somebody is known, or somebody who was is not there any more: looks begin anew with short pauses. */
+  /** Resets the backoff, after the first peer was found or a member died. */
   changed(nowMs: number): void {
     this.#sinceMs = nowMs;
     this.#lookAtMs = Math.min(this.#lookAtMs, nowMs + this.#healIntervalMs);
@@ -173,7 +163,7 @@ export class Contacts {
     this.#waitingAtMs = nowMs + WAITING_MS_MIN;
   }
 
-  /** This node stood still until now: nothing is overdue because of it. */
+  /** Moves overdue deadlines to now, after a stall of this node. */
   resume(nowMs: number): void {
     this.#lookAtMs = Math.max(this.#lookAtMs, nowMs);
     this.#waitingAtMs = Math.max(this.#waitingAtMs, nowMs);

@@ -1,15 +1,17 @@
-// Members that have been out of the ring for a while. Little is remembered of them, so that there is room for
-// thousands: the boot up to which they are out. It is what tells an old record, or a node that comes back
-// after a long cut and takes itself for a member, from news. Nodes that start are told by the others
-// (`Departed`), for nobody might be left who has seen it.
+// Compact tombstones for members that left the ring a while ago. Only the last departed generation and its
+// address are kept, so that thousands fit. They keep a stale record, or a node that returns from a long
+// partition, from being taken for a new member. Starting nodes receive the list (`Departed`), because every
+// member that saw the departure may itself be gone.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { DepartedBoot, MemberRecord } from "../messages/members.ts";
 import { absentRecord } from "./record.ts";
 
-/** Members remembered like that; past it the first to come are forgotten. As many as one message takes. */
+/** Past this the oldest tombstones are dropped. As many as fit in one message. */
 export const DEPARTED_MAX = 8_192;
-/** How long: as long as a node may be away and come back with the ring that it knew. 24 hours. */
+/**
+ * How long a tombstone is kept: the longest that a node may be away and return with its old ring. 24 hours.
+ */
 const REMEMBERED_MS = 86_400_000;
 
 interface Boot {
@@ -19,7 +21,7 @@ interface Boot {
   readonly outSinceMs: number;
 }
 
-/** See the top of the file. */
+/** The last departed generation of each member that the member table has dropped. */
 export class DepartedMembers {
   readonly #boots = new Map<MemberId, Boot>();
 
@@ -29,12 +31,12 @@ export class DepartedMembers {
     if (this.#boots.size > DEPARTED_MAX) this.#boots.delete(this.#boots.keys().next().value!);
   }
 
-  /** Whether the record is of a boot that is known to be out. */
+  /** Whether the record belongs to a generation that is known to have departed. */
   covers({ id, generation }: MemberRecord): boolean {
     return generation <= (this.#boots.get(id)?.generation ?? 0);
   }
 
-  /** Hands the member back, as a record that is out; it is not remembered here any more. */
+  /** Removes the member's tombstone and returns it as an `evicted` record. */
   take(id: MemberId): { readonly record: MemberRecord; readonly outSinceMs: number } | undefined {
     const boot = this.#boots.get(id);
     if (boot === undefined) return undefined;
@@ -47,7 +49,7 @@ export class DepartedMembers {
       if (nowMs - outSinceMs >= REMEMBERED_MS) this.#boots.delete(id);
   }
 
-  /** All of them, as they are told. */
+  /** All tombstones, in their wire form. */
   tell(nowMs: number): readonly DepartedBoot[] {
     return [...this.#boots].map(([id, { address, generation, outSinceMs }]) => {
       return { id, address, generation, outForMs: Math.max(0, Math.floor(nowMs - outSinceMs)) };
@@ -55,7 +57,7 @@ export class DepartedMembers {
   }
 }
 
-/** The least record that says that the boot is out: every other one of the same boot adds to it. */
+/** The least record that marks the generation as out of the ring. */
 export function outRecord(boot: Pick<MemberRecord, "id" | "address" | "generation">): MemberRecord {
   return absentRecord({ ...boot, zone: "", weight: 1 }, "evicted");
 }

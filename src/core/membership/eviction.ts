@@ -1,35 +1,34 @@
-// When a failure changes the ring. `dead` only moves traffic; a member loses its slots when it is evicted,
-// and that is guarded, because a wrong eviction copies a share of all data for nothing. A member is evicted
-// when, in the view of the one who does it:
+// The rules for evicting dead members from the ring. `dead` only reroutes traffic; a member loses its slots
+// when it is evicted. That is guarded, because a wrong eviction copies a share of all data for nothing. A
+// node evicts a member when, in its own view:
 //
-// 1. It is in the ring and has been dead for `deadGraceMs`, or its place is wanted (see below).
-// 2. At least three members (all that are alive, where they are fewer) hold it dead in its present
-//    incarnation. A member counts as such a witness when it said so itself: as the accuser in an update, or
-//    in a full sync. Who is missing is asked.
-// 3. A strict majority of the ring is alive and answers now, this node being in it: a minority never evicts,
-//    and a 2|2 split neither.
-// 4. This node is the lowest id of those alive and `active`, or of all that are alive where none is. The next
-//    in line takes over after 10 s, and so on, in case the first does not see what it should.
-// 5. The last eviction is `evictionSpacingMs` ago, and within 10 minutes at most a third of the ring's weight
-//    goes (one member always may, and a zone that is dead as a whole): when more is lost, a human should look
-//    before the rest is loaded with it. Who came in place of the evicted makes the ring no larger than it
-//    was.
+// 1. The member is in the ring and has been dead for `deadGraceMs`, or is being replaced (see below).
+// 2. At least three members (all live ones, if fewer) hold it dead in its current incarnation. A witness must
+//    have said so itself, as the accuser in an update or in a full sync. Missing witnesses are asked.
+// 3. A strict majority of the ring, including this node, is alive and answering now. So a minority never
+//    evicts, nor does either side of a 2|2 split.
+// 4. This node has the lowest id among live `active` members, or among all live ones if none is active. The
+//    next in line takes over after 10 s, and so on, in case the first has an incomplete view.
+// 5. Rate limit: the last eviction was at least `evictionSpacingMs` ago, and at most a third of the ring's
+//    weight goes within 10 minutes (one member or one wholly dead zone always may). When more is lost, an
+//    operator should look before the survivors take the load. Replacements of evicted members do not increase
+//    the ring weight that this limit is based on.
 //
-// All that qualify go at once. A batch waits up to 5 s while others are suspect or about to qualify, so that
-// the loss of a rack is one change of the ring and not ten ("almost everywhere agreement"). Source: Suresh et
-// al., Stable and Consistent Membership at Scale with Rapid (2018), section 4.
+// All members that qualify are evicted together. A batch waits up to 5 s while others are suspect or about to
+// qualify, so that the loss of a rack is one ring change and not ten ("almost everywhere agreement").
+// Source: Suresh et al., Stable and Consistent Membership at Scale with Rapid (2018), section 4.
 //
-// A process is *gone* for certain when it said itself that it ends, or when another one has its address. It
-// is waited for by nobody: it needs no witnesses, and is no part of the whole that a majority is counted of.
+// A process is *gone* when it announced its own shutdown, or another process has its address. It needs no
+// witnesses, and is left out of the total from which the majority is computed.
 //
-// A place is *wanted* when there is a newcomer for each dead member. Their copies have to be made anew in any
-// case, so a newcomer takes the place in the same change of the ring, and the grace, the distance and the
-// bound of 5 have nothing to protect. What was acknowledged stays, because all of this holds then:
-// - Everybody else is alive and has all its slots: nobody waits for what the dead may still have.
-//   (Those that are gone for certain have nothing.)
-// - Of those that are not gone for certain, and may only be cut off, at most N - W go: whatever a majority
-//   holds, another replica has it too.
-// - They have been dead for `leaseMs`, and coordinate nothing any more (node/view-lease.ts).
+// Node replacement: when there is a joining node for each dead member, the newcomers take their places in one
+// ring change. The replicas must be rebuilt anyway, so the grace period and rule 5 protect nothing.
+// Acknowledged writes survive, because all of this holds:
+// - Every other member is alive and has all its slots, so none waits for data that only the dead may have.
+//   (Members that are gone have no data.)
+// - At most N - W members are evicted that are not gone and may only be partitioned, so a write that a
+//   majority holds is on another replica too.
+// - Those have been dead for `leaseMs`, so they no longer coordinate requests (node/view-lease.ts).
 
 import type { MemberId } from "../../base/ids.ts";
 import type { MembershipOptions } from "../options.ts";
@@ -42,7 +41,7 @@ const TAKEOVER_MS = 10_000;
 const BATCH_WAIT_MS = 5_000;
 /** Over this time at most a third of the weight is evicted. */
 const BOUND_WINDOW_MS = 600_000;
-/** Evictions, arrivals and newcomers remembered for that, each; the oldest are forgotten past it. */
+/** Bound on each list of remembered evictions, arrivals and newcomers; past it the oldest are dropped. */
 const CHANGES_MAX = 4_096;
 
 /** A member of the ring, as the evictor sees it. */
@@ -56,7 +55,7 @@ export interface Candidate {
   readonly isSettled: boolean;
   /** How long this node has seen it dead; 0 while it is not. */
   readonly deadForMs: number;
-  /** Dead, and for certain: see the top of the file. */
+  /** Its process has certainly ended: it announced its shutdown, or another process has its address. */
   readonly isGone: boolean;
   /** Others that hold it dead. */
   readonly witnesses: ReadonlySet<MemberId>;
@@ -66,7 +65,7 @@ export interface Candidate {
 export interface EvictionDecision {
   /** To be evicted, in one batch. */
   readonly evict: readonly MemberId[];
-  /** Alive members whose word on a ripe candidate is missing. */
+  /** Live members to ask, because they have not yet confirmed a candidate's death. */
   readonly ask: readonly MemberId[];
 }
 
@@ -83,20 +82,20 @@ interface Eviction extends WeightChange {
 
 const NOTHING: EvictionDecision = Object.freeze({ evict: Object.freeze([]), ask: Object.freeze([]) });
 
-/** Decides on evictions; remembers those that happened and since when one could happen. */
+/** Applies the eviction rules, and keeps the history that the rate limit needs. */
 export class EvictionGuard {
   readonly #options: MembershipOptions;
   readonly #self: MemberId;
-  /** N - W: replicas of a slot that may be done without. */
+  /** N - W: replicas of a slot that may be lost. */
   readonly #spareCopies: number;
-  /** Evictions that count for the bound, whoever wrote them, oldest first. */
+  /** Evictions by any node that count towards the rate limit, oldest first. */
   #evictions: Eviction[] = [];
-  /** What came into the ring, oldest first. */
+  /** Weight that was added to the ring, oldest first. */
   #arrivals: WeightChange[] = [];
-  /** When newcomers entered that have made up for nobody yet, oldest first. */
+  /** Entry times of newcomers that have not yet replaced a member, oldest first. */
   #newcomersMs: number[] = [];
   /** Since when conditions 1 to 3 have held without a break. */
-  #ripeSinceMs: number | undefined;
+  #eligibleSinceMs: number | undefined;
 
   /** @param replicas copies of each key */
   constructor(self: MemberId, options: MembershipOptions, replicas: number) {
@@ -106,18 +105,17 @@ export class EvictionGuard {
   }
 
   /**
-   * A member of the ring was evicted, by this node or another. That does not count for the bound when a
-   * newcomer has made up for it: one that took its place in the same change or, for a member that is gone for
-   * certain, one that came before.
+   * Records an eviction by any node. It does not count towards the rate limit if a newcomer replaced the
+   * member: in the same ring change or, for a member that is gone, earlier.
    */
   note({ weight, zone }: Pick<Candidate, "weight" | "zone">, nowMs: number, isGone = false): void {
-    this.#ripeSinceMs = undefined;
+    this.#eligibleSinceMs = undefined;
     const index = this.#newcomersMs.findLastIndex((atMs) => isGone || atMs === nowMs);
     if (index === -1) remember(this.#evictions, { atMs: nowMs, weight, zone });
     else this.#newcomersMs.splice(index, 1);
   }
 
-  /** The ring grew by this weight: somebody joined, or became heavier. */
+  /** Records that the ring grew by this weight, through a join or a weight change. */
   noteArrival(weight: number, nowMs: number): void {
     remember(this.#arrivals, { atMs: nowMs, weight });
   }
@@ -127,67 +125,68 @@ export class EvictionGuard {
     remember(this.#newcomersMs, nowMs);
   }
 
-  /** Gives back time in which this node stood still. */
+  /** Discounts `ms` during which this node was stalled. */
   shift(ms: number): void {
-    if (this.#ripeSinceMs !== undefined) this.#ripeSinceMs += ms;
+    if (this.#eligibleSinceMs !== undefined) this.#eligibleSinceMs += ms;
   }
 
   /**
    * Decides on the members of the ring (all of them, this node included, in the order of ids).
    *
-   * @param joining how many wait to enter the ring, and live
+   * @param joining the number of live members waiting to enter the ring
    */
   decide(ring: readonly Candidate[], nowMs: number, joining = 0): EvictionDecision {
     const alive = ring.filter(({ liveness }) => liveness === "alive");
-    const wanted = this.#wantedPlaces(ring, joining);
+    const replaceable = this.#replaceable(ring, joining);
     const dead =
-      wanted.length > 0 ? wanted : ring.filter(({ deadForMs }) => deadForMs >= this.#options.deadGraceMs);
+      replaceable.length > 0
+        ? replaceable
+        : ring.filter(({ deadForMs }) => deadForMs >= this.#options.deadGraceMs);
     const whole = ring.filter(({ isGone }) => !isGone).length;
     const isMajority = alive.length * 2 > whole && alive.some(({ id }) => id === this.#self);
     if (dead.length === 0 || !isMajority) return this.#pause(NOTHING);
 
     const missing = (candidate: Candidate) => this.#missingWitnesses(candidate, alive);
-    const ripe = dead.filter((candidate) => missing(candidate).length === 0);
+    const eligible = dead.filter((candidate) => missing(candidate).length === 0);
     const ask = [...new Set(dead.flatMap(missing))];
-    // Nobody enters the ring while one stays that is dead: for newcomers all places are made free, or none.
-    const isRipe = wanted.length > 0 ? ripe.length === wanted.length : ripe.length > 0;
-    if (!isRipe) return this.#pause({ evict: [], ask });
-    this.#ripeSinceMs ??= nowMs;
+    // No node can join while a dead member is in the ring, so a replacement evicts all of the dead or none.
+    const isEligible = replaceable.length > 0 ? eligible.length === replaceable.length : eligible.length > 0;
+    if (!isEligible) return this.#pause({ evict: [], ask });
+    this.#eligibleSinceMs ??= nowMs;
 
-    const ripeForMs = nowMs - this.#ripeSinceMs;
+    const eligibleForMs = nowMs - this.#eligibleSinceMs;
     const active = alive.filter(({ isActive }) => isActive);
     const place = (active.length > 0 ? active : alive).findIndex(({ id }) => id === this.#self);
-    if (place === -1 || ripeForMs < place * TAKEOVER_MS) return { evict: [], ask };
-    if (wanted.length > 0) return { evict: wanted.map(({ id }) => id), ask };
-    const isBatchOpen = ripeForMs < BATCH_WAIT_MS && ripe.length < dead.length + this.#pendingIn(ring);
+    if (place === -1 || eligibleForMs < place * TAKEOVER_MS) return { evict: [], ask };
+    if (replaceable.length > 0) return { evict: replaceable.map(({ id }) => id), ask };
+    const isBatchOpen =
+      eligibleForMs < BATCH_WAIT_MS && eligible.length < dead.length + this.#pendingIn(ring);
     if (isBatchOpen || this.#isTooSoon(nowMs)) return { evict: [], ask };
-    return { evict: this.#withinBound(ripe, ring, nowMs), ask };
+    return { evict: this.#withinBound(eligible, ring, nowMs), ask };
   }
 
-  /**
-   * The dead, when there is a newcomer for each of them, and their places may be given away now. See the top
-   * of the file.
-   */
-  #wantedPlaces(ring: readonly Candidate[], joining: number): readonly Candidate[] {
+  /** The dead members, if each has a replacement waiting and may safely be evicted now; otherwise none. */
+  #replaceable(ring: readonly Candidate[], joining: number): readonly Candidate[] {
     const dead = ring.filter(({ liveness }) => liveness === "dead");
-    const isCalm = ring.every(
+    const areOthersInSync = ring.every(
       ({ liveness, isActive, isSettled }) =>
         liveness === "dead" || (liveness === "alive" && isActive && isSettled),
     );
     const uncertain = dead.filter(({ isGone }) => !isGone);
     const isLong = ({ deadForMs }: Candidate) => deadForMs >= this.#options.leaseMs;
-    // Who fills its slots may wait for those that are gone, and would do so for ever.
-    const isVain = uncertain.length === 0 && dead.every(isLong);
-    const mayGo = (isCalm || isVain) && uncertain.every(isLong) && uncertain.length <= this.#spareCopies;
+    // A member that is filling its slots may be waiting for members that are gone, and would wait forever.
+    const areAllGone = uncertain.length === 0 && dead.every(isLong);
+    const mayGo =
+      (areOthersInSync || areAllGone) && uncertain.every(isLong) && uncertain.length <= this.#spareCopies;
     return mayGo && dead.length <= joining ? dead : [];
   }
 
   #pause(decision: EvictionDecision): EvictionDecision {
-    this.#ripeSinceMs = undefined;
+    this.#eligibleSinceMs = undefined;
     return decision;
   }
 
-  /** Alive members that have not said it is dead, unless enough have. This node's own view counts. */
+  /** Live members that have not confirmed the death, or none if enough have. This node is a witness. */
   #missingWitnesses(candidate: Candidate, alive: readonly Candidate[]): readonly MemberId[] {
     if (candidate.isGone) return [];
     const silent = alive.filter(({ id }) => id !== this.#self && !candidate.witnesses.has(id));
@@ -195,7 +194,7 @@ export class EvictionGuard {
     return alive.length - silent.length >= needed ? [] : silent.map(({ id }) => id);
   }
 
-  /** Members of the ring that may soon be ripe. */
+  /** The number of ring members that may soon qualify for eviction. */
   #pendingIn(ring: readonly Candidate[]): number {
     const soonMs = this.#options.deadGraceMs - BATCH_WAIT_MS;
     const isPending = ({ liveness, deadForMs }: Candidate) =>
@@ -209,8 +208,12 @@ export class EvictionGuard {
     return last !== undefined && nowMs - last.atMs < this.#options.evictionSpacingMs;
   }
 
-  /** The longest dead first, as many as the bound allows. */
-  #withinBound(ripe: readonly Candidate[], ring: readonly Candidate[], nowMs: number): readonly MemberId[] {
+  /** As many as the rate limit allows, the longest dead first. */
+  #withinBound(
+    eligible: readonly Candidate[],
+    ring: readonly Candidate[],
+    nowMs: number,
+  ): readonly MemberId[] {
     const isRecent = ({ atMs }: WeightChange) => nowMs - atMs < BOUND_WINDOW_MS;
     this.#evictions = this.#evictions.filter(isRecent);
     this.#arrivals = this.#arrivals.filter(isRecent);
@@ -224,7 +227,7 @@ export class EvictionGuard {
     const isLostZone = (zone: string) =>
       [...zones].every((other) => other === zone) &&
       ring.every((member) => member.zone !== zone || member.liveness === "dead");
-    for (const { id, weight, zone, isGone } of [...ripe].sort((a, b) => b.deadForMs - a.deadForMs)) {
+    for (const { id, weight, zone, isGone } of [...eligible].sort((a, b) => b.deadForMs - a.deadForMs)) {
       if (isGone && madeUpFor > 0) madeUpFor--;
       else if (gone > 0 && (gone + weight) * 3 > total && !isLostZone(zone)) continue;
       else {

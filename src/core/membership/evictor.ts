@@ -1,5 +1,5 @@
-// Takes members out of the ring, as the guard of evictions allows it (eviction.ts), or an operator wants it.
-// Where a change of the ring is rehearsed, a member is condemned first, and goes with that change.
+// Evicts members from the ring, when the rules of eviction.ts allow it or an operator asks. Where ring
+// changes use pre-copy, a member is first marked `condemned`, and is evicted as part of that ring change.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
@@ -10,14 +10,11 @@ import type { Member, MemberTable } from "./member-table.ts";
 import { type Messenger, type Step, updateOf } from "./messenger.ts";
 import type { View } from "./view.ts";
 
-/** Pause between two looks at whether somebody is to be evicted. */
+/** Interval between eviction checks. */
 const CHECK_MS = 1_000;
-/**
- * A condemned member whose eviction was not enacted in this time is evicted all the same: somebody cannot
- * rehearse it.
- */
+/** Past this a condemned member is evicted anyway: some node cannot finish its pre-copy. */
 const CONDEMNED_MS_MAX = 300_000;
-/** Live members asked at one such look for what they know. */
+/** Live members asked for a full sync in one check, to collect witnesses. */
 const ASKS_MAX = 3;
 
 /** What the evictor works with. */
@@ -34,7 +31,7 @@ export interface EvictorParts {
   ringId(): RingId | "";
 }
 
-/** See the top of the file. */
+/** Periodically runs the eviction rules and gossips the result. */
 export class Evictor {
   readonly #parts: EvictorParts;
   #atMs: number;
@@ -66,8 +63,8 @@ export class Evictor {
   }
 
   /**
-   * Only who is in the ring looks, once somebody has been dead for the grace, or sooner when others wait for
-   * a place.
+   * Only ring members check: once a member has been dead for the grace period, or sooner if nodes wait to
+   * join.
    */
   deadlineMs(): number {
     const { options, table } = this.#parts;
@@ -95,8 +92,8 @@ export class Evictor {
   }
 
   /**
-   * Who does not answer now may be on the other side of a cut that is too young for suspicions: no part of a
-   * majority.
+   * An unreachable member is treated as suspect, so that it is not part of the majority: it may be behind a
+   * partition that the failure detector has not noticed yet.
    */
   #candidate(member: Member, nowMs: number): Candidate {
     const { isReachable, ringId, table } = this.#parts;
@@ -112,7 +109,7 @@ export class Evictor {
     };
   }
 
-  /** Members that wait to enter the ring, and live. */
+  /** The number of live members waiting to enter the ring. */
   #joiningCount(): number {
     const isJoining = ({ record: { ringState, liveness } }: Member) =>
       ringState === "joining" && liveness === "alive";

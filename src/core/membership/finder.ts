@@ -1,5 +1,5 @@
-// Looks for others when it is time (contacts.ts says when and for whom): for a cluster while this node has
-// none, then for those that `--join` names and nobody has seen, and for the dead.
+// Runs seed discovery and partition healing on the schedule of contacts.ts. It dials for a cluster while this
+// node has none, and afterwards dials missing seeds and dead members.
 
 import type { MemberRecord } from "../messages/members.ts";
 import type { Contacts } from "./contacts.ts";
@@ -13,20 +13,17 @@ export interface FinderParts {
   readonly contacts: Contacts;
 }
 
-/** See the top of the file. */
+/** Emits the discovery rounds and healing attempts that are due. */
 export class Finder {
   readonly #parts: FinderParts;
-  /**
-   * Of the named, those that no live member has as its address; `undefined` when that is to be looked at
-   * again.
-   */
+  /** Cached seeds that match no live member; `undefined` when they must be recomputed. */
   #missing: { readonly version: number; readonly at: readonly string[] } | undefined;
 
   constructor(parts: FinderParts) {
     this.#parts = parts;
   }
 
-  /** A look has ended: names may stand for others than before. */
+  /** A discovery round has ended: seed names may now resolve to other members. */
   looked(): void {
     this.#missing = undefined;
   }
@@ -36,7 +33,7 @@ export class Finder {
     if (nowMs < this.deadlineMs()) return;
     const { contacts, messenger, table } = this.#parts;
     if (!messenger.isAnnounced) {
-      if (contacts.beginsLook(nowMs)) step.out.push({ kind: "look", at: contacts.everybody(nowMs) });
+      if (contacts.beginsLook(nowMs)) step.out.push({ kind: "look", at: contacts.discoveryAddresses(nowMs) });
       const seeds = contacts.waitingFor(nowMs);
       if (seeds !== undefined) step.out.push({ kind: "event", event: { type: "waitingForSeeds", seeds } });
       return;

@@ -1,12 +1,12 @@
-// What a member's record says before anybody was told of it: of this node as it starts, and of those that a
-// founder expects back.
+// The initial records of the member table: this node's own, and those of the former members that a founder
+// expects to return.
 
 import type { MemberRecord } from "../messages/members.ts";
 import type { FormerMember } from "../warm-start.ts";
 import { absentRecord } from "./record.ts";
 import { placeAfterRestart } from "./view.ts";
 
-/** Whose records a membership begins with. */
+/** The members that a new table starts with. */
 export interface Beginning {
   readonly self: FormerMember;
   readonly startsInRing: boolean;
@@ -23,7 +23,7 @@ export function initialRecord({ self, startsInRing, formerMembers = [] }: Beginn
   return { ...own, ...place, ringState: hasOthers ? "warming" : "active" };
 }
 
-/** Of a member of the ring that is not there now. */
+/** The record of a ring member that has not returned yet. */
 export function formerRecord(member: FormerMember): MemberRecord {
   return absentRecord(member, "active");
 }

@@ -1,52 +1,50 @@
-// How nodes that are all told to join each other found their cluster: one of them does, once, and the others
-// join it.
+// Cluster bootstrap: nodes that all list each other as seeds elect exactly one founder, and the rest join it.
 //
-// A node that finds no cluster looks at everybody whom `--join` names, again and again. In a look it calls
-// each of them, and hears who is there and whether that one knows a cluster. It founds one itself when
+// A node without a cluster runs discovery rounds ("looks") repeatedly. In a round it dials every seed
+// (`--join`), and learns which process is there and whether that process knows a cluster. It founds one when
 //
-// 1. everybody answered, and so did who called this node,
-// 2. nobody of them knows a cluster,
-// 3. it is the first of all: those that have loaded copies from a snapshot come before the others, and then
-//    the lowest name (members of earlier builds do not count: they wait for a cluster for ever),
-// 4. the look before, which had ended when this one began, met the very same processes,
-// 5. and nobody called in the meantime who comes before it, or who knows a cluster: then it starts again.
+// 1. all seeds answered, and so did all nodes that dialled this one,
+// 2. none of them knows a cluster,
+// 3. it ranks first: nodes that loaded a snapshot come first, then the lowest name (nodes of earlier builds
+//    are not ranked: they wait for a cluster forever),
+// 4. the previous round, which ended before this one began, met exactly the same processes,
+// 5. and no node that ranks before it or knows a cluster dialled it meanwhile. Otherwise it starts again.
 //
-// Why there are never two. Take the moment between the two looks of a founder. Everybody who is named runs
-// then and knows no cluster (2, 4). Say that P and Q both founded, that they are named by each other, and
-// that P's moment came first.
-// - If P founded before Q's moment, its cluster was gone by then, with everybody who had joined it.
-// - Otherwise P ran at Q's moment, so it was P whom Q met, in both looks; and Q founded, so Q is first. By
-//   its first look Q called P. If P's looks had begun by then, P had to start again (5), and cannot have
-//   founded with them. If they began later, they met Q, and P did not found (3).
-// A process has copies or has none from its first moment to its last, so the order is the same for all.
-// No clock is in this, and no answer has to come in time. Who is named and does not answer is waited for: it
-// may be a member of a cluster that is merely cut off. Where it is gone for good, an operator says so
-// (`--bootstrap`, or a list without it).
+// Why there are never two founders. Take the moment between a founder's two rounds. Every seed is running
+// then and knows no cluster (2, 4). Suppose P and Q both founded, each is a seed of the other, and P's moment
+// came first.
+// - If P founded before Q's moment, its cluster was gone by then, with all members that had joined it.
+// - Otherwise P was running at Q's moment, so Q met P in both rounds; and Q founded, so Q ranks first. Q's
+//   first round dialled P. If P's rounds had begun by then, P had to start again (5), and cannot have founded
+//   with them. If they began later, they met Q, and P did not found (3).
+// Whether a process loaded a snapshot never changes, so all nodes compute the same ranking. The argument
+// needs no clocks and no timely answers. A silent seed is waited for, because it may belong to a cluster that
+// is only partitioned. If it is gone for good, an operator says so (`--bootstrap`, or a list without it).
 //
-// A name may stand for more nodes than it shows yet, when they have only begun to start. Name servers show
-// what was a while ago, and to each node another while. But of two nodes that both find themselves behind the
-// name, the later one sees the earlier. So a node that does may found a cluster once the name has shown the
-// same nodes for `SETTLE_MS`: as long as it takes to notice that one address leads to another node each time.
-// Any other waits for `STRANGER_SETTLE_MS`, longer than name servers lag behind as a rule.
+// A DNS name may not list all its nodes while they are starting, and name servers lag by a different time for
+// each node. But of two nodes that both find themselves behind the name, the later one sees the earlier. So
+// such a node may found a cluster once the name has shown the same nodes for `SETTLE_MS`, long enough to
+// notice an address that leads to a different node each time. A node that is not behind the name waits for
+// `UNLISTED_SETTLE_MS`, longer than name servers usually lag.
 
 import { isIpAddress, isLoopbackHost, parseAddress } from "../../base/address.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
 import type { Introduction, Sight } from "../machine.ts";
 
 const SETTLE_MS = 5_000;
-const STRANGER_SETTLE_MS = 20_000;
+const UNLISTED_SETTLE_MS = 20_000;
 
-/** What this node does after a look. */
+/** What this node does after a discovery round. */
 export type Verdict = "found" | "look again" | "wait";
 
-/** See the top of the file. Of use until the node knows a cluster. */
+/** Decides whether this node founds the cluster. Used only until the node knows one. */
 export class Formation {
   readonly #self: Place;
   readonly #isSingleName: boolean;
-  /** Whom the last look met that counts; `undefined` for none. */
+  /** The processes that the last round met; `undefined` if that round broke rule 1, 2 or 5. */
   #met: string | undefined;
   #sinceMs = 0;
-  /** Whether rule 5 was broken since the last look ended. */
+  /** Whether rule 5 was broken since the last round ended. */
   #isVoid = false;
 
   /** @param isWarm Whether this node has loaded copies from a snapshot. */
@@ -61,8 +59,7 @@ export class Formation {
   }
 
   /**
-   * A look has ended. `sights`: what it found at each address, those of callers included; this node itself is
-   * not among the met.
+   * Evaluates a finished round. `sights`: the other nodes found at each address, callers' addresses included.
    */
   looked(sights: readonly Sight[], nowMs: number): Verdict {
     const isVoid = this.#isVoid;
@@ -87,11 +84,11 @@ export class Formation {
   #settleMs(sights: readonly Sight[]): number {
     const isName = this.#isSingleName || sights.some(({ met }) => new Set(met.map(({ id }) => id)).size > 1);
     if (!isName) return 0;
-    return sights.some(({ hasSelf }) => hasSelf) ? SETTLE_MS : STRANGER_SETTLE_MS;
+    return sights.some(({ hasSelf }) => hasSelf) ? SETTLE_MS : UNLISTED_SETTLE_MS;
   }
 }
 
-/** What decides who founds. */
+/** The fields that rank candidates for founder. */
 type Place = Pick<Introduction, "id" | "isWarm">;
 
 function isBefore(one: Place, other: Place): boolean {
@@ -99,7 +96,7 @@ function isBefore(one: Place, other: Place): boolean {
   return isWarm === isOtherWarm ? compareIds(one.id, other.id) < 0 : isWarm;
 }
 
-/** Addresses and the names of this machine stand for one node each. */
+/** Whether the seed may resolve to several nodes. IP addresses and loopback names mean one node. */
 function mayStandForMany(seed: string): boolean {
   const host = parseAddress(seed)?.host ?? "";
   return !isIpAddress(host) && !isLoopbackHost(host);

@@ -1,5 +1,5 @@
-// When whole tables are compared, and with whom: now and then with anybody, which mends what gossip has
-// missed; sooner with who is behind (laggards.ts); and at once with strangers.
+// Schedules full syncs, the anti-entropy of the member table: periodically with a random member, to repair
+// what gossip missed; sooner with lagging members (laggards.ts); and at once with unknown senders.
 
 import type { Prng } from "../../base/prng.ts";
 import type { MembershipOptions } from "../options.ts";
@@ -7,8 +7,8 @@ import type { Laggards } from "./laggards.ts";
 import type { MemberTable } from "./member-table.ts";
 import type { Correspondent, Messenger, Step } from "./messenger.ts";
 
-/** Shortest time between full syncs asked of members that are not in view. */
-const STRANGER_SPACING_MS = 100;
+/** Shortest time between full syncs with senders that are not in the table. */
+const UNKNOWN_SPACING_MS = 100;
 
 /** What full syncs are made with. */
 export interface FullSyncsParts {
@@ -19,16 +19,16 @@ export interface FullSyncsParts {
   readonly prng: Prng;
 }
 
-/** See the top of the file. */
+/** Requests the full syncs that are due. */
 export class FullSyncs {
   readonly #parts: FullSyncsParts;
   #atMs: number;
-  #strangerAtMs: number;
+  #unknownAtMs: number;
 
   constructor(parts: FullSyncsParts, nowMs: number) {
     this.#parts = parts;
     this.#atMs = nowMs + parts.options.syncIntervalMs * parts.prng.float();
-    this.#strangerAtMs = nowMs;
+    this.#unknownAtMs = nowMs;
   }
 
   tick(step: Step): void {
@@ -55,20 +55,16 @@ export class FullSyncs {
   }
 
   /**
-   * Someone speaks of whom we know nothing, or to whom we are nothing yet: a full sync brings what is
-   * missing.
+   * Requests a full sync with an unknown sender, or with any sender until this node has a whole table.
    */
-  askStranger(sender: Correspondent, step: Step): void {
-    if (step.now.monoMs < this.#strangerAtMs) return;
-    this.#strangerAtMs = step.now.monoMs + STRANGER_SPACING_MS;
+  syncWithUnknown(sender: Correspondent, step: Step): void {
+    if (step.now.monoMs < this.#unknownAtMs) return;
+    this.#unknownAtMs = step.now.monoMs + UNKNOWN_SPACING_MS;
     this.#parts.messenger.sendSync(sender, true, step);
   }
 }
 
-/**
- * Full syncs cost the square of the cluster's size if all do them: beyond 32 members each does them more
- * rarely.
- */
+/** Full syncs cost O(n^2) across the cluster, so the interval grows beyond 32 members. */
 function syncIntervalMs(members: number, options: MembershipOptions): number {
   const scale = members <= 32 ? 1 : Math.ceil(Math.log2(members) - 5) + 1;
   return options.syncIntervalMs * scale;

@@ -1,29 +1,28 @@
-// Finds out who missed a change of the ring: the news of one rides on few messages in a large cluster, and
-// may pass somebody by.
+// Finds members that missed a ring change: in a large cluster the update rides on few messages, and may not
+// reach every member.
 //
-// Whoever has settled on another ring than this node's either fills its slots still, or has not heard of the
-// change; or this node has not. In all three cases comparing the whole tables with it does no harm, and mends
-// the last two. So while there are such members, one of them at a time is asked for a full sync, eight times
-// as often as anybody is otherwise.
+// A member that has settled on a different ring is still filling its slots, or has missed the change, or this
+// node has missed it. A full sync is harmless in the first case and repairs the other two. So while such
+// members exist, one at a time is asked for a full sync, at eight times the normal rate.
 
 import type { RingId } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
 import { isInRing } from "../messages/members.ts";
 import type { Member, MemberTable } from "./member-table.ts";
 
-/** News of a change is everywhere within a second as a rule. */
+/** A ring change usually reaches all members within a second. */
 const GRACE_MS = 2_000;
 /** Share of the usual time between full syncs. */
 const INTERVAL_SHARE = 1 / 8;
 
-/** See the top of the file. */
+/** Picks members for extra full syncs, among those that have not settled on this node's ring. */
 export class Laggards {
   readonly #table: MemberTable;
   readonly #ringId: () => RingId | "";
   readonly #prng: Prng;
-  /** As of a version of the table, and a ring. */
+  /** The lagging members, cached by table version and ring. */
   #found: { readonly version: number; readonly ringId: RingId | ""; readonly members: readonly Member[] };
-  /** The ring for which everybody has had time to settle. */
+  /** The last ring for which the grace period was started. */
   #knownRingId: RingId | "" = "";
   #askAtMs: number;
 
@@ -36,12 +35,12 @@ export class Laggards {
     this.#askAtMs = nowMs;
   }
 
-  /** `Infinity` while everybody has settled. */
+  /** `Infinity` while all live ring members have settled. */
   deadlineMs(): number {
     return this.#members().length > 0 ? this.#askAtMs : Number.POSITIVE_INFINITY;
   }
 
-  /** Whom to ask now. `syncIntervalMs`: the usual time between full syncs. */
+  /** The member to sync with now, if any. `syncIntervalMs`: the normal interval between full syncs. */
   due(nowMs: number, syncIntervalMs: number): Member | undefined {
     if (nowMs < this.deadlineMs()) return undefined;
     const ringId = this.#ringId();

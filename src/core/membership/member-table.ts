@@ -1,6 +1,6 @@
-// This node's view: one record per known member, its own included, with what only this node knows of it
-// (since when it is dead here, when it was last heard, who says that it is dead). Lists are always in the
-// order of ids, so that a random pick from one depends on the generator alone.
+// The member table: one record per known member, this node included, plus local state that is not gossiped
+// (since when it is dead here, when it was last heard, which members hold it dead). Lists are always sorted
+// by id, so that a random pick depends on the generator alone.
 
 import { assert } from "../../base/assert.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
@@ -13,37 +13,30 @@ import type { Suspicion } from "./suspicion.ts";
 export const MEMBERS_MAX = 4_096;
 
 /**
- * How long the table keeps what left or was evicted, and a node that died before it ever was in the ring.
- * Longer than a member that has left waits for those who take over (`node/ring-lifecycle.ts`). With a day
- * instead, three redeployments of 1,000 nodes with names of their own would fill the table.
+ * How long the table keeps members that left, were evicted, or died before entering the ring. Longer than a
+ * member that left waits for its successors (`node/ring-lifecycle.ts`). With a day instead, three
+ * redeployments of 1,000 uniquely named nodes would fill the table.
  */
 const OUT_MS = 900_000;
 
-/**
- * Members that are remembered as saying "dead" of one other; enough for any quorum of observers asked for.
- */
+/** Witnesses remembered for one member's death; more than any rule asks for. */
 const WITNESSES_MAX = 16;
 
 /** One member as this node sees it. Times are monotonic milliseconds, `-Infinity` for never. */
 export interface Member {
   record: MemberRecord;
-  /**
-   * Since when the record says its present (generation, incarnation, liveness) here; pushed back by stalls.
-   */
+  /** When (generation, incarnation, liveness) last changed here. Stalls of this node move it forward. */
   livenessSinceMs: number;
   /** Since when it is `left` or `evicted` here. */
   outSinceMs: number;
   /** When it last spoke to this node itself. */
   heardMs: number;
-  /** Who accused it, "" while alive: travels with the record. */
+  /** The member that accused it, "" while alive. Gossiped with the record. */
   accuser: MemberId | "";
   suspicion: Suspicion | undefined;
   /** Members that said it is dead in its present incarnation. At most 16. */
   readonly witnesses: Set<MemberId>;
-  /**
-   * Last full sync asked of it, last `redial` of its link, last time it was told what is held against it,
-   * last urgent probe.
-   */
+  /** For rate limits: the last full sync request, redial, accusation sent to it, and urgent probe. */
   syncedMs: number;
   redialledMs: number;
   toldMs: number;
@@ -56,8 +49,8 @@ export function addWitness(member: Member, witness: MemberId): void {
 }
 
 /**
- * Whether a member that died before it ever was in the ring is about to be forgotten. It is told to nobody
- * then, or two nodes would remind each other of it for ever.
+ * Whether a member that died before entering the ring is about to be forgotten. Its record is no longer sent
+ * then, or two nodes would keep restoring it to each other.
  */
 export function isFading({ record, livenessSinceMs }: Member, nowMs: number): boolean {
   return neverCame(record) && nowMs - livenessSinceMs >= OUT_MS / 2;
@@ -71,17 +64,14 @@ function neverCame({ ringState, liveness }: MemberRecord): boolean {
 export class MemberTable {
   readonly #selfId: MemberId;
   readonly #members = new Map<MemberId, Member>();
-  /** Those that were out for so long that the table has forgotten them. */
+  /** Tombstones of members that were out for so long that the table dropped them. */
   readonly departed = new DepartedMembers();
   #version = 0;
   /** Members that are `left` or `evicted`. */
   #outCount = 0;
-  /**
-   * In the order of ids; kept as members come and go, and not sorted anew: all of a large cluster comes at
-   * once.
-   */
+  /** Sorted by id on insertion, never re-sorted: the members of a large cluster all arrive at once. */
   readonly #all: Member[] = [];
-  /** `undefined` when somebody came, went, or changed between the lists; and when any record changed. */
+  /** Caches. A change of the member set or of liveness resets `#lists`; any change resets `#records`. */
   #lists: Lists | undefined;
   #records: readonly MemberRecord[] | undefined;
 
@@ -121,9 +111,7 @@ export class MemberTable {
     return this.#members.get(id);
   }
 
-  /**
-   * Stores a record that was merged with the one held, and keeps the local knowledge that still holds true.
-   */
+  /** Stores a merged record, and keeps the local state that is still valid. */
   put(record: MemberRecord, nowMs: number): Member {
     this.#version++;
     this.#records = undefined;
@@ -144,7 +132,10 @@ export class MemberTable {
     return member;
   }
 
-  /** Forgets members that are out, or never came, and have been so for long. Returns who they are. */
+  /**
+   * Drops members that have long been out, or that died long ago without entering the ring. Returns their
+   * ids.
+   */
   sweep(nowMs: number): readonly MemberId[] {
     this.departed.forgetOld(nowMs);
     const forgotten: MemberId[] = [];
@@ -160,8 +151,8 @@ export class MemberTable {
   }
 
   /**
-   * The member, also one that has departed: that is in the table again from now on, as one that is out, until
-   * the next sweep. Somebody believes in it, or is it.
+   * Like {@link get}, but restores a departed member to the table, as evicted, until the next sweep. Used
+   * when a message comes from the member or mentions it.
    */
   recall(id: MemberId): Member | undefined {
     const member = this.#members.get(id);
@@ -182,7 +173,7 @@ export class MemberTable {
     this.#records = undefined;
   }
 
-  /** Everyone, this node and those that are out included: a live view. */
+  /** All members, including this node and those that are out: a live view. */
   all(): readonly Member[] {
     return this.#all;
   }
@@ -193,7 +184,7 @@ export class MemberTable {
     return this.#records;
   }
 
-  /** Others of whom something is to be expected: not `left`, not `evicted`. */
+  /** Other members that are neither `left` nor `evicted`. */
   peers(): readonly Member[] {
     return this.#derived().peers;
   }
@@ -239,7 +230,7 @@ export class MemberTable {
     return member;
   }
 
-  /** Where the member is among all, or would be. */
+  /** The member's index in `#all`, or its insertion point (binary search). */
   #placeOf(id: MemberId): number {
     let low = 0;
     let high = this.#all.length;

@@ -1,20 +1,22 @@
-// Who is in the cluster, and who of them lives: SWIM with Lifeguard, as one state machine. This file hands
-// what comes in to the part that it is for:
+// Membership and failure detection: SWIM with Lifeguard, as one state machine. This file routes each input to
+// the part that handles it:
 //
-//   record.ts, member-table.ts      what is known of members, and the order in which it only moves up
-//   view.ts, suspicion.ts           how news changes that
-//   messenger.ts, broadcasts.ts     what is said to whom
-//   probing.ts, prober.ts           probes; awareness.ts: how well this node itself does
-//   full-syncs.ts, laggards.ts      whole tables, which mend what gossip has missed
-//   finder.ts, contacts.ts          finding others, and finding them again
-//   evictor.ts, eviction.ts         taking members out of the ring
+//   record.ts, member-table.ts      member records and their merge order
+//   view.ts, suspicion.ts           applying updates; suspicion timers
+//   messenger.ts, broadcasts.ts     dissemination
+//   probing.ts, prober.ts           probes; awareness.ts: local health
+//   full-syncs.ts, laggards.ts      anti-entropy of the member table
+//   finder.ts, contacts.ts          seed discovery and partition healing
+//   evictor.ts, eviction.ts         removing dead members from the ring
+//
+// A member is *out* when its ring state is `left` or `evicted`.
 //
 // Invariants (those of the view are in view.ts):
-// 1. A member of the ring is never forgotten and always tried again, so two halves of a partition meet
-//    however long it lasted. What left or was evicted is forgotten soon, but for the boot up to which it is
-//    out (`departed.ts`).
-// 2. Who is out gets no hearing until its next boot; a node that is out itself accuses nobody.
-// 3. Time in which this node stood still counts against nobody.
+// 1. A ring member is never forgotten and always retried, so a partition of any duration heals. A member that
+//    is out is soon dropped, except for a tombstone with its generation (`departed.ts`).
+// 2. Messages from a member that is out are ignored until its next generation. A node that is out itself
+//    accuses no member.
+// 3. Time during which this node was stalled never counts against another member.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
@@ -45,24 +47,21 @@ import { Probing } from "./probing.ts";
 import { isOut } from "./record.ts";
 import { type Sender, View } from "./view.ts";
 
-/** How often the table is looked through for what may be forgotten. */
+/** How often the table is swept for members to drop. */
 const SWEEP_MS = 60_000;
-/** Shortest time between telling a member that is out that it is. */
+/** Shortest time between two notices to a member that it is out. */
 const OUTCAST_SPACING_MS = 1_000;
 
-/** What a node is when it starts. */
+/** A node's identity and settings at startup. */
 export interface MembershipConfig {
   readonly self: Pick<MemberRecord, "id" | "address" | "zone" | "weight" | "generation">;
   /** Addresses of nodes to join; this node's own may be among them. */
   readonly seeds: readonly string[];
   /** A founder starts `active`, others `joining`. */
   readonly startsInRing: boolean;
-  /**
-   * Of a founder: the ring of the cluster before, this node included. They are expected back.
-   * @default none
-   */
+  /** For a founder: the previous cluster's ring, this node included. They are expected back. @default none */
   readonly formerMembers?: readonly FormerMember[];
-  /** The boot of this node that it knows to be out of the ring, and all before it. @default 0 for none */
+  /** This node's generations up to this one are known to be out of the ring. @default 0 for none */
   readonly outGeneration?: number;
   readonly options: MembershipOptions;
   /** Copies of each key. Plays no part in detecting failures. */
@@ -72,37 +71,34 @@ export interface MembershipConfig {
    * @default always
    */
   isReachable?(member: MemberId): boolean;
-  /**
-   * Whether who is to be evicted is condemned first, and evicted by {@link Membership.enact}.
-   * @default false
-   */
+  /** Whether members are first condemned, and evicted later by {@link Membership.enact}. @default false */
   readonly condemns?: boolean;
-  /** The present ring: whoever is settled on it has all its slots. @default "" */
+  /** The current ring. A member that has settled on it has all its slots. @default "" */
   ringId?(): RingId | "";
 }
 
 /** What a node may change about its own place in the ring. */
 export type SelfPatch = Partial<Pick<MemberRecord, "ringState" | "settledRingId" | "preparedRingId">>;
 
-/** What becomes of a member by others' word. */
+/** A change that another node (the arbiter) makes to a member's record. */
 export interface MemberChange {
   readonly id: MemberId;
   readonly ringState: RingState;
-  /** The place that it gets. @default it keeps the one that it has */
+  /** Its new zone and weight. @default unchanged */
   readonly place?: Place;
 }
 
-/** Records that were not believed (generation or numbers out of range) and that there was no room for. */
+/** Counts of records that were refused (generation or numbers out of range) or ignored for lack of room. */
 export interface MembershipCounters {
   readonly recordsRefused: number;
   readonly recordsIgnored: number;
-  /** Among the refused: those that no member in order can hold. */
+  /** Among the refused: records that no correct member can hold. */
   readonly recordsForged: number;
-  /** Among the ignored: new members in numbers in which members do not come. */
+  /** Among the ignored: new members above the rate limit. */
   readonly membersExcess: number;
 }
 
-/** See the top of the file. All methods append what is to be done to `out`; times are those of `now`. */
+/** The membership state machine. Methods append their effects to `out`, and take the time from `now`. */
 export class Membership {
   readonly #options: MembershipOptions;
   readonly #table: MemberTable;
@@ -119,7 +115,7 @@ export class Membership {
   #sweepAtMs: number;
   /** Cached; `undefined` after any input. */
   #deadlineMs: number | undefined;
-  /** See {@link isOver}; as of a version of the table. */
+  /** Caches {@link isOver} by table version. */
   #over = { version: -1, isOver: false };
 
   constructor(config: MembershipConfig, prng: Prng, now: Now) {
@@ -179,17 +175,14 @@ export class Membership {
   }
 
   /**
-   * Whether this node has seen a whole table since it started. Before, it knows whom chance has told it of,
-   * at times nobody but its own earlier self: no ring may be built from that.
+   * Whether this node has received a whole table since it started. Until then its view is partial, at times
+   * only its own earlier record, and no ring may be built from it.
    */
   get hasTable(): boolean {
     return this.#messenger.isAnnounced;
   }
 
-  /**
-   * Whether the cluster is over that this node was to join: it has the table, and no member of the ring lives
-   * any more.
-   */
+  /** Whether the cluster that this node is joining has ended: no ring member in its table is alive. */
   get isOver(): boolean {
     const { version, self } = this.#table;
     if (this.#over.version === version) return this.#over.isOver;
@@ -199,8 +192,8 @@ export class Membership {
     return isOver;
   }
 
-  /** Addresses of ring members that may live all the same, cut off from this node. */
-  get addressesInDoubt(): readonly string[] {
+  /** Addresses of ring members that may still be running behind a partition. */
+  get possiblyLiveAddresses(): readonly string[] {
     const mayLive = (member: Member) => isInRing(member.record.ringState) && !this.#table.isGone(member);
     return this.#table
       .peers()
@@ -239,8 +232,8 @@ export class Membership {
     }
     if (member !== undefined) member.heardMs = now.monoMs;
     this.#receive(sender, message, step);
-    const isStranger = this.#table.get(from) === undefined || !this.#messenger.isAnnounced;
-    if (isStranger && message.kind !== "sync") this.#syncs.askStranger(sender, step);
+    const isUnknown = this.#table.get(from) === undefined || !this.#messenger.isAnnounced;
+    if (isUnknown && message.kind !== "sync") this.#syncs.syncWithUnknown(sender, step);
   }
 
   /** Does what is due. */
@@ -259,7 +252,7 @@ export class Membership {
     this.#tickSweep(now.monoMs);
   }
 
-  /** This node stood still for `ms` until now: nobody is to blame for what it did not hear meanwhile. */
+  /** Discounts a stall of this node that lasted `ms` until now (invariant 3). */
   stalled(ms: number, now: Now, out: Effect[]): void {
     this.#begin(now, out);
     const nowMs = now.monoMs;
@@ -271,15 +264,16 @@ export class Membership {
       member.suspicion?.shift(ms);
       member.livenessSinceMs = Math.min(nowMs, member.livenessSinceMs + ms);
     }
-    // After a long one the view is old, and this node may be held dead: the next sync is due now.
+    // After a long stall the view is stale, and this node may be held dead: sync now.
     if (ms >= this.#options.probeIntervalMs) this.#syncs.hurry(nowMs);
     this.#awareness.apply(1);
     out.push({ kind: "event", event: { type: "stalled", ms } });
   }
 
   /**
-   * A link to the member came or went. A hint only: a lost one has the member probed at once, a new one asks
-   * what it missed. `address`: where it leads, for a member that this node has never heard of.
+   * A link to the member opened or closed. This is only a hint: a lost link triggers an urgent probe, and a
+   * new link to a suspect or dead member a full sync. `address` is used for a member that is not in the
+   * table.
    */
   link(id: MemberId, isUp: boolean, now: Now, out: Effect[], address = ""): void {
     const step = this.#begin(now, out);
@@ -293,13 +287,15 @@ export class Membership {
       if (liveness !== "alive") this.#messenger.askSync(member, step);
       return;
     }
-    // Both paths break at once, and every failed dial may break again: one urgent probe says it all.
+    // Both paths break together, and each failed dial reports again: one urgent probe is enough.
     if (liveness === "dead" || now.monoMs - member.urgentMs < this.#options.probeIntervalMs) return;
     member.urgentMs = now.monoMs;
     this.#probing.probeUrgently(id, step);
   }
 
-  /** A look has ended: whoever was met and is not in view is asked for its table. */
+  /**
+   * Ends a discovery round: each cluster member that was met and is not live in the table gets a full sync.
+   */
   looked(sights: readonly Sight[], now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
     this.#finder.looked();
@@ -310,13 +306,13 @@ export class Membership {
     this.#contacts.looked(sights, !this.hasTable, now.monoMs);
   }
 
-  /** Another node called this one, which knew nobody. */
+  /** Records a node that dialled this one while it had no cluster. */
   called(by: Introduction, now: Now): void {
     this.#deadlineMs = undefined;
     this.#contacts.called(by, now.monoMs);
   }
 
-  /** Another look is to begin at once. */
+  /** Starts the next discovery round at once. */
   lookAgain(now: Now): void {
     this.#deadlineMs = undefined;
     this.#contacts.hurry(now.monoMs);
@@ -329,8 +325,8 @@ export class Membership {
   }
 
   /**
-   * Changes this node's own place in the ring. Told to all live peers at once up to 32 of them, by gossip
-   * beyond. Nothing once it is out.
+   * Changes this node's ring state. Sent at once to up to 32 live peers, else by gossip. Does nothing once
+   * this node is out.
    */
   setSelf(patch: SelfPatch, now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
@@ -344,8 +340,8 @@ export class Membership {
   }
 
   /**
-   * Asks for another place in the ring for this node; what is `undefined` stays. A member that waits to join
-   * has it at once, one that is in the ring when the others have rehearsed it. Nothing once it is out.
+   * Requests another zone or weight for this node; `undefined` keeps the value. A joining member gets it at
+   * once, a ring member after the others have pre-copied. Does nothing once this node is out.
    */
   wish(
     { zone, weight }: { readonly zone: string | undefined; readonly weight: number | undefined },
@@ -364,8 +360,8 @@ export class Membership {
   }
 
   /**
-   * This node's process ends now: the others are told, and need not find out. Nothing may be heard
-   * afterwards, or it would object.
+   * Announces this process's shutdown, so that the others need not detect it. No input may follow, or this
+   * node would refute its own death.
    */
   farewell(now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
@@ -380,8 +376,8 @@ export class Membership {
   }
 
   /**
-   * Carries out a change of the ring: what was planned for these members happens in one message to everybody,
-   * so that all go from one ring to the next. Members that are unknown or out by now are left alone.
+   * Commits a ring change. All updates go out together, so that every member moves straight from one ring to
+   * the next. Members that are unknown or already out are skipped.
    */
   enact(changes: readonly MemberChange[], now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
@@ -398,8 +394,8 @@ export class Membership {
   }
 
   /**
-   * An operator's word that the member is gone for good: no guard applies. False for unknown members,
-   * oneself, and those already out.
+   * Evicts a member on an operator's command, bypassing the eviction rules. Returns false for unknown
+   * members, this node, and members already out.
    */
   evict(id: MemberId, now: Now, out: Effect[]): boolean {
     const step = this.#begin(now, out);
@@ -434,7 +430,7 @@ export class Membership {
         return;
       case "sync":
         this.#view.learnSync(sender, message, step);
-        // Whoever tells its own record has a whole table: this node has one too from now on.
+        // A sender that includes its own record has a whole table, so this node now has one too.
         if (message.records.some(({ id }) => id === sender.id)) this.#messenger.announce(step);
         this.#messenger.answerSync(sender, message, step);
         return;
@@ -443,16 +439,13 @@ export class Membership {
     }
   }
 
-  /**
-   * A member that we hold dead speaks: it must learn that it has to refute. (Acks, probes and syncs say so by
-   * themselves.)
-   */
+  /** Tells a sender that is held dead that it must refute. Acks, probes and syncs already carry that. */
   #answerDead(sender: Sender, step: Step): void {
     const member = this.#table.get(sender.id);
     if (member?.record.liveness === "dead") this.#messenger.accuse(member, sender.address, step);
   }
 
-  /** A member that is out gets no hearing (invariant 2), but learns why; its next boot will be heard. */
+  /** A member that is out is ignored (invariant 2), but is told that it is out. */
   #answerOutcast(member: Member, sender: Sender, message: MembershipMessage, step: Step): void {
     if (message.kind !== "sync") this.#messenger.accuse(member, sender.address, step, OUTCAST_SPACING_MS);
     else this.#messenger.answerSync(sender, message, step);
@@ -480,7 +473,7 @@ export class Membership {
   }
 }
 
-/** Whether the message tells of a later boot of its sender than `known`. */
+/** Whether the message carries a later generation of its sender than `known`. */
 function bringsNewer(message: MembershipMessage, known: MemberRecord): boolean {
   if (message.kind === "nack" || message.kind === "departed") return false;
   const records = message.kind === "sync" ? message.records : message.updates.map(({ record }) => record);

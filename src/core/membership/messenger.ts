@@ -1,5 +1,5 @@
-// What this node says, and to whom: news riding on every message (SWIM's piggybacking), gossip rounds between
-// them, urgent news to everyone at once, and full syncs of the whole table.
+// Dissemination: updates piggybacked on every message (SWIM), gossip rounds in between, urgent updates sent
+// to all peers at once, and full syncs of the whole table.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
@@ -10,17 +10,16 @@ import { Broadcasts, transmitsMax, UPDATES_PER_MESSAGE_MAX } from "./broadcasts.
 import { isFading, type Member, type MemberTable } from "./member-table.ts";
 
 /**
- * Up to so many live peers, urgent news goes to all of them at once; beyond, gossip is cheaper and nearly as
- * fast.
+ * Up to this many live peers, urgent updates go to all at once. Beyond, gossip is cheaper and nearly as fast.
  */
 const TELL_ALL_MAX = 32;
-/** For so long the dead are still gossiped to: if they live, they learn that they must answer. */
+/** Dead members still get gossip for this long: if they are alive, they learn that they must refute. */
 const GOSSIP_TO_DEAD_MS = 30_000;
 /** Shortest time between full syncs asked of one member. */
 const SYNC_SPACING_MS = 20;
 /** Shortest time between two redials of one member. */
 const REDIAL_SPACING_MS = 1_000;
-/** Shortest time between telling a member twice what is held against it. */
+/** Shortest time between two accusations sent to one member. */
 const TELL_SPACING_MS = 200;
 
 /** The gossip messages that membership speaks. */
@@ -32,13 +31,13 @@ export interface Step {
   readonly out: Effect[];
 }
 
-/** Whom a message goes to or comes from. */
+/** The sender or receiver of a message. */
 export interface Correspondent {
   readonly id: MemberId;
   readonly address: string;
 }
 
-/** See the top of the file. */
+/** Sends all membership messages, and owns the broadcast queue. */
 export class Messenger {
   readonly #table: MemberTable;
   readonly #options: MembershipOptions;
@@ -63,12 +62,12 @@ export class Messenger {
     this.#gossipAtMs = nowMs;
   }
 
-  /** Whether this node's own record may be told. */
+  /** Whether this node's own record may be gossiped. */
   get isAnnounced(): boolean {
     return this.#isAnnounced;
   }
 
-  /** From now on this node's own record is told. */
+  /** Starts gossiping this node's own record. */
   announce(step: Step): void {
     if (this.#isAnnounced) return;
     this.#isAnnounced = true;
@@ -85,36 +84,33 @@ export class Messenger {
     if (member !== undefined) this.send(member.record, message, step);
   }
 
-  /**
-   * What goes along with a message to `target`: first what is held against it, then the news. At most 32
-   * updates.
-   */
+  /** The updates to piggyback for `target`: any accusation against it, then queued updates. At most 32. */
   updatesFor(target: MemberId): readonly Update[] {
     const member = this.#table.get(target);
     const limit = transmitsMax(this.#table.clusterSize, this.#options.retransmitMult);
     if (member === undefined || member.record.liveness === "alive") {
       return this.#broadcasts.take(UPDATES_PER_MESSAGE_MAX, limit);
     }
-    const news = this.#broadcasts.take(UPDATES_PER_MESSAGE_MAX - 1, limit, target);
-    return [updateOf(member), ...news];
+    const queued = this.#broadcasts.take(UPDATES_PER_MESSAGE_MAX - 1, limit, target);
+    return [updateOf(member), ...queued];
   }
 
-  /** Queues news for the next messages. This node's own record waits until it is announced. */
+  /** Queues an update for the next messages. This node's own record is skipped until it is announced. */
   spread(update: Update): void {
     if (update.record.id === this.#table.self.id && !this.#isAnnounced) return;
     this.#broadcasts.put(update);
   }
 
-  /** Queues this node's own record unless it is on its way already: somebody holds an older one. */
+  /** Queues this node's own record unless it is queued already. Used when a peer holds an older one. */
   remind(): void {
     const { self } = this.#table;
     if (!this.#broadcasts.has(self.id)) this.spread({ record: self, accuser: "" });
   }
 
-  /** Queues urgent news, and tells all live peers at once when there are at most 32. */
-  tellAll(news: readonly Update[], step: Step): void {
+  /** Queues urgent updates, and sends them to all live peers at once when there are at most 32. */
+  tellAll(urgent: readonly Update[], step: Step): void {
     const { self } = this.#table;
-    const updates = news.filter(({ record }) => record.id !== self.id || this.#isAnnounced);
+    const updates = urgent.filter(({ record }) => record.id !== self.id || this.#isAnnounced);
     for (const update of updates) this.spread(update);
     const peers = this.#table.livePeers();
     if (peers.length > TELL_ALL_MAX) return;
@@ -125,8 +121,8 @@ export class Messenger {
   }
 
   /**
-   * Tells that this node's process ends: it is dead by its own word, and nobody has to find that out. In
-   * large clusters some are told, who spread it.
+   * Gossips this node as dead at shutdown, so that peers need not detect it. In a large cluster a random
+   * subset is told and spreads it.
    */
   farewell(step: Step): void {
     if (!this.#isAnnounced) return;
@@ -136,14 +132,14 @@ export class Messenger {
       this.send(record, { kind: "gossip", updates }, step);
   }
 
-  /** Tells a member at `address` what is held against it, at most every `spacingMs`. */
+  /** Sends a member at `address` the accusation against it, at most every `spacingMs`. */
   accuse(member: Member, address: string, step: Step, spacingMs = TELL_SPACING_MS): void {
     if (step.now.monoMs - member.toldMs < spacingMs) return;
     member.toldMs = step.now.monoMs;
     this.send({ id: member.record.id, address }, { kind: "gossip", updates: [updateOf(member)] }, step);
   }
 
-  /** Has the link to a member that is silent dialled anew, at most once a second. */
+  /** Redials the link to a silent member, at most once a second. */
   maybeRedial(member: Member, step: Step): void {
     const nowMs = step.now.monoMs;
     if (nowMs - member.heardMs <= 1.5 * this.#options.probeIntervalMs) return;
@@ -160,8 +156,8 @@ export class Messenger {
   }
 
   /**
-   * Answers a full sync, if it asks for that. Who does not tell its own record has just started, and hears
-   * who departed as well.
+   * Answers a full sync that wants a reply. A sender that omits its own record has just started, and also
+   * gets the departed members.
    */
   answerSync(to: Correspondent, { wantsReply, records }: Sync, step: Step): void {
     if (!wantsReply) return;
@@ -184,17 +180,17 @@ export class Messenger {
     this.send(to, { kind: "sync", wantsReply, records }, step);
   }
 
-  /** Nothing is to be said any more about a member that is forgotten. */
+  /** Drops the queued update about a forgotten member. */
   forget(id: MemberId): void {
     this.#broadcasts.drop(id);
   }
 
-  /** This node stood still until now. */
+  /** Moves an overdue gossip round to now, after a stall of this node. */
   resume(nowMs: number): void {
     this.#gossipAtMs = Math.max(this.#gossipAtMs, nowMs);
   }
 
-  /** One round of gossip, if there is news and it is time. */
+  /** Runs a gossip round, if one is due and updates are queued. */
   tick(step: Step): void {
     const nowMs = step.now.monoMs;
     if (this.#broadcasts.size === 0 || nowMs < this.#gossipAtMs) return;
@@ -206,7 +202,7 @@ export class Messenger {
     }
   }
 
-  /** Time of the next round; `Infinity` with no news or nobody to tell. */
+  /** Time of the next round; `Infinity` without updates or targets. */
   deadlineMs(): number {
     const canTell = this.#broadcasts.size > 0 && this.#gossipTargets(this.#gossipAtMs).length > 0;
     return canTell ? this.#gossipAtMs : Number.POSITIVE_INFINITY;
@@ -219,7 +215,7 @@ export class Messenger {
   }
 }
 
-/** A member's record as it travels. */
+/** A member's record as a gossip update. */
 export function updateOf(member: Member): Update {
   return { record: member.record, accuser: member.accuser };
 }

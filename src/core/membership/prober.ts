@@ -1,14 +1,14 @@
-// Whom to probe and when, and what the answers mean (SWIM section 4; Lifeguard's nacks). The prober knows ids
-// and times only: it returns actions, and the membership turns them into messages and verdicts.
+// The failure detector's probe schedule (SWIM section 4; Lifeguard's nacks). The prober knows only ids and
+// times: it returns actions, and probing.ts turns them into messages and suspicions.
 //
 // Each interval one member is probed, round robin over a list that is shuffled at every wrap, so that each is
-// probed within two rounds. No answer within the timeout: others are asked to probe it for us. No answer by
-// the end of the (health-scaled) interval: the verdict is "silent". An urgent probe (its link just broke)
-// asks everyone at once and decides after 1.25 timeouts, or as soon as all helpers said that they got no
-// answer either: a broken link is evidence, waiting adds little.
+// probed within two rounds. Without an ack within the timeout, helpers are asked for indirect probes. Without
+// an ack by the end of the (health-scaled) interval, the verdict is "silent". An urgent probe (the link just
+// broke) goes out directly and indirectly at once, and ends after 1.25 timeouts or as soon as all helpers
+// have sent nacks: a broken link is evidence, and waiting adds little.
 //
 // Invariants:
-// 1. At most one probe per target is under way; each ends in exactly one verdict, unless the target is
+// 1. At most one probe per target is in flight; each ends in exactly one verdict, unless the target is
 //    dropped.
 // 2. Only the target itself, or a helper that was asked, can answer a probe.
 // 3. A helper always answers: with an ack when it got one, or else with a nack at 80 % of the timeout.
@@ -53,12 +53,12 @@ export type ProbeAction =
       readonly awarenessDelta: number;
     };
 
-/** Who there is to probe and to ask. Lists are in the order of ids. */
+/** The members available as targets and helpers. Lists are in the order of ids. */
 export interface ProbeView {
   isProbeable(member: MemberId): boolean;
-  /** Everyone to be probed: alive or suspect. */
+  /** All members to probe: alive or suspect. */
   readonly targets: readonly MemberId[];
-  /** Alive members, who may be asked to help. */
+  /** Alive members, which may be asked for indirect probes. */
   readonly helpers: readonly MemberId[];
   /** The local health score. */
   readonly score: number;
@@ -69,7 +69,7 @@ interface RunningProbe {
   readonly target: MemberId;
   readonly sinceMs: number;
   readonly isUrgent: boolean;
-  /** When others are asked; `Infinity` once they are. */
+  /** When helpers are asked; `Infinity` once they have been. */
   indirectMs: number;
   verdictMs: number;
   isPostponed: boolean;
@@ -87,17 +87,14 @@ interface Relay {
   nackMs: number;
 }
 
-/** See the top of the file. All times are monotonic milliseconds. */
+/** Tracks this node's probes and those it relays for others. All times are monotonic milliseconds. */
 export class Prober {
   readonly #options: MembershipOptions;
   readonly #prng: Prng;
   /** The rest of this round, next one last. */
   #round: MemberId[] = [];
   #nextMs: number;
-  /**
-   * Set by the first sequence number drawn, so that a restarted process does not take an old answer for its
-   * own.
-   */
+  /** Starts at a random number, so that a restarted process does not mistake an old ack for its own. */
   #seq: number;
   readonly #probes = new Map<number, RunningProbe>();
   readonly #relays = new Map<number, Relay>();
@@ -110,7 +107,7 @@ export class Prober {
     this.#nextMs = nowMs + prng.float() * options.probeIntervalMs;
   }
 
-  /** When there is next something to do, given whether anyone can be probed. */
+  /** When the next action is due, given whether any member can be probed. */
   deadlineMs(hasTargets: boolean): number {
     let deadlineMs = hasTargets ? this.#nextMs : Number.POSITIVE_INFINITY;
     for (const probe of this.#probes.values()) {
@@ -138,7 +135,7 @@ export class Prober {
     this.#round.push(member);
   }
 
-  /** Ends all that is under way about a member that is dead or out, without a verdict. */
+  /** Cancels the probes of a member that is dead or out, without a verdict. */
   drop(member: MemberId): void {
     for (const probe of this.#probes.values()) {
       if (probe.target === member) this.#probes.delete(probe.seq);
@@ -149,7 +146,7 @@ export class Prober {
   probeUrgently(member: MemberId, view: ProbeView, nowMs: number, out: ProbeAction[]): void {
     const running = this.#probeOf(member);
     if (running?.isUrgent) return;
-    // What the older probe asked for is asked again, so nothing is lost with it.
+    // The urgent probe repeats the older probe's requests, so nothing is lost.
     if (running !== undefined) this.#probes.delete(running.seq);
     const lengthMs = URGENT_TIMEOUTS * this.#options.probeTimeoutMs * (view.score + 1);
     this.#start(member, { isUrgent: true, indirectMs: nowMs, verdictMs: nowMs + lengthMs }, nowMs, out);
@@ -175,7 +172,7 @@ export class Prober {
     out.push({ do: "probe", target, seq });
   }
 
-  /** An ack arrived. One of nobody who was asked is ignored. */
+  /** Handles an ack. Acks from members that were not asked are ignored (invariant 2). */
   onAck(from: MemberId, seq: number, out: ProbeAction[]): void {
     const relay = this.#relays.get(seq);
     if (relay !== undefined && relay.target === from) {
@@ -221,7 +218,7 @@ export class Prober {
     this.#start(target, { isUrgent: false, indirectMs, verdictMs: nowMs + intervalMs }, nowMs, out);
   }
 
-  /** Gives all that is under way `ms` more: this node stood still until now, and answers may be waiting. */
+  /** Extends all probes in flight by `ms` after a stall of this node: their answers may be waiting unread. */
   shift(ms: number, nowMs: number): void {
     this.#nextMs = Math.max(this.#nextMs, nowMs);
     for (const probe of this.#probes.values()) {
@@ -231,7 +228,7 @@ export class Prober {
     for (const relay of this.#relays.values()) relay.nackMs += ms;
   }
 
-  /** Puts verdicts that are due off to `untilMs`, each at most once. */
+  /** Postpones due verdicts to `untilMs`, each at most once. */
   postponeDue(nowMs: number, untilMs: number): void {
     for (const probe of this.#probes.values()) {
       if (probe.isPostponed || probe.verdictMs > nowMs) continue;
@@ -240,7 +237,7 @@ export class Prober {
     }
   }
 
-  /** With nobody to probe the time of the next one may have passed: it is due now, not late. */
+  /** The next probe's time may have passed while there were no targets. It is then due now, not late. */
   #wake(nowMs: number): void {
     this.#nextMs = Math.max(this.#nextMs, nowMs);
   }

@@ -1,6 +1,5 @@
-// Probes carried out. The prober (prober.ts) says whom to ask and what silence means; here that becomes
-// messages, suspicions and links dialled anew. And here lateness of this node is excused, so that it counts
-// against nobody.
+// Carries out the prober's actions (prober.ts) as messages, suspicions and redials. It also detects late
+// ticks, so that this node's own slowness does not count against other members.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { Probe, ProbeAck, ProbeNack, ProbeRequest } from "../messages/members.ts";
@@ -13,12 +12,12 @@ import { isOut } from "./record.ts";
 import type { View } from "./view.ts";
 
 /**
- * A tick whose verdicts are late by more than this, or half a probe timeout, puts them off once, by the
- * grace: answers may wait.
+ * A tick that is later than this and than half a probe timeout postpones its verdicts once, by the grace:
+ * answers may be waiting unread.
  */
 const LATE_MS_MIN = 50;
 const LATE_GRACE_MS = 20;
-/** A tick later than this is a stall that nobody reported. */
+/** A tick later than this is a stall that the driver did not report. */
 const STALL_MS_MIN = 1_000;
 
 /** What probing works with. */
@@ -31,7 +30,7 @@ export interface ProbingParts {
   readonly view: View;
 }
 
-/** See the top of the file. */
+/** Connects the prober to the member table and the messenger. */
 export class Probing {
   readonly #parts: ProbingParts;
   readonly #members: ProbeView;
@@ -41,7 +40,7 @@ export class Probing {
     this.#members = probeView(parts.table, parts.awareness);
   }
 
-  /** What is under way first, then suspicions, then the next probe: each changes what the next one sees. */
+  /** Probes in flight first, then suspicions, then the next probe: each changes what the next one sees. */
   tick(step: Step): void {
     const { prober, view } = this.#parts;
     const nowMs = step.now.monoMs;
@@ -67,7 +66,7 @@ export class Probing {
     );
   }
 
-  /** Only the member that was meant answers: at an address that changed hands somebody else may listen. */
+  /** Acks a probe only if it names this node: the address may have belonged to another member. */
   answer(sender: Correspondent, probe: Probe, step: Step): void {
     const { messenger, table } = this.#parts;
     if (probe.target !== table.self.id) return;
@@ -86,7 +85,7 @@ export class Probing {
     this.#run(step, (actions) => prober.relay(relay, step.now.monoMs, actions));
   }
 
-  /** Takes what became of a probe of this node's, or of one that it did for another. */
+  /** Handles the ack or nack of a probe that this node sent or relayed. */
   answered(from: MemberId, { kind, seq }: ProbeAck | ProbeNack, step: Step): void {
     const { prober } = this.#parts;
     this.#run(step, (actions) => {
@@ -96,8 +95,8 @@ export class Probing {
   }
 
   /**
-   * Verdicts that are due late are put off: the answers may be waiting behind this very tick. Returns by how
-   * much they are late when that is a stall, and 0 otherwise.
+   * Postpones verdicts on a late tick, because their answers may be queued behind it. Returns the delay if it
+   * amounts to a stall, and 0 otherwise.
    */
   excuseLateness(nowMs: number): number {
     const { options, prober, table } = this.#parts;
@@ -153,7 +152,7 @@ export class Probing {
     awareness.apply(verdict.awarenessDelta);
     const member = table.get(verdict.target);
     if (member === undefined || isOut(member.record.ringState)) return;
-    // Nothing came from it directly since it was probed: even if others reach it, our link may be half dead.
+    // No direct message since the probe: even if helpers reach the member, this node's link may be half-open.
     if (member.heardMs < verdict.sinceMs) messenger.maybeRedial(member, step);
     if (verdict.outcome === "silent") view.accuse(member, step);
   }

@@ -1,19 +1,16 @@
-// The order of member records: a join-semilattice, so that views agree whatever way, how often and in which
-// order news travels.
+// The merge order of member records: a join-semilattice (a state-based CRDT), so that views converge whatever
+// the route, order or repetition of updates.
 //
-// A record has parts. `generation` (the boot number) is compared first: the newer boot's record replaces the
-// older one whole, address and all. Within one generation the others are joined one by one, each by its own
-// total order:
-//   address    never differs honestly; the greater wins so that even a mistake converges
-//   place      (placeSeq, zone, weight): what the member is in the ring; the arbiter moves it to the wish
-//   wish       (seq, zone, weight): the place that the member wants; its own
-//   liveness   (incarnation, alive < suspect < dead): anyone accuses; only the member itself raises its
+// `generation` (the boot number) is compared first: a newer generation's record replaces the older one whole.
+// Within one generation the other parts are joined separately, each by its own total order:
+//   address    never differs between correct members; the greater wins so that even a mistake converges
+//   place      (placeSeq, zone, weight): the member's zone and weight in the ring; the arbiter sets it
+//   wish       (seq, zone, weight): the place that the member requests; only the member writes it
+//   liveness   (incarnation, alive < suspect < dead): any member accuses; only the member itself raises its
 //              incarnation
-//   ring       (phase, ringSeq, state, settled, prepared): the member's own, but others may move it on: into
-//              the ring, towards its eviction, out. The phases (before, in, out of the ring) only go forward,
-//              whatever the member says meanwhile
-// A product of chains under a chain, hence: merge is commutative, associative and idempotent, and only ever
-// moves up.
+//   ring       (phase, ringSeq, state, settled, prepared): written by the member, but others may admit,
+//              condemn or remove it. The phases (before, in, out of the ring) only go forward
+// This is a product of chains under a chain, so merge is commutative, associative, idempotent and monotonic.
 // Source: SWIM section 4.2; the generation is Cassandra's.
 
 import { compareIds } from "../../base/ids.ts";
@@ -53,7 +50,7 @@ export function isOut(state: RingState): boolean {
   return state === "left" || state === "evicted";
 }
 
-/** What is known at least of a member that is not there. */
+/** A minimal `dead` record for an absent member. */
 export function absentRecord(
   { id, address, zone, weight, generation }: FormerMember,
   ringState: RingState,
@@ -118,7 +115,7 @@ function phaseOf(state: RingState): number {
   return isOut(state) ? 2 : Number(isInRing(state));
 }
 
-/** None is below all others. Zone and weight come last only to make the order total. */
+/** `undefined` sorts first. Zone and weight come last only to make the order total. */
 function comparePlace(a: Place | undefined, b: Place | undefined): number {
   if (a === undefined || b === undefined) return Number(a !== undefined) - Number(b !== undefined);
   return a.seq - b.seq || compareIds(a.zone, b.zone) || a.weight - b.weight;
@@ -128,37 +125,37 @@ function placeOf({ placeSeq: seq, zone, weight }: MemberRecord): Place {
   return { seq, zone, weight };
 }
 
-/** Whether both say the same about the member's life: boot, incarnation and liveness. */
+/** Whether both records have the same generation, incarnation and liveness. */
 export function isSameLiveness(a: MemberRecord, b: MemberRecord): boolean {
   return a.generation === b.generation && a.incarnation === b.incarnation && a.liveness === b.liveness;
 }
 
 /**
- * An incarnation or sequence number that is ahead by more than this of what is known of the same boot is
- * refused: each step is news of its own.
+ * An incarnation or sequence number further ahead than this of the known one is refused: each increment is
+ * gossiped separately.
  */
 const STEPS_MAX = 1_000;
 
 /**
- * Whether a record of a known member's same boot is further ahead than news can have been missed. Who
- * believed it would force the member to go beyond, and in a few such steps to numbers that nobody believes.
+ * Whether a record is further ahead of the known one, in the same generation, than missed updates can
+ * explain. Accepting it would force the member to refute with ever higher numbers, soon past `SEQUENCE_MAX`.
  */
-export function isLeap(known: MemberRecord, told: MemberRecord): boolean {
-  if (known.generation !== told.generation) return false;
-  return stepsBetween(known, told) > STEPS_MAX;
+export function isLeap(known: MemberRecord, received: MemberRecord): boolean {
+  if (known.generation !== received.generation) return false;
+  return stepsBetween(known, received) > STEPS_MAX;
 }
 
-/** By the number that went furthest. */
-function stepsBetween(known: MemberRecord, told: MemberRecord): number {
+/** The largest advance among the record's counters. */
+function stepsBetween(known: MemberRecord, received: MemberRecord): number {
   return Math.max(
-    told.incarnation - known.incarnation,
-    told.ringSeq - known.ringSeq,
-    told.placeSeq - known.placeSeq,
-    (told.wanted?.seq ?? 0) - (known.wanted?.seq ?? 0),
+    received.incarnation - known.incarnation,
+    received.ringSeq - known.ringSeq,
+    received.placeSeq - known.placeSeq,
+    (received.wanted?.seq ?? 0) - (known.wanted?.seq ?? 0),
   );
 }
 
-/** Whether a record may be believed at all, by our own wall clock (ms since 1970). */
+/** Whether a record's numbers are in range, given this node's wall clock (ms since 1970). */
 export function isPlausible(record: MemberRecord, wallMs: number): boolean {
   return (
     record.generation <= wallMs + GENERATION_AHEAD_MS_MAX &&

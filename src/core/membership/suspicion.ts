@@ -1,13 +1,13 @@
-// How long a suspect may take to answer before it is declared dead (Lifeguard's LHA-Suspicion). One accuser
-// may itself be the sick one, so its word alone gives the suspect the longest time; every further independent
-// accuser shortens it, fast at first, down to the shortest time once K others agree:
+// The suspicion timeout: how long a suspect has to refute before it is declared dead (Lifeguard's
+// LHA-Suspicion). A single accuser may itself be unhealthy, so it gives the suspect the longest time. Each
+// further independent accuser shortens it, fast at first, down to the minimum once K others agree:
 //
 //   min = suspicionMult x probeInterval                          max = suspicionMaxMult x min
 //   timeout(c) = max - (max - min) x ln(c + 1) / ln(K + 1)        c = accusers after the first, at most K
 //   K = suspicionMult - 2, or 0 when fewer than K others could agree; with K = 0 the timeout is min
 //
-// In memberlist min grows with log10 n, so that the news can get around. Here the suspect hears it first, and
-// its answer is everywhere within half a second among a thousand members (`npm run sim -- --nodes 1000`).
+// In memberlist min grows with log10 n, to give updates time to spread. Here the suspect is told first, and
+// its refutation reaches a thousand members within half a second (`npm run sim -- --nodes 1000`).
 //
 // Source: Lifeguard section 4; memberlist suspicion.go.
 
@@ -57,14 +57,14 @@ export class Suspicion {
     return Math.max(this.#startMs + timeoutMs, this.#notBeforeMs);
   }
 
-  /** Who accused it so far, in order of arrival. */
+  /** The accusers so far, in order of arrival. */
   get accusers(): ReadonlySet<MemberId> {
     return this.#accusers;
   }
 
   /**
-   * Counts a further accuser. False when it said so before or K others already agree: then the news need not
-   * travel on.
+   * Adds an accuser. Returns false for a repeat, or when K others already agree: the update then need not be
+   * gossiped further.
    */
   confirm(accuser: MemberId, nowMs: number): boolean {
     if (this.#accusers.has(accuser) || this.#accusers.size > this.#times.confirmationsMax) return false;
@@ -75,14 +75,12 @@ export class Suspicion {
     return true;
   }
 
-  /** Gives back time in which this node could not have heard an answer. */
+  /** Extends the timeout by `ms` during which this node was stalled. */
   shift(ms: number): void {
     this.#startMs += ms;
   }
 
-  /**
-   * Puts the end off to `untilMs`, once in its life: a node that is always late must still be able to decide.
-   */
+  /** Postpones the timeout to `untilMs`, at most once: a node that is always late must still decide. */
   postpone(untilMs: number): void {
     if (this.#isPostponed) return;
     this.#isPostponed = true;

@@ -1,17 +1,17 @@
-// How news changes this node's view: of others, and of itself.
+// Applies gossiped updates to this node's view of other members and of itself.
 //
 // Invariants:
-// 1. The view only moves up the lattice of records. News that changes nothing is not passed on. One
-//    exception: who hears that it has left forgets whom it held dead. It may have been cut off, and nobody
-//    defends himself before one that is out (membership.ts).
-// 2. Only a member itself raises its incarnation: it answers every accusation, and what it says of its own
-//    place in the ring stands, except that others may let it in and take it out.
-// 3. `dead` in a full sync is taken as `suspect`: it may be old, and the accused gets to answer. This still
-//    converges: for each incarnation the suspicion ends in the same `dead`, by our own timer, or in a higher
-//    incarnation that beats both. Who has left probes nobody, and takes others' word.
-// 4. A node finds out whether it was in the ring before a restart before it tells of itself, and then comes
-//    back as `warming`: as `joining` it would lose its slots for a moment, and all its data would move. In
-//    the same place as before: another one that it was started with is a wish.
+// 1. The view only moves up the lattice of records, and an update that changes nothing is not passed on. One
+//    exception: a node that learns that it is out resets its dead peers to suspect. It may have been
+//    partitioned, and members do not refute to a node that is out (membership.ts).
+// 2. Only a member itself raises its incarnation. It refutes every accusation, and its own ring state wins,
+//    except that others may admit it to the ring and remove it.
+// 3. `dead` in a full sync is merged as `suspect`: it may be stale, and the accused can refute. This still
+//    converges: for each incarnation the suspicion ends in the same `dead`, by the local timer, or in a
+//    higher incarnation that beats both. A node that is out does not probe, so it merges `dead` unchanged.
+// 4. A restarted node learns whether it was in the ring before it announces itself, and then returns as
+//    `warming`. As `joining` it would briefly lose its slots, and all its data would move. It keeps its old
+//    zone and weight; different ones given at startup become a request (`wanted`).
 
 import type { MemberId } from "../../base/ids.ts";
 import type { NodeEvent } from "../events.ts";
@@ -38,12 +38,9 @@ import { Suspicion, suspicionTimes } from "./suspicion.ts";
 /** Shortest time between two alarms about another process with this node's id. */
 const DUPLICATE_SPACING_MS = 10_000;
 
-/**
- * New members that are believed in within so many milliseconds: a whole cluster that starts at once. Further
- * ones are ignored.
- */
-const STRANGERS_MAX = 1_024;
-const STRANGERS_MS = 10_000;
+/** Rate limit on new members, enough for a whole cluster that starts at once. Further ones are ignored. */
+const NEW_MEMBERS_MAX = 1_024;
+const NEW_MEMBERS_WINDOW_MS = 10_000;
 
 /** A member that sent us something. */
 export interface Sender {
@@ -51,15 +48,15 @@ export interface Sender {
   readonly address: string;
 }
 
-/** A record as somebody told it. */
-interface Told {
+/** A received record and its source. */
+interface ReceivedRecord {
   readonly record: MemberRecord;
   readonly accuser: MemberId;
   readonly from: MemberId;
   readonly isSync: boolean;
 }
 
-/** The parts that a changed view has consequences for. */
+/** The parts that a change of the view affects. */
 interface ViewParts {
   readonly options: MembershipOptions;
   readonly table: MemberTable;
@@ -68,40 +65,40 @@ interface ViewParts {
   readonly awareness: Awareness;
   readonly contacts: Contacts;
   readonly guard: EvictionGuard;
-  /** This node's boots up to this one are known to be out of the ring; 0 for none. */
+  /** This node's generations up to this one are known to be out of the ring; 0 for none. */
   readonly outGeneration: number;
 }
 
-/** See the top of the file. */
+/** Merges records into the member table, refutes accusations, and emits membership events. */
 export class View {
   readonly #parts: ViewParts;
   #duplicateAtMs = Number.NEGATIVE_INFINITY;
-  /** See {@link ViewParts.outGeneration}: as much as is known by now. */
+  /** {@link ViewParts.outGeneration}, raised by what gossip has shown since. */
   #outGeneration: number;
   #recordsRefused = 0;
   #recordsIgnored = 0;
   #recordsForged = 0;
   #membersExcess = 0;
-  /** New members heard of, and since when. */
-  #strangers = 0;
-  #strangersSinceMs = Number.NEGATIVE_INFINITY;
+  /** New members in the current rate-limit window, and the window's start. */
+  #newMembers = 0;
+  #newMembersSinceMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: ViewParts) {
     this.#parts = parts;
     this.#outGeneration = parts.outGeneration;
   }
 
-  /** Records that were not believed: generation or numbers out of range. */
+  /** Records refused because their generation or numbers were out of range. */
   get recordsRefused(): number {
     return this.#recordsRefused;
   }
 
-  /** Those among them that no member in order can hold. */
+  /** The refused records that no correct member can hold. */
   get recordsForged(): number {
     return this.#recordsForged;
   }
 
-  /** Records of new members that came in numbers in which members do not come. */
+  /** Records of new members above the rate limit. */
   get membersExcess(): number {
     return this.#membersExcess;
   }
@@ -111,10 +108,10 @@ export class View {
     return this.#recordsIgnored;
   }
 
-  /** Takes what came along with a message. Updates past 4,096 are ignored, as in {@link learnSync}. */
-  learnUpdates(sender: Sender, told: readonly Update[], step: Step): void {
-    this.#recordsIgnored += Math.max(0, told.length - MEMBERS_MAX);
-    const updates = told.slice(0, MEMBERS_MAX);
+  /** Merges piggybacked updates. Updates past 4,096 are ignored, as in {@link learnSync}. */
+  learnUpdates(sender: Sender, received: readonly Update[], step: Step): void {
+    this.#recordsIgnored += Math.max(0, received.length - MEMBERS_MAX);
+    const updates = received.slice(0, MEMBERS_MAX);
     for (const { record, accuser } of updates) {
       const source = accuser === "" ? sender.id : accuser;
       this.#learn({ record, accuser: source, from: sender.id, isSync: false }, step);
@@ -130,11 +127,14 @@ export class View {
     for (const record of records) {
       this.#learn({ record, accuser: sender.id, from: sender.id, isSync: true }, step);
     }
-    // A reply says it all anyway.
+    // A reply would carry the corrections anyway.
     if (!sync.wantsReply) this.#correct(sender, records, step);
   }
 
-  /** Remembers who departed before this node came. What it knows of them already is told better. */
+  /**
+   * Stores tombstones of members that departed before this node started, or merges them if they are in the
+   * table.
+   */
   learnDeparted(sender: Sender, boots: readonly DepartedBoot[], step: Step): void {
     const { table } = this.#parts;
     for (const boot of boots) {
@@ -147,8 +147,8 @@ export class View {
   }
 
   /**
-   * Takes a record that is above the one held (or of a new member) into the view, and spreads it. This node's
-   * own is told to all at once, unless the caller does that.
+   * Stores and gossips a record that is new or above the one held. This node's own is sent to all peers at
+   * once, unless the caller does that.
    */
   change(record: MemberRecord, accuser: MemberId | "", step: Step, isToldByCaller = false): void {
     const { table, messenger, guard, contacts } = this.#parts;
@@ -157,9 +157,9 @@ export class View {
     const member = table.put(record, nowMs);
     if (before === undefined || !isSameLiveness(before, record)) this.#takeLiveness(member, accuser, nowMs);
     if (isOut(record.ringState)) this.#takeOut(member, nowMs);
-    // Who has just started does not know when it was.
-    const isNews = before === undefined || isInRing(before.ringState);
-    if (record.ringState === "evicted" && isNews) guard.note(record, nowMs, table.isGone(member));
+    // A node that has just started does not know when the eviction happened.
+    const isNewEviction = before === undefined || isInRing(before.ringState);
+    if (record.ringState === "evicted" && isNewEviction) guard.note(record, nowMs, table.isGone(member));
     if (before?.ringState === "joining" && isInRing(record.ringState)) guard.noteNewcomer(nowMs);
     const growth = weightInRing(record) - weightInRing(before);
     if (growth > 0) guard.noteArrival(growth, nowMs);
@@ -169,23 +169,23 @@ export class View {
     else messenger.spread(updateOf(member));
   }
 
-  /** This node itself says that the member does not answer. */
+  /** Suspects a member that failed this node's own probe. */
   accuse(member: Member, step: Step): void {
     const { table, messenger } = this.#parts;
     const self = table.self.id;
-    // At first hand, so it is told to all at once: the queue of news keeps one accuser for a member, and a
-    // suspicion that lacks accusers lasts long.
+    // A first-hand accusation goes to all peers at once: the broadcast queue keeps one accuser per member,
+    // and a suspicion with few accusers lasts long.
     if (member.suspicion?.confirm(self, step.now.monoMs)) {
       messenger.tellAll([{ record: member.record, accuser: self }], step);
     }
     if (member.record.liveness !== "alive") return;
     this.change({ ...member.record, liveness: "suspect" }, self, step);
     messenger.tellAll([{ record: member.record, accuser: self }], step);
-    // The suspect hears it first (Lifeguard's buddy system): it may answer before anyone else does.
+    // The suspect is told directly (Lifeguard's buddy system), so that it can refute early.
     messenger.accuse(member, member.record.address, step, 0);
   }
 
-  /** Declares dead who did not answer in time. */
+  /** Declares dead the suspects that did not refute in time. */
   tickSuspicions(step: Step): void {
     const { table } = this.#parts;
     for (const member of table.suspects()) {
@@ -196,8 +196,8 @@ export class View {
   }
 
   /**
-   * Another live process has this node's id: not fought (raising our generation would only make the two take
-   * turns), but told.
+   * Reports another live process with this node's id. Raising the generation would only make the two
+   * alternate.
    */
   reportDuplicate(address: string, step: Step): void {
     if (step.now.monoMs < this.#duplicateAtMs + DUPLICATE_SPACING_MS) return;
@@ -205,55 +205,55 @@ export class View {
     emit({ type: "duplicateId", member: this.#parts.table.self.id, address }, step);
   }
 
-  #learn(told: Told, step: Step): void {
+  #learn(received: ReceivedRecord, step: Step): void {
     const { table } = this.#parts;
-    if (!isPlausible(told.record, step.now.wallMs)) {
+    if (!isPlausible(received.record, step.now.wallMs)) {
       this.#recordsRefused++;
       this.#recordsForged++;
       return;
     }
-    if (isOut(told.record.ringState) && table.departed.covers(told.record)) return;
-    const held = table.recall(told.record.id)?.record;
-    if (held !== undefined && isLeap(held, told.record)) {
+    if (isOut(received.record.ringState) && table.departed.covers(received.record)) return;
+    const held = table.recall(received.record.id)?.record;
+    if (held !== undefined && isLeap(held, received.record)) {
       this.#recordsRefused++;
       return;
     }
-    if (told.record.id === table.self.id) {
-      this.#learnOfSelf(told.record, step);
+    if (received.record.id === table.self.id) {
+      this.#learnOfSelf(received.record, step);
       return;
     }
     const known = held;
-    if (known === undefined && !this.#hasRoomForStranger(step.now.monoMs)) {
+    if (known === undefined && !this.#hasRoomForNewMember(step.now.monoMs)) {
       this.#recordsIgnored++;
       return;
     }
-    const isSoftened = told.isSync && !isOut(table.self.ringState);
-    const incoming = isSoftened ? softened(told.record, known) : told.record;
+    const isSoftened = received.isSync && !isOut(table.self.ringState);
+    const incoming = isSoftened ? softened(received.record, known) : received.record;
     const merged = known === undefined ? incoming : mergeRecords(known, incoming);
-    if (merged !== known) this.change(merged, told.accuser, step);
-    this.#weigh(told, step);
+    if (merged !== known) this.change(merged, received.accuser, step);
+    this.#countAccusation(received, step);
   }
 
   /**
-   * Members that are news come one by one, or a few hundred at once; a whole table comes before this node has
-   * told of itself.
+   * Applies the size and rate limits for a new member. The rate limit is off until this node is announced,
+   * because it first receives a whole table.
    */
-  #hasRoomForStranger(nowMs: number): boolean {
+  #hasRoomForNewMember(nowMs: number): boolean {
     const { table, messenger } = this.#parts;
     if (table.size >= MEMBERS_MAX) return false;
     if (!messenger.isAnnounced) return true;
-    if (nowMs - this.#strangersSinceMs >= STRANGERS_MS) {
-      this.#strangersSinceMs = nowMs;
-      this.#strangers = 0;
+    if (nowMs - this.#newMembersSinceMs >= NEW_MEMBERS_WINDOW_MS) {
+      this.#newMembersSinceMs = nowMs;
+      this.#newMembers = 0;
     }
-    if (++this.#strangers <= STRANGERS_MAX) return true;
+    if (++this.#newMembers <= NEW_MEMBERS_MAX) return true;
     this.#membersExcess++;
     return false;
   }
 
-  /** Counts what was said against a member in its present incarnation, whether it changed the view or not. */
-  #weigh(told: Told, step: Step): void {
-    const { record: said, accuser, from } = told;
+  /** Counts an accusation against the member's current incarnation, whether or not it changed the view. */
+  #countAccusation(received: ReceivedRecord, step: Step): void {
+    const { record: said, accuser, from } = received;
     const member = this.#parts.table.get(said.id);
     if (member === undefined || said.liveness === "alive") return;
     const { generation, incarnation } = member.record;
@@ -262,20 +262,20 @@ export class View {
       addWitness(member, from);
       addWitness(member, accuser);
     }
-    // A full sync repeats suspicions without saying whose they are: that is no further accuser.
-    if (told.isSync && said.liveness === "suspect") return;
+    // A full sync repeats suspicions without their accusers, so it adds no confirmation.
+    if (received.isSync && said.liveness === "suspect") return;
     if (!member.suspicion?.confirm(accuser, step.now.monoMs)) return;
     this.#parts.messenger.spread({ record: member.record, accuser });
   }
 
   /**
-   * Who still believes in a member that is out, or in an older boot of one, is told better. At most one
+   * Corrects a sender that holds an older generation of a member, or missed that it is out. At most one
    * message.
    */
-  #correct(sender: Sender, told: readonly MemberRecord[], step: Step): void {
+  #correct(sender: Sender, received: readonly MemberRecord[], step: Step): void {
     const { table, messenger } = this.#parts;
     const updates: Update[] = [];
-    for (const record of told) {
+    for (const record of received) {
       const known = record.id === table.self.id ? undefined : table.get(record.id);
       if (known === undefined || updates.length >= UPDATES_PER_MESSAGE_MAX) continue;
       if (isOutdated(record, known.record)) updates.push(updateOf(known));
@@ -284,66 +284,64 @@ export class View {
   }
 
   /** Others may know this node from before its restart, suspect it, or have evicted it. */
-  #learnOfSelf(told: MemberRecord, step: Step): void {
+  #learnOfSelf(received: MemberRecord, step: Step): void {
     const { self } = this.#parts.table;
     if (isOut(self.ringState)) return;
-    if (told.generation < self.generation) {
-      this.#learnOfEarlierSelf(told, step);
+    if (received.generation < self.generation) {
+      this.#learnOfEarlierSelf(received, step);
       return;
     }
-    if (told.generation > self.generation && told.address === self.address) {
-      this.#outrank(told, step);
+    if (received.generation > self.generation && received.address === self.address) {
+      this.#outrank(received, step);
       return;
     }
-    if (told.generation > self.generation || told.address !== self.address) {
-      this.reportDuplicate(told.address, step);
+    if (received.generation > self.generation || received.address !== self.address) {
+      this.reportDuplicate(received.address, step);
     }
-    if (told.generation > self.generation) return;
-    const isAccused = told.liveness !== "alive" && told.incarnation >= self.incarnation;
-    if (isAccused || told.incarnation > self.incarnation) this.#refute(told.incarnation, step);
-    if (told.placeSeq > self.placeSeq) {
-      const { zone, weight, placeSeq } = told;
+    if (received.generation > self.generation) return;
+    const isAccused = received.liveness !== "alive" && received.incarnation >= self.incarnation;
+    if (isAccused || received.incarnation > self.incarnation) this.#refute(received.incarnation, step);
+    if (received.placeSeq > self.placeSeq) {
+      const { zone, weight, placeSeq } = received;
       this.change({ ...this.#parts.table.self, zone, weight, placeSeq }, "", step);
     }
-    if (isOut(told.ringState)) {
-      const { ringSeq, ringState, settledRingId, preparedRingId } = told;
+    if (isOut(received.ringState)) {
+      const { ringSeq, ringState, settledRingId, preparedRingId } = received;
       this.change({ ...this.#parts.table.self, ringSeq, ringState, settledRingId, preparedRingId }, "", step);
-    } else if (self.ringState === "joining" && isInRing(told.ringState)) {
-      const ringSeq = Math.max(told.ringSeq, self.ringSeq) + 1;
+    } else if (self.ringState === "joining" && isInRing(received.ringState)) {
+      const ringSeq = Math.max(received.ringSeq, self.ringSeq) + 1;
       this.change({ ...this.#parts.table.self, ringSeq, ringState: "warming" }, "", step);
-    } else if (compareRing(told, self) > 0) {
-      this.change({ ...this.#parts.table.self, ringSeq: told.ringSeq + 1 }, "", step);
+    } else if (compareRing(received, self) > 0) {
+      this.change({ ...this.#parts.table.self, ringSeq: received.ringSeq + 1 }, "", step);
     }
   }
 
   /**
-   * Nobody else listens at our address: a later boot there was an earlier process, whose clock was ahead.
-   * This one is the later all the same.
+   * A higher generation at this node's own address was an earlier process with a fast clock: move past it.
    */
-  #outrank(told: MemberRecord, step: Step): void {
-    this.change({ ...this.#parts.table.self, generation: told.generation + 1 }, "", step);
-    this.#learnOfEarlierSelf(told, step);
+  #outrank(received: MemberRecord, step: Step): void {
+    this.change({ ...this.#parts.table.self, generation: received.generation + 1 }, "", step);
+    this.#learnOfEarlierSelf(received, step);
   }
 
-  #learnOfEarlierSelf(told: MemberRecord, step: Step): void {
+  #learnOfEarlierSelf(received: MemberRecord, step: Step): void {
     const { table, messenger } = this.#parts;
     const { self } = table;
-    if (isOut(told.ringState)) this.#outGeneration = Math.max(this.#outGeneration, told.generation);
-    // What says that it is in the ring may be old news: it waited in a queue while the member was evicted and
-    // told so.
-    const isStale = told.generation <= this.#outGeneration;
-    if (self.ringState !== "joining" || !isInRing(told.ringState) || isStale) {
+    if (isOut(received.ringState)) this.#outGeneration = Math.max(this.#outGeneration, received.generation);
+    // An in-ring record may be stale: it waited in a queue while the member was evicted and told so.
+    const isStale = received.generation <= this.#outGeneration;
+    if (self.ringState !== "joining" || !isInRing(received.ringState) || isStale) {
       messenger.remind();
       return;
     }
-    const resumed = { ...self, ...placeAfterRestart(self, told) };
+    const resumed = { ...self, ...placeAfterRestart(self, received) };
     this.change({ ...resumed, ringState: "warming", ringSeq: self.ringSeq + 1 }, "", step);
   }
 
   #refute(incarnation: number, step: Step): void {
     const { table, awareness } = this.#parts;
     const refuted = Math.max(table.self.incarnation, incarnation) + 1;
-    // Who is accused may be the slow one (Lifeguard).
+    // An accused node may itself be the slow one (Lifeguard).
     awareness.apply(1);
     this.change({ ...table.self, incarnation: refuted }, "", step);
     emit({ type: "refuted", incarnation: refuted }, step);
@@ -376,15 +374,15 @@ export class View {
 }
 
 /**
- * The place of a member that was in the ring before it restarted, and what it wishes: what it was started
- * with; where that says nothing (no zone, a weight of 1) what it had, or wished for last.
+ * The zone and weight of a ring member after a restart. It keeps its old ones, and requests those it was
+ * started with. Where those are defaults (no zone, weight 1), it keeps its last request or its old value.
  */
 export function placeAfterRestart(
   self: MemberRecord,
-  told: MemberRecord,
+  received: MemberRecord,
 ): Pick<MemberRecord, "zone" | "weight" | "wanted"> {
-  const { zone, weight } = told;
-  const asked = wantedPlace(told) ?? told;
+  const { zone, weight } = received;
+  const asked = wantedPlace(received) ?? received;
   const wanted = {
     seq: self.placeSeq + 1,
     zone: self.zone === "" ? asked.zone : self.zone,
@@ -394,15 +392,17 @@ export function placeAfterRestart(
   return { zone, weight, wanted: isContent ? undefined : wanted };
 }
 
-/** What the member weighs in the ring: nothing while it is not in it. */
+/** The member's weight in the ring; 0 while it is not in it. */
 function weightInRing(record: MemberRecord | undefined): number {
   return record !== undefined && isInRing(record.ringState) ? record.weight : 0;
 }
 
-/** Whether someone who says `told` should hear `known`: it is of an older boot, or the member is out. */
-function isOutdated(told: MemberRecord, known: MemberRecord): boolean {
-  if (told.generation !== known.generation) return told.generation < known.generation;
-  return isOut(known.ringState) && !isOut(told.ringState);
+/**
+ * Whether the sender needs `known`: `received` is of an older generation, or misses that the member is out.
+ */
+function isOutdated(received: MemberRecord, known: MemberRecord): boolean {
+  if (received.generation !== known.generation) return received.generation < known.generation;
+  return isOut(known.ringState) && !isOut(received.ringState);
 }
 
 /** Invariant 3. Members that are out are not suspected of anything any more. */

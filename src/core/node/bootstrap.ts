@@ -1,6 +1,6 @@
-// Which cluster this node belongs to. It was founded by this node at its start, is learnt from the first
-// member of one that is met, or is founded by this node when there is none (membership/formation.ts). Its id
-// keeps clusters of one name apart, and never changes.
+// Cluster bootstrap: which cluster this node belongs to. The node founds one at startup, learns the ID from
+// the first member that it meets, or founds one when discovery finds none (membership/formation.ts). The
+// cluster ID (`genesisId`) keeps clusters of the same name apart, and never changes.
 
 import type { Hashes } from "../../base/hash.ts";
 import type { Prng } from "../../base/prng.ts";
@@ -13,15 +13,15 @@ import type { Cluster } from "./cluster.ts";
 import type { LoadedCopies } from "./loaded-copies.ts";
 
 /**
- * Who founds a cluster anew waits so long for those that were in its ring when all went away. Who comes later
- * joins as a new member does, with the copies that it has.
+ * After a full cluster restart, the founder waits this long for the former ring members. A later one joins as
+ * a new member, with the data that it has.
  */
 const FORMER_MS_MAX = 10_000;
 
-/** Clusters that are over are left this far apart: members of earlier builds go on telling of theirs. */
+/** Shortest time between abandoning two dead clusters: members of earlier builds keep gossiping theirs. */
 const OVER_SPACING_MS = 1_000;
 
-/** What a genesis works on. */
+/** What the bootstrap works with. */
 export interface BootstrapParts {
   readonly options: NodeCoreOptions;
   readonly cluster: Cluster;
@@ -31,7 +31,7 @@ export interface BootstrapParts {
   readonly loaded: LoadedCopies;
 }
 
-/** See the top of the file. */
+/** Holds the cluster ID, and founds or abandons a cluster. */
 export class Bootstrap {
   readonly #parts: BootstrapParts;
   readonly #formation: Formation;
@@ -53,18 +53,17 @@ export class Bootstrap {
     return this.#id;
   }
 
-  /** A member of a cluster is about to tell its table. Does nothing when a cluster is known. */
+  /** Adopts the cluster ID of the member whose table comes next. Does nothing when a cluster is known. */
   learn(id: string): void {
     if (this.#id !== "") return;
     this.#id = id;
     this.#parts.loaded.belongTo(id);
-    this.#tell(false);
+    this.#emitBootstrapped(false);
   }
 
   /**
-   * To be called when records may have changed. A cluster whose last member has died is forgotten with all
-   * that is known of it: who waited to join it looks for another one, and for those as well that may live
-   * where this node cannot see them.
+   * Call when records may have changed. If the last member of the cluster that this node is joining has died,
+   * the node forgets that cluster and restarts discovery, also dialling members that may only be partitioned.
    */
   review(now: Now): void {
     if (now.monoMs >= this.#formerUntilMs) this.#giveUpFormer(now);
@@ -73,7 +72,7 @@ export class Bootstrap {
     this.#mayLeaveAtMs = now.monoMs + OVER_SPACING_MS;
     this.#id = "";
     outbox.effects.push({ kind: "unlink" });
-    const seeds = [...options.seeds, ...cluster.membership.addressesInDoubt];
+    const seeds = [...options.seeds, ...cluster.membership.possiblyLiveAddresses];
     cluster.begin(now, { isFounder: false, seeds });
   }
 
@@ -94,10 +93,10 @@ export class Bootstrap {
 
   #found(now: Now): void {
     const { cluster, hashes, options, prng } = this.#parts;
-    // Of chance, and of this process.
-    const chance = prng.fork("genesis");
-    const life = `${options.id} ${options.generation} ${chance.uint32()}`;
-    const parts = [chance.uint32(), hashes.hash32(life)];
+    // The ID mixes random bits with this process's identity.
+    const random = prng.fork("genesis");
+    const identity = `${options.id} ${options.generation} ${random.uint32()}`;
+    const parts = [random.uint32(), hashes.hash32(identity)];
     this.#founded(parts.map((part) => part.toString(16).padStart(8, "0")).join(""), now);
     cluster.begin(now, { isFounder: true, seeds: options.seeds });
   }
@@ -108,11 +107,12 @@ export class Bootstrap {
     this.#formerUntilMs = now.monoMs + FORMER_MS_MAX;
     this.#id = loaded.heirOf(id);
     loaded.belongTo(this.#id);
-    this.#tell(true);
+    this.#emitBootstrapped(true);
   }
 
   /**
-   * There is no majority that could evict them: this node has founded the cluster, and nobody is in another.
+   * Evicts former members that have not returned. No majority exists to do it, but this node founded the
+   * cluster, so they cannot be in another one.
    */
   #giveUpFormer(now: Now): void {
     this.#formerUntilMs = Number.POSITIVE_INFINITY;
@@ -125,7 +125,7 @@ export class Bootstrap {
     cluster.refresh(now);
   }
 
-  #tell(isFounder: boolean): void {
+  #emitBootstrapped(isFounder: boolean): void {
     this.#parts.outbox.event({ type: "genesis", genesisId: this.#id, isFounder });
   }
 }

@@ -63,10 +63,10 @@ describe("Contacts", () => {
     const contacts = contactsOf("a:1", "a:1", "b:1");
     contacts.called(introductionOf("k"), 0);
 
-    expect(contacts.everybody(29_999)).toEqual(["a:1", "b:1", "k:1"]);
-    expect(contacts.everybody(30_000)).toEqual(["a:1", "b:1"]);
+    expect(contacts.discoveryAddresses(29_999)).toEqual(["a:1", "b:1", "k:1"]);
+    expect(contacts.discoveryAddresses(30_000)).toEqual(["a:1", "b:1"]);
     contacts.looked([sightOf("a:1", "k"), sightOf("b:1")], true, 10);
-    expect(contacts.everybody(20)).toEqual(["a:1", "b:1"]);
+    expect(contacts.discoveryAddresses(20)).toEqual(["a:1", "b:1"]);
   });
 
   test("Contacts looks at once when somebody new calls, or one that has found a cluster", () => {
