@@ -1,23 +1,19 @@
-// What later builds can do that earlier ones cannot, by the names that two sides tell each other as they
-// connect.
+// Capability negotiation for rolling upgrades: the feature names that both sides exchange in the handshake.
 //
-// A node or client sends nothing that the other side does not know. What needs the whole cluster stays off
-// until every member of the ring has the capability, and goes off again if an earlier build comes back:
-// `ClusterView.lacking` names whom it waits for.
+// A node or client sends nothing that the other side does not support. A cluster-wide feature stays off until
+// every ring member has the capability, and goes off again if an earlier build returns. `ClusterView.lacking`
+// names the members that block it.
 
-/** The right to load a value, terms of values, and what was invalidated. */
+/** Load leases, entry metadata, and invalidation rules. */
 export const LOADS = "loads";
 
-/**
- * Replicas promise versions, so that changes which depend on what is there are exact
- * (`write/proposer.ts`).
- */
+/** Linearizable conditional writes by Paxos (`write/proposer.ts`). */
 export const EXACT = "exact";
 
 /** Values that are prepared for a transaction (`transactions/transactions.ts`). */
 export const TRANSACTIONS = "transactions";
 
-/** Knows the questions for loaded copies (`repair/warming.ts`). */
+/** Answers pulls of data loaded from a snapshot (`repair/warming.ts`). */
 export const SNAPSHOTS = "snapshots";
 
 /** A client may ask what has changed since it read (`store/change-log.ts`). */
@@ -26,18 +22,16 @@ export const FOLLOW = "follow";
 /** Nodes tell each other which build they run. */
 export const ABOUT = "about";
 
-/**
- * A client may wait for its turn (`locks/legacy-lock-waiters.ts`), and be told the version of what it set.
- */
+/** Notifies lock waiters (`locks/legacy-lock-waiters.ts`), and returns the version of a `set`. */
 export const TURNS = "turns";
 
-/** Clients send plain writes to all replicas of their key themselves (`write/direct-writes.ts`). */
+/** Fast path: clients send plain writes directly to all replicas (`write/direct-writes.ts`). */
 export const DIRECT = "direct";
 
-/** Is told who left or was evicted long ago (`membership/departed.ts`). */
+/** Accepts the list of members that left or were evicted long ago (`membership/departed.ts`). */
 export const DEPARTED = "departed";
 
-/** A client takes changes of the topology (`topology-updates.ts`). */
+/** A client accepts incremental topology updates (`topology-updates.ts`). */
 export const TOPOLOGY_NEWS = "topology-news";
 
 /** Purge notices, use reports, pinned entries and tagged counters (`purge/`, `eviction/`). */
@@ -49,8 +43,8 @@ export const SAFETY = "safety";
 /** Keeps wait queues for locks (`locks/lock-queues.ts`). */
 export const LOCK_QUEUES = "lock-queues";
 
-/** Invalidates up to a version that the client names, so that a repeated request ends nothing more. */
+/** Invalidates up to a version that the client names, so that a retry is idempotent. */
 export const INVALIDATE_UP_TO = "invalidate-up-to";
 
-/** What needs every member of the ring. */
+/** The capabilities that stay off until every ring member has them. */
 export const CLUSTER_CAPABILITIES: readonly string[] = [LOADS, EXACT, TRANSACTIONS, PURGES];

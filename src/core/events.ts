@@ -23,12 +23,12 @@ export type NodeEvent =
       readonly zone: string;
       readonly weight: number;
     }
-  /** Others suspected this node and it answered. */
+  /** Others suspected this node, and it refuted. */
   | { readonly type: "refuted"; readonly incarnation: number }
   /** Two live processes use one id. A human must act. */
   | { readonly type: "duplicateId"; readonly member: MemberId; readonly address: string }
   | { readonly type: "stalled"; readonly ms: number }
-  /** The wall clock went forward by so much at once: it was set, or this machine stood still. */
+  /** The wall clock jumped forward by `ms`: it was set, or this machine was suspended. */
   | { readonly type: "clockLeapt"; readonly ms: number }
   | { readonly type: "genesis"; readonly genesisId: string; readonly isFounder: boolean }
   | { readonly type: "waitingForSeeds"; readonly seeds: readonly string[] }
@@ -43,7 +43,7 @@ export type NodeEvent =
   | { readonly type: "fillStarted"; readonly slots: number }
   | { readonly type: "fillFinished"; readonly slots: number; readonly entries: number; readonly ms: number }
   | { readonly type: "settled"; readonly ringId: RingId }
-  /** A slot counts again although fewer sources than promised could be copied. */
+  /** Slots are in sync again although fewer sources than required could be copied. */
   | { readonly type: "filledFromFew"; readonly slots: number }
   | { readonly type: "hintStored"; readonly target: MemberId }
   | { readonly type: "hintsReplayed"; readonly target: MemberId; readonly count: number }
@@ -60,15 +60,15 @@ export type NodeEvent =
   | { readonly type: "noQuorum"; readonly write: boolean }
   | { readonly type: "clockOff"; readonly skewMs: number; readonly isOff: boolean }
   | { readonly type: "versionRefused"; readonly member: MemberId; readonly aheadMs: number }
-  /** From now on clients' requests are refused, or are not any more. */
+  /** Load shedding started or stopped. */
   | { readonly type: "overload"; readonly isOverloaded: boolean; readonly waitedMs: number }
-  /** A member said what no member in order can say; it was refused. At most one a second for each member. */
+  /** A member sent what no correct member can; it was refused. At most one a second for each member. */
   | {
       readonly type: "forged";
       readonly member: MemberId;
       readonly what: "version" | "record" | "members" | "owner";
     }
-  /** The member is not heard for so long. */
+  /** The member is ignored for `ms`. */
   | { readonly type: "quarantined"; readonly member: MemberId; readonly ms: number }
   | { readonly type: "evicting"; readonly member: MemberId }
   | { readonly type: "leaving" }

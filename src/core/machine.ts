@@ -1,4 +1,4 @@
-// The contract between the pure core and whoever drives it.
+// The contract between the pure core and its driver.
 //
 // A machine consumes one input at a time and returns what is to be done, in order. It never waits, never
 // reads a clock and never draws from global randomness: `now` comes with every step and its generators come
@@ -42,10 +42,7 @@ export type Input =
       readonly fromAddress: string;
       readonly message: GossipMessage;
     }
-  /**
-   * `to`: the member that is to answer, when the client knows better than this node; only for what can be
-   * handed on.
-   */
+  /** `to`: the member to forward the request to, when the client picks one; only for forwardable kinds. */
   | {
       readonly kind: "client";
       readonly client: ClientHandle;
@@ -66,8 +63,8 @@ export type Input =
   | { readonly kind: "clientOpened"; readonly client: ClientHandle }
   | { readonly kind: "clientClosed"; readonly client: ClientHandle }
   /**
-   * A peer or gossip connection to a member was established, maybe beside others, or the last one was lost.
-   * `address`: where one that is up leads, for who never heard of the member.
+   * A peer or gossip connection to a member opened, possibly beside others, or the last one closed.
+   * `address`: the remote address of an open link, for a member that is not in the table yet.
    */
   | {
       readonly kind: "link";
@@ -75,28 +72,26 @@ export type Input =
       readonly path: "peer" | "gossip";
       readonly isUp: boolean;
       readonly address?: string;
-      /** What both sides can do, of a link that is up. @default all that this build can */
+      /** The capabilities that both sides of an open link share. @default all of this build */
       readonly capabilities?: readonly string[] | "all";
     }
-  /** What came of a `look`: once for each, within seconds, with one item for each address. */
+  /** The result of a `look` (a discovery round): exactly one, within seconds, with one item per address. */
   | { readonly kind: "looked"; readonly sights: readonly Sight[] }
   /** Another node called this one, which knows no cluster yet. */
   | { readonly kind: "called"; readonly by: Introduction }
   /**
-   * The genesis id of the member whose table comes next, the first that this node is told; ignored when it
-   * knows a cluster.
+   * The cluster ID of the member whose table is the first to arrive; ignored when this node knows a cluster.
    */
   | { readonly kind: "genesis"; readonly genesisId: string }
   | { readonly kind: "leave" }
   /**
-   * The process ends now, with everything answered: the last input of all. What it makes the node send is
-   * still to go out.
+   * The process is exiting with all requests answered. This is the last input; its sends must still go out.
    */
   | { readonly kind: "farewell" }
   /** Asks the members whether they are in sync: `NodeCore.safety` tells the outcome. */
   | { readonly kind: "checkSafety" };
 
-/** What a node said of itself when it was called, or called. */
+/** A node's identity from the handshake, in either direction. */
 export interface Introduction {
   readonly id: MemberId;
   readonly generation: number;
@@ -106,22 +101,19 @@ export interface Introduction {
   readonly genesisId: string;
   /** Whether it founds a cluster where there is none (membership/formation.ts). Earlier builds do not. */
   readonly founds: boolean;
-  /**
-   * Whether it has loaded copies from a snapshot: such a one founds a cluster before others.
-   * @default false
-   */
+  /** Whether it loaded a snapshot, which gives it priority as founder. @default false */
   readonly isWarm?: boolean;
 }
 
-/** What a look found at one of the addresses that it was for. */
+/** What a discovery round found at one address. */
 export interface Sight {
   /** As the effect has it: `host:port`. A name may stand for several nodes. */
   readonly at: string;
-  /** Who answered, without this node itself. */
+  /** The nodes that answered, except this one. */
   readonly met: readonly Introduction[];
-  /** Whether this node itself is one of those for whom the address stands. @default false */
+  /** Whether the address also resolves to this node. @default false */
   readonly hasSelf?: boolean;
-  /** Whether everybody answered for whom the address stands. */
+  /** Whether all nodes behind the address answered. */
   readonly isWhole: boolean;
 }
 
@@ -146,8 +138,8 @@ export type Effect =
       readonly message: GossipMessage;
     }
   /**
-   * To call whoever is at these addresses, and to open links to those of this node's cluster; `looked` says
-   * what came of it.
+   * A discovery round: dial these addresses, and open links to members of this node's cluster. The `looked`
+   * input reports the result.
    */
   | { readonly kind: "look"; readonly at: readonly string[] }
   /** `isPart`: the client has asked others as well, and this answer is not to be counted as one more. */
@@ -157,15 +149,11 @@ export type Effect =
       readonly message: ClientReply;
       readonly isPart?: boolean;
     }
-  /**
-   * To every client that is connected: the whole topology to those that do not know what else is in `news`.
-   */
+  /** To every connected client: `news`, or the whole `topology` if the client does not support updates. */
   | { readonly kind: "publish"; readonly topology: Topology; readonly news: Topology | TopologyNews }
   /** The connection to this member is silent: close it at once and dial again. */
   | { readonly kind: "redial"; readonly member: MemberId; readonly path: "peer" | "gossip" }
-  /**
-   * This node has left its cluster behind: all links to nodes are to be cut, and what waits for them is void.
-   */
+  /** This node has abandoned its cluster: close all links to nodes, and drop the messages queued for them. */
   | { readonly kind: "unlink" }
   | { readonly kind: "event"; readonly event: NodeEvent }
   /** This node has left the ring and handed everything over: the process may end. */

@@ -1,8 +1,8 @@
-// Numbers for the messages that wait for an answer: unsigned 32-bit integers, as the wire has them, each used
-// again only after all others. A busy node uses them up within a day, and none is then still waiting.
+// Request ids for messages that expect an answer: unsigned 32-bit integers that wrap around. A busy node
+// wraps within a day, when no earlier request is still in flight.
 //
-// The first one is random. A node that was just restarted would otherwise use the numbers of its earlier life
-// again, and a late answer to that one could pass for an acknowledgement of something else.
+// The first id is random. Otherwise a restarted node would reuse its previous process's ids, and could
+// mistake a late answer to that process for an acknowledgement.
 
 import type { Prng } from "../base/prng.ts";
 

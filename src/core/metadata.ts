@@ -1,24 +1,22 @@
-// Terms: what a value may carry in front of its own bytes, for those who cache with it: tags, for how long it
-// is served past its end, and what it took to load.
+// Entry metadata: an optional header before a value's bytes, with its tags, its stale-while-revalidate
+// period, and its load time.
 //
-// They are part of the value, so stores, hints, copies and nodes of the first build hold them like any bytes.
-// To a msgpack decoder the whole is an extension of a type that no caller's value ever has. Nodes read what
-// they need at fixed places, and hand out the bare value to clients that know nothing of terms.
+// The header is part of the value, so stores, hints, transfers and nodes of the first build treat it as
+// opaque bytes. To a msgpack decoder the whole is an extension type that no caller's value has. Nodes read
+// fields at fixed offsets, and strip the header for clients that do not support metadata.
 //
 //   bytes 0 to 5    0xc9 (ext 32), the length from byte 6 on, 0x54
 //   6               layout: 1
-//   7               format of the value; 128 more where it stands for "there is none", and 64 more where it
-//                   only marks that the key is being loaded, 32 more for what is never evicted, and 16 more
-//                   where a caller pinned it
+//   7               format of the value, plus flags: 128 negative cache entry, 64 load placeholder,
+//                   32 never evicted, 16 pinned by a caller
 //   8 to 13         staleMs
 //   14 to 17        loadMs
 //   18              number of tags
-//   19 and 20       length of the head, from byte 0 on
-//   21 to 28        of a loaded value: the version that was there when its load began, or 0
+//   19 and 20       length of the header, from byte 0 on
+//   21 to 28        for a loaded value: the key's version when its load began, or 0
 //   29 on           a hash of 4 bytes for each tag; then each tag: its length, its UTF-8; then the value
 //
-// An entry's `expiresAt` is when it may not be served at all any more. It is fresh until `staleMs` before
-// that.
+// An entry's `expiresAt` is when it may no longer be served at all. It is fresh until `staleMs` before that.
 
 import { type Entry, VALUE_FORMAT, type ValueFormat } from "./messages/values.ts";
 
@@ -27,18 +25,18 @@ const TYPE = 0x54;
 const LAYOUT = 1;
 const SINCE_AT = 21;
 const HASHES_AT = 29;
-/** Tags of one value: the head stays below what a segment of the store holds. */
+/** Tags of one value: the header stays smaller than a segment of the store. */
 export const TAGS_MAX = 64;
-/** So many bytes at the beginning of a value tell everything about it but the texts of its tags. */
+/** This many leading bytes of a value hold all its metadata except the tag texts. */
 export const METADATA_BYTES_MAX = HASHES_AT + 4 * TAGS_MAX;
 /** Bytes of a tag in UTF-8. */
 export const TAG_BYTES_MAX = 255;
 
-/** The value remembers that there is none: only whoever could load it is told. */
+/** Negative caching: the source has no value. Only clients that could load the key see this entry. */
 const NOTHING = 128;
-/** There is none yet: somebody loads it. */
+/** A load placeholder: a client is loading the value. */
 const LOADING = 64;
-/** It stays when there is need of room: somebody relies on it, and it is small. */
+/** Never evicted: a client relies on the entry (a lock, for example), and it is small. */
 const BOUND = 32;
 /** A caller pinned it: it is bound, and is admitted only while there is room for pinned entries. */
 const PINNED = 16;
@@ -49,7 +47,7 @@ interface Encoded {
   readonly value: Uint8Array;
 }
 
-/** What is said about a value. */
+/** The fields of the metadata header. */
 export interface Metadata {
   /** How long the value may still be served after it was fresh, in ms; 0 for not at all. */
   readonly staleMs: number;
@@ -58,11 +56,11 @@ export interface Metadata {
   /** At most {@link TAGS_MAX}: the hash by which nodes know the tag, and its UTF-8. */
   readonly tags: readonly { readonly hash: number; readonly text: Uint8Array }[];
   /**
-   * Of a loaded value: the version that it was to replace. It tells of the time when its load began, and so
-   * is over when anything later is invalidated. @default 0
+   * For a loaded value: the version that it was to replace. The value dates from the start of its load, so
+   * any later invalidation covers it. @default 0
    */
   readonly since?: number;
-  /** Whether the value stands for "there is none, do not look again". @default false */
+  /** Whether this is a negative cache entry. @default false */
   readonly isNothing?: boolean;
   /** Whether the value is never evicted. @default false */
   readonly isBound?: boolean;
@@ -70,9 +68,9 @@ export interface Metadata {
   readonly isPinned?: boolean;
 }
 
-/** The bytes of a value as its terms go before it. */
-export function withMetadata(value: Uint8Array, format: ValueFormat, terms: Metadata): Uint8Array {
-  const { staleMs, loadMs, tags, since = 0, isNothing = false, isBound = false, isPinned = false } = terms;
+/** Returns the value with a metadata header before it. */
+export function withMetadata(value: Uint8Array, format: ValueFormat, metadata: Metadata): Uint8Array {
+  const { staleMs, loadMs, tags, since = 0, isNothing = false, isBound = false, isPinned = false } = metadata;
   const headBytes = tags.reduce((sum, { text }) => sum + 5 + text.length, HASHES_AT);
   const bytes = new Uint8Array(headBytes + value.length);
   const view = new DataView(bytes.buffer);
@@ -99,20 +97,25 @@ export function withMetadata(value: Uint8Array, format: ValueFormat, terms: Meta
 }
 
 /**
- * What is held under a key while it is loaded, where nothing else is. To readers there is no value. But
- * whatever is done to the key replaces it, a delete as well, and so shows that the load is out of date.
+ * The placeholder stored under an absent key while it is loaded. Readers see no value. Any write or delete
+ * replaces it, which shows that the load is out of date.
  *
- * @param name Tells it from other marks.
+ * @param name Distinguishes it from other placeholders.
  */
 export function loadPlaceholder(name: number): Uint8Array {
   const bytes = new Uint8Array(8);
   new DataView(bytes.buffer).setFloat64(0, name);
-  const mark = withMetadata(bytes, VALUE_FORMAT.bytes, { staleMs: 0, loadMs: 0, tags: [], isNothing: true });
-  mark[7]! |= LOADING;
-  return mark;
+  const placeholder = withMetadata(bytes, VALUE_FORMAT.bytes, {
+    staleMs: 0,
+    loadMs: 0,
+    tags: [],
+    isNothing: true,
+  });
+  placeholder[7]! |= LOADING;
+  return placeholder;
 }
 
-/** Whether the entry only marks that the key is being loaded. */
+/** Whether the entry is a load placeholder. */
 export function isLoadPlaceholder({ format, value }: Pick<Entry, "format" | "value">): boolean {
   return hasMetadata(format, value) && (value[7]! & LOADING) !== 0;
 }
@@ -145,7 +148,7 @@ export function asPinned({ format, value }: Encoded): Encoded {
   return { format: VALUE_FORMAT.msgpack, value: bytes };
 }
 
-/** Whether terms go before the value. */
+/** Whether the value has a metadata header. */
 export function hasMetadata(format: ValueFormat, value: Uint8Array | undefined): value is Uint8Array {
   return (
     format === VALUE_FORMAT.msgpack &&
@@ -156,22 +159,22 @@ export function hasMetadata(format: ValueFormat, value: Uint8Array | undefined):
   );
 }
 
-/** Whether the entry only remembers that there is no value. */
+/** Whether the entry is a negative cache entry or a load placeholder. */
 export function standsForNothing({ format, value }: Pick<Entry, "format" | "value">): boolean {
   return hasMetadata(format, value) && (value[7]! & NOTHING) !== 0;
 }
 
-/** For how long a value with terms may be served past the time that it is fresh. */
+/** The stale-while-revalidate period of a value with metadata, in ms. */
 export function staleMsOf(value: Uint8Array): number {
   return uint16(value, 8) * 2 ** 32 + uint32(value, 10);
 }
 
-/** What a value with terms took to load. */
+/** The load time of a value with metadata, in ms. */
 export function loadMsOf(value: Uint8Array): number {
   return uint32(value, 14);
 }
 
-/** The version of the time that the entry tells of: its own, or that when its load began. */
+/** The version that the entry's data dates from: the one at the start of its load, or else its own. */
 export function madeAt({ format, value, version }: Pick<Entry, "format" | "value" | "version">): number {
   const since = hasMetadata(format, value) ? sinceOf(value) : 0;
   return since > 0 ? since : version;
@@ -187,12 +190,12 @@ function sinceOf(value: Uint8Array): number {
   return new DataView(value.buffer, value.byteOffset).getFloat64(SINCE_AT);
 }
 
-/** The hashes of the tags of a value with terms. */
+/** The tag hashes of a value with metadata. */
 export function tagHashesOf(value: Uint8Array): readonly number[] {
   return Array.from({ length: value[18]! }, (_, index) => uint32(value, HASHES_AT + 4 * index));
 }
 
-/** The tags of a value with terms, as UTF-8. */
+/** The tags of a value with metadata, as UTF-8. */
 export function tagsOf(value: Uint8Array): readonly Uint8Array[] {
   const texts: Uint8Array[] = [];
   let at = HASHES_AT + 4 * value[18]!;
@@ -204,7 +207,7 @@ export function tagsOf(value: Uint8Array): readonly Uint8Array[] {
   return texts;
 }
 
-/** The value itself: what its terms, if it has any, go before. Shares its memory. */
+/** The entry without its metadata header, if it has one. Shares the value's memory. */
 export function bareValue<E extends Pick<Entry, "format" | "value">>(entry: E): E {
   const { format, value } = entry;
   if (!hasMetadata(format, value)) return entry;
@@ -212,8 +215,8 @@ export function bareValue<E extends Pick<Entry, "format" | "value">>(entry: E): 
 }
 
 /**
- * What is left of it where terms are not known: a plain value for as long as it is fresh. `undefined` for
- * what must not be kept without them: tagged values, and "there is none".
+ * Downgrades a value for a node without metadata support: a plain value that expires when it turns stale.
+ * `undefined` for tagged values and negative cache entries, which must not be stored without metadata.
  */
 export function withoutMetadata<Kept extends Pick<Entry, "format"> & { value: Uint8Array; ttlMs: number }>(
   kept: Kept,
@@ -225,8 +228,8 @@ export function withoutMetadata<Kept extends Pick<Entry, "format"> & { value: Ui
 }
 
 /**
- * The entry as a node holds it that does not know terms. Such a node is no member while anything is
- * invalidated; where "there is none" is remembered it has a deletion.
+ * The entry as a node without metadata support holds it: a negative cache entry becomes a tombstone. Such a
+ * node is never a member while invalidations exist.
  */
 export function asHeldWithoutMetadata(entry: Entry): Entry {
   if (!hasMetadata(entry.format, entry.value)) return entry;
@@ -235,7 +238,7 @@ export function asHeldWithoutMetadata(entry: Entry): Entry {
   return { ...bareValue(entry), expiresAt: freshUntil(entry) };
 }
 
-/** Another value under the terms of the one before, if that had any. */
+/** The next value with the previous value's metadata, if that had any. */
 export function withMetadataOf(before: Pick<Entry, "format" | "value">, next: Encoded): Encoded {
   if (!hasMetadata(before.format, before.value)) return next;
   const headBytes = uint16(before.value, 19);

@@ -1,15 +1,13 @@
-// One node as a deterministic state machine: joins the parts and hands each input to the part that owns it.
+// One node as a deterministic state machine: wires the parts together and routes each input to its owner.
 //
-//   input --> peers    what other nodes say       --> cluster      membership, the ring of the moment and the
-//   planned one
-//         |                                       --> replica      this node's copies
-//         |                                       --> fill, hints, catch-up    copies kept complete
-//         --> callers  what clients ask           --> coordinator  their calls --> replica, other nodes'
-//         replicas --> tenure   this node's own place: when to enter and leave the ring, and to change it for
-//         others
+//   input --> peers      peer messages    --> cluster        membership, the current and the planned ring
+//         |                               --> replica        this node's data
+//         |                               --> fill, hints, catch-up    transfer, handoff, anti-entropy
+//         --> clients    client requests  --> coordinator    --> the local and remote replicas
+//         --> ring lifecycle              joining, leaving, and committing ring changes
 //
-// After every input the view is brought up to date: a changed record may make a new ring, and a new ring may
-// move slots. The order inside one step is always: take the input in, refresh the view, act on it.
+// The view is refreshed after every input: a changed record may make a new ring, and a new ring may move
+// slots. The order inside one step is always: handle the input, refresh the view, act on it.
 
 import type { Hashes } from "../base/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
@@ -70,9 +68,9 @@ import type { WarmStart } from "./warm-start.ts";
 
 /** Upkeep that needs no precise instant runs this often. */
 const HOUSEKEEPING_MS = 50;
-/** Entries turned or dropped per round of upkeep: about a millisecond of work. */
+/** Entries that one sweep turns into tombstones or drops: about a millisecond of work. */
 const SWEEP_BUDGET = 500;
-/** While callers are served, and there is no hurry. */
+/** The smaller budget while clients are being served. */
 const SWEEP_BUDGET_SERVING = 100;
 /**
  * The next sweep when one left work behind: fifty thousand expired entries a second at most, half a
@@ -81,8 +79,8 @@ const SWEEP_BUDGET_SERVING = 100;
 const SWEEP_AGAIN_MS = 10;
 
 /**
- * Writes may take so long until the last replica has them, by whatever clock they were stamped: what is older
- * than a snapshot by more is in it as a rule.
+ * Allowance for replication delay and clock skew: a write older than a snapshot by more than this is usually
+ * in it.
  */
 const LATE_WRITES_MS = 5_000;
 
@@ -91,13 +89,13 @@ export interface NodeCorePorts {
   readonly store: Store;
   readonly hashes: Hashes;
   readonly prng: Prng;
-  /** Of a node with snapshots: what it knows beside the entries that its store holds already. */
+  /** For a node with snapshots: the snapshot's state besides the entries, which are already in the store. */
   readonly warm?: WarmStart | undefined;
-  /** Told of what changes in the store. Without it no client can follow that. */
+  /** The store's change log. Without it clients cannot follow changes. */
   readonly changes?: ChangeLog;
 }
 
-/** See the top of the file. Driven by the rules of `machine.ts`. */
+/** The state machine of one node. Driven by the rules of `machine.ts`. */
 export class NodeCore implements Machine<Input, Effect> {
   readonly #options: NodeCoreOptions;
   readonly #store: Store;
@@ -119,14 +117,14 @@ export class NodeCore implements Machine<Input, Effect> {
   readonly #lease: ViewLease;
   readonly #coordinator: Coordinator;
   readonly #ringLifecycle: RingLifecycle;
-  readonly #callers: Clients;
+  readonly #clients: Clients;
   readonly #changes: ChangeLog | undefined;
   readonly #loads: LoadLeases;
-  readonly #turns: LegacyLockWaiters;
+  readonly #legacyLockWaiters: LegacyLockWaiters;
   readonly #lockQueues: LockQueues;
-  readonly #news: InvalidationSync;
+  readonly #invalidationSync: InvalidationSync;
   readonly #peers: Peers;
-  readonly #genesis: Bootstrap;
+  readonly #bootstrap: Bootstrap;
   readonly #loaded: LoadedCopies;
   readonly #notices: PurgeNotices;
   readonly #uses: UseReports;
@@ -197,13 +195,13 @@ export class NodeCore implements Machine<Input, Effect> {
     });
     this.#clockWatch = new ClockWatch({ time, heartbeats, clock, cluster, outbox, clockSkewMsMax });
     const operations = new OperationTable(replication.operationsMax);
-    const turns = new LegacyLockWaiters(store, outbox);
-    this.#turns = turns;
+    const legacyLockWaiters = new LegacyLockWaiters(store, outbox);
+    this.#legacyLockWaiters = legacyLockWaiters;
     const lockQueues = new LockQueues(store, outbox);
     this.#lockQueues = lockQueues;
     const onStored = (entry: Entry, at: Now) => {
       this.#loads.stored(entry.key, entry.version, at);
-      turns.stored(entry);
+      legacyLockWaiters.stored(entry);
       lockQueues.stored(entry.key, at);
       if (isPrepared(entry)) transactions.prepared(entry, at);
       if (isPinned(entry)) quota.maybeReport(at);
@@ -212,7 +210,8 @@ export class NodeCore implements Machine<Input, Effect> {
       ...shared,
       requestMsMax: replication.requestMsMax,
       call: (request, then, at) => this.#coordinator.call(request, then, at),
-      restartedMs: () => (warm !== undefined && warm.genesisId !== this.#genesis.id ? now.wallMs : undefined),
+      restartedMs: () =>
+        warm !== undefined && warm.genesisId !== this.#bootstrap.id ? now.wallMs : undefined,
       onSettled: onStored,
       repair: (key, at) => this.#coordinator.reads.repair(key, at),
     });
@@ -221,11 +220,11 @@ export class NodeCore implements Machine<Input, Effect> {
     const copies = { ...shared, operations, promises, transactions, clockSkewMsMax, onStored };
     const replica = new Replica(copies);
     const acceptor = new Acceptor(copies, replica);
-    this.#news = new InvalidationSync(shared);
+    this.#invalidationSync = new InvalidationSync(shared);
     const hints = new Hints({
       ...shared,
       options: replication,
-      givesWay: (at) => this.#callers.isBusy(at),
+      givesWay: (at) => this.#clients.isBusy(at),
       repair: (key, at) => this.#coordinator.reads.repair(key, at),
       clearOwn: (message, at) => replica.clear(message, at),
       acceptor,
@@ -236,7 +235,7 @@ export class NodeCore implements Machine<Input, Effect> {
       startedMs: now.monoMs,
       loadedVersion: warm === undefined ? undefined : stampOf(warm.wallMs - LATE_WRITES_MS),
       received: this.#copied,
-      isServing: (at) => this.#callers.isServing(at),
+      isServing: (at) => this.#clients.isServing(at),
       lags: (member, key, slot, at) => hints.add(member, { key, slot }, at),
       mayBeStale: (member, slot, at) => this.#askToCompare(member, slot, at),
       hasHint: (key) => hints.has(key),
@@ -252,8 +251,8 @@ export class NodeCore implements Machine<Input, Effect> {
     const catchUp = new CatchUp({
       ...shared,
       flagShared: (member) => this.#flagShared(member),
-      flagForRepair: (doubted) => {
-        for (const slot of doubted) slots.flagForRepair(slot);
+      flagForRepair: (flagged) => {
+        for (const slot of flagged) slots.flagForRepair(slot);
       },
     });
     this.#lease = new ViewLease({
@@ -286,14 +285,14 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#loads = loads;
     const { changes } = ports;
     this.#changes = changes;
-    const callers = new Clients({
+    const clients = new Clients({
       options,
       cluster,
       coordinator,
       ringLifecycle,
       outbox,
       loads,
-      turns,
+      legacyLockWaiters,
       lockQueues,
       uses,
       changes,
@@ -305,7 +304,7 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#catchUp = catchUp;
     this.#coordinator = coordinator;
     this.#ringLifecycle = ringLifecycle;
-    this.#callers = callers;
+    this.#clients = clients;
     this.#foreignSlots = new ForeignSlots({ cluster, fill, slots, store });
     this.#safety = new SafetyCheck({ cluster, heartbeats, outbox });
     this.#peers = new Peers({
@@ -321,8 +320,8 @@ export class NodeCore implements Machine<Input, Effect> {
       hints,
       fill,
       catchUp,
-      callers,
-      news: this.#news,
+      clients,
+      invalidationSync: this.#invalidationSync,
       purges,
       notices,
       uses,
@@ -330,39 +329,42 @@ export class NodeCore implements Machine<Input, Effect> {
       safety: this.#safety,
       isInSync: () => this.#isInSync(),
     });
-    this.#genesis = new Bootstrap({ options, cluster, outbox, hashes, prng, loaded }, now);
+    this.#bootstrap = new Bootstrap({ options, cluster, outbox, hashes, prng, loaded }, now);
     cluster.refresh(time.at(now));
   }
 
-  /** The cluster's genesis id; "" while unknown. The handshake carries it. */
+  /** The cluster ID; "" while unknown. The handshake carries it. */
   get genesisId(): string {
-    return this.#genesis.id;
+    return this.#bootstrap.id;
   }
 
-  /** In the ring, with all its slots counted since it came. */
+  /**
+   * Whether this node is `active`: it is in the ring, and has brought all its slots into sync since it
+   * entered.
+   */
   get isReady(): boolean {
     return this.#cluster.own.ringState === "active";
   }
 
   /**
-   * What a snapshot says of the cluster; `undefined` while one would be worse than the last: before all slots
-   * of this node count.
+   * The cluster ID and ring members for a snapshot. `undefined` until all slots of this node are in sync,
+   * because a new snapshot would be worse than the last.
    */
   get lineage(): Pick<WarmStart, "genesisId" | "members"> | undefined {
     const { ring, membership } = this.#cluster;
     if (ring === undefined || !this.isReady || this.#slots.warmingCount > 0) return undefined;
     const members = ring.members.flatMap(({ id }) => membership.get(id) ?? []);
     return {
-      genesisId: this.#genesis.id,
+      genesisId: this.#bootstrap.id,
       members: members.map(({ id, address, zone, weight, generation }) => {
         return { id, address, zone, weight, generation };
       }),
     };
   }
 
-  /** Whether callers asked something of late: what is not urgent gives way to them. */
+  /** Whether a client request arrived recently, so that background work should yield. */
   isServing(realNow: Now): boolean {
-    return this.#callers.isServing(realNow);
+    return this.#clients.isServing(realNow);
   }
 
   /** The cluster as this node sees it now: a live view. */
@@ -371,16 +373,16 @@ export class NodeCore implements Machine<Input, Effect> {
   }
 
   /**
-   * What a `get` would answer, when this node may answer alone: the live entry, `undefined` for none, or
-   * {@link NOT_ALONE}. No step: nothing changes but what was used last. To be asked only where a step might
-   * be taken, after a stall that was reported.
+   * Fast path for a `get` that this node may answer alone: returns the live entry, `undefined` for a miss, or
+   * {@link NOT_ALONE}. It is not a step, and changes only recency. Call it only where a step would be
+   * allowed, after any stall has been reported.
    */
   getAlone(key: string, read: ReadScope, realNow: Now): Entry | undefined | typeof NOT_ALONE {
     const now = this.#time.at(realNow);
     return this.#leapMs > 0 ? NOT_ALONE : this.#coordinator.reads.getAlone(key, read, now);
   }
 
-  /** Takes back the value of a `got` that was written out, and that nobody else holds. */
+  /** Returns the value buffer of a `got` reply to the store, once it is sent and has no other reference. */
   giveBack(value: Uint8Array): void {
     this.#store.giveBack?.(value);
   }
@@ -395,8 +397,8 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#take(input, now, realNow);
     this.#coordinator.flush(now);
     this.#cluster.refresh(now);
-    this.#genesis.review(now);
-    // What it depends on besides may wait for the next tick.
+    this.#bootstrap.review(now);
+    // The lifecycle's other inputs can wait for the next tick.
     if (isUpkeep(input) || this.#ringLifecycle.hasProgressed) this.#ringLifecycle.advance(now);
     return this.#outbox.take();
   }
@@ -417,7 +419,7 @@ export class NodeCore implements Machine<Input, Effect> {
     const records = cluster.membership.records();
     return nodeStatus({
       options: this.#options,
-      genesisId: this.#genesis.id,
+      genesisId: this.#bootstrap.id,
       ring: cluster.ring,
       records,
       uptimeMs: now.monoMs - this.#startedMs,
@@ -472,7 +474,9 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#underReplicated.count;
   }
 
-  /** The cluster's time. After a leap nothing that was believed before it holds until others were asked. */
+  /**
+   * The cluster's time. After a leap the lease and the clock measurements are void until peers answer again.
+   */
   #timeAt(realNow: Now): Now {
     const now = this.#time.at(realNow);
     if (this.#leapMs === 0) return now;
@@ -490,7 +494,7 @@ export class NodeCore implements Machine<Input, Effect> {
         this.#tick(now, realNow);
         break;
       case "stall":
-        this.#callers.stalled();
+        this.#clients.stalled();
         this.#peers.stalled(input.ms, now, realNow);
         break;
       case "gossip":
@@ -503,35 +507,35 @@ export class NodeCore implements Machine<Input, Effect> {
         this.#hear(input.from, input.messages, now, realNow);
         break;
       case "client":
-        if (this.#callers.refuses(input, [input.request], now, realNow)) break;
+        if (this.#clients.refuses(input, [input.request], now, realNow)) break;
         if (input.to === undefined || input.to === this.#options.id)
-          this.#callers.request(input.client, input.request, now, realNow);
-        else this.#callers.handOn(input, input.to, now);
+          this.#clients.request(input.client, input.request, now, realNow);
+        else this.#clients.forward(input, input.to, now);
         break;
       case "clientBatch":
-        if (this.#callers.refuses(input, input.requests, now, realNow)) break;
+        if (this.#clients.refuses(input, input.requests, now, realNow)) break;
         for (const request of input.requests) {
-          this.#callers.request(input.client, request, now, realNow);
+          this.#clients.request(input.client, request, now, realNow);
           this.#cluster.refresh(now);
         }
         break;
       case "clientOpened":
-        this.#callers.opened(input.client);
+        this.#clients.opened(input.client);
         break;
       case "clientClosed":
-        this.#callers.closed(input.client, now);
+        this.#clients.closed(input.client, now);
         break;
       case "link":
         this.#peers.link(input, now, realNow);
         break;
       case "genesis":
-        this.#genesis.learn(input.genesisId);
+        this.#bootstrap.learn(input.genesisId);
         break;
       case "called":
-        this.#genesis.called(input.by, realNow);
+        this.#bootstrap.called(input.by, realNow);
         break;
       case "looked":
-        this.#genesis.looked(input.sights, realNow);
+        this.#bootstrap.looked(input.sights, realNow);
         break;
       case "leave":
         this.#ringLifecycle.leave(realNow);
@@ -555,7 +559,7 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#coordinator.tick(now);
     this.#fill.tick(now);
     if (now.monoMs >= this.#sweepMs) this.#sweep(now);
-    if (now.monoMs >= this.#housekeepingMs) this.#keepHouse(now);
+    if (now.monoMs >= this.#housekeepingMs) this.#runHousekeeping(now);
   }
 
   #sweep(now: Now): void {
@@ -565,17 +569,17 @@ export class NodeCore implements Machine<Input, Effect> {
       this.#sweepMs = now.monoMs + HOUSEKEEPING_MS;
       return;
     }
-    const budget = this.#callers.isServing(now) ? SWEEP_BUDGET_SERVING : SWEEP_BUDGET;
+    const budget = this.#clients.isServing(now) ? SWEEP_BUDGET_SERVING : SWEEP_BUDGET;
     const nextMs = this.#store.sweep(now.wallMs, budget);
     this.#sweepMs = now.monoMs + (nextMs <= now.wallMs ? SWEEP_AGAIN_MS : HOUSEKEEPING_MS);
   }
 
-  #keepHouse(now: Now): void {
+  #runHousekeeping(now: Now): void {
     this.#housekeepingMs = now.monoMs + HOUSEKEEPING_MS;
     if (this.#cluster.isSettled) this.#slots.settledMs = Math.min(this.#slots.settledMs, now.monoMs);
-    this.#callers.review(now);
+    this.#clients.review(now);
     this.#loads.tick(now);
-    this.#turns.tick(now);
+    this.#legacyLockWaiters.tick(now);
     this.#lockQueues.tick(now);
     this.#uses.tick();
     this.#notices.tick(now);
@@ -593,19 +597,19 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#ringLifecycle.review(now);
     const isFillIdle = this.#fill.deadline() === Number.POSITIVE_INFINITY;
     if (isFillIdle && this.#slots.repairCount + this.#slots.warmingCount > 0) this.#fill.wake(now);
-    this.#callers.publishIfStale();
+    this.#clients.publishIfStale();
   }
 
   /** What a change of the cluster means for the other parts. */
   #listener(): ClusterListener {
     return {
-      recordsChanged: () => this.#callers.topologyChanged(),
+      recordsChanged: () => this.#clients.topologyChanged(),
       ringChanged: (ring, previous, now) => this.#ringChanged(ring, previous, now),
       ringPlanned: (planned, now) => this.#fill.rehearse(planned, now),
       memberChanged: (member, { isGone, isAnew, ringBefore }, now) => {
         if (isAnew) {
           this.#heartbeats.restarted(member);
-          this.#news.restarted(member);
+          this.#invalidationSync.restarted(member);
           this.#coordinator.memberRestarted(member, now);
         }
         if (ringBefore !== this.#cluster.ring && ringBefore !== undefined)
@@ -633,21 +637,21 @@ export class NodeCore implements Machine<Input, Effect> {
     });
     if (isChange) {
       this.#slots.flagInherited(previous, ring, self);
-      this.#doubtLeft(previous, ring);
+      this.#flagSharedWithDeparted(previous, ring);
     }
     this.#changes?.restart();
     this.#notices.ringChanged();
     this.#foreignSlots.restart();
     this.#fill.restart(previous, now);
     this.#coordinator.ringChanged(now);
-    this.#callers.publish();
+    this.#clients.publish();
   }
 
   /**
-   * Who left has taken along what it kept for this node, if they were not in touch. (Who died was in doubt
-   * from then on.)
+   * Flags slots shared with members that left the ring while out of contact: their hints for this node are
+   * lost. Slots shared with dead members were flagged when those died.
    */
-  #doubtLeft(previous: Ring, ring: Ring): void {
+  #flagSharedWithDeparted(previous: Ring, ring: Ring): void {
     const { membership } = this.#cluster;
     for (const { id } of previous.members) {
       if (ring.has(id) || membership.get(id)?.liveness === "dead") continue;
@@ -661,21 +665,25 @@ export class NodeCore implements Machine<Input, Effect> {
     if (isReplica && this.#cluster.canAll(PURGES)) this.#hints.addSlot(member, slot, now);
   }
 
-  /** Who is gone may have acknowledged writes with others that this node has not got. */
+  /**
+   * Flags slots shared with the member for anti-entropy: it may have acknowledged writes that this node
+   * lacks.
+   */
   #flagShared(member: MemberId): void {
     const { ring } = this.#cluster;
     if (ring !== undefined) this.#slots.flagShared(ring, member);
   }
 }
 
-/** Inputs that come at any rate concern calls and copies; the others concern who is there, or time. */
+/** Whether the input concerns membership or time, as opposed to the high-rate data path. */
 function isUpkeep({ kind }: Input): boolean {
   return kind !== "client" && kind !== "clientBatch" && kind !== "peer" && kind !== "peerBatch";
 }
 
 /**
- * Names for versions that stand for several operations, from a number on that no client gets to. Another life
- * of this node gives others, unless it began within a millisecond or this one gives a thousand in each.
+ * Generates operation ids for versions that batch several operations, in a range that no client reaches.
+ * Another generation of this node gets different ids, unless it started within a millisecond or this one uses
+ * a thousand per millisecond.
  */
 function operationNames(origin: number, generation: number): TaskContext["nextOperation"] {
   let opSeq = SEVERAL_FROM + 1_000 * (generation % 2 ** 42);

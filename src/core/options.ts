@@ -1,5 +1,5 @@
-// What a node's core is told at birth, with the defaults. `resolveNodeCoreOptions` is the only place that
-// checks them.
+// The options of a node's core, with their defaults. `resolveNodeCoreOptions` is the only place that checks
+// them.
 
 import { invalidOption } from "../base/errors.ts";
 import { isMemberId, isZone, type MemberId } from "../base/ids.ts";
@@ -18,7 +18,7 @@ export interface MembershipOptions {
   readonly indirectProbes: number;
   /** Shortest suspicion is mult x probe interval. @default 4 */
   readonly suspicionMult: number;
-  /** Longest suspicion in shortest ones. @default 6 */
+  /** The longest suspicion timeout, as a multiple of the shortest. @default 6 */
   readonly suspicionMaxMult: number;
   /** Local health runs from 0 to this less one; it stretches the probe interval. @default 8 */
   readonly awarenessMax: number;
@@ -38,10 +38,9 @@ export interface MembershipOptions {
   /** Milliseconds a member must be dead before it may be evicted. @default 60000 */
   readonly deadGraceMs: number;
   /**
-   * Milliseconds for which a node goes on with quorum operations while less than half of the ring answers it;
-   * at most `deadGraceMs` (view-lease.ts). Lower refuses callers sooner in a cut; below 1000 heartbeats that
-   * come late do it too.
-   * @default 5000, or half of `deadGraceMs` where that is less
+   * Milliseconds for which a node continues quorum operations while less than half of the ring answers it; at
+   * most `deadGraceMs` (view-lease.ts). Lower rejects calls sooner in a partition; below 1000, late
+   * heartbeats also cause rejections. @default 5000, or half of `deadGraceMs` where that is less
    */
   readonly leaseMs: number;
   /** Milliseconds between two batches of evictions. @default 30000 */
@@ -61,7 +60,7 @@ export interface NodeCoreOptions {
   /** Addresses of other nodes. Empty: this node founds a cluster. */
   readonly seeds: readonly string[];
   readonly clusterName: string;
-  /** A founder's new random id; "" when it is to be learnt from a seed. */
+  /** A founder's new random cluster ID; "" when it is to be learnt from a seed. */
   readonly genesisId: string;
   /** Copies of each key, 1 to 7; the same on all nodes. @default 3 */
   readonly replicas: number;
@@ -79,7 +78,7 @@ export interface ReplicationOptions {
   readonly replicaTimeoutMs: number;
   /** Longest time a node works for one request; its sender tries elsewhere long before. @default 2000 ms */
   readonly requestMsMax: number;
-  /** Requests under way on this node; more are refused with ERR_OVERLOADED. @default 50000 */
+  /** Requests in flight on this node; more are refused with ERR_OVERLOADED. @default 50000 */
   readonly pendingMax: number;
   /** Remote clocks further ahead than this are refused. @default 500 ms */
   readonly clockSkewMsMax: number;

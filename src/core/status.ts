@@ -1,5 +1,5 @@
-// A node's answer to "how are you, and how is the cluster as you see it": the body of /status, the members
-// table, and the verdicts behind /readyz and /safez. Plain JSON.
+// A node's status and its view of the cluster: the body of /status, the members table, and the verdicts
+// behind /readyz and /safez. Plain JSON.
 
 import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import { CLUSTER_CAPABILITIES } from "./capabilities.ts";
@@ -29,8 +29,8 @@ export interface MemberStatus {
   readonly share: number;
   readonly shareIdeal: number;
   /**
-   * Which build it runs, as it has said itself. The first release does not, nor does who cannot be reached.
-   * The core knows nothing of it.
+   * The build that the member reported. Missing for the first release and unreachable members. Set by the
+   * shell.
    */
   readonly build?: string;
 }
@@ -50,15 +50,14 @@ export interface NodeStatus {
   /** One line for people: `SAFE: ...` or what is under-replicated. */
   readonly verdict: string;
   readonly members: readonly MemberStatus[];
-  /** The change of the ring that is under way. */
+  /** The ring change in progress. */
   readonly change: ChangeStatus;
-  /** What this node copied from others for ring changes, restarts and comparisons, since it started. */
+  /** Data copied to this node since it started, for ring changes, restarts and anti-entropy. */
   readonly copied: Readonly<CopyCounts>;
   /** Slots of this node that are still being filled. */
   readonly slotsWarming: number;
   /**
-   * Members of an earlier build, by what stays off in the whole cluster until they are upgraded. Nodes of the
-   * first build do not say.
+   * By cluster-wide capability: the members that must be upgraded to enable it. Missing in the first build.
    */
   readonly lacking?: Readonly<Record<string, readonly MemberId[]>>;
   /** Slots of which some copy is missing, as this node sees it. */
@@ -67,14 +66,11 @@ export interface NodeStatus {
   readonly pending: number;
   readonly clockSkewMs: number;
   readonly store: StoreStats;
-  /**
-   * Calls of clients in the last seconds. The core knows nothing of it, and nodes of the first build do not
-   * say.
-   */
+  /** Client calls in the last seconds. Set by the shell; missing in the first build. */
   readonly traffic?: TrafficStatus;
-  /** Of a node that asks for a secret. The core knows nothing of it. */
+  /** Only for a node that requires a secret. Set by the shell. */
   readonly secrets?: SecretsStatus;
-  /** Of a node with a data folder. The core knows nothing of it, and earlier builds do not say. */
+  /** Only for a node with a data folder. Set by the shell; missing in earlier builds. */
   readonly snapshots?: SnapshotsStatus;
 }
 
@@ -86,7 +82,7 @@ export interface SnapshotsStatus {
   readonly problem?: string;
 }
 
-/** What was not there to be told from is missing. */
+/** Recent client traffic. A figure without samples is missing. */
 export interface TrafficStatus {
   readonly callsPerSecond: number;
   /** Reads that found a value, of all reads, 0 to 1. */
@@ -95,7 +91,7 @@ export interface TrafficStatus {
   readonly p99Ms?: number;
 }
 
-/** Which secrets are accepted, by fingerprint, and which members have others than most. */
+/** The accepted secrets, by fingerprint, and the members whose secrets differ from the majority's. */
 export interface SecretsStatus {
   readonly inUse: string;
   /** The one in use first. */

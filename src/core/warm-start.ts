@@ -1,10 +1,10 @@
-// What a node knows beside its entries when it starts from a snapshot. The entries are in its store already.
-// They count for nothing before they were compared (repair/warming.ts).
+// Warm start: the state that a node loads from a snapshot besides its entries, which are already in the
+// store. The entries are not in sync until they have been compared with other replicas (repair/warming.ts).
 
 import type { MemberId } from "../base/ids.ts";
 import type { InvalidationRules } from "./store/invalidations.ts";
 
-/** A member of the ring as it was. */
+/** A ring member at the time of the snapshot. */
 export interface FormerMember {
   readonly id: MemberId;
   readonly address: string;
@@ -13,7 +13,7 @@ export interface FormerMember {
   readonly generation: number;
 }
 
-/** See the top of the file. */
+/** The cluster ID, ring, invalidations and open transactions recorded in a snapshot. */
 export interface WarmStart {
   /** Of the cluster that the entries are from; "" when there are none, because the snapshot is lost. */
   readonly genesisId: string;

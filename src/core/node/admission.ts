@@ -1,19 +1,19 @@
-// Whether a node takes on what clients ask. It decides by how long their frames waited before their step,
-// because every cause of overload ends in that: too many calls, a slow machine, long collections, another
-// program on the core. The shell measures; this file decides.
+// Admission control (load shedding) for client requests, based on queueing delay. Every cause of overload
+// shows up as delay: too many calls, a slow machine, long garbage collections, another program on the core.
+// The shell measures how long each frame waited; this file decides.
 //
-// A burst is no overload, as in CoDel: frames that wait are taken as long as some frame now and then does not
-// wait. The queue *stands* when every frame of {@link STANDING_MS} had to wait for longer than
-// {@link TARGET_MS}. Then CoDel's slow drops would not do, because a refusal costs a tenth of an answer. So
-// everything above the target is refused until nothing has been above it for {@link CALM_MS}. Clients repeat
-// what was refused after a pause (`retryAfterMs`), in a smaller window.
+// As in CoDel, a burst is not overload: delayed frames are admitted as long as some frame now and then is not
+// delayed. The node is overloaded when every frame for {@link STANDING_MS} waited longer than
+// {@link TARGET_MS} (CoDel's standing queue). CoDel's gradual drops would not be enough, because a rejection
+// costs a tenth of an answer. So every frame above the target is rejected until none has been above it for
+// {@link CALM_MS}. Clients retry after a pause (`retryAfterMs`), with a smaller window.
 //
-// A process that has just started runs cold code, and its first thousands of calls take tens of times as long
-// as later ones. There a burst may stand for longer: to refuse it and be asked again would take longer still.
+// A new process runs cold code, and its first thousands of calls take tens of times longer. It tolerates a
+// longer burst, since rejecting and retrying would take longer still.
 //
-// Only clients are refused. What other nodes ask belongs to calls that were taken on already, and hints and
-// copies give way by themselves while this node is busy.
-// Rejected: a limit of calls under way, which has to be guessed for each machine and mix of calls.
+// Only clients are rejected. Peer requests belong to calls that were already admitted, and hinted handoff and
+// slot transfers back off by themselves while this node is busy.
+// Rejected: a limit on calls in flight, which has to be guessed for each machine and mix of calls.
 // Source: Nichols and Jacobson, "Controlling queue delay", 2012; Maurer, "Fail at scale", 2015.
 
 /**
@@ -23,25 +23,21 @@
  */
 export const TARGET_MS = 20;
 /**
- * Milliseconds for which the queue must stand: longer than a burst takes, and shorter than a client's first
- * timeout.
+ * How long the delay must stay above the target: longer than a burst, shorter than a client's first timeout.
  */
 export const STANDING_MS = 100;
 /** The same while fewer calls than {@link COLD_CALLS} have been taken. */
 export const COLD_STANDING_MS = 500;
 export const COLD_CALLS = 10_000;
-/**
- * Milliseconds without a wait above the target after which the overload is over. Shorter would let it swing
- * back and forth.
- */
+/** Overload ends after this long without a delay above the target. A shorter time would oscillate. */
 export const CALM_MS = 1_000;
-/** Within this time of a wait above the target, background work gives way. */
+/** Background work yields for this long after a delay above the target. */
 const BUSY_MS = 250;
 /** Bounds of the pause that is asked of refused clients. */
 const RETRY_MS_MIN = 20;
 const RETRY_MS_MAX = 250;
 
-/** See the top of the file. Fed with monotonic milliseconds. */
+/** Admits or rejects client frames by their queueing delay. Times are monotonic milliseconds. */
 export class Admission {
   /** Calls to be taken until the code is warm. */
   #cold: number;
@@ -54,19 +50,19 @@ export class Admission {
     this.#cold = coldCalls;
   }
 
-  /** Whether what clients ask is being refused. */
+  /** Whether client requests are being shed. */
   get isRefusing(): boolean {
     return this.#isRefusing;
   }
 
-  /** Whether frames had to wait lately: hints and copies should give way. */
+  /** Whether frames were delayed recently, so that hinted handoff and slot transfers should yield. */
   isBusy(nowMs: number): boolean {
     return this.#isRefusing || nowMs - this.#lastAboveMs < BUSY_MS;
   }
 
   /**
-   * Decides on a frame of so many calls that waited so long. Returns 0 when it is taken, or the milliseconds
-   * after which its client may try again.
+   * Decides on a frame of `calls` calls that waited `waitedMs`. Returns 0 to admit it, or the milliseconds
+   * after which its client may retry.
    */
   consider(waitedMs: number, nowMs: number, calls = 1): number {
     if (waitedMs < TARGET_MS) {
@@ -83,18 +79,18 @@ export class Admission {
     return 0;
   }
 
-  /** Ends the overload when it is over: for when no frame comes. */
+  /** Ends load shedding once the delay has stayed low, even if no frame arrives. */
   review(nowMs: number): void {
     if (this.#isRefusing && nowMs - this.#lastAboveMs >= CALM_MS) this.#isRefusing = false;
   }
 
-  /** This process stood still. What waited meanwhile says nothing of how much there is to do. */
+  /** Discounts a stall of this process: the delay that it caused says nothing about load. */
   stalled(): void {
     this.#standingSinceMs = Number.POSITIVE_INFINITY;
   }
 }
 
-/** Twice what was waited, so that the queue is gone by then. */
+/** Twice the delay, so that the queue has drained by then. */
 function retryAfterMs(waitedMs: number): number {
   return Math.round(Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, 2 * waitedMs)));
 }

@@ -1,8 +1,7 @@
-// The clients' side of a node: who is connected, what they ask, what is refused under overload, and the
-// topology that they route by.
+// The client-facing side of a node: connections, request dispatch, load shedding, and topology updates.
 //
-// Each request is handed to the coordinator with the address that its answer goes to. Whoever connects is
-// sent the topology at once, and what changes in it afterwards.
+// Each request goes to the coordinator with its reply address. A client gets the whole topology when it
+// connects, and updates afterwards.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -25,7 +24,7 @@ import type { RingLifecycle } from "./ring-lifecycle.ts";
 
 /** Requests named in one refusal. */
 const REFUSED_IDS_MAX = 4_096;
-/** Copies give way to callers for so long after the last of their requests. */
+/** Slot transfers yield to clients for this long after the last request. */
 const SERVING_MS = 50;
 
 /** What requests are handed to. */
@@ -36,7 +35,7 @@ export interface ClientsParts {
   readonly ringLifecycle: RingLifecycle;
   readonly outbox: Outbox;
   readonly loads: LoadLeases;
-  readonly turns: LegacyLockWaiters;
+  readonly legacyLockWaiters: LegacyLockWaiters;
   readonly lockQueues: LockQueues;
   readonly uses: UseReports;
   readonly changes: ChangeLog | undefined;
@@ -48,9 +47,8 @@ const ALWAYS_TAKEN: ReadonlySet<ClientRequest["kind"]> = new Set([
 ]);
 
 /**
- * What is never refused for overload, beside heartbeats: operators' commands, and what makes less to do.
- * Others wait for a right to load until it is given back, and a loaded value that is not kept is loaded
- * again.
+ * Requests that are never shed, besides heartbeats: operator commands, and requests that reduce load. Other
+ * clients wait for a load lease until it is released, and a loaded value that is dropped is loaded again.
  */
 function isAlwaysTaken(request: ClientRequest): boolean {
   return (
@@ -59,14 +57,14 @@ function isAlwaysTaken(request: ClientRequest): boolean {
   );
 }
 
-/** See the top of the file. */
+/** Dispatches client requests and publishes the topology. */
 export class Clients {
   readonly #parts: ClientsParts;
   readonly #admission = new Admission();
-  /** What every client that is connected knows; `undefined` before the first. */
-  #told: Topology | undefined;
+  /** The topology last sent to all clients; `undefined` before the first connects. */
+  #published: Topology | undefined;
   #isTopologyStale = false;
-  /** As told in the last event. */
+  /** As reported in the last `overload` event. */
   #isOverloaded = false;
   #servedMs = Number.NEGATIVE_INFINITY;
 
@@ -74,12 +72,12 @@ export class Clients {
     this.#parts = parts;
   }
 
-  /** Whether frames had to wait lately: what nobody waits for should give way. */
+  /** Whether frames were delayed recently, so that background work should yield. */
   isBusy(now: Now): boolean {
     return this.#admission.isBusy(now.monoMs);
   }
 
-  /** Whether a caller asked something of late, here or through another node. */
+  /** Whether a client request arrived recently, directly or through another node. */
   isServing(now: Now): boolean {
     return now.monoMs - this.#servedMs < SERVING_MS;
   }
@@ -88,19 +86,19 @@ export class Clients {
     this.#servedMs = now.monoMs;
   }
 
-  /** After a stall of this process, what waited did so because of it. */
+  /** Discounts the queueing delay that a stall of this process caused. */
   stalled(): void {
     this.#admission.stalled();
   }
 
   opened(client: ClientHandle): void {
-    this.#told ??= this.#topology();
-    this.#parts.outbox.reply(client, this.#told);
+    this.#published ??= this.#topology();
+    this.#parts.outbox.reply(client, this.#published);
   }
 
   closed(client: ClientHandle, now: Now): void {
     this.#parts.loads.closed(client, now);
-    this.#parts.turns.closed(client);
+    this.#parts.legacyLockWaiters.closed(client);
     this.#parts.lockQueues.closed(client);
     this.#parts.coordinator.direct.closed(client, now);
   }
@@ -154,7 +152,7 @@ export class Clients {
         outbox.reply(client, { kind: "cleared", id: request.id });
         return;
       case "await":
-        this.#parts.turns.wait(client, request, now);
+        this.#parts.legacyLockWaiters.wait(client, request, now);
         return;
       case "queue":
         this.#parts.lockQueues.request(client, request, now);
@@ -167,7 +165,7 @@ export class Clients {
         outbox.reply(client, { kind: "commanded", id: request.id });
         return;
       case "snapshot":
-        // Where there are any, the process around the core writes them, and does not ask.
+        // A node with a data folder handles this request in the shell, so it never reaches the core.
         outbox.reply(client, {
           kind: "failed",
           id: request.id,
@@ -191,17 +189,18 @@ export class Clients {
   }
 
   /**
-   * Asks another node on the client's behalf. Does nothing with what cannot be handed on: the driver asks for
-   * no such thing.
+   * Forwards a client's request to another node. Ignores kinds that cannot be forwarded; the driver sends
+   * none.
    */
-  handOn({ client, request }: Extract<Input, { kind: "client" }>, to: MemberId, now: Now): void {
+  forward({ client, request }: Extract<Input, { kind: "client" }>, to: MemberId, now: Now): void {
     const { kind } = request;
     if (kind !== "get" && kind !== "write" && kind !== "scan" && kind !== "count") return;
     this.#parts.coordinator.ask(request, { type: "client", client, id: request.id }, to, now);
   }
 
   /**
-   * One look per frame: takes what it holds, or refuses all of it but heartbeats and commands of operators.
+   * Admission control for one frame. Returns true if it was shed; its heartbeats and the requests of
+   * {@link isAlwaysTaken} are handled even then.
    */
   refuses(
     { client, waitedMs }: Extract<Input, { kind: "client" | "clientBatch" }>,
@@ -225,14 +224,14 @@ export class Clients {
     return true;
   }
 
-  /** Ends an overload that is over although no frame came. */
+  /** Ends load shedding even if no frame arrives. */
   review(now: Now): void {
     this.#admission.review(now.monoMs);
     this.#parts.coordinator.direct.review(now);
     this.#noteOverload(0);
   }
 
-  /** It is to be looked at soon whether the topology is another. */
+  /** Marks the topology as possibly changed, for {@link publishIfStale}. */
   topologyChanged(): void {
     this.#isTopologyStale = true;
   }
@@ -241,14 +240,14 @@ export class Clients {
     if (this.#isTopologyStale) this.publish();
   }
 
-  /** Tells everybody connected what has changed in the topology. */
+  /** Sends topology changes to all connected clients. */
   publish(): void {
     this.#isTopologyStale = false;
-    if (this.#told === undefined) return;
+    if (this.#published === undefined) return;
     const topology = this.#topology();
-    const news = updateOf(this.#told, topology);
+    const news = updateOf(this.#published, topology);
     if (news === undefined) return;
-    this.#told = topology;
+    this.#published = topology;
     this.#parts.outbox.effects.push({ kind: "publish", topology, news });
   }
 

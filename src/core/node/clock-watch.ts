@@ -1,13 +1,12 @@
-// Keeps this node's wall time with the cluster's, and says when it is too far off to give versions to writes.
+// Clock skew monitor: keeps this node's wall time aligned with the cluster's, and blocks writes when it is
+// too far off to assign versions.
 //
-// How far the others' clocks are is measured by heartbeats (heartbeats.ts); the correction is put into force
-// here (cluster-time.ts), once per round of upkeep. Small differences are left alone: estimates are no
-// better.
+// Heartbeats measure the skew (heartbeats.ts), and each housekeeping round applies the correction
+// (cluster-time.ts). Small differences are ignored, since the estimates are no more precise.
 //
-// A process that has just started gives no versions and no times to live, answers no reads and takes in no
-// copies before it has compared its clock, which takes one heartbeat; or for a while, where there are too few
-// to compare it with. By a clock hours ahead all that has a time to live is expired, and what it told the
-// other replicas of that would cost theirs, too.
+// A new process assigns no versions or TTLs, answers no reads and accepts no transfers until it has compared
+// its clock. That takes one heartbeat, or a timeout if there are too few peers. A clock that is hours ahead
+// would expire every entry with a TTL, and would spread those expiries to the other replicas.
 
 import { majorityOf } from "../cluster/cluster-view.ts";
 import type { HybridClock } from "../cluster/hybrid-clock.ts";
@@ -21,11 +20,13 @@ import { CLOCKS_MIN, type Heartbeats } from "./heartbeats.ts";
 const SKEW_DEAD_BAND_MS = 50;
 
 /**
- * Rounds of upkeep for which a process waits for others to compare its clock with: a second in which it was
- * awake and knew its ring. Answers that came while it stood still are taken in before the next round.
+ * Housekeeping rounds that a new process waits for a clock comparison: one second in which it was running and
+ * knew its ring. Answers that arrived during a stall are processed before the next round.
  */
 const COMPARISON_ROUNDS = 20;
-/** Ten seconds, where its clock may be far ahead: no other one shows as much. Then it has to serve. */
+/**
+ * The wait (ten seconds) when no peer's clock is as far ahead as this node's. After it the node must serve.
+ */
 const UNSECONDED_ROUNDS = 200;
 
 /** What the watch compares and corrects. */
@@ -39,7 +40,7 @@ export interface ClockWatchParts {
   readonly clockSkewMsMax: number;
 }
 
-/** See the top of the file. */
+/** Corrects the cluster time, and says whether this node's clock is fit for reads and writes. */
 export class ClockWatch {
   readonly #parts: ClockWatchParts;
   #isOff = false;
@@ -48,7 +49,7 @@ export class ClockWatch {
   /** Whether it has waited long enough for a comparison. */
   #hasWaited = false;
   /** Rounds since a leap that only one other clock can judge. */
-  #doubtfulRounds = 0;
+  #unresolvedRounds = 0;
 
   constructor(parts: ClockWatchParts) {
     this.#parts = parts;
@@ -60,24 +61,27 @@ export class ClockWatch {
   }
 
   /**
-   * Others were heard: the first comparison, and the first after a leap, is put into force at once. Returns
-   * whether it has just been.
+   * Call after peer messages. Applies the first comparison, or the first after a leap, at once. Returns
+   * whether it did.
    */
   heard(): boolean {
-    const isAwaited = !this.#isCompared || this.#parts.time.isInDoubt;
+    const isAwaited = !this.#isCompared || this.#parts.time.isLeapUnresolved;
     if (!isAwaited || this.#measuredMs() === undefined) return false;
     this.review();
     return true;
   }
 
-  /** Whether this node's time may be gone by: it has been compared, or there is nobody to compare it with. */
+  /**
+   * Whether this node's time can be trusted: it has been compared, or there are too few peers to compare
+   * with.
+   */
   isTimeKnown(now: Now): boolean {
-    if (!this.#isComparable()) return !this.#parts.time.isInDoubt;
+    if (!this.#isComparable()) return !this.#parts.time.isLeapUnresolved;
     if (!this.#parts.time.isKnown(now)) return false;
     return this.#isCompared || this.#hasWaited;
   }
 
-  /** Puts what was measured into force. To be called every 50 ms. */
+  /** Applies the measured skew. To be called every 50 ms. */
   review(): void {
     if (!this.#hasWaited && this.#ringSize() > 0) this.#wait();
     const { time, outbox, clockSkewMsMax } = this.#parts;
@@ -104,34 +108,34 @@ export class ClockWatch {
   }
 
   /**
-   * What the cluster's clocks say is to be added to this node's. Of two clocks that differ nobody can say
-   * which is wrong. But two that agree are all that a ring of two has, and all that a process has that has
-   * waited for a third in vain: it serves by that time, and must hold on to it when its clock jumps. And one
-   * that has leapt shows one time and remembers another, and a second clock tells which is right.
+   * The correction for this node's clock; `undefined` if unknown. Two clocks that differ cannot show which is
+   * wrong, but two are used in these cases. In a ring of two, or after waiting in vain for a third, two that
+   * agree count as a comparison: the node serves by that time, and must keep it if its clock jumps. After a
+   * leap the node has an old and a new time, and a second clock decides between them.
    */
   #measuredMs(): number | undefined {
     const { time, heartbeats, clockSkewMsMax } = this.#parts;
     const middleMs = heartbeats.clusterSkewMs();
-    const isAwaited = !this.#isCompared || time.isInDoubt;
+    const isAwaited = !this.#isCompared || time.isLeapUnresolved;
     if (middleMs !== undefined && (isAwaited || this.#isAgreed(middleMs))) return middleMs;
     const isNear = (skewMs: number, otherMs: number) => Math.abs(skewMs - otherMs) <= clockSkewMsMax;
     const skewsMs = heartbeats.skewsMs();
     const areTwoEnough = this.#ringSize() === 2 || (this.#hasWaited && !this.#isCompared);
     if (areTwoEnough && skewsMs.some((skewMs) => isNear(skewMs, 0))) return 0;
-    if (!time.isInDoubt) return undefined;
+    if (!time.isLeapUnresolved) return undefined;
     return skewsMs.find((skewMs) => isNear(skewMs, 0) || isNear(skewMs, time.addedMs));
   }
 
-  /** After a leap, in a ring of two: whether the other one may still say which time is right. */
+  /** After a leap in a ring of two: whether the peer may still show which time is right. */
   #mayBeTold(): boolean {
     const { time, heartbeats } = this.#parts;
-    this.#doubtfulRounds = time.isInDoubt ? this.#doubtfulRounds + 1 : 0;
-    return time.isInDoubt && heartbeats.isAnyReachable && this.#doubtfulRounds <= COMPARISON_ROUNDS;
+    this.#unresolvedRounds = time.isLeapUnresolved ? this.#unresolvedRounds + 1 : 0;
+    return time.isLeapUnresolved && heartbeats.isAnyReachable && this.#unresolvedRounds <= COMPARISON_ROUNDS;
   }
 
   /**
-   * Whether it changes little, or most clocks show about that. Where several are wrong, each in its own way,
-   * the middle one is a wrong one; and by a time that is far ahead everything would expire.
+   * Whether the median changes the correction little, or a majority of clocks is near it. If several clocks
+   * are wrong in different ways, the median is wrong too, and a time far ahead would expire every entry.
    */
   #isAgreed(middleMs: number): boolean {
     const { time, heartbeats, clockSkewMsMax } = this.#parts;
@@ -153,7 +157,7 @@ export class ClockWatch {
     if (this.#isOff) return "This node's clock is too far from the cluster's";
     const obstacle = this.readObstacle(now);
     if (obstacle !== undefined) return obstacle;
-    // What it issued would be refused by the others, and stay here alone.
+    // The other replicas would reject its versions, leaving those writes on this node alone.
     return this.#ringSize() !== 1 && this.#parts.clock.isBeyondBelief(now.wallMs)
       ? "This node's clock was set back"
       : undefined;

@@ -1,47 +1,44 @@
-// The cluster's wall time, as well as this node can know it: its own wall clock, corrected by how far the
-// others' clocks are from it (heartbeats.ts). Versions, expiry and tombstones follow it, so a clock that
-// jumps must not be believed before it was compared: within a tenth of a second an hour ahead would expire
-// every entry with a ttl.
+// Cluster time: this node's wall clock, corrected by the skew measured against its peers (heartbeats.ts).
+// Versions, expiry and tombstones follow it, so a clock jump must not be trusted before it is compared: a
+// clock an hour ahead would expire every entry with a TTL within a tenth of a second.
 //
-// So a jump of the wall clock against the monotonic one is not followed for a second. By then the others'
-// clocks have been measured against the new time, and if all jumped alike, that is the new time. What was
-// measured before the jump says nothing of it. A node that cannot compare its clock (it is cut off, or the
-// others are down) goes on by its monotonic clock and the last correction until it can: a wrong clock would
-// give versions an hour ahead to writes that need no majority, and nobody could overwrite those for an hour.
+// So a jump of the wall clock against the monotonic clock is ignored for a second. By then the peers' clocks
+// have been measured again, and if all jumped alike, the new time is adopted. Earlier measurements are
+// discarded. A node that cannot compare (it is partitioned, or its peers are down) keeps to its monotonic
+// clock and the last correction until it can. Otherwise a wrong clock would give versions an hour ahead to
+// writes that need no quorum, and no write could replace those for an hour.
 //
-// A jump forward by a second or more is a *leap*: somebody set the clock, or the machine stood still and its
-// monotonic clock with it (a virtual machine that was paused, saved or moved). One cannot be told from the
-// other here, so neither is assumed. Until the clock was compared the time is not known, and nothing is to go
-// by it: neither is served what may have expired, nor is dropped what may be fresh. The first comparison
-// decides, which takes a heartbeat. A node that stood still and whose wall clock was not set finds out as
-// the others' are suddenly ahead: a leap as well.
+// A forward jump of a second or more is a *leap*: either the clock was set, or the machine was suspended
+// together with its monotonic clock (a virtual machine that was paused, saved or migrated). The node cannot
+// tell which, so the time is unknown until the next comparison, one heartbeat later. Meanwhile it neither
+// serves entries that may have expired nor drops entries that may be fresh. A suspended node whose wall clock
+// was not set finds its peers' clocks suddenly ahead, which is also a leap.
 //
-// Before the first comparison there is nothing to hold on to: the jump may be the one that sets a wrong clock
-// right. Then the time is not known for that second.
+// Before the first comparison there is no trusted time to keep: the jump may be correcting a wrong clock. The
+// time is then unknown for that second.
 
 import type { Now } from "../machine.ts";
 
 /**
- * Steps come at least every 50 ms; no honest clock is set by more than this in between without being compared
- * first.
+ * Steps come at least every 50 ms. A larger change between two steps is a jump, and must be compared first.
  */
 const JUMP_MS_MIN = 100;
-/** Two heartbeats, their answers, and the round of upkeep that puts the correction into force. */
+/** Two heartbeats, their answers, and the housekeeping round that applies the correction. */
 const HOLD_MS = 1_000;
-/** Times to live may be off by as much. Less is a matter of clocks, not of sleep. */
+/** TTLs may be off by this much. A smaller jump is clock error, not a suspension. */
 const LEAP_MS_MIN = 1_000;
 
-/** What is told of changes of the time. */
+/** Receives notifications of clock jumps. */
 export interface TimeListener {
-  /** The wall clock was set: what was measured against it before is worth nothing. */
+  /** The wall clock was set: earlier skew measurements are invalid. */
   jumped(): void;
   /** More time has passed than the monotonic clock shows, or seems to have. */
   leapt(ms: number): void;
 }
 
-const NOBODY: TimeListener = { jumped: () => {}, leapt: () => {} };
+const NO_LISTENER: TimeListener = { jumped: () => {}, leapt: () => {} };
 
-/** See the top of the file. */
+/** Converts this process's clock readings to cluster time, and detects jumps. */
 export class ClusterTime {
   /** Wall minus monotonic clock, when last seen. */
   #offsetMs: number;
@@ -54,10 +51,10 @@ export class ClusterTime {
   #isCompared = false;
   #unknownUntilMs = Number.NEGATIVE_INFINITY;
   /** After a leap, until the clock was compared. */
-  #isInDoubt = false;
+  #isLeapUnresolved = false;
   readonly #listener: TimeListener;
 
-  constructor(now: Now, listener: TimeListener = NOBODY) {
+  constructor(now: Now, listener: TimeListener = NO_LISTENER) {
     this.#listener = listener;
     this.#offsetMs = now.wallMs - now.monoMs;
   }
@@ -79,37 +76,37 @@ export class ClusterTime {
   }
 
   /**
-   * Goes by this node's own clock, where nobody can say which of them is wrong. Where it was corrected
-   * before, by others who are no longer there, it stays corrected until it is set.
+   * Accepts this node's own clock when there are too few peers to tell which is wrong. An earlier correction
+   * stays in force until the clock is set.
    */
   trustOwn(): void {
     this.#isJumpCompared = true;
     this.#decide();
   }
 
-  /** A leap is followed or not, from now on. */
+  /** Ends the uncertainty after a leap. */
   #decide(): void {
-    if (!this.#isInDoubt) return;
-    this.#isInDoubt = false;
+    if (!this.#isLeapUnresolved) return;
+    this.#isLeapUnresolved = false;
     this.#heldOffsetMs = undefined;
   }
 
   /** Whether a leap waits for a comparison. */
-  get isInDoubt(): boolean {
-    return this.#isInDoubt;
+  get isLeapUnresolved(): boolean {
+    return this.#isLeapUnresolved;
   }
 
-  /** What is in fact added to the wall clock: after a jump as much as keeps the time from before it. */
+  /** The effective correction. After a jump it is the amount that preserves the time from before the jump. */
   get addedMs(): number {
     return this.#heldOffsetMs === undefined ? this.#skewMs : this.#heldOffsetMs - this.#offsetMs;
   }
 
   /**
-   * False after a leap, and for a second after a jump that came before the first comparison: what others'
-   * clocks showed was measured before it.
+   * False after a leap, and for a second after a jump that preceded the first comparison, since the skew
+   * measurements are older than the jump.
    */
   isKnown({ monoMs }: Now): boolean {
-    return !this.#isInDoubt && monoMs >= this.#unknownUntilMs;
+    return !this.#isLeapUnresolved && monoMs >= this.#unknownUntilMs;
   }
 
   /** The monotonic clock as it is, and the cluster's wall time. To be asked at every step. */
@@ -126,16 +123,16 @@ export class ClusterTime {
   #jumped({ monoMs }: Now, forwardMs: number): void {
     this.#listener.jumped();
     if (forwardMs >= LEAP_MS_MIN) this.#listener.leapt(forwardMs);
-    // Not by what was measured before.
+    // Measurements from before the jump do not count.
     this.#isJumpCompared = false;
     if (!this.#isCompared) {
       this.#unknownUntilMs = monoMs + HOLD_MS;
       return;
     }
     this.#heldOffsetMs ??= this.#offsetMs + this.#skewMs;
-    // That was for the clock as it was.
+    // The correction applied to the clock before the jump.
     this.#skewMs = 0;
     this.#heldUntilMs = monoMs + HOLD_MS;
-    if (forwardMs >= LEAP_MS_MIN) this.#isInDoubt = true;
+    if (forwardMs >= LEAP_MS_MIN) this.#isLeapUnresolved = true;
   }
 }

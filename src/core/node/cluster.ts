@@ -1,13 +1,11 @@
-// The cluster as this node sees it: members' records made into the ring of the moment, and into the ring that
-// is planned next.
+// This node's view of the cluster: derives the current ring and the planned next ring from member records.
 //
-//   membership --records--> ring          the members in it, and their weights and zones: same records, same
-//   ring on every node
-//              --records--> plan          who is to come and go, and the ring that this makes
-//              (ring-change.ts) --records--> who changed   dead, or another process than before
+//   records --> ring      its members, weights and zones: the same records give the same ring on every node
+//   records --> plan      members about to join or leave, and the resulting ring (ring-change.ts)
+//   records --> changes   members that died or restarted
 //
-// Nothing is done about it here: a listener is told, within the step that shows the change. What replication
-// may ask of the cluster at any time is its `ClusterView`.
+// This file only notifies a listener, within the step that shows the change. Replication queries the cluster
+// through `ClusterView`.
 
 import type { Hashes } from "../../base/hash.ts";
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
@@ -25,7 +23,7 @@ import type { Heartbeats } from "./heartbeats.ts";
 
 /** Addresses tried by a node that starts over. */
 const SEEDS_MAX = 16;
-const NOBODY: readonly MemberId[] = Object.freeze([]);
+const NO_MEMBERS: readonly MemberId[] = Object.freeze([]);
 
 /** What a cluster is made from. */
 export interface ClusterParts {
@@ -34,27 +32,27 @@ export interface ClusterParts {
   readonly prng: Prng;
   readonly heartbeats: Heartbeats;
   readonly slots: SlotStates;
-  /** The ring that a cluster is founded with; of this node alone where there was none. */
+  /** For a founder: the ring members from its snapshot; empty if there was none. */
   readonly formerMembers: readonly FormerMember[];
 }
 
-/** Told of changes, in this order, before the step goes on. */
+/** Notified of changes, in this order, before the step continues. */
 export interface ClusterListener {
-  /** Some record changed; what that means comes next. */
+  /** Some record changed; the specific notifications follow. */
   recordsChanged(): void;
-  /** The ring is another one. `previous`: `undefined` for the first that this node knows. */
+  /** The ring changed. `previous` is `undefined` for this node's first ring. */
   ringChanged(ring: Ring, previous: Ring | undefined, now: Now): void;
-  /** The ring to rehearse; `undefined` when none is planned, or this node will not be in it. */
+  /** The ring to pre-copy for; `undefined` when none is planned, or this node will not be in it. */
   ringPlanned(planned: Ring | undefined, now: Now): void;
-  /** Another member died, or is another process than before. */
+  /** Another member died or restarted. */
   memberChanged(member: MemberId, change: MemberChange, now: Now): void;
 }
 
-/** What has become of a member. */
+/** Whether a member died (`isGone`) or restarted (`isAnew`). */
 export interface MemberChange {
   readonly isGone: boolean;
   readonly isAnew: boolean;
-  /** The ring until this was known: the member may be out of the present one already. */
+  /** The ring before this refresh: the member may already be out of the current one. */
   readonly ringBefore: Ring | undefined;
 }
 
@@ -66,7 +64,7 @@ interface Boot {
   readonly outGeneration?: number;
 }
 
-/** See the top of the file. */
+/** Owns the membership, the current and planned rings, and the members' capabilities. */
 export class Cluster implements ClusterView {
   readonly self: MemberId;
   readonly #parts: ClusterParts;
@@ -81,10 +79,7 @@ export class Cluster implements ClusterView {
   #isSettled = false;
   #isFounder: boolean;
   #seen = new Map<MemberId, MemberRecord>();
-  /**
-   * What members can do, as they said when a link to them opened last; `"all"` of one that can do what this
-   * node can.
-   */
+  /** Each member's capabilities, from its latest handshake; `"all"` if it has all of this node's. */
   readonly #capabilities = new Map<MemberId, readonly string[] | "all">();
   /** Answers of {@link lacking} and {@link canAll}, until a ring or a link changes. */
   readonly #lacking = new Map<string, readonly MemberId[]>();
@@ -99,7 +94,7 @@ export class Cluster implements ClusterView {
     this.#membership = this.#newMembership({ generation, seeds, place: parts.options }, now);
   }
 
-  /** Who is there and who is alive. Another object after the node started over. */
+  /** The membership state machine. It is replaced when the node starts over. */
   get membership(): Membership {
     return this.#membership;
   }
@@ -121,7 +116,7 @@ export class Cluster implements ClusterView {
     return this.#ring?.id ?? "";
   }
 
-  /** The change of the ring that is being rehearsed. */
+  /** The ring change that is being pre-copied. */
   get plan(): RingPlan | undefined {
     return this.#plan;
   }
@@ -131,12 +126,12 @@ export class Cluster implements ClusterView {
     return this.#plannedRing?.id ?? "";
   }
 
-  /** Another number whenever a record was another at the last refresh. */
+  /** The member table's version at the last refresh. */
   get viewVersion(): number {
     return this.#viewVersion;
   }
 
-  /** Whether this process founded the cluster, alone: there is nobody it could copy from. */
+  /** Whether this process founded the cluster with no former members, so it has no source to copy from. */
   get isFounder(): boolean {
     return this.#isFounder && this.#parts.formerMembers.every(({ id }) => id === this.self);
   }
@@ -175,8 +170,8 @@ export class Cluster implements ClusterView {
 
   newcomers(slot: Slot): readonly MemberId[] {
     const planned = this.#plannedRing?.preferenceList(slot);
-    if (planned === undefined) return NOBODY;
-    const present = this.#ring?.preferenceList(slot) ?? NOBODY;
+    if (planned === undefined) return NO_MEMBERS;
+    const present = this.#ring?.preferenceList(slot) ?? NO_MEMBERS;
     return planned.filter((member) => !present.includes(member));
   }
 
@@ -211,15 +206,13 @@ export class Cluster implements ClusterView {
     return known === undefined || known === "all" || known.includes(capability);
   }
 
-  /** A data link to the member opened; `capabilities`: what it said of itself. */
+  /** Records the capabilities that a member sent when a data link opened. */
   introduced(member: MemberId, capabilities: readonly string[] | "all"): void {
     this.#capabilities.set(member, capabilities);
     this.#forgetAnswers();
   }
 
-  /**
-   * The last data link to the member closed. What a member of the ring can do stays known: it may come back.
-   */
+  /** The last data link to the member closed. A ring member's capabilities are kept, since it may return. */
   parted(member: MemberId): void {
     if (this.isMember(member)) return;
     this.#capabilities.delete(member);
@@ -232,10 +225,10 @@ export class Cluster implements ClusterView {
   }
 
   ringMemberIds(): readonly MemberId[] {
-    return this.#ring?.members.map(({ id }) => id) ?? NOBODY;
+    return this.#ring?.members.map(({ id }) => id) ?? NO_MEMBERS;
   }
 
-  /** Records may have changed: is it still the same ring, and who has come, gone or started anew? */
+  /** Recomputes the rings if records have changed, and notifies the listener. */
   refresh(now: Now): void {
     const { viewVersion, hasTable } = this.#membership;
     if (viewVersion === this.#viewVersion && hasTable === this.#hasTable) return;
@@ -261,8 +254,8 @@ export class Cluster implements ClusterView {
   }
 
   /**
-   * This node, which was in no ring so far, begins with a new table: alone in the ring as a founder, else to
-   * look for whoever is at the addresses.
+   * Starts a new member table on a node that has not been in a ring: as the founder, or to discover a cluster
+   * at `seeds`.
    */
   begin(now: Now, as: { readonly isFounder: boolean; readonly seeds: readonly string[] }): void {
     this.#isFounder = as.isFounder;
@@ -270,9 +263,8 @@ export class Cluster implements ClusterView {
   }
 
   /**
-   * The others took this node for gone and gave its slots away: it comes back as a new member. What it holds
-   * counts for nothing any more, and is kept until it has its place in the ring: it may be all that is left
-   * of what it acknowledged with another that was taken for gone as well.
+   * Rejoins as a new member after this node was evicted. Its data is no longer in sync, but is kept until it
+   * is back in the ring: it may be the last copy of writes that it acknowledged with another evicted member.
    */
   startOver(now: Now): void {
     const others = this.#membership.records().filter(({ id }) => id !== this.self);
@@ -329,10 +321,7 @@ export class Cluster implements ClusterView {
     this.#listener.ringChanged(ring, this.#previousRing, now);
   }
 
-  /**
-   * The ring that the next change would make, when one is in preparation; rehearsed by everybody who will be
-   * in it.
-   */
+  /** Computes the ring that the pending change would produce. All its members pre-copy for it. */
   #planRing(records: readonly MemberRecord[], now: Now): void {
     const { replicas } = this.#parts.options;
     this.#plan = this.#ring === undefined ? undefined : planOf(records, replicas, this.#ring.id);
@@ -342,8 +331,8 @@ export class Cluster implements ClusterView {
   }
 
   /**
-   * The ring of these members; the present or the planned one when it is that. None of more members than are
-   * ever let in: that is forged.
+   * The ring of these members, reusing the current or planned one if equal. `undefined` for more members than
+   * are ever admitted: such records are forged.
    */
   #ringOf(records: readonly MemberRecord[]): Ring | undefined {
     if (records.length === 0 || records.length > RING_MEMBERS_MAX) return undefined;
@@ -368,7 +357,9 @@ export class Cluster implements ClusterView {
     this.#seen = seen;
   }
 
-  /** Everybody alive, save those that left and have nothing to hand over any more. */
+  /**
+   * The members to send heartbeats to: all live ones, except those that left and have nothing to hand over.
+   */
   #idsToReach(records: readonly MemberRecord[]): readonly MemberId[] {
     const isFilled = this.#parts.slots.warmingCount === 0;
     const hasLeft = ({ id, ringState }: MemberRecord) =>

@@ -1,6 +1,6 @@
-// Copies of slots that moved away are kept until everybody is settled on the present ring: until then this
-// node may be their last source. So they are while it joins, for it may have been in the ring before. Then
-// they are dropped, some at a time.
+// Cleanup after rebalancing. Slots that moved away are kept until all members have settled on the current
+// ring, because this node may be their last source. They are also kept while this node joins, since it may
+// have been in the ring before. Then they are dropped in batches.
 
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
@@ -8,7 +8,7 @@ import type { Fill } from "../repair/fill.ts";
 import type { Store } from "../store/store.ts";
 import type { Cluster } from "./cluster.ts";
 
-/** Slots looked at in one round of upkeep. */
+/** Slots checked in one housekeeping round. */
 const DROPS_PER_ROUND = 256;
 
 /** What the drops work on. */
@@ -19,7 +19,7 @@ export interface ForeignSlotsParts {
   readonly store: Store;
 }
 
-/** See the top of the file. */
+/** Drops the data of slots that this node no longer replicates. */
 export class ForeignSlots {
   readonly #parts: ForeignSlotsParts;
   #cursor = SLOT_COUNT;
@@ -28,12 +28,12 @@ export class ForeignSlots {
     this.#parts = parts;
   }
 
-  /** The ring changed: all slots are to be looked at. */
+  /** Restarts the scan over all slots, after a ring change. */
   restart(): void {
     this.#cursor = 0;
   }
 
-  /** One round of drops, as soon as nobody can need them. */
+  /** Drops one batch, once no member can need the slots. */
   dropSome(): void {
     const { cluster, fill, slots, store } = this.#parts;
     if (this.#cursor >= SLOT_COUNT || cluster.own.ringState === "joining") return;

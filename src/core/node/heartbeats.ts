@@ -1,22 +1,22 @@
-// Heartbeats on the data links: who answers right now, and how far apart the clocks are.
+// Heartbeats on the data links: they measure reachability and clock offsets.
 //
-// A paused or powered-off host sends no FIN, and TCP alone takes seconds to find out after a cut. So members
-// that are not dead are pinged, and one that is silent and owes an answer counts as unreachable at once: its
-// connection is dropped and dialled anew. That only steers routing: whether a member is dead is for
-// membership to say.
+// A paused or powered-off host sends no FIN, and TCP alone takes seconds to detect a partition. So members
+// that are not dead are pinged, and one that stays silent is marked unreachable at once: its connection is
+// dropped and redialled. That only affects routing; membership decides whether a member is dead.
 //
-// Every 250 ms these are pinged:
-// 1. Those whose turn it is: sixteen, or as many more as it takes to ask everybody within a lease. Then half
-//    of the ring has answered within half a lease (view-lease.ts). In a small cluster it is everybody's turn.
-// 2. Those that are needed: who was sent something and has said nothing since, who owes the answer to a ping,
-//    who is not reached. So silence is found out in a large cluster nearly as soon as in a small one.
-// A member whose turn is near is pinged back when it pings: the answer and the question share a frame.
+// Every 250 ms this node pings:
+// 1. The next members in round-robin order: sixteen, or as many as it takes to reach all within one lease.
+//    Half of the ring then answers within half a lease (view-lease.ts). In a small cluster that is all
+//    members.
+// 2. Members that have been silent since a message was sent to them, owe a pong, or are unreachable. So a
+//    large cluster detects silence nearly as fast as a small one.
+// A member whose turn is near is pinged back when it pings, so that pong and ping share a frame.
 //
-// Pongs carry the other side's clocks. The offset kept for its monotonic clock is the largest of (its time -
-// our time on receipt) over recent pongs: the reply took time to travel, so the true offset is never smaller,
-// and an instant translated with it comes out early, never late. A restart may go unnoticed (a host that lost
-// power and is back says nothing): samples that the offset known cannot have given are another process's.
-// Wall clocks give the skew: the lower median over the cluster, this node included.
+// Pongs carry the peer's clocks. The offset kept for its monotonic clock is the largest (peer time - local
+// time on receipt) over recent pongs. The reply took time to travel, so the true offset is never smaller, and
+// a translated instant is early, never late. A restart may go unnoticed (a host that lost power sends
+// nothing), so a sample that contradicts the known offset is taken to come from a new process. Wall clocks
+// give the skew: the lower median over the cluster, this node included.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -28,29 +28,26 @@ import type { Pong } from "../messages/replies.ts";
  * callers are promised.
  */
 export const HEARTBEAT_MS = 250;
-/** Of fewer clocks that differ nobody can say which is wrong. */
+/** With fewer clocks, a disagreement does not show which one is wrong. */
 export const CLOCKS_MIN = 3;
-/** Members whose turn it is each time. Half would double how long a large cluster takes to ask everybody. */
-const TURNS_MIN = 16;
 /**
- * Who was heard so lately answers now, as far as anybody can tell. More than the pause between two evictions'
- * looks.
+ * Members pinged in round-robin order per tick. Half would double the length of a round in a large cluster.
  */
+const TURNS_MIN = 16;
+/** A member heard this recently counts as answering now. Longer than the interval between eviction checks. */
 const FRESH_MS = 1_500;
-/** After a longer stall of this node what it knows of the others is old: it asks all of them at once. */
+/** After a longer stall this node's knowledge is stale, and it pings all members at once. */
 const LONG_STALL_MS = 1_000;
 /** A clock sample older than this no longer counts: rates differ by up to 200 ppm, 6 ms in this time. */
 const SAMPLE_LIFE_MS = 30_000;
-/** By this much the rates above can move an offset while it is remembered, and some to spare. */
+/** The most that clock drift can move an offset during a sample's life, plus a margin. */
 const DRIFT_MS_MAX = 20;
-/**
- * A pong that took longer says little about the other side's wall clock: it only rules out what cannot be.
- */
+/** A slower pong says little about the peer's wall clock: it only bounds the skew. */
 const TRIP_MS_MAX = 50;
-/** An unreachable member is asked to be redialled no more often than this. */
+/** Shortest time between two redials of an unreachable member. */
 const REDIAL_SPACING_MS = 500;
 
-/** Members whose turn it is each {@link HEARTBEAT_MS}, and how long it takes until all have had theirs. */
+/** The round-robin pings per {@link HEARTBEAT_MS}, and the time that a full round takes. */
 export function roundOf(
   members: number,
   leaseMs: number,
@@ -61,14 +58,14 @@ export function roundOf(
 }
 
 interface Peer {
-  /** Somebody wants to know whether it answers. */
+  /** Set by {@link Heartbeats.answers}: ping the member at the next tick. */
   isWanted: boolean;
   isReachable: boolean;
   isUp: boolean;
   /** When the connection came up: until it had time to answer it is not silent. */
   upMs: number;
   lastHeardMs: number;
-  /** Since when a ping waits for any word of the member; `Infinity` for none. */
+  /** When the oldest ping since the member's last message was sent; `Infinity` for none. */
   owesSinceMs: number;
   /** When the latest ping that it answered was sent. */
   answeredMs: number;
@@ -81,7 +78,7 @@ interface Peer {
 
 /** Liveness and clocks of the other members' data links. */
 export class Heartbeats {
-  /** Who was pinged the longest ago comes first. */
+  /** Ordered by last ping, oldest first. */
   readonly #peers = new Map<MemberId, Peer>();
   readonly #silenceMsMax: number;
   readonly #leaseMs: number;
@@ -93,7 +90,7 @@ export class Heartbeats {
   #roundMs = HEARTBEAT_MS;
   /** Turns taken since the last tick, by pinging back. */
   #turnsTaken = 0;
-  #isEverybodyDue = false;
+  #isPingAllDue = false;
   /** Answers to earlier pings do not count. */
   #askedAnewMs = Number.NEGATIVE_INFINITY;
 
@@ -126,14 +123,14 @@ export class Heartbeats {
   }
 
   /**
-   * Whether the member answers now, for who must not go by what was so some seconds ago. False as well when
-   * it was not asked of late: then it is asked now, and the next look tells.
+   * Whether the member answers now, for callers that cannot use a result that is seconds old. Also false if
+   * it was not pinged recently; it is then pinged, so that the next call can tell.
    */
   answers(member: MemberId): boolean {
     const peer = this.#peers.get(member);
     if (peer?.isReachable !== true) return false;
     const silentMs = this.#lastTickMs - peer.lastHeardMs;
-    // In time for who looks once a second.
+    // Early enough for a caller that checks once a second.
     peer.isWanted = silentMs > HEARTBEAT_MS;
     return silentMs <= FRESH_MS;
   }
@@ -168,9 +165,7 @@ export class Heartbeats {
     return true;
   }
 
-  /**
-   * The member has pinged this node, and its answer is on the way: it is pinged back when its turn is near.
-   */
+  /** Pings back a member whose turn is near, so that the ping shares a frame with the pong. */
   pinged(member: MemberId, now: Now): void {
     const peer = this.#peers.get(member);
     if (peer === undefined || now.monoMs - peer.lastPingMs < this.#roundMs / 2) return;
@@ -184,7 +179,7 @@ export class Heartbeats {
     peer.answeredMs = Math.max(peer.answeredMs, Math.min(pong.sentMs, now.monoMs));
     const sample = pong.monoMs - now.monoMs;
     const tripMs = Math.max(0, now.monoMs - pong.sentMs);
-    // The true offset is between the sample and a trip more: what was known is not this process's.
+    // The true offset is at most the sample plus a round trip. A larger known offset is an earlier process's.
     if (largestOf(peer.offset) > sample + tripMs + DRIFT_MS_MAX) peer.offset = noOffset();
     if (now.monoMs - peer.offset.sinceMs > SAMPLE_LIFE_MS / 2) {
       peer.offset = { current: sample, older: peer.offset.current, sinceMs: now.monoMs };
@@ -198,16 +193,16 @@ export class Heartbeats {
     else peer.wallSkewMs = Math.min(Math.max(known, leastMs), leastMs + tripMs);
   }
 
-  /** The member is another process now: what is known of the clock of the one before is worth nothing. */
+  /** Discards the clock offset of a member that restarted. */
   restarted(member: MemberId): void {
     const peer = this.#peers.get(member);
     if (peer !== undefined) peer.offset = noOffset();
   }
 
-  /** This node's wall clock was set: what was measured against it before says nothing any more. */
+  /** Discards all skew measurements, after this node's wall clock was set. */
   wallClockSet(): void {
     for (const peer of this.#peers.values()) peer.wallSkewMs = undefined;
-    this.#isEverybodyDue = true;
+    this.#isPingAllDue = true;
   }
 
   /** A connection came or went. Returns whether the member has just become unreachable. */
@@ -238,8 +233,8 @@ export class Heartbeats {
   }
 
   /**
-   * What to add to this node's wall clock to agree with the cluster: the lower median over reachable members
-   * and itself; `undefined` with fewer than three clocks, of which nobody can say which is wrong.
+   * The correction for this node's wall clock: the lower median skew over reachable members and itself.
+   * `undefined` with fewer than three clocks.
    */
   clusterSkewMs(): number | undefined {
     const skews = [0, ...this.skewsMs()];
@@ -276,32 +271,35 @@ export class Heartbeats {
     return lost;
   }
 
-  /** Silent for two pings and a half. The time counts from the first of them, where its turn comes seldom. */
+  /**
+   * Whether the member has been silent for `missedMax` heartbeats and a half (2.5 by default). Where a round
+   * takes several ticks, the time counts from the first unanswered ping.
+   */
   #isSilent({ lastHeardMs, owesSinceMs }: Peer, { monoMs }: Now): boolean {
     const graceMs = this.#roundMs > HEARTBEAT_MS ? 0 : HEARTBEAT_MS;
     return monoMs - Math.max(lastHeardMs, owesSinceMs - graceMs) > this.#silenceMsMax;
   }
 
-  /** Whom to ping now. See the top of the file. */
+  /** The members to ping now: the next in round-robin order, and those whose reachability needs checking. */
   #due(now: Now): readonly [MemberId, Peer][] {
-    const isEverybodyDue = this.#isEverybodyDue;
+    const isPingAllDue = this.#isPingAllDue;
     let turns = this.#turns - this.#turnsTaken;
-    this.#isEverybodyDue = false;
+    this.#isPingAllDue = false;
     this.#turnsTaken = 0;
     const unanswering = this.#unansweringReceivers();
     const due: [MemberId, Peer][] = [];
     for (const [member, peer] of this.#peers) {
-      // Who was pinged back a moment ago has had its turn.
+      // A member that was just pinged back has had its turn.
       const isTurn = turns > 0 && now.monoMs - peer.lastPingMs >= HEARTBEAT_MS / 2;
       if (isTurn) turns--;
       const isOwing = now.monoMs - peer.owesSinceMs >= HEARTBEAT_MS / 2;
       const isNeeded = isOwing || !peer.isReachable || peer.isWanted || unanswering.has(member);
-      if (isTurn || isNeeded || isEverybodyDue) due.push([member, peer]);
+      if (isTurn || isNeeded || isPingAllDue) due.push([member, peer]);
     }
     return due;
   }
 
-  /** Who was sent something, and has said nothing since the last tick. The others may still be about to. */
+  /** Members that were sent a message and have been silent since the last tick. */
   #unansweringReceivers(): ReadonlySet<MemberId> {
     const { receivers } = this.#outbox;
     const silent = new Set<MemberId>();
@@ -313,19 +311,19 @@ export class Heartbeats {
     return silent;
   }
 
-  /** After a stall of this process, of `ms`, the silence was ours: everybody gets a fresh start. */
+  /** Resets all silence timers after this process stalled for `ms`: the silence was its own. */
   stalled(ms: number, now: Now): void {
     for (const peer of this.#peers.values()) {
       peer.owesSinceMs = Number.POSITIVE_INFINITY;
       if (peer.isReachable) peer.lastHeardMs = now.monoMs;
     }
-    if (ms >= LONG_STALL_MS) this.#isEverybodyDue = true;
+    if (ms >= LONG_STALL_MS) this.#isPingAllDue = true;
     this.#nextPingMs = now.monoMs;
   }
 
   /**
-   * This node may have stood still, and its monotonic clock with it: asks everybody anew, at once. Answers to
-   * what it asked before may have waited in a socket and say nothing of now.
+   * Pings all members again after a clock leap, since this node may have been suspended with its monotonic
+   * clock. Pongs to earlier pings may have waited in a socket, and are ignored.
    */
   leapt(now: Now): void {
     this.#askedAnewMs = now.monoMs;

@@ -1,13 +1,12 @@
-// What this node has loaded from its snapshot: whether it is of the cluster that the node finds itself in,
-// and what it is good for.
+// Data loaded from this node's snapshot: whether it belongs to the current cluster, and how far it is
+// trusted.
 //
-// A cluster that is founded anew after all its nodes were away has another id, as any cluster that is
-// founded. But the id begins like that of the cluster before (its *family*), so that everybody else's copies
-// are known to belong to it. Copies of another family are dropped: whatever is missing in this cluster has
-// not been deleted there.
+// A cluster that is founded again after a full restart gets a new ID. That ID shares a prefix (its *family*)
+// with the previous one, so that the other nodes recognise their snapshots as belonging to it. Data of
+// another family is dropped, because that cluster has not seen this one's deletes.
 //
-// Loaded copies are kept when the ring gives their slots to this node. They count as little as an empty
-// replica's until they were compared (repair/warming.ts), and are in doubt until all replicas were.
+// Loaded data is kept when the ring assigns its slots to this node. Like an empty replica, it is not in sync
+// until it has been compared (repair/warming.ts), and it needs anti-entropy until all replicas have been.
 
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
@@ -15,9 +14,9 @@ import type { Store } from "../store/store.ts";
 import type { FormerMember, WarmStart } from "../warm-start.ts";
 
 const FAMILY_LENGTH = 8;
-const NOBODY: readonly FormerMember[] = Object.freeze([]);
+const NO_MEMBERS: readonly FormerMember[] = Object.freeze([]);
 
-/** See the top of the file. */
+/** Keeps or drops the snapshot's data once the cluster and the ring are known. */
 export class LoadedCopies {
   readonly #store: Store;
   readonly #warm: WarmStart | undefined;
@@ -25,7 +24,7 @@ export class LoadedCopies {
    * Keys that were prepared for a transaction when they were loaded or copied, until this node is in sync.
    */
   readonly preparedKeys: Set<string>;
-  /** Until the ring has given them a place, or they turn out to be another cluster's. */
+  /** True until the ring has assigned slots to this node, or the data turns out to be another cluster's. */
   #isKept: boolean;
 
   /** @param warm `undefined` for a node without snapshots */
@@ -36,14 +35,14 @@ export class LoadedCopies {
     this.#isKept = (warm?.genesisId ?? "") !== "";
   }
 
-  /** Whether there are any, of this cluster as far as that is known. */
+  /** Whether there is loaded data that may belong to this cluster. */
   get isKept(): boolean {
     return this.#isKept;
   }
 
-  /** The ring of the snapshot: who founds the cluster anew takes them to be in it. */
+  /** The snapshot's ring members. A node that founds the cluster again starts with them in its ring. */
   get formerMembers(): readonly FormerMember[] {
-    return this.#warm?.members ?? NOBODY;
+    return this.#warm?.members ?? NO_MEMBERS;
   }
 
   /** The id of a cluster that this node founds. @param id a new one */
@@ -53,7 +52,10 @@ export class LoadedCopies {
       : id;
   }
 
-  /** The node knows now in which cluster it is. */
+  /**
+   * Drops the loaded data if this cluster ID is of another family, or else applies the snapshot's
+   * invalidations.
+   */
   belongTo(genesisId: string): void {
     if (!this.#isKept || this.#warm === undefined) return;
     if (familyOf(genesisId) === familyOf(this.#warm.genesisId)) {
@@ -64,7 +66,7 @@ export class LoadedCopies {
     for (let slot = 0; slot < SLOT_COUNT; slot++) this.#store.drop(slot as Slot);
   }
 
-  /** The ring gives these slots to this node. */
+  /** Flags the first slots that the ring assigns to this node for anti-entropy. */
   placed(slots: readonly Slot[], states: SlotStates): void {
     if (!this.#isKept || slots.length === 0) return;
     this.#isKept = false;

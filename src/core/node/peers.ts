@@ -1,8 +1,8 @@
-// The other nodes' side of a node: what they say, and when they come, go or misbehave.
+// The peer-facing side of a node: dispatches messages from other nodes, and handles link changes.
 //
-// Messages go to the part that they are for; gossip goes to the membership. On the way each sender is held to
-// the rules that only a broken or hostile node breaks (quarantine.ts), and everything heard shows that its
-// link works (heartbeats.ts). A sender that goes by another ring is told of ours.
+// Gossip goes to the membership, and other messages to the part that owns them. Each sender is checked
+// against rules that only a broken or hostile node breaks (quarantine.ts), and every message shows that its
+// link works (heartbeats.ts). A sender with a different ring gets a full sync.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -47,8 +47,8 @@ export interface PeersParts {
   readonly hints: Hints;
   readonly fill: Fill;
   readonly catchUp: CatchUp;
-  readonly callers: Clients;
-  readonly news: InvalidationSync;
+  readonly clients: Clients;
+  readonly invalidationSync: InvalidationSync;
   readonly purges: PurgeHistory;
   readonly notices: PurgeNotices;
   readonly uses: UseReports;
@@ -58,10 +58,7 @@ export interface PeersParts {
   isInSync(): boolean;
 }
 
-/**
- * See the top of the file. Of the clocks, `realNow` is this process's own, and `now` shows the cluster's wall
- * time.
- */
+/** Dispatches peer messages. `realNow` is this process's own clock; `now` has the cluster's wall time. */
 export class Peers {
   readonly #parts: PeersParts;
   readonly #quarantine = new Quarantine();
@@ -82,7 +79,7 @@ export class Peers {
     if (after.membersExcess > membersExcess) this.#offend(from, "members", now);
   }
 
-  /** What came in one frame. */
+  /** Handles the messages of one frame. */
   messages(from: MemberId, messages: readonly PeerMessage[], now: Now, realNow: Now): void {
     if (this.#quarantine.holds(from, now.monoMs)) return;
     if (this.#parts.heartbeats.heard(from, now)) this.#back(from, now);
@@ -97,10 +94,10 @@ export class Peers {
     now: Now,
     realNow: Now,
   ): void {
-    const { catchUp, cluster, heartbeats, news, outbox } = this.#parts;
+    const { catchUp, cluster, heartbeats, invalidationSync, outbox } = this.#parts;
     if (path === "peer" && isUp) cluster.introduced(member, capabilities);
     if (path === "peer" && !isUp) cluster.parted(member);
-    // It has dialled anew although a link was open: it may have given this node up, and gone on without it.
+    // The peer redialled although a link was open: it may have given up on this node and written without it.
     if (path === "peer" && isUp && heartbeats.isReachable(member)) {
       catchUp.begin([member], now);
       this.#parts.store.reportNextReads();
@@ -108,12 +105,12 @@ export class Peers {
     if (path === "peer" && heartbeats.link(member, isUp, realNow)) this.lost(member, now);
     const gossipAddress = path === "gossip" ? address : undefined;
     cluster.membership.link(member, isUp, realNow, outbox.effects, gossipAddress);
-    if (path === "peer" && isUp) news.linked(member);
+    if (path === "peer" && isUp) invalidationSync.linked(member);
   }
 
   /**
-   * This process stood still for so long: nobody else's silence counts, and callers may have gone on with
-   * others.
+   * Handles a stall of this process: peers' silence is excused, and clients may have written without this
+   * node.
    */
   stalled(ms: number, now: Now, realNow: Now): void {
     const { catchUp, cluster, heartbeats, outbox } = this.#parts;
@@ -122,9 +119,7 @@ export class Peers {
     if (ms >= FIRST_REPLICA_MS) catchUp.begin(cluster.ringMemberIds(), now);
   }
 
-  /**
-   * The wall clock leapt: this node may have stood still, with a monotonic clock that knows nothing of it.
-   */
+  /** Handles a clock leap: this node may have been suspended without its monotonic clock showing it. */
   leapt(now: Now): void {
     const { catchUp, cluster, coordinator, heartbeats } = this.#parts;
     heartbeats.leapt(now);
@@ -144,11 +139,11 @@ export class Peers {
     return Math.min(this.#parts.cluster.membership.deadline(), this.#parts.heartbeats.deadline());
   }
 
-  /** The member does not answer: what waits for it goes on without. */
+  /** The member is unreachable: operations that wait for it continue without it. */
   lost(member: MemberId, now: Now): void {
     this.#parts.coordinator.memberLost(member, now);
     this.#parts.fill.memberLost(member, now);
-    this.#parts.callers.topologyChanged();
+    this.#parts.clients.topologyChanged();
   }
 
   #back(member: MemberId, now: Now): void {
@@ -165,21 +160,21 @@ export class Peers {
     }
     const {
       acceptor,
-      callers,
+      clients,
       catchUp,
       cluster,
       coordinator,
       fill,
       hints,
       heartbeats,
-      news,
+      invalidationSync,
       outbox,
       replica,
       transactions,
     } = this.#parts;
     switch (message.kind) {
       case "ping": {
-        // It is to hear that, and what became of it, before it gets a lease by our answer (view-lease.ts).
+        // A member held dead must learn its status before a pong renews its lease (view-lease.ts).
         if (cluster.membership.get(from)?.liveness === "dead") return;
         const { monoMs, wallMs } = realNow;
         outbox.heartbeat(from, { kind: "pong", sentMs: message.sentMs, monoMs, wallMs });
@@ -191,28 +186,28 @@ export class Peers {
         return;
       case "read": {
         const reply = replica.read(message);
-        // Who asks under the ring before may not know that it is.
+        // A sender that reads under the previous ring may not know that the ring has changed.
         if (reply.status !== "ok") this.#sync(from, realNow);
         outbox.peer(from, reply);
         return;
       }
       case "replicate":
         if (message.purpose === "client") {
-          callers.noteServed(now);
+          clients.noteServed(now);
           this.#syncIfOtherRing(from, message.ringId, realNow);
         }
         if (message.purpose === "rehearsal") fill.written(message.entry, now);
         else this.#replicate(from, message, now);
         return;
       case "promise": {
-        callers.noteServed(now);
+        clients.noteServed(now);
         const reply = acceptor.promise(message, now);
         if (reply.status !== "ok") this.#syncIfOtherRing(from, message.ringId, realNow);
         outbox.peer(from, reply);
         return;
       }
       case "decide":
-        callers.noteServed(now);
+        clients.noteServed(now);
         this.#syncIfOtherRing(from, message.ringId, realNow);
         outbox.peer(from, acceptor.decide(message, from, now));
         return;
@@ -249,7 +244,7 @@ export class Peers {
         return;
       }
       case "invalidated":
-        if (!news.confirmed(from, message.id)) coordinator.invalidated(from, message, now);
+        if (!invalidationSync.confirmed(from, message.id)) coordinator.invalidated(from, message, now);
         return;
       case "pullLoaded":
       case "pullNewer":
@@ -293,7 +288,7 @@ export class Peers {
         fill.pulled(from, message, now);
         return;
       case "catchUp":
-        news.tell(from);
+        invalidationSync.tell(from);
         outbox.peer(from, { kind: "catchUpReply", id: message.id, ...hints.drain(from) });
         hints.replay(now);
         return;
@@ -310,7 +305,7 @@ export class Peers {
       case "secrets":
       case "askReport":
       case "report":
-        // For the shell, which takes them before they get here.
+        // The shell handles these before they reach the core.
         return;
     }
   }
@@ -319,15 +314,25 @@ export class Peers {
     const { cluster, outbox, replica } = this.#parts;
     const reply = replica.replicate(message, from, now);
     outbox.peer(from, reply);
-    // Under our own ring the sender knows whose the slot is.
+    // A sender with the same ring knows the slot's replicas.
     const isOfRing = message.purpose === "client" && message.ringId === cluster.ring?.id;
     if (isOfRing && reply.status === "notReplica") this.#offend(from, "owner", now);
   }
 
   #pull(from: MemberId, pull: Pull | PullLoaded | PullNewer, now: Now): void {
-    const { callers, cluster: view, hints, news, outbox, purges, slots, store, uses } = this.#parts;
-    news.tell(from);
-    const answer = answerPull(pull, { store, slots, view, purges }, callers.isServing(now));
+    const {
+      clients,
+      cluster: view,
+      hints,
+      invalidationSync,
+      outbox,
+      purges,
+      slots,
+      store,
+      uses,
+    } = this.#parts;
+    invalidationSync.tell(from);
+    const answer = answerPull(pull, { store, slots, view, purges }, clients.isServing(now));
     for (const entry of answer.entries) hints.explain(from, entry);
     outbox.peer(from, answer);
     const done = pull.slots.slice(0, answer.slotsDone);
@@ -349,10 +354,10 @@ export class Peers {
   #clear(from: MemberId, message: ClearReplica, now: Now): void {
     const { hints, outbox, replica, store } = this.#parts;
     const { slots, version } = message;
-    const news = slots.filter((slot) => version > store.clearedVersion(slot));
+    const newlyCleared = slots.filter((slot) => version > store.clearedVersion(slot));
     const reply = replica.clear(message, now);
     outbox.peer(from, reply);
-    if (reply.status === "ok") hints.keepClears(from, news, version);
+    if (reply.status === "ok") hints.keepClears(from, newlyCleared, version);
   }
 
   #offend(member: MemberId, what: Offence, now: Now): void {
@@ -361,7 +366,7 @@ export class Peers {
       outbox.event(event);
   }
 
-  /** Others said something of us that was not so: they may have gone on without us. */
+  /** Runs `run`, and catches up if this node had to refute: peers may have written without it. */
   #withRefutations(now: Now, run: () => void): void {
     const { effects } = this.#parts.outbox;
     const before = effects.length;

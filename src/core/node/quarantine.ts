@@ -1,15 +1,14 @@
-// Members that hold the secret and say what no member in order can say: not heard for a while.
+// Quarantine: temporarily ignores authenticated members that send what no correct member can.
 //
-// Only what nobody passes on counts as an offence: numbers beyond every clock and every counter, which all
-// others refuse as well, so an honest member cannot have learnt them; endless lists of members; writes for
-// slots that are not ours under our own ring. What a member with a wrong clock or an old view says is refused
-// too, where it must be, and is no offence.
+// Only messages that a correct member cannot have relayed are offences: numbers beyond every clock and
+// counter, which all members refuse; floods of new members; and writes under this node's own ring for slots
+// that it does not replicate. Messages from a member with a wrong clock or a stale view are refused where
+// necessary, but are no offence.
 //
-// Not to hear a member is the same as a link that loses everything, which all else is built to live with: its
-// writes are not acknowledged by us, its probes are not answered, and in time it is taken for dead. At most a
-// minority is held at a time: when most others seem hostile, it is this node that is out of order. This is no
-// protection from a member that lies plausibly: whoever holds the secret can accuse others (they answer) and
-// invent members.
+// Ignoring a member is the same as a link that loses everything, which the system tolerates: its writes are
+// not acknowledged, its probes are not answered, and in time it is declared dead. At most a minority is
+// quarantined at a time: when most peers seem hostile, this node is the faulty one. This is not Byzantine
+// fault tolerance: any holder of the secret can accuse members (they refute) and invent members.
 
 import type { MemberId } from "../../base/ids.ts";
 import { stampOf } from "../cluster/hybrid-clock.ts";
@@ -17,13 +16,13 @@ import type { NodeEvent } from "../events.ts";
 import type { PeerMessage } from "../messages/message.ts";
 import { unpackVersions } from "../purge/packed-keys.ts";
 
-/** What a member said that it cannot know. */
+/** The kind of impossible message that a member sent. */
 export type Offence = "version" | "record" | "members" | "owner";
 
-/** Offences within {@link OFFENCE_MS} after which a member is held: one could be a flipped bit. */
+/** Offences within {@link OFFENCE_MS} that quarantine a member: a single one could be a flipped bit. */
 export const OFFENCES_MAX = 3;
 const OFFENCE_MS = 60_000;
-/** How long it is held; the next offence after that begins it anew. */
+/** How long a quarantine lasts; the next offence after it starts another. */
 export const QUARANTINE_MS = 60_000;
 /** Shortest time between two events about offences of one member. */
 const TELL_SPACING_MS = 1_000;
@@ -40,25 +39,25 @@ interface Record {
   toldMs: number;
 }
 
-/** See the top of the file. Bounded by the members of the view: only they can offend. */
+/** Counts offences and quarantines repeat offenders. Bounded by the member table: only members can offend. */
 export class Quarantine {
   readonly #records = new Map<MemberId, Record>();
 
-  /** Whether the member is not to be heard now. */
+  /** Whether the member is quarantined now. */
   holds(member: MemberId, nowMs: number): boolean {
     if (this.#records.size === 0) return false;
     return (this.#records.get(member)?.heldUntilMs ?? 0) > nowMs;
   }
 
-  /** Members held now, ascending. */
+  /** Members quarantined now, ascending. */
   held(nowMs: number): readonly MemberId[] {
     return [...this.#records.keys()].filter((member) => this.holds(member, nowMs)).sort();
   }
 
   /**
-   * Notes an offence. Returns what is to be told.
+   * Records an offence. Returns the events to emit.
    *
-   * @param others how many other members there are: fewer than half of them are held
+   * @param others the number of other members; only a minority of the cluster is quarantined
    */
   offend(member: MemberId, what: Offence, others: number, nowMs: number): readonly NodeEvent[] {
     this.#forgetOld(nowMs);
@@ -83,7 +82,7 @@ export class Quarantine {
 
   #forgetOld(nowMs: number): void {
     for (const [member, { sinceMs, heldUntilMs }] of this.#records) {
-      // Who was held has its count still: the first offence afterwards is the last.
+      // The count outlives a quarantine, so the first offence afterwards starts another.
       if (nowMs - Math.max(sinceMs, heldUntilMs) > OFFENCE_MS) this.#records.delete(member);
     }
   }

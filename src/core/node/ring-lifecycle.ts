@@ -1,9 +1,8 @@
-// This node's own place in the ring: how it comes, counts, enacts changes as the arbiter, leaves, and lets
-// go.
+// This node's lifecycle in the ring: joining, becoming active, committing ring changes as the arbiter,
+// leaving, and releasing the process.
 //
-// The rules are in ring-change.ts (what is to become of whom) and abort-rules.ts (when to give a change
-// up); here they are applied to this node's record, step by step, as soon as something that they depend on
-// has changed.
+// The rules are in ring-change.ts (state transitions) and abort-rules.ts (when to abort a change). This file
+// applies them to this node's record whenever their inputs change.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -18,18 +17,17 @@ import type { Hints } from "../repair/hints.ts";
 import type { Cluster } from "./cluster.ts";
 
 /**
- * A node that left waits this long for the others to take over, then goes anyway: each slot has its other
- * copies.
+ * A node that left waits this long for the others to take over, then exits anyway: each slot has other
+ * replicas.
  */
 const RELEASE_PATIENCE_MS = 600_000;
 
 /**
- * It waits this long for one that lives and cannot be reached from here: a break that heals itself, or a
- * death that is not known yet.
+ * It waits this long for a live but unreachable member: the link may heal, or the member may be found dead.
  */
 const UNREACHABLE_PATIENCE_MS = 30_000;
 
-/** What a tenure works on. */
+/** What the ring lifecycle works with. */
 export interface RingLifecycleParts {
   readonly cluster: Cluster;
   readonly fill: Fill;
@@ -40,7 +38,7 @@ export interface RingLifecycleParts {
   readonly copied: CopyCounts;
 }
 
-/** See the top of the file. */
+/** Moves this node through its ring states. */
 export class RingLifecycle {
   readonly #parts: RingLifecycleParts;
   readonly #joinPatience = new JoinPatience();
@@ -48,10 +46,10 @@ export class RingLifecycle {
   #isLeaving = false;
   #leftMs = Number.POSITIVE_INFINITY;
   #isReleased = false;
-  /** How often others were asked whether they have taken over. */
+  /** Full syncs requested after leaving; picks the next member in round-robin order. */
   #asked = 0;
-  /** What was known when the ring change was last looked at. */
-  #looked: {
+  /** The inputs of the last {@link advance}. */
+  #lastInputs: {
     readonly viewVersion: number;
     readonly preparedRingId: RingId | "";
     readonly isFilled: boolean;
@@ -61,7 +59,7 @@ export class RingLifecycle {
     isFilled: false,
   };
 
-  /** Made once: they are asked after every upkeep. */
+  /** Allocated once: they are needed on every {@link advance}. */
   readonly #isReachable = (member: MemberId) => this.#parts.cluster.answers(member);
   readonly #isGone = (member: MemberId) => this.#parts.cluster.membership.isGone(member);
 
@@ -69,16 +67,13 @@ export class RingLifecycle {
     this.#parts = parts;
   }
 
-  /**
-   * Whether this node knows more of a ring change than when it last looked: cheap, and asked after every
-   * input.
-   */
+  /** Whether the inputs changed since the last {@link advance}. Cheap, since it runs after every input. */
   get hasProgressed(): boolean {
     const { cluster, fill } = this.#parts;
     return (
-      cluster.viewVersion !== this.#looked.viewVersion ||
-      fill.preparedRingId !== this.#looked.preparedRingId ||
-      this.#isFilled() !== this.#looked.isFilled
+      cluster.viewVersion !== this.#lastInputs.viewVersion ||
+      fill.preparedRingId !== this.#lastInputs.preparedRingId ||
+      this.#isFilled() !== this.#lastInputs.isFilled
     );
   }
 
@@ -87,7 +82,7 @@ export class RingLifecycle {
     const { cluster, fill, outbox } = this.#parts;
     const { viewVersion } = cluster;
     const { preparedRingId } = fill;
-    this.#looked = { viewVersion, preparedRingId, isFilled: this.#isFilled() };
+    this.#lastInputs = { viewVersion, preparedRingId, isFilled: this.#isFilled() };
     const view = {
       records: cluster.membership.records(),
       isReachable: this.#isReachable,
@@ -105,7 +100,7 @@ export class RingLifecycle {
       cluster.membership.enact(changes, now, outbox.effects);
       cluster.refresh(now);
     } else if (next === undefined) {
-      this.#tellProgress(now);
+      this.#gossipProgress(now);
     }
   }
 
@@ -120,11 +115,10 @@ export class RingLifecycle {
   }
 
   /**
-   * To be called now and then: gives up what gets nowhere, and lets the process go that is not needed any
-   * more.
+   * Periodic check: aborts a change that makes no progress, and releases a process that is no longer needed.
    */
   review(now: Now): void {
-    this.#maybeGiveWay(now);
+    this.#maybeAbortChange(now);
     this.#maybeRelease(now);
   }
 
@@ -132,14 +126,14 @@ export class RingLifecycle {
     return this.#parts.slots.warmingCount === 0;
   }
 
-  /** The others wait for what this node has settled and rehearsed. */
-  #tellProgress(now: Now): void {
+  /** Gossips the rings that this node has settled on and pre-copied for; the other members wait for both. */
+  #gossipProgress(now: Now): void {
     const { cluster, fill, outbox } = this.#parts;
     const { own, ringId } = cluster;
     const { preparedRingId } = fill;
     const isSettled = ringId !== "" && this.#isFilled() && isInRing(own.ringState);
-    // A ring may come back before the one between was settled: slots that were lost with that one are to be
-    // filled again.
+    // An earlier ring may return before the one in between has settled. Slots lost meanwhile must be
+    // refilled.
     const isTakenBack = own.settledRingId === ringId;
     const settledRingId = isSettled ? ringId : isTakenBack ? "" : own.settledRingId;
     if (settledRingId === own.settledRingId && preparedRingId === own.preparedRingId) return;
@@ -159,12 +153,12 @@ export class RingLifecycle {
     cluster.refresh(now);
   }
 
-  /** A change that this node holds up is given up. */
-  #maybeGiveWay(now: Now): void {
+  /** Aborts a ring change that this node is blocking. */
+  #maybeAbortChange(now: Now): void {
     const { cluster, fill, copied } = this.#parts;
     const { ringState } = cluster.own;
-    // It was evicted before it could leave, and has started over: its slots are given away already, and it is
-    // not to take others.
+    // It was evicted before it could leave, and has started over. Its slots are reassigned, and it must take
+    // no new ones.
     if (this.#isLeaving && ringState === "joining") {
       this.#enter("left", now);
       this.#release();
@@ -182,7 +176,7 @@ export class RingLifecycle {
     if (this.#leavePatience.isOver(isHopeful, now.monoMs)) this.#release();
   }
 
-  /** The others have all they need: the process may end. */
+  /** Releases the process once the other members have taken over its data. */
   #maybeRelease(now: Now): void {
     const { cluster, hints, outbox } = this.#parts;
     const hasWithdrawn = this.#joinPatience.isOut && !this.#isLeaving;
@@ -191,7 +185,7 @@ export class RingLifecycle {
     const others = cluster.membership
       .records()
       .filter(({ id, ringState }) => id !== cluster.self && isInRing(ringState));
-    // Who lives and cannot be reached from here would never hear of what it has missed.
+    // A live but unreachable member would never receive the hints for the writes that it missed.
     const isPatient = now.monoMs - this.#leftMs < UNREACHABLE_PATIENCE_MS;
     const hasAll = (id: MemberId) => hints.isHandedOver(id) || (!isPatient && !cluster.isUsable(id));
     const isTaken = others.every(
@@ -202,9 +196,8 @@ export class RingLifecycle {
       this.#release();
       return;
     }
-    // One that is out accuses nobody and hears no defence: whom it suspected as it went, or held dead, stays
-    // suspect here until others say that it is dead; whom it did not stays alive. So all are asked in turn,
-    // until one answers.
+    // A node that is out neither probes nor hears refutations, so its view of liveness changes only through
+    // others. It asks all members in turn for a full sync, until one answers.
     const members = others.filter(({ liveness }) => liveness !== "dead");
     const member = members[this.#asked++ % members.length]?.id;
     if (member !== undefined) cluster.membership.syncWith(member, now, outbox.effects);

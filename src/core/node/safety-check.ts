@@ -1,8 +1,8 @@
-// The answer behind /safez: may any one node be lost now?
+// The check behind /safez: can the cluster lose any one node now?
 //
 // A node's own view is not enough. A member that died silently looks alive until its heartbeats are missed,
-// and a member may still be catching up with writes that this node knows nothing about. So every member is
-// asked, and only answers to questions that were sent after the caller asked count.
+// and a member may still be catching up on writes that this node knows nothing about. So every member is
+// queried, and only replies to queries sent after the caller's request count.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 import { SAFETY } from "../capabilities.ts";
@@ -40,7 +40,7 @@ export class SafetyCheck {
     this.#parts = parts;
   }
 
-  /** Has the members asked, at once or with the next {@link tick} that may. */
+  /** Queries the members, at once or at the next {@link tick} that the rate limit allows. */
   ask(now: Now): void {
     this.#isDue = true;
     this.tick(now);
@@ -52,7 +52,7 @@ export class SafetyCheck {
     this.#isDue = false;
     this.#sentMs = now.monoMs;
     for (const member of this.#replies.keys()) if (!cluster.isMember(member)) this.#replies.delete(member);
-    // Of a member of an earlier release a heartbeat shows at least that it is alive.
+    // A member of an earlier release gets a ping, which at least shows that it is alive.
     for (const member of this.#others())
       outbox.peer(member, { kind: cluster.can(member, SAFETY) ? "safetyQuery" : "ping", sentMs: now.monoMs });
   }

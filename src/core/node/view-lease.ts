@@ -1,30 +1,29 @@
-// How long a node that is cut off may go on as if it were not. It coordinates quorum operations only while at
-// least half of its ring, itself included, has answered a heartbeat that it sent within the lease. What may
-// be done without a quorum (`async` writes, reads of mode `one`) needs no lease.
+// A lease on this node's view of the ring, which fences a partitioned node. The node coordinates quorum
+// operations only while at least half of its ring, itself included, has answered a heartbeat sent within the
+// lease. Operations without a quorum (`async` writes, reads of mode `one`) need no lease.
 //
-// Why: a strict majority of the ring may evict a member once it has been dead for `leaseMs`, and give its
-// slots away without its knowledge. Members that are evicted together may be a majority of some slot's
-// replicas. They would still find a quorum among themselves, and read what has been overwritten elsewhere.
+// Why: a strict majority of the ring may evict a member that has been dead for `leaseMs`, and reassign its
+// slots without its knowledge. Members evicted together may be a majority of some slot's replicas. They would
+// still form a quorum among themselves, and read values that were overwritten elsewhere (split brain).
 //
-// Two rules keep them from it:
-// 1. A heartbeat counts from when it was *sent*. So nothing that lay in a socket or waited for a paused
-//    process makes a lease longer.
-// 2. A heartbeat of a member that is held dead is not answered (`node/peers.ts`). So after a cut a node hears
-//    what became of it before it has a lease again. A member that has left answers all the same. But it tells
-//    everybody in the same step that it has left, and asks each of them until it ends, so a member whose ring
-//    still has it hears so with the answer.
+// Two rules prevent that:
+// 1. A heartbeat counts from when it was *sent*, so time in a socket or in a paused process never extends a
+//    lease.
+// 2. A heartbeat from a member that is held dead is not answered (`node/peers.ts`), so after a partition a
+//    node learns its status before it regains a lease. A member that has left does answer. But it announces
+//    its departure in the same step, and syncs with each member until it exits, so a member whose ring still
+//    includes it learns of the departure with the answer.
 //
-// The bound: a node that is cut off at T coordinates no quorum operation from T + `leaseMs` on, whatever its
-// failure detector has found. The others cannot evict it before: they find it dead after the cut at the
-// earliest, and then wait for as long. Half of the ring is enough, because the others are then no strict
-// majority.
+// The bound: a node partitioned at T coordinates no quorum operation from T + `leaseMs` on, whatever its
+// failure detector says. The others cannot evict it earlier: they find it dead after T, and then wait
+// `leaseMs`. Half of the ring is enough, because the rest is then no strict majority.
 //
-// A member that leaves and is dead is no exception. One that leaves while it is cut off, and is not found
-// dead yet, is waited for (`repair/warming.ts`).
+// A leaving member that is dead is no exception. One that leaves while partitioned, and is not yet found
+// dead, is waited for (`repair/warming.ts`).
 //
-// In a healthy cluster everybody was asked within the lease, however large it is (heartbeats.ts), so half of
-// the ring has answered within half of it. Source: leases counted from the sending of a heartbeat as in
-// Raft's (Ongaro, 6.4.1).
+// In a healthy cluster of any size, every member is pinged within one lease (heartbeats.ts), so half of the
+// ring has answered within half a lease.
+// Source: leases counted from the sending of a heartbeat, as in Raft (Ongaro, 6.4.1).
 
 import type { MemberId } from "../../base/ids.ts";
 import type { Now } from "../machine.ts";
@@ -39,13 +38,10 @@ export interface ViewLeaseParts {
   answeredMs(member: MemberId): number;
 }
 
-/** See the top of the file. */
+/** Tracks whether half of the ring has answered a heartbeat within the lease. */
 export class ViewLease {
   readonly #parts: ViewLeaseParts;
-  /**
-   * The end of the lease as of the last look. Later heartbeats, and members that came since, matter when it
-   * has passed.
-   */
+  /** The cached end of the lease. It is recomputed only after it has passed. */
   #endsMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: ViewLeaseParts) {
@@ -53,8 +49,8 @@ export class ViewLease {
   }
 
   /**
-   * Whether this node may coordinate quorum operations. One comparison while the lease holds, otherwise a
-   * look at every member.
+   * Whether this node may coordinate quorum operations. O(1) while the lease holds; otherwise it scans the
+   * ring.
    */
   isHeld({ monoMs }: Now): boolean {
     if (monoMs < this.#endsMs) return true;
@@ -62,12 +58,12 @@ export class ViewLease {
     return monoMs < this.#endsMs;
   }
 
-  /** How long nothing is known of the member that has answered no heartbeat for the longest time. */
+  /** The longest time for which any ring member has answered no heartbeat. */
   silenceMs({ monoMs }: Now): number {
     return monoMs - Math.min(monoMs, ...this.#answeredMs(monoMs));
   }
 
-  /** It has to be earned anew: the answers that it rests on were forgotten. */
+  /** Revokes the lease, because the heartbeat answers behind it were discarded. */
   end(): void {
     this.#endsMs = Number.NEGATIVE_INFINITY;
   }
@@ -78,7 +74,7 @@ export class ViewLease {
     return times[Math.ceil(times.length / 2) - 1] ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** For each member of the ring, since when it has answered; this node always does. */
+  /** For each ring member, when its last answered heartbeat was sent; now for this node. */
   #answeredMs(monoMs: number): number[] {
     const { self, answeredMs, ringMemberIds } = this.#parts;
     return ringMemberIds().map((id) => (id === self ? monoMs : answeredMs(id)));
