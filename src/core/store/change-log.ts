@@ -1,10 +1,10 @@
-// What has changed in this node's store, for clients that keep what they have read (`client/near`): each of
-// them asks every so often what came after its question before. So nodes remember nothing about clients, a
-// write costs the same however many of them there are, and one that is slow costs the others nothing.
+// Change log for near-cache invalidation (`client/near`). Each client polls for the changes since its
+// previous poll. So nodes keep no per-client state, the cost of a write does not depend on the number of
+// clients, and a slow client does not delay the others.
 //
-// A change is told as a hash of its key, and only of slots of which this node is the first replica. What
-// cannot be told so begins a new *term*: the ring changed, a slot was cleared, or a client asked too late.
-// Nothing that was read in an earlier term can be vouched for.
+// A change is logged as the hash of its key, and only for slots whose first replica is this node. An event
+// that the log cannot express starts a new *term*: a ring change, a cleared slot, or an overflow between two
+// polls. A client cannot trust values that it read in an earlier term.
 
 import type { Hashes } from "../../base/hash.ts";
 import type { RingId, Slot } from "../../base/ids.ts";
@@ -12,40 +12,40 @@ import type { FollowReply } from "../messages/replies.ts";
 import type { FollowRequest } from "../messages/requests.ts";
 import type { StoreWatch } from "./store.ts";
 
-/** Changes that are remembered. Nobody asks any more once so many have come since the last question. */
+/** Capacity of the log. After this many changes without a poll, logging stops and the buffer is freed. */
 const CHANGES_MAX = 65_536;
-/** Changes in one answer; the wire takes no more (`FOLLOWED_MAX`). */
-const TOLD_MAX = 16_384;
+/** Changes in one reply: the wire limit (`FOLLOWED_MAX`). */
+const REPLY_CHANGES_MAX = 16_384;
 
-/** Nobody keeps values for longer without asking. */
+/** Upper bound of a near cache's staleness. A node that may lag by more replies `behind`. */
 const AGE_MS_MAX = 60_000;
 
-/** What an answer depends on beside the log. */
+/** The node state that a reply depends on, besides the log. */
 export interface Standing {
   readonly ringId: RingId | "";
   /**
-   * How long ago this node was sure to know of every change of the slots of which it is the first replica;
-   * `Infinity` when it is not sure at all.
+   * Time since this node was last sure to have every change to the slots whose first replica it is;
+   * `Infinity` if it cannot be sure.
    */
   readonly ageMs: number;
-  /** Keys that may have changed by now without this node having heard of it: of transactions under way. */
+  /** Keys of in-flight transactions, which may have changed without this node knowing yet. */
   readonly unsettled: readonly string[];
   /** Whether this node is the slot's first replica. */
   isFirst(slot: Slot): boolean;
 }
 
-/** See the top of the file. */
+/** Records the hashes of changed keys in a circular buffer and answers the polls of near caches. */
 export class ChangeLog implements StoreWatch {
   readonly #hashes: Hashes;
   #term: number;
-  /** Hashes of keys, in a circle; empty while nobody asks. */
+  /** Circular buffer of key hashes; empty while no client polls. */
   #changes = new Uint32Array(0);
   /** Changes since the log began. */
   #count = 0;
-  #askedAt = 0;
+  #polledAt = 0;
   #isFirst: Standing["isFirst"] = () => false;
 
-  /** @param term Where to begin: not where the process before this one did. */
+  /** @param term The initial term. Must differ from that of the node's previous process. */
   constructor(hashes: Hashes, term: number) {
     this.#hashes = hashes;
     this.#term = term;
@@ -54,11 +54,11 @@ export class ChangeLog implements StoreWatch {
   answer({ id, ringId, term, next }: FollowRequest, standing: Standing): FollowReply {
     if (this.#changes.length === 0) this.#changes = new Uint32Array(CHANGES_MAX);
     this.#isFirst = standing.isFirst;
-    this.#askedAt = this.#count;
+    this.#polledAt = this.#count;
     const missed = this.#count - next;
     const { unsettled } = standing;
     const reply = { kind: "followed", id, term: this.#term, next: this.#count } as const;
-    if (term !== this.#term || missed < 0 || missed + unsettled.length > TOLD_MAX)
+    if (term !== this.#term || missed < 0 || missed + unsettled.length > REPLY_CHANGES_MAX)
       return { status: "lost", ageMs: 0, changed: [], ...reply };
     const changed = Array.from(
       { length: missed },
@@ -71,12 +71,12 @@ export class ChangeLog implements StoreWatch {
     return { status: "current", ageMs: Math.ceil(ageMs), changed, ...reply };
   }
 
-  /** What was read before cannot be vouched for. */
+  /** Starts a new term, so that clients stop trusting what they have cached. */
   restart(): void {
     this.#term++;
   }
 
-  // ---- what the store tells
+  // ---- StoreWatch
 
   watches(slot: Slot): boolean {
     return this.#changes.length > 0 && this.#isFirst(slot);
@@ -88,7 +88,7 @@ export class ChangeLog implements StoreWatch {
 
   gone(_slot: Slot, key: string): void {
     this.#changes[this.#count++ % CHANGES_MAX] = this.#hashes.hash32(key);
-    if (this.#count - this.#askedAt < CHANGES_MAX) return;
+    if (this.#count - this.#polledAt < CHANGES_MAX) return;
     this.#changes = new Uint32Array(0);
     this.restart();
   }

@@ -1,6 +1,6 @@
-// Digests of slots: the sum modulo 2^53 of a hash of (key, version, origin) over the entries and tombstones
-// of a slot. A sum has no order and can be adjusted by one entry at constant cost; unlike XOR, an entry
-// counted twice does not cancel out. Integers only, all of them safe, so that every node computes the same.
+// Slot digests for anti-entropy: the sum modulo 2^53 of a hash of (key, version, origin) over the values and
+// tombstones of a slot. A sum is order-independent and can be updated in constant time; unlike XOR, an entry
+// added twice does not cancel out. Only safe integers are used, so every node computes the same digest.
 // (After Riak's second generation of tree exchange, riak_kv docs/NextGenAAE.md, without the trees.)
 
 import { mix32 } from "../../base/hash.ts";

@@ -1,5 +1,5 @@
-// What can be said of one entry alone: its order among versions of the same key, and whether it is live. Pure
-// helpers, shared by the store engines and by replication, so that every replica decides the same.
+// Pure functions on a single entry: its order among the versions of its key, and whether it is live. The
+// store and the replication code share them, so that all replicas decide alike.
 
 import type { Entry } from "../messages/values.ts";
 import { freshUntil, isBound, standsForNothing } from "../metadata.ts";
@@ -9,8 +9,8 @@ import type { EntryHead } from "./store.ts";
 export type EntryVersion = Pick<Entry, "version" | "origin">;
 
 /**
- * The `expiresAt` of what is prepared for a transaction (`replica/prepared.ts`): a ttl has at most 2^48
- * milliseconds.
+ * The `expiresAt` that marks an entry as prepared by a transaction (`replica/prepared.ts`). No real expiry
+ * reaches it: a ttl is at most 2^48 milliseconds.
  */
 export const PREPARED_UNTIL = Number.MAX_SAFE_INTEGER - 1;
 
@@ -19,25 +19,25 @@ export function isPrepared({ expiresAt }: Pick<Entry, "expiresAt">): boolean {
   return expiresAt === PREPARED_UNTIL;
 }
 
-/** Keys of transactions' records begin with it. They are in no list of keys, and stores do not count them. */
+/** Key prefix of transaction records. Key listings and entry counts exclude these keys. */
 export const RECORD_PREFIX = "\0tx:";
 
 export function isRecordKey(key: string): boolean {
   return key.charCodeAt(0) === 0 && key.startsWith(RECORD_PREFIX);
 }
 
-/** Whether the entry may go only by delete or expiry: it is pinned, a lock, or part of a transaction. */
+/** Whether the entry is exempt from eviction: it is pinned, a lock, or part of a transaction. */
 export function isUnevictable(entry: Pick<Entry, "key" | "format" | "value" | "expiresAt">): boolean {
   return isBound(entry) || isPrepared(entry) || isRecordKey(entry.key);
 }
 
 /**
- * Sequence numbers from here on are of versions that stand for several operations: a node gives them to
- * itself. Clients count from 1.
+ * Sequence numbers from here on identify batches: versions that combine several operations. Nodes assign
+ * them; clients count from 1.
  */
 export const SEVERAL_FROM = 2 ** 52;
 
-/** Whether the entry stands for several operations, whose list goes beside it. */
+/** Whether the entry was written by a batch of operations, whose list is sent along with it. */
 export function isOfSeveral(entry: Pick<Entry, "opSeq">): boolean {
   return entry.opSeq >= SEVERAL_FROM;
 }
@@ -55,7 +55,7 @@ export function isSameVersion(a: EntryVersion, b: EntryVersion): boolean {
   return a.version === b.version && a.origin === b.origin;
 }
 
-/** What tells one operation of a client from all others. */
+/** Uniquely identifies a client operation. */
 type OperationId = Pick<Entry, "opClient" | "opSeq">;
 
 /** Whether the entry was written by the operation. */
@@ -63,36 +63,30 @@ export function isOf(entry: OperationId | undefined, { opClient, opSeq }: Operat
   return entry !== undefined && entry.opClient === opClient && entry.opSeq === opSeq;
 }
 
-/** Whether the entry is a remembered delete or expiry. An empty value is a value. */
+/** Whether the entry records a delete or an expiry. An empty value is not a tombstone. */
 export function isTombstone(entry: Pick<Entry, "value">): boolean {
   return entry.value === undefined;
 }
 
-/**
- * Whether the entry's time is over at `wallMs`: from `expiresAt` on, that instant included. Never for
- * tombstones.
- */
+/** Whether the entry has expired at `wallMs`: from `expiresAt` on, inclusive. Tombstones never expire. */
 export function isExpired(entry: Pick<Entry, "expiresAt">, wallMs: number): boolean {
   return entry.expiresAt !== 0 && wallMs >= entry.expiresAt;
 }
 
-/** Whether there is a value, be it stale or none that a reader may see. */
+/** Whether the entry holds an unexpired value, including stale values and those hidden from readers. */
 export function isKept(entry: Pick<Entry, "value" | "expiresAt">, wallMs: number): boolean {
   return entry.value !== undefined && !isExpired(entry, wallMs);
 }
 
 /**
- * Whether the entry is a value that a reader may see at `wallMs`: one that is stale (`metadata.ts`) only
- * whoever asks for such.
+ * Whether an ordinary read at `wallMs` returns the entry. Stale values (`metadata.ts`) are not live: only a
+ * read that asks for them gets them.
  */
 export function isLive(entry: Pick<Entry, "value" | "expiresAt" | "format">, wallMs: number): boolean {
   return entry.value !== undefined && isFresh(entry, wallMs) && !standsForNothing(entry);
 }
 
-/**
- * Whether the value is not past its time: then whoever could load it need not, although it may say that there
- * is none.
- */
+/** Whether the entry is not stale yet, so that it needs no reload. Also applies to negative-cache entries. */
 export function isFresh(entry: Pick<Entry, "value" | "expiresAt" | "format">, wallMs: number): boolean {
   return !isExpired({ expiresAt: freshUntil(entry) }, wallMs);
 }
@@ -113,8 +107,8 @@ export function headOf(entry: Entry): EntryHead {
 }
 
 /**
- * The same version of the same key as a tombstone: without its bytes, and with no expiry of its own. A
- * delete's keeps what its format says.
+ * The tombstone with the entry's key and version: no value and no expiry. An entry that is already a
+ * tombstone keeps its format.
  */
 export function tombstoneOf(entry: Entry): Entry {
   return {

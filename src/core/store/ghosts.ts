@@ -1,9 +1,9 @@
-// Ghosts: the hashes of keys that were evicted soon after they came. A key that comes back while its ghost is
-// remembered was evicted too early, and goes to the main queue at once (S3-FIFO, Yang et al., SOSP 2023).
+// The ghost queue of S3-FIFO (Yang et al., SOSP 2023): hashes of keys recently evicted from the small queue.
+// A key that returns while its ghost exists was evicted too early, and goes straight to the main queue.
 //
-// A table of buckets of four; each item is 32 bits: 16 of the key's hash and 16 of a clock that ticks 256
-// times per window. A full bucket forgets its oldest. Two keys may share an item: then one enters the main
-// queue without having earned it.
+// It is a hash table with buckets of four 32-bit items: 16 bits of the key's hash, and 16 of a clock that
+// ticks 256 times per window. A full bucket drops its oldest item. A hash collision merely admits a key to
+// the main queue too early.
 
 import { mix32 } from "../../base/hash.ts";
 
@@ -13,7 +13,7 @@ const TICK_MASK = 0xffff;
 const BYTES_PER_ITEM = 4;
 const ITEMS_MIN = 64;
 
-/** Keys evicted lately, at most as many as the window. Constant cost. */
+/** Recently evicted keys, at most as many as the window. Constant cost. */
 export class Ghosts {
   #items = new Uint32Array(0);
   #window = 0;
@@ -24,17 +24,14 @@ export class Ghosts {
     return this.#items.length * BYTES_PER_ITEM;
   }
 
-  /**
-   * What the table takes for so many entries in the store, in bytes: the budget keeps it free before it is
-   * needed.
-   */
+  /** The table's size in bytes for a store of `entries` entries. The store reserves it in advance. */
   static bytesFor(entries: number): number {
     return itemsFor(entries) * BYTES_PER_ITEM;
   }
 
   /**
-   * Remembers as many evictions as the store has entries. The table is replaced, and all is forgotten, when
-   * that doubles or falls to a quarter.
+   * Sets the window to as many evictions as the store has entries. The table is replaced by an empty one when
+   * that number doubles or falls to a quarter.
    */
   setWindow(entries: number): void {
     this.#window = entries;
@@ -64,7 +61,7 @@ export class Ghosts {
     this.#items[oldest] = ((tagOf(mixed) << 16) | this.#tick) >>> 0;
   }
 
-  /** Whether the key was evicted lately; forgets it if so. */
+  /** Whether the key was evicted recently. If so, removes its ghost. */
   recall(hash: number): boolean {
     if (this.#items.length === 0) return false;
     const mixed = mix32(hash);
@@ -88,12 +85,12 @@ export class Ghosts {
   }
 }
 
-/** The bits of the hash that do not choose the bucket, mostly. */
+/** A 16-bit fingerprint of the hash, mostly independent of the bits that choose the bucket. */
 function tagOf(mixed: number): number {
   return Math.imul(mixed, 0x9e3779b1) >>> 16;
 }
 
-/** The power of two at or above. */
+/** The table size: `entries` rounded up to a power of two. */
 function itemsFor(entries: number): number {
   return entries <= ITEMS_MIN ? ITEMS_MIN : 1 << (32 - Math.clz32(entries - 1));
 }

@@ -1,40 +1,36 @@
-// What was invalidated: every entry with a tag, or with keys below a prefix, up to a version. Such an entry
-// is as if it had expired.
+// Lazy invalidation by tag or key prefix. A rule invalidates every matching entry up to a version, and the
+// store treats such an entry as expired.
 //
-// One number for each tag and prefix says it for any number of entries, so invalidating costs the same for
-// one entry and for a million. The store looks here whenever it finds an entry; what is over goes when it is
-// found, or when the store walks over it.
+// A rule is one version number, so invalidating a million entries costs the same as invalidating one. The
+// store checks the rules on every lookup, and expires an invalidated entry then or in a background sweep.
 //
-// Nothing may be forgotten that an entry somewhere still waits for. So what no longer fits is not dropped but
-// widened: the oldest tags become "every tagged entry up to this version", and the oldest prefix becomes a
-// shorter one. That removes more than was asked for, and never too little.
+// A rule cannot be dropped, because a matching entry may still exist somewhere. When the table is full, rules
+// are widened instead: the oldest tag rules become "every tagged entry up to this version", and the oldest
+// prefixes become a shorter one. That invalidates too much, but never too little.
 
 import type { ValueFormat } from "../messages/values.ts";
 import { hasMetadata, tagHashesOf } from "../metadata.ts";
 
-/** Tags, and prefixes, that are told apart: some 3 MB when all are used. */
+/** Limit on tag rules, and on prefix rules: about 3 MB when full. Past it the oldest are widened. */
 const RULES_MAX = 32_768;
-/** Tags that are widened at a time. */
+/** Tag rules widened at a time. */
 const WIDENED = RULES_MAX / 4;
 
-/**
- * Some rules, as nodes tell them to each other. A rule: up to which version a tag (by its hash) or a prefix
- * is over.
- */
+/** A batch of rules, as nodes exchange them. Each invalidates a tag (by hash) or a prefix up to a version. */
 export interface InvalidationRules {
   readonly tags: readonly (readonly [hash: number, version: number])[];
   readonly prefixes: readonly (readonly [prefix: string, version: number])[];
-  /** Every entry with any tag is over up to this version. */
+  /** Every entry with any tag is invalidated up to this version. */
   readonly taggedVersion: number;
 }
 
 interface Rule {
   readonly version: number;
-  /** The number of the change that made it: rules are told in the order in which they came. */
+  /** Sequence number of the change that added the rule. Rules are propagated in this order. */
   readonly seq: number;
 }
 
-/** See the top of the file. */
+/** A node's bounded table of invalidation rules. */
 export class Invalidations {
   readonly #tags = new Map<number, Rule>();
   readonly #prefixes = new Map<string, Rule>();
@@ -48,13 +44,14 @@ export class Invalidations {
     this.#rulesMax = rulesMax;
   }
 
-  /** Greater after each change. */
+  /** Increases with each change. */
   get seq(): number {
     return this.#seq;
   }
 
   /**
-   * The version up to which such an entry is over; 0 for none. `value`: at least the head of what it carries.
+   * The version up to which a matching entry is invalidated; 0 for none. `value` must include at least the
+   * entry metadata.
    */
   versionFor(key: string, format: ValueFormat, value: Uint8Array | undefined): number {
     let version = 0;
@@ -74,7 +71,7 @@ export class Invalidations {
     return version;
   }
 
-  /** Takes rules over; of two for one thing the newer stays. Returns whether any was news. */
+  /** Merges rules, keeping the higher version per tag or prefix. Returns whether anything changed. */
   add({ tags, prefixes, taggedVersion }: InvalidationRules): boolean {
     const before = this.#seq;
     for (const [hash, version] of tags) this.#addTag(hash, version);
@@ -85,12 +82,12 @@ export class Invalidations {
     return this.#seq > before;
   }
 
-  /** What came after the change with that number, oldest first, in batches of at most `countMax` rules. */
+  /** The rules added after change `seq`, oldest first, in batches of at most `countMax` rules. */
   since(seq: number, countMax: number): InvalidationRules[] {
     if (seq >= this.#seq) return [];
-    const news = <Key>(rules: ReadonlyMap<Key, Rule>) =>
+    const added = <Key>(rules: ReadonlyMap<Key, Rule>) =>
       [...rules].filter(([, rule]) => rule.seq > seq).map(([key, { version }]) => [key, version] as const);
-    const [tags, prefixes] = [news(this.#tags), news(this.#prefixes)];
+    const [tags, prefixes] = [added(this.#tags), added(this.#prefixes)];
     const taggedVersion = this.#tagged.seq > seq ? this.#tagged.version : 0;
     const batches: InvalidationRules[] = [];
     for (let at = 0; at === 0 || at < Math.max(tags.length, prefixes.length); at += countMax) {
@@ -102,7 +99,7 @@ export class Invalidations {
 
   #addTag(hash: number, version: number): void {
     if (version <= Math.max(this.#tags.get(hash)?.version ?? 0, this.#tagged.version)) return;
-    // Last in the map, which is thereby in the order of `seq`.
+    // Reinsert at the end, so that the map stays ordered by `seq`.
     this.#tags.delete(hash);
     this.#tags.set(hash, { version, seq: ++this.#seq });
   }
@@ -125,7 +122,7 @@ export class Invalidations {
     this.#tagged = { version, seq: ++this.#seq };
   }
 
-  /** The two oldest become what both begin with. */
+  /** Replaces the two oldest prefixes with their common prefix. */
   #widenPrefix(): void {
     const [[one, rule], [other, otherRule]] = [...this.#prefixes].slice(0, 2) as [
       [string, Rule],

@@ -1,6 +1,6 @@
-// The key that a call is about, written out once: its UTF-8 bytes in whole words, the last one filled up with
-// zeros, as records hold it. From then on it is hashed, compared and stored word by word, and nobody looks at
-// the text again.
+// A reusable buffer for the key of the current call, encoded once as records store it: UTF-8 in 32-bit words,
+// the last one padded with zeros. The store then hashes, compares and copies the key by words, without
+// reading the string again.
 
 import type { Hashes } from "../../base/hash.ts";
 import type { PackedEntry } from "./packed-entry.ts";
@@ -10,7 +10,7 @@ import { utf8Length, writeUtf8 } from "./utf8.ts";
 /** The highest bit of each byte of a word. */
 const NOT_ASCII = 0x8080_8080 | 0;
 
-/** See the top of the file. Holds one key at a time. */
+/** Holds one encoded key at a time, with its length and hash. */
 export class KeyBuffer {
   readonly #words = new Int32Array((KEY_BYTES_MAX >> 2) + 1);
   readonly #hashes: Hashes;
@@ -68,7 +68,7 @@ export class KeyBuffer {
     return true;
   }
 
-  /** Writes out a text whose bytes are its units; answers false for others, which take longer. */
+  /** Fast path: encodes an ASCII key. Returns false for other keys. */
   #isAscii(text: string): boolean {
     const { length } = text;
     if (length > KEY_BYTES_MAX) return false;
@@ -93,7 +93,7 @@ export class KeyBuffer {
     return units < 0x80;
   }
 
-  /** Whether the key of so many bytes that begins at word `at` is this one. */
+  /** Whether the key of `length` bytes at word `at` equals this one. */
   isAt(words: Int32Array, at: number, length: number): boolean {
     if (length !== this.#length) return false;
     const own = this.#words;

@@ -1,39 +1,38 @@
-// Hands out copies of values. Small ones share a buffer that is filled from front to back and never written
-// again. When it is full another takes its place, and the garbage collector frees it once nobody holds a
-// piece of it. So what was read stays valid for as long as somebody holds it, whatever the store does
-// meanwhile. The price is one short copy; there are no pins, no epochs and no rule for readers. (A buffer for
-// each value would cost several times as much.)
+// Allocates the copies of values that reads return. Small copies are bump-allocated from a shared buffer that
+// is never overwritten. A full buffer is replaced, and the garbage collector frees it once no copy in it is
+// referenced. So a returned value stays valid whatever the store does afterwards. That costs one short copy,
+// and needs no pinning, epochs or rules for readers. (A buffer per value would cost several times as much.)
 //
-// Large values have a buffer each. Memory outside the heap that comes and goes with every read keeps the
-// collector running. So whoever has written such a value out, and knows that nobody else holds it, may give
-// its buffer back for the next one.
+// Large values get a buffer each, from a pool, because allocating off-heap memory for every read keeps the
+// garbage collector busy. A caller that has sent such a value and holds the only reference may give its
+// buffer back for reuse.
 
 /**
- * Room for some hundred values. A slow reader that holds a single one of them keeps no more alive than a
- * large value.
+ * Holds a few hundred values. A slow reader that keeps one of them retains no more memory than for a large
+ * value.
  */
 const SHARED_BYTES = 64 * 1024;
 /** Larger values get a buffer of their own, so that a shared one is never left half empty. */
 const SHARED_VALUE_BYTES_MAX = 4 * 1024;
-/** Bytes of buffers that were given back and wait for the next values; further ones are let go. */
+/** Total size of the pooled buffers. Further ones are left to the garbage collector. */
 const SPARE_BYTES_MAX = 4 * 1024 * 1024;
-/** A spare buffer may be so many times as large as is needed. */
+/** A pooled buffer is used only if it is at most this many times the size needed. */
 const SPARE_EXCESS = 2;
-/** A loop beats `TypedArray.set` up to about so many words. */
+/** A loop is faster than `TypedArray.set` up to about this many words. */
 const LOOP_WORDS_MAX = 64;
 
-/** See the top of the file. */
+/** Copies values out of the store, and pools the buffers of large ones. */
 export class Lender {
   #buffer = new ArrayBuffer(0);
   #shared = new Int32Array(this.#buffer);
-  /** Words of it. */
+  /** Words used in the shared buffer. */
   #used = 0;
   readonly #spares: ArrayBuffer[] = [];
   #spareBytes = 0;
-  /** What may come back. */
+  /** Buffers that may be given back. */
   readonly #lent = new WeakSet<ArrayBufferLike>();
 
-  /** A copy of the `length` bytes that begin at word `at`; it is the caller's to read for good. */
+  /** A copy of the `length` bytes at word `at`. It stays valid for as long as the caller holds it. */
   copy(source: Int32Array, at: number, length: number): Uint8Array {
     const count = (length + 3) >> 2;
     if (length > SHARED_VALUE_BYTES_MAX) {
@@ -52,17 +51,17 @@ export class Lender {
     return new Uint8Array(this.#buffer, to * 4, length);
   }
 
-  /** So many bytes for a large value, to be written in full. */
+  /** Allocates `length` bytes for a large value. They may hold old data: the caller must overwrite all. */
   room(length: number): Uint8Array {
     return new Uint8Array(this.#takeSpare(length) ?? new ArrayBuffer(length), 0, length);
   }
 
-  /** From now on the copy may be given back. Small ones share their buffer, and may not. */
+  /** Allows the copy to be given back. Does nothing for small copies, which share their buffer. */
   lend(copy: Uint8Array): void {
     if (copy.length > SHARED_VALUE_BYTES_MAX) this.#lent.add(copy.buffer);
   }
 
-  /** Nobody holds the value any more. Does nothing for what was not lent. */
+  /** Returns the buffer of a value that is no longer referenced to the pool. Ignores values not lent. */
   giveBack({ buffer }: Uint8Array): void {
     if (!this.#lent.delete(buffer) || this.#spareBytes + buffer.byteLength > SPARE_BYTES_MAX) return;
     this.#spareBytes += buffer.byteLength;
@@ -83,13 +82,13 @@ export class Lender {
   }
 }
 
-/** A place among words. */
+/** A position in an array of words. */
 export interface Place {
   readonly words: Int32Array;
   readonly at: number;
 }
 
-/** Copies so many words from one place to another; they do not overlap. */
+/** Copies `count` words between ranges that do not overlap. */
 export function copyWords(source: Place, target: Place, count: number): void {
   const { words: from, at: fromAt } = source;
   const { words: to, at: toAt } = target;

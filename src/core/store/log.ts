@@ -1,21 +1,22 @@
-// The log of the off-heap store: records appended to segments, and the segments in queues, oldest first. The
-// queues are those of S3-FIFO, so the order of eviction costs no bytes per entry: it is the order of the log.
+// Log-structured storage for the off-heap store: records are appended to segments, and segments form queues,
+// oldest first. The queues are those of S3-FIFO, so the log order is the eviction order and costs no bytes
+// per entry.
 //
-// A reference names a record: its address in the pool, in one signed 32-bit integer; 0 names none. It changes
-// when the record moves, so only the index and the chunk lists of large values hold references.
+// A reference is a record's address in the pool, as a signed 32-bit integer; 0 means none. It changes when
+// the record moves, so only the index and the chunk lists of large values hold references.
 //
 // Invariants:
-// 1. A segment in use by the log is in exactly one queue. It is open (appended to), or the receiving one of
-//    its queue (the cleaner's), or closed.
-// 2. `live` of a segment is the sum of its records not marked dead; one whose `live` falls to 0 is given back
-//    at once.
-// 3. `dueMs` of a segment is at or before the due time of each of its live records.
+// 1. A segment used by the log is in exactly one queue. It is open (takes appends), receiving (takes the
+//    records that compaction moves), or closed.
+// 2. A segment's `live` is the total size of its records not marked dead. At 0 the segment returns to the
+//    pool immediately.
+// 3. A segment's `dueMs` is at or before the due time of each of its live records.
 
 import { assert } from "../../base/assert.ts";
 import { DEAD, sizeAt } from "./record.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 
-/** The queues: pinned entries and locks, new values, proven values, tombstones, entries of transactions. */
+/** The queues: pinned entries and locks, new values, reused values, tombstones, transaction entries. */
 export const PINNED = 1;
 export const SMALL = 2;
 export const MAIN = 3;
@@ -24,14 +25,14 @@ export const TRANSACTIONS = 5;
 const QUEUE_COUNT = 6;
 export type Queue = typeof PINNED | typeof SMALL | typeof MAIN | typeof TOMBSTONES | typeof TRANSACTIONS;
 
-/** What the processor's cache holds together. */
+/** Words in a CPU cache line. */
 const LINE_WORDS = 16;
 /** No segment. */
 export const NONE = -1;
 /** The first unit of a segment is unused, so that no reference is 0. */
 export const FIRST_OFFSET = 8;
 
-/** See the top of the file. */
+/** Appends records to segments, and tracks each segment's queue, live bytes and due time. */
 export class Log {
   readonly pool: SegmentPool;
   readonly #segmentBytes: number;
@@ -43,7 +44,7 @@ export class Log {
   readonly #older: Int32Array;
   readonly #newer: Int32Array;
   readonly #births: Uint32Array;
-  /** Rises from the old end of a queue to the young one. */
+  /** Increases from the oldest segment of a queue to the newest. */
   readonly #ranks: Float64Array;
   readonly dueMs: Float64Array;
 
@@ -89,23 +90,22 @@ export class Log {
   }
 
   /**
-   * Has the processor bring records from memory, `count` from number `from` on: all at once, where reading
-   * one after the other would wait for each. Returns a number that means nothing, so that no compiler leaves
-   * it out.
+   * Prefetches `count` records, starting at index `from`, into the CPU cache, so that their cache misses
+   * overlap. The meaningless result keeps the compiler from eliminating the loads.
    */
-  bring(refs: readonly number[], from: number, count: number): number {
+  prefetch(refs: readonly number[], from: number, count: number): number {
     const end = Math.min(refs.length, from + count);
     let sum = 0;
     for (let index = from; index < end; index++) {
       const words = this.wordsOf(refs[index]!);
       const at = this.wordOf(refs[index]!);
-      // What lies behind the last record of an arena is nothing, which adds nothing.
+      // A read past the end of the arena yields `undefined`, which XOR treats as 0.
       sum ^= words[at]! ^ words[at + LINE_WORDS]! ^ words[at + 2 * LINE_WORDS]!;
     }
     return sum;
   }
 
-  /** The word of a segment's arena that lies `offset` bytes behind the segment's beginning. */
+  /** The index, within its arena, of the word at byte `offset` of the segment. */
   wordAt(segment: number, offset: number): number {
     return this.pool.startOf(segment) + (offset >> 2);
   }
@@ -124,7 +124,7 @@ export class Log {
     return this.#queue[segment] as Queue | 0;
   }
 
-  /** Changes each time the segment is taken into use: a walk that finds another number has lost its place. */
+  /** Increases each time the segment is reused, so that a paused scan can detect that its cursor is stale. */
   birthOf(segment: number): number {
     return this.#births[segment]!;
   }
@@ -151,7 +151,7 @@ export class Log {
     return queue !== 0 && this.#open[queue] !== segment && this.#receiving[queue] !== segment;
   }
 
-  /** Bytes in closed segments that no live record uses: what cleaning could win. */
+  /** Bytes in closed segments that no live record uses: the most that compaction could reclaim. */
   get deadBytes(): number {
     let dead = 0;
     for (let queue = PINNED; queue < QUEUE_COUNT; queue++) {
@@ -169,7 +169,7 @@ export class Log {
     return segment === NONE ? 0 : this.#segmentBytes - this.#used[segment]!;
   }
 
-  /** Makes room for a record at the young end of the queue. Takes a segment when the open one is full. */
+  /** Allocates a record at the newest end of the queue. Takes a new segment when the open one is full. */
   append(queue: Queue, size: number): number {
     let segment = this.#open[queue]!;
     if (segment === NONE || this.#used[segment]! + size > this.#segmentBytes) {
@@ -181,8 +181,8 @@ export class Log {
   }
 
   /**
-   * Makes room for a record from the closed segment `beside`, in the same queue and no nearer to eviction:
-   * the receiving segment moves back to the youngest segment that it has received from.
+   * Allocates a record that compaction moves out of the closed segment `beside`. It stays in its queue and
+   * gets no closer to eviction: the receiving segment is relinked next to its newest source segment.
    */
   appendBeside(beside: number, size: number): number {
     const queue = this.#queue[beside]!;
@@ -205,12 +205,12 @@ export class Log {
     if (this.#receiving[queue] === segment) this.#receiving[queue] = NONE;
   }
 
-  /** Notes that the segment has a live record that is due then. */
+  /** Lowers the segment's due time to that of a live record in it (invariant 3). */
   noteDue(segment: number, dueMs: number): void {
     if (dueMs < this.dueMs[segment]!) this.dueMs[segment] = dueMs;
   }
 
-  /** Marks a record dead. Gives its segment back when it was the last live one. */
+  /** Marks a record dead. Returns its segment to the pool if it was the last live one. */
   kill(ref: number): void {
     const segment = this.segmentOf(ref);
     const words = this.wordsOf(ref);
@@ -224,7 +224,7 @@ export class Log {
     if (this.#live[segment] === 0) this.#give(segment);
   }
 
-  /** Records killed so far: while it does not change, no reference does. */
+  /** Records killed so far. References stay valid while this number is unchanged. */
   get killed(): number {
     return this.#killed;
   }

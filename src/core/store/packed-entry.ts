@@ -1,15 +1,14 @@
-// An entry as bytes: where its key and its value lie, and the numbers that go with them. Snapshots take
-// entries out of a store and put them into one in this way: no text, no buffer and no object is made for
-// each.
+// A zero-copy view of an entry: the offsets of its key and value, and its numeric fields. Snapshots use it to
+// save and load entries without allocating a string, buffer or object for each.
 
 import type { Entry, ValueFormat } from "../messages/values.ts";
 
-/** Of so many bytes on, the system copies faster than a loop. */
+/** Above this many bytes, `TypedArray.set` is faster than a loop. */
 const LOOP_BYTES_MAX = 256;
 
 const NOTHING = new DataView(new ArrayBuffer(0));
 
-/** See the top of the file. One object serves for many entries, one after the other. */
+/** A mutable view of one entry's bytes, reused from entry to entry. */
 export class PackedEntry implements Omit<Entry, "key" | "value"> {
   version = 0;
   origin = 0;
@@ -18,9 +17,9 @@ export class PackedEntry implements Omit<Entry, "key" | "value"> {
   opClient = 0;
   opSeq = 0;
   opAttempt = 0;
-  /** Where the key and the value are. */
+  /** The memory that holds the key and the value. */
   view: DataView = NOTHING;
-  /** The key as `utf8.ts` writes it. */
+  /** Byte offset of the key, which is encoded as in `utf8.ts`. */
   keyAt = 0;
   keyBytes = 0;
   valueAt = 0;
@@ -28,17 +27,17 @@ export class PackedEntry implements Omit<Entry, "key" | "value"> {
   valueBytes: number | undefined = undefined;
 }
 
-/** Copies the entry's key to the place. */
+/** Copies the entry's key to byte `at` of `target`. */
 export function copyKey({ view, keyAt, keyBytes }: PackedEntry, target: DataView, at: number): void {
   copyBytes(view, keyAt, target, at, keyBytes);
 }
 
-/** Copies the entry's value to the place; not for tombstones. */
+/** Copies the entry's value to byte `at` of `target`. Not for tombstones. */
 export function copyValue(entry: PackedEntry, target: DataView, at: number): void {
   copyBytes(entry.view, entry.valueAt, target, at, entry.valueBytes ?? 0);
 }
 
-/** So many parameters, because an object for each call would be a third of the garbage of loading. */
+/** Positional parameters: an options object per call would be a third of a snapshot load's garbage. */
 function copyBytes(from: DataView, fromAt: number, to: DataView, toAt: number, length: number): void {
   if (length > LOOP_BYTES_MAX) {
     const bytes = new Uint8Array(from.buffer, from.byteOffset + fromAt, length);
@@ -46,7 +45,7 @@ function copyBytes(from: DataView, fromAt: number, to: DataView, toAt: number, l
     return;
   }
   let index = 0;
-  // Four words at a time: it takes two thirds of what single ones do.
+  // Unrolled by four words, which takes two thirds of the time of a word-by-word loop.
   for (; index + 16 <= length; index += 16) {
     const a = from.getInt32(fromAt + index, true);
     const b = from.getInt32(fromAt + index + 4, true);

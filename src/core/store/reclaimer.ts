@@ -1,15 +1,16 @@
-// Makes room: empties one segment after another, record by record, so that any caller can pay for a little of
-// it.
+// Incremental compaction and eviction. The reclaimer empties one segment at a time, record by record, so that
+// the cost is amortised over many calls.
 //
-// A segment is emptied in one of two ways:
-// - Cleaned: its live records move into a receiving segment of the same queue and about the same age. The
-//   gain is what was dead. This comes first where it gains enough, because eviction costs hits.
-// - Evicted, as S3-FIFO does (Yang et al., SOSP 2023): the oldest segment of a queue. Of the small queue
-//   while it is over a tenth of both, otherwise of the main one. What was used moves to the main queue. The
-//   rest goes, and a ghost remembers it. The queues of pinned entries and of transactions are only ever
-//   cleaned.
+// It empties a segment in one of two ways:
+// - Compaction ("cleaning"): the live records move to a receiving segment of the same queue and about the
+//   same age, which frees the dead bytes. Preferred when it frees enough, because eviction lowers the hit
+//   ratio.
+// - Eviction by S3-FIFO (Yang et al., SOSP 2023): the victim is the oldest segment of the small queue while
+//   that holds over a tenth of both queues, otherwise of the main queue. Used values move to the main queue.
+//   The rest are evicted, and those of the small queue leave a ghost. The queues of pinned entries and of
+//   transactions are only ever compacted.
 //
-// Expired values are evicted like others here: turning them into tombstones is the sweeper's work.
+// Expired values are evicted like any others; the sweeper is what turns them into tombstones.
 
 import { Ghosts } from "./ghosts.ts";
 import { FIRST_OFFSET, MAIN, NONE, SMALL, TOMBSTONES } from "./log.ts";
@@ -20,30 +21,30 @@ import type { SegmentPool } from "./segment-pool.ts";
 /** S3-FIFO's share of the small queue. */
 const SMALL_SHARE = 0.1;
 /**
- * Below this part of dead bytes nothing is cleaned: at a tenth, cleaning copies some four bytes for each it
- * gains.
+ * Share of dead bytes below which compaction does not start. At a tenth, it copies about four bytes for each
+ * byte freed.
  */
 const DEAD_SHARE_MIN = 0.1;
 /**
- * A segment is worth cleaning from this part of dead bytes on: more than a segment's end can lose to records
- * that do not fit.
+ * Share of dead bytes from which a segment is worth compacting: more than can be wasted at a segment's end by
+ * a record that does not fit.
  */
 const GAIN_MIN = 0.125;
-/** What a record costs beside its bytes, in bytes of copying: the index and the ledger are touched. */
+/** Fixed cost of a record, in bytes copied, for updating the index and the ledger. */
 const RECORD_COST = 256;
 /**
- * A step must end, also when every value that it meets is in use. Each time it has done this much work
- * without finding room, it evicts values with one more use. It is the cost of moving some 300 KiB of small
+ * Bounds a step even when every value is in use: after each such amount of work without freeing enough, the
+ * use count up to which values are evicted rises by one. It is the cost of moving about 300 KiB of small
  * records, about a millisecond.
  */
 const COST_PER_USE = 2 ** 20;
-/** After so many segments in one step it evicts: cleaning gains nothing where records fill segments badly. */
+/** Segments compacted in one step before it evicts: compaction frees nothing if records pack badly. */
 const CLEANINGS_MAX = 4;
 
-/** A value goes: told while its record is still there. */
+/** Called for an evicted value, before its record is removed. */
 export type OnEvicted = (ref: number) => void;
 
-/** See the top of the file. */
+/** Frees segments by compaction or S3-FIFO eviction. */
 export class Reclaimer {
   readonly #recordTable: RecordTable;
   readonly #pool: SegmentPool;
@@ -61,9 +62,9 @@ export class Reclaimer {
     parts: {
       readonly recordTable: RecordTable;
       readonly pool: SegmentPool;
-      /** Removes a tombstone before its time and raises the floor. */
+      /** Drops a tombstone early and raises the floor. */
       readonly dropTombstone: (ref: number) => void;
-      /** A value was given another turn, and has no use left. */
+      /** Called when a value was reinserted into the main queue and its use count fell to 0. */
       readonly onIdle: (ref: number) => void;
     },
     onEvicted: OnEvicted,
@@ -82,7 +83,7 @@ export class Reclaimer {
       rest -= this.#empty(rest, 0);
   }
 
-  /** Works until so many segments are free. Returns false when that cannot be had. */
+  /** Works until `segments` segments are free. Returns false if that is impossible. */
   free(segments: number): boolean {
     let cost = 0;
     const roundsMax = CLEANINGS_MAX + (USES_MAX + 2) * (this.#pool.inUse + segments);
@@ -157,7 +158,7 @@ export class Reclaimer {
   }
 
   /**
-   * Goes on through the victim. Returns what it cost; the victim is gone when its last live record is.
+   * Continues emptying the victim segment, which is freed with its last live record. Returns the cost.
    *
    * @param usesEvicted Values with at most this use count are evicted
    */
@@ -180,7 +181,7 @@ export class Reclaimer {
 
   #dispose(ref: number, words: Int32Array, at: number, usesEvicted: number): void {
     const { log } = this.#recordTable;
-    if (this.#recordTable.isForeign(words, at)) {
+    if (this.#recordTable.isOrphan(words, at)) {
       log.kill(ref);
       return;
     }

@@ -1,11 +1,11 @@
-// Everything the off-heap store holds: the log of records, the index over it and the ledger of the slots,
-// kept in agreement. Here are the changes that touch all three: put, remove, move. What is to be put, removed
-// or moved, others decide.
+// The record table of the off-heap store: keeps the log, the index and the slot ledger consistent. It
+// implements the changes that touch all three (put, remove, move); its callers decide when to make them.
 //
 // Invariants:
-// 1. A live record of its slot's present generation is in the index and in the ledger, once; no other is.
-// 2. A live chunk belongs to exactly one live entry, which refers to it, and is in the same queue or on its
-//    way there.
+// 1. A live record of its slot's current generation is in the index and in the ledger exactly once. No other
+//    record is.
+// 2. A live chunk belongs to exactly one live entry, which refers to it. It is in that entry's queue, or is
+//    being moved there.
 
 import { assert } from "../../base/assert.ts";
 import type { Entry } from "../messages/values.ts";
@@ -39,7 +39,7 @@ import {
   INLINE_BYTES_MAX,
   inlineBytesAt,
   isLiveEntryOf,
-  isOwnAt,
+  isTransactionRecordAt,
   KEY_BYTES_MAX,
   keyAt,
   keyBytesAt,
@@ -65,8 +65,8 @@ import type { EntryHead, HashedVersion } from "./store.ts";
 import { readUtf8 } from "./utf8.ts";
 
 /**
- * Records longer than this part of a segment are cut: what a segment's end cannot take is lost until the
- * segment goes.
+ * Values larger than this share of a segment are split into chunks, because the space that a record leaves
+ * unused at a segment's end is wasted until the segment is freed.
  */
 const INLINE_SHARE = 1 / 16;
 
@@ -78,17 +78,17 @@ export interface Put {
   readonly hash: number;
   /** Holds the entry's key. */
   readonly key: KeyBuffer;
-  /** With the bytes as given; they are copied. */
+  /** Its value is copied. */
   readonly entry: Entry;
   readonly queue: Queue;
   readonly uses: number;
-  /** When a value expires or a tombstone goes, wall ms; 0 for never. */
+  /** When a value expires or a tombstone is dropped, in wall ms; 0 for never. */
   readonly dueMs: number;
   /** The record held under the key; 0 for none. */
   readonly replaced: number;
 }
 
-/** See the top of the file. */
+/** Finds, reads, stores, moves and removes records by reference. */
 export class RecordTable {
   readonly log: Log;
   readonly index: SlotIndex;
@@ -97,7 +97,7 @@ export class RecordTable {
   readonly lender = new Lender();
   readonly #inlineBytesMax: number;
   readonly #chunkBytesMax: number;
-  /** Of the entry that {@link putPacked} is about: one object for all of them. */
+  /** Reused by every call of {@link putPacked}, to avoid an allocation. */
   readonly #place = {
     ...{ slot: 0, generation: 0, hash: 0, keyBytes: 0, uses: 0, dueMs: 0, inlineBytes: 0 },
     ...{ valueBytes: 0, chunkCount: 0 },
@@ -146,7 +146,7 @@ export class RecordTable {
     return (this.log.wordsOf(ref)[this.log.wordOf(ref)]! & TOMBSTONE) !== 0;
   }
 
-  /** When a value expires or a tombstone goes; 0 for never. */
+  /** When a value expires or a tombstone is dropped; 0 for never. */
   dueOf(ref: number): number {
     return dueAt(this.log.wordsOf(ref), this.log.wordOf(ref));
   }
@@ -163,7 +163,7 @@ export class RecordTable {
     return readUtf8(words, keyAt(words, at), keyBytesAt(words, at));
   }
 
-  /** The entry with a copy of its value, which stays as it is for good. */
+  /** The entry with a copy of its value, which later changes to the store do not affect. */
   entryOf(ref: number, key: string): Entry {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
@@ -177,22 +177,22 @@ export class RecordTable {
   }
 
   /**
-   * The format, and the first bytes of the value, {@link METADATA_BYTES_MAX} at least where it has so many:
-   * good until the next change. Not for tombstones.
+   * The format and a prefix of the value: at least {@link METADATA_BYTES_MAX} bytes, or all of a shorter
+   * value. Valid until the next change. Not for tombstones.
    */
-  beginningOf(ref: number): Pick<Entry, "format" | "value"> {
+  valuePrefixOf(ref: number): Pick<Entry, "format" | "value"> {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
     const format = formatAt(words, at);
-    if ((words[at]! & LARGE) !== 0) return { format, value: this.#beginningOfChunks(words, at) };
+    if ((words[at]! & LARGE) !== 0) return { format, value: this.#prefixOfChunks(words, at) };
     const start = valueAt(words, at) * 4;
     return { format, value: this.log.bytesOf(ref).subarray(start, start + inlineBytesAt(words, at)) };
   }
 
-  #beginningOfChunks(words: Int32Array, at: number): Uint8Array {
+  #prefixOfChunks(words: Int32Array, at: number): Uint8Array {
     const first = chunkReferencesAt(words, at);
     let value = this.#bytesOfChunk(words[first]!);
-    // The first ones may be what was left of their segments.
+    // The first chunks may be short, because they fill the rest of a segment.
     for (let number = 1; value.length < METADATA_BYTES_MAX && number < chunkCountAt(words, at); number++) {
       const next = this.#bytesOfChunk(words[first + number]!);
       const both = new Uint8Array(value.length + next.length);
@@ -210,19 +210,19 @@ export class RecordTable {
   }
 
   /**
-   * Shows where the entry lies, until the next change. Returns false where that is not one place, or not all
-   * that there is to know: for large values, and for what transactions are about.
+   * Points `entry` at the record, valid until the next change. Returns false for chunked values and for
+   * transaction entries, which a {@link PackedEntry} cannot fully describe.
    */
   showPacked(ref: number, entry: PackedEntry): boolean {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
-    if ((words[at]! & LARGE) !== 0 || isOwnAt(words, at)) return false;
+    if ((words[at]! & LARGE) !== 0 || isTransactionRecordAt(words, at)) return false;
     readPacked(words, at, entry);
     entry.view = this.#pool.viewAt(ref);
     return !isPrepared(entry);
   }
 
-  /** The entry without its bytes, which are not touched. */
+  /** The entry without its value, which is not read. */
   headOf(ref: number, key: string): EntryHead {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
@@ -232,7 +232,7 @@ export class RecordTable {
     return readHead(words, at, key, isTombstone ? undefined : size);
   }
 
-  /** What the value would be as a tombstone: its bytes are not touched. */
+  /** The tombstone that would replace the value. The value is not read. */
   tombstoneOf(ref: number): Entry {
     const entry = readEntry(this.log.wordsOf(ref), this.log.wordOf(ref), this.keyOf(ref), undefined);
     return { ...asTombstone(entry), format: 0 };
@@ -261,8 +261,8 @@ export class RecordTable {
   }
 
   /**
-   * At least what an entry takes: its record or records and its bucket in the index. `Infinity` when no
-   * segment can hold its header.
+   * An upper bound of the bytes that an entry's record and chunks take. `Infinity` if its key or header is
+   * too large for a segment.
    */
   bytesFor(
     entry: Omit<Entry, "key" | "value">,
@@ -276,7 +276,7 @@ export class RecordTable {
     return size + (isLarge ? length + chunkCount * chunkSize(0) : 0);
   }
 
-  /** Whether a value of so many bytes is cut into chunks. */
+  /** Whether a value of this size is split into chunks. */
   isLarge(valueBytes: number): boolean {
     return valueBytes > this.#inlineBytesMax;
   }
@@ -285,7 +285,7 @@ export class RecordTable {
     return Math.ceil(length / this.#chunkBytesMax) + 1;
   }
 
-  /** The most segments that {@link put} may take for a value of so many bytes, the index included. */
+  /** The most segments that {@link put} may take for a value of this size, including index pages. */
   segmentsFor(valueBytes: number): number {
     return 3 + (this.isLarge(valueBytes) ? this.#chunkCountMax(valueBytes) : 0);
   }
@@ -324,11 +324,11 @@ export class RecordTable {
     if (!isLarge && value !== undefined)
       this.log.bytesOf(ref).set(value, (keyWord + ((key.length + 3) >> 2)) * 4);
     if (put.dueMs !== 0) this.log.noteDue(this.log.segmentOf(ref), put.dueMs);
-    this.ledger.add(slot, hash, entry, value !== undefined && !isOwnAt(words, this.log.wordOf(ref)));
+    this.ledger.add(slot, hash, entry, value !== undefined && !isTransactionRecordAt(words, this.log.wordOf(ref)));
     if (replaced === 0) this.index.insert(slot, hash, ref);
     else if (!isInPlace) {
       this.index.replace(slot, hash, replaced, ref);
-      this.#bury(replaced);
+      this.#markDead(replaced);
     }
   }
 
@@ -354,13 +354,13 @@ export class RecordTable {
     key.copyTo(words, keyWord);
     copyValue(entry, this.#pool.viewAt(ref), (keyWord + ((key.length + 3) >> 2)) * 4);
     if (place.dueMs !== 0) this.log.noteDue(this.log.segmentOf(ref), place.dueMs);
-    this.ledger.add(slot, hash, entry, !isOwnAt(words, at));
+    this.ledger.add(slot, hash, entry, !isTransactionRecordAt(words, at));
     this.index.insert(slot, hash, ref);
   }
 
   /**
-   * Nobody reads a record but through a copy, so one of the same size can take its place: no garbage, no
-   * cleaning.
+   * Whether the record can be overwritten in place, which leaves nothing to compact. That is safe because
+   * readers only ever get copies.
    */
   #canOverwrite(ref: number, queue: Queue, size: number): boolean {
     const words = this.log.wordsOf(ref);
@@ -372,7 +372,7 @@ export class RecordTable {
     const refs: number[] = [];
     const generation = this.ledger.generation(slot);
     for (let offset = 0; offset < value.length; ) {
-      // The rest of the open segment, if it is worth a header.
+      // The first chunk fills the rest of the open segment, if that is large enough to justify a header.
       const room = this.log.roomIn(queue) - CHUNK_HEADER_BYTES;
       const isWorthIt = room > this.#inlineBytesMax || room >= value.length - offset + 8;
       const length = Math.min(
@@ -398,7 +398,7 @@ export class RecordTable {
     const [slot, hash] = [slotAt(words, at), hashAt(words, at)];
     this.#forget(ref);
     this.index.remove(slot, hash, ref);
-    this.#bury(ref);
+    this.#markDead(ref);
   }
 
   /** Takes an entry out of the ledger. */
@@ -406,12 +406,12 @@ export class RecordTable {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
     const version = { version: versionAt(words, at), origin: originAt(words, at) };
-    const isValue = (words[at]! & TOMBSTONE) === 0 && !isOwnAt(words, at);
+    const isValue = (words[at]! & TOMBSTONE) === 0 && !isTransactionRecordAt(words, at);
     this.ledger.subtract(slotAt(words, at), hashAt(words, at), version, isValue);
   }
 
   /** Marks an entry and its chunks dead. */
-  #bury(ref: number): void {
+  #markDead(ref: number): void {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
     const count = chunkCountAt(words, at);
@@ -420,8 +420,8 @@ export class RecordTable {
     this.log.kill(ref);
   }
 
-  /** Whether the record is of a generation that its slot has left behind. */
-  isForeign(words: Int32Array, at: number): boolean {
+  /** Whether the record is an orphan: its slot has since been dropped and has a newer generation. */
+  isOrphan(words: Int32Array, at: number): boolean {
     return generationAt(words, at) !== this.ledger.generation(slotAt(words, at));
   }
 
@@ -441,9 +441,7 @@ export class RecordTable {
     return 0;
   }
 
-  /**
-   * Moves a record, whatever its kind: to the young end of `queue`, or with `beside` next to that segment.
-   */
+  /** Moves an entry or chunk to the newest end of `queue`, or next to the segment `beside` if given. */
   move(ref: number, queue: Queue, beside: number | undefined): number {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
@@ -466,10 +464,10 @@ export class RecordTable {
     return moved;
   }
 
-  /** Makes everything of the slot foreign; the records are buried later. Whether it could. */
-  maybeDisown(slot: number): boolean {
-    if (!this.ledger.canDisown(slot)) return false;
-    this.ledger.disown(slot);
+  /** Drops a slot lazily by orphaning its records, to be reclaimed later. Returns whether it could. */
+  maybeOrphanSlot(slot: number): boolean {
+    if (!this.ledger.canOrphan(slot)) return false;
+    this.ledger.orphan(slot);
     this.index.dropSlot(slot);
     return true;
   }

@@ -13,16 +13,16 @@
 //  word 4   version, high 21; attempt 11    word 7   client, high 21; sequence, high 11
 //  word 8   operation's sequence, low 32 bits
 //
-// Optional words, as the flags say. Each pair has a check of its own:
-// - due (2 words): when a value expires or a tombstone goes;
+// Optional words, present according to the flags. Each pair has its own checksum:
+// - due (2 words): when a value expires or a tombstone is dropped;
 // - wide (2 words): attempt, and the sequence's high bits, when they are large;
 // - large (2 words and one for each chunk): length of the value, number of chunks, their references.
 //
 // A chunk has word 0, its length in word 1, its owner's hash in word 2, its number in word 3, then its bytes.
 //
-// *Dead*, *uses* and *reported* change in place. A check covers everything else of a header, so that a wrong
-// bit is an assertion and not an answer. The bytes of keys and values have no check: it would cost as much as
-// the rest of a read.
+// *Dead*, *uses* and *reported* change in place. A checksum covers the rest of the header, so that a flipped
+// bit fails an assertion instead of producing a wrong answer. Keys and values have no checksum: it would cost
+// as much as the rest of a read.
 
 import { assert } from "../../base/assert.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
@@ -51,7 +51,7 @@ const MUTABLE = DEAD | (USES_MAX << USES_SHIFT) | REPORTED_MASK;
 const HEADER_WORDS = 9;
 export const CHUNK_HEADER_BYTES = 16;
 const KEY_LENGTH_MASK = 0x7ff;
-/** The longest key that a record can hold, in bytes; twice what the wire lets through. */
+/** The longest key that a record can hold, in bytes: twice the wire limit. */
 export const KEY_BYTES_MAX = KEY_LENGTH_MASK;
 /** The longest value that a header can hold in one record. */
 export const INLINE_BYTES_MAX = 0xffff;
@@ -62,13 +62,13 @@ const TWO_32 = 0x1_0000_0000;
 const HIGH_SHIFT = 21;
 const HIGH_REST = 0x7ff;
 
-/** "\0tx:", with which the keys of transactions' records begin, as the first word of a key. */
-const OWN_KEY = 0x3a78_7400;
+/** "\0tx:", the key prefix of transaction records, as the first word of a key. */
+const TRANSACTION_RECORD_KEY = 0x3a78_7400;
 
-/** An entry's numbers. */
+/** An entry's numeric fields. */
 type Stamp = Omit<Entry, "key" | "value">;
 
-/** What decides how long a record is, beside its entry's numbers. */
+/** What determines a record's size, besides its entry's numeric fields. */
 export interface RecordParts {
   readonly keyBytes: number;
   /** Wall ms; 0 for never. */
@@ -79,13 +79,13 @@ export interface RecordParts {
   readonly chunkCount: number;
 }
 
-/** What is written about an entry beside what it says itself. */
+/** The header fields that do not come from the entry itself. */
 export interface Placement extends RecordParts {
   readonly slot: number;
   readonly generation: number;
   readonly hash: number;
   readonly uses: number;
-  /** Length of the value, wherever it lies; `undefined` for a tombstone. */
+  /** Length of the value, inline or chunked; `undefined` for a tombstone. */
   readonly valueBytes: number | undefined;
 }
 
@@ -111,8 +111,8 @@ function align(size: number): number {
 }
 
 /**
- * Writes the header of an entry at word `at`. Leaves out a large value's references, which no check covers:
- * the chunks say whose they are. Returns the word where the key goes.
+ * Writes the header of an entry at word `at`, except for a large value's chunk references. Those have no
+ * checksum, because each chunk identifies its owner. Returns the word where the key goes.
  */
 export function writeHeader(words: Int32Array, at: number, entry: Stamp, place: Placement): number {
   const { slot, generation, hash, keyBytes, uses, dueMs, inlineBytes, valueBytes, chunkCount } = place;
@@ -141,7 +141,7 @@ export function writeHeader(words: Int32Array, at: number, entry: Stamp, place: 
   return next + chunkCount;
 }
 
-/** Two optional words; the upper one has at most 21 bits, and a check of both. */
+/** Writes two optional words. The upper one holds at most 21 bits, plus a checksum of both. */
 function writePair(words: Int32Array, at: number, low: number, high: number): number {
   words[at] = low;
   words[at + 1] = high | (fold(words[at]! ^ high) << CHECK_SHIFT);
@@ -153,14 +153,14 @@ function assertPair(words: Int32Array, at: number): void {
   assert(high >>> CHECK_SHIFT === fold(words[at]! ^ (high & CHECKED_MASK)), "unharmed optional words");
 }
 
-/** Five bits of parity of all bits of a word: any single bit changes them. */
+/** Five parity bits of a word: flipping any single bit changes them. */
 function fold(word: number): number {
   let sum = word ^ (word >>> 20);
   sum ^= sum >>> 10;
   return (sum ^ (sum >>> 5)) & 0x1f;
 }
 
-/** The check of the fixed words: any single wrong bit of them changes it. */
+/** The checksum of the fixed words: flipping any single bit changes it. */
 function checkOf(words: Int32Array, at: number): number {
   const flags = words[at]!;
   let sum = (flags & ~MUTABLE) ^ (words[at + 1]! & CHECKED_MASK) ^ words[at + 2]! ^ words[at + 3]!;
@@ -182,10 +182,7 @@ function referencesAt(flags: number, at: number): number {
   return next;
 }
 
-/**
- * Throws an assertion unless a whole, unharmed header lies at word `at`, of a record that ends within its
- * segment.
- */
+/** Asserts that the header at word `at` is intact and that its record ends within its segment. */
 export function assertHeader(words: Int32Array, at: number, segmentBytes: number): void {
   assert(words[at + 1]! >>> CHECK_SHIFT === checkOf(words, at), "an unharmed record header");
   const flags = words[at]!;
@@ -223,7 +220,7 @@ export function sizeAt(words: Int32Array, at: number): number {
   return align(((valueAt(words, at) - at) * 4 + inlineBytesAt(words, at)) | 0);
 }
 
-/** Whether a live entry, no chunk, of the slot's generation lies at word `at`. */
+/** Whether the record at word `at` is a live entry (not a chunk) of this slot and generation. */
 export function isLiveEntryOf(words: Int32Array, at: number, slot: number, generation: number): boolean {
   const owner = (slot << SLOT_SHIFT) | (generation << GENERATION_SHIFT);
   return (words[at]! & (OWNER_MASK | DEAD | CHUNK)) === owner;
@@ -271,7 +268,7 @@ export function originAt(words: Int32Array, at: number): number {
   return words[at + 5]! >>> 0;
 }
 
-/** When a value expires or a tombstone goes; 0 for never. */
+/** When a value expires or a tombstone is dropped; 0 for never. */
 export function dueAt(words: Int32Array, at: number): number {
   if ((words[at]! & DUE) === 0) return 0;
   return (words[at + HEADER_WORDS + 1]! & CHECKED_MASK) * TWO_32 + (words[at + HEADER_WORDS]! >>> 0);
@@ -293,12 +290,12 @@ export function keyAt(words: Int32Array, at: number): number {
   return (flags & LARGE) !== 0 ? next + (words[next - 1]! & CHECKED_MASK) : next;
 }
 
-/** Whether the entry is one that the cluster keeps for itself, and nobody's value. */
-export function isOwnAt(words: Int32Array, at: number): boolean {
-  return words[keyAt(words, at)] === OWN_KEY;
+/** Whether the entry is an internal transaction record rather than a user's value. */
+export function isTransactionRecordAt(words: Int32Array, at: number): boolean {
+  return words[keyAt(words, at)] === TRANSACTION_RECORD_KEY;
 }
 
-/** The word at which a value begins that is not large. */
+/** The word at which an inline value begins. */
 export function valueAt(words: Int32Array, at: number): number {
   return keyAt(words, at) + ((keyBytesAt(words, at) + 3) >> 2);
 }
@@ -324,7 +321,7 @@ export function chunkNumberAt(words: Int32Array, at: number): number {
   return words[at + 3]!;
 }
 
-/** The entry whose header is at word `at`. A tombstone's own due time is no expiry. */
+/** The entry whose header is at word `at`. A tombstone's due time is not reported as `expiresAt`. */
 export function readEntry(words: Int32Array, at: number, key: string, value: Uint8Array | undefined): Entry {
   return {
     key,
@@ -354,7 +351,7 @@ export function readHead(words: Int32Array, at: number, key: string, size: numbe
   };
 }
 
-/** Fills in what the record at word `at` says, but for the view. Not for large values. */
+/** Fills in `entry`, except its `view`, from the record at word `at`. Not for large values. */
 export function readPacked(words: Int32Array, at: number, entry: PackedEntry): void {
   const isTombstone = (words[at]! & TOMBSTONE) !== 0;
   entry.version = versionAt(words, at);

@@ -1,14 +1,12 @@
-// The memory of the off-heap store: equal segments, taken and given back by number. The log of records and
-// the pages of the index take from the same pool, so memory moves freely between them and one limit bounds
-// both.
+// Arena allocator for the off-heap store: fixed-size segments, taken and returned by number. The log and the
+// index pages share one pool, so memory moves freely between them and one limit bounds both.
 //
-// Neighbouring segments lie in an arena, which is one ArrayBuffer: with a buffer for each segment, reading a
-// record begins with looking for the buffer, and at some thousand of them that alone is a miss of the
-// processor's cache. An arena of 16 MiB can moreover be backed by large pages of 2 MiB, where the system is
-// asked for them: what does not fill one is lost at both ends. The system gives an arena's memory page by
-// page as it is written to. An arena is kept when all of it is idle, and used again; what is idle beyond a
-// share is let go, an arena at a time. The lowest numbers are taken first, so that it is the highest arenas
-// that become idle.
+// Consecutive segments share an arena, which is one ArrayBuffer. With a buffer per segment there would be
+// thousands, and looking up a record's buffer would itself be a CPU cache miss. A 16 MiB arena can also be
+// backed by 2 MiB huge pages where those are enabled, except for the unaligned parts at both ends. The
+// operating system commits an arena's memory page by page, on first write. Idle arenas are kept for reuse up
+// to a share of the budget, and released one at a time beyond it. The lowest segment numbers are taken first,
+// so that the highest arenas become idle.
 
 import { assert } from "../../base/assert.ts";
 
@@ -16,24 +14,24 @@ const ARENA_SHIFT = 6;
 /** Segments of an arena. */
 export const ARENA_SEGMENTS = 1 << ARENA_SHIFT;
 
-/** What addresses count in. */
+/** Addresses count in units of this size. */
 const UNIT_BYTES = 8;
 
-/** Returns so many bytes of zeros, or `undefined` where there is no more memory to be had. */
+/** Returns a zeroed buffer of that size, or `undefined` if the system is out of memory. */
 export type AllocateMemory = (bytes: number) => ArrayBuffer | undefined;
 
 const NO_WORDS = new Int32Array(0);
 const NO_BYTES = new Uint8Array(0);
 const NO_VIEW = new DataView(NO_BYTES.buffer);
 
-/** See the top of the file. Segments are numbered from 0. */
+/** Allocates segments, numbered from 0, and translates addresses into positions in arenas. */
 export class SegmentPool {
   readonly segmentBytes: number;
   /** The most segments that can ever be in use. */
   readonly countMax: number;
   /** Every segment's number is below this. */
   readonly numberMax: number;
-  /** By arena: its segments as 32-bit words, as bytes, and as either. Empty while it has no memory. */
+  /** By arena: its memory as 32-bit words, as bytes, and as a DataView. Empty once released. */
   readonly words: Int32Array[] = [];
   readonly bytes: Uint8Array[] = [];
   readonly views: DataView[] = [];
@@ -44,8 +42,8 @@ export class SegmentPool {
   /** No segment below this one is idle. */
   #idleFrom = 0;
   #idleCount = 0;
-  /** Arenas without memory. */
-  readonly #bare: number[] = [];
+  /** Arenas whose memory was released. */
+  readonly #releasedArenas: number[] = [];
   readonly #segmentWords: number;
   /** Bits of an address within its segment, and within its arena. */
   readonly #unitBits: number;
@@ -86,12 +84,12 @@ export class SegmentPool {
     return this.#isRefused ? Math.min(count, this.#idleCount) : count;
   }
 
-  /** The most that can be in use as things are. */
-  get reach(): number {
+  /** The most segments that can be in use, given the limit and any failed allocation. */
+  get usableCount(): number {
     return this.#isRefused ? Math.min(this.#limit, this.#inUse + this.#idleCount) : this.#limit;
   }
 
-  /** Whether one could be taken beyond the limit, and one more be left. */
+  /** Whether a segment can be taken beyond the limit with at least one more to spare. */
   get hasReserve(): boolean {
     return this.#isRefused ? this.#idleCount > 1 : this.#inUse < this.countMax - 1;
   }
@@ -107,19 +105,19 @@ export class SegmentPool {
   }
 
   /**
-   * An address names a place of 8 bytes, segment and offset in one signed 32-bit integer: {@link addressOf}
-   * makes it.
+   * The segment of an address. An address packs a segment and an offset, in units of 8 bytes, into a signed
+   * 32-bit integer ({@link addressOf}).
    */
   segmentOf(address: number): number {
     return address >>> this.#unitBits;
   }
 
-  /** The place's first word within its arena. */
+  /** The index of the address's first word within its arena. */
   wordOf(address: number): number {
     return (address & this.#arenaMask) << 1;
   }
 
-  /** The words of the arena that the place lies in; {@link bytesAt} and {@link viewAt} the same memory. */
+  /** The address's arena as words. {@link bytesAt} and {@link viewAt} return the same memory. */
   wordsAt(address: number): Int32Array {
     return this.words[address >>> this.#arenaBits]!;
   }
@@ -147,29 +145,29 @@ export class SegmentPool {
     return (segment & (ARENA_SEGMENTS - 1)) * this.#segmentWords;
   }
 
-  /** Sees to memory for so many more segments, if the system has it. */
-  provide(count: number): void {
-    while (!this.#isRefused && this.#idleCount < count && this.#hasBareArena()) {
-      // Without any memory there would be nothing to evict.
+  /** Allocates arenas until `count` segments are idle, or an allocation fails. */
+  preallocate(count: number): void {
+    while (!this.#isRefused && this.#idleCount < count && this.#canAddArena()) {
+      // The first arena is mandatory: without any memory, eviction cannot make room.
       const buffer =
-        this.#allocate(this.#arenaBytes()) ?? (this.words.length === 0 ? this.#insist() : undefined);
+        this.#allocate(this.#arenaBytes()) ?? (this.words.length === 0 ? this.#allocateOrThrow() : undefined);
       if (buffer === undefined) this.#isRefused = true;
       else this.#addArena(buffer);
     }
   }
 
-  /** Asks again for what the system refused last. */
+  /** Retries after a failed allocation. */
   retry(): void {
     if (!this.#isRefused) return;
     this.#isRefused = false;
-    this.provide(this.#idleCount + 1);
+    this.preallocate(this.#idleCount + 1);
   }
 
-  /** A segment with whatever bytes its last taker left. May exceed the limit, never {@link countMax}. */
+  /** Takes a segment, which is not zeroed. May exceed the limit, but never {@link countMax}. */
   take(): number {
     assert(this.#inUse < this.countMax, "a segment to take");
     this.#inUse++;
-    if (this.#idleCount === 0) this.#addArena(this.#insist());
+    if (this.#idleCount === 0) this.#addArena(this.#allocateOrThrow());
     const segment = this.#isIdle.indexOf(1, this.#idleFrom);
     this.#isIdle[segment] = 0;
     this.#idleIn[segment >>> ARENA_SHIFT]!--;
@@ -186,10 +184,7 @@ export class SegmentPool {
     if (segment < this.#idleFrom) this.#idleFrom = segment;
   }
 
-  /**
-   * Lets the memory of one arena go, if all of it is idle and more than `keep` segments are besides. Cost: a
-   * pass over the arenas.
-   */
+  /** Releases one fully idle arena, if at least `keep` idle segments remain. Cost: a pass over the arenas. */
   maybeRelease(keep: number): boolean {
     if (this.#idleCount < keep + ARENA_SEGMENTS) return false;
     const arena = this.#idleIn.lastIndexOf(ARENA_SEGMENTS);
@@ -198,7 +193,7 @@ export class SegmentPool {
     this.words[arena] = NO_WORDS;
     this.bytes[arena] = NO_BYTES;
     this.views[arena] = NO_VIEW;
-    this.#bare.push(arena);
+    this.#releasedArenas.push(arena);
     return true;
   }
 
@@ -206,17 +201,17 @@ export class SegmentPool {
     return this.segmentBytes * ARENA_SEGMENTS;
   }
 
-  #hasBareArena(): boolean {
-    return this.#bare.length > 0 || this.numberEnd < this.numberMax;
+  #canAddArena(): boolean {
+    return this.#releasedArenas.length > 0 || this.numberEnd < this.numberMax;
   }
 
-  /** For a step that has begun and cannot do without: its caller has provided for what steps usually take. */
-  #insist(): ArrayBuffer {
+  /** For a step that cannot be abandoned halfway. Its caller has preallocated what a step usually needs. */
+  #allocateOrThrow(): ArrayBuffer {
     return new ArrayBuffer(this.#arenaBytes());
   }
 
   #addArena(buffer: ArrayBuffer): void {
-    const arena = this.#bare.pop() ?? this.words.length;
+    const arena = this.#releasedArenas.pop() ?? this.words.length;
     this.words[arena] = new Int32Array(buffer);
     this.bytes[arena] = new Uint8Array(buffer);
     this.views[arena] = new DataView(buffer);
@@ -224,7 +219,7 @@ export class SegmentPool {
     this.#idleFrom = Math.min(this.#idleFrom, arena << ARENA_SHIFT);
   }
 
-  /** All of an arena: with memory and not in use, or without. */
+  /** Marks all segments of an arena as idle (just allocated) or not (released). */
   #setIdle(arena: number, isIdle: 0 | 1): void {
     this.#isIdle.fill(isIdle, arena << ARENA_SHIFT, (arena + 1) << ARENA_SHIFT);
     this.#idleIn[arena] = isIdle * ARENA_SEGMENTS;

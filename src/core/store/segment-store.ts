@@ -1,17 +1,18 @@
-// The off-heap store: entries as records in segments outside the JavaScript heap. The garbage collector sees
-// some thousand buffers, however many entries there are, so it neither pauses for them nor pays for them.
+// The off-heap, log-structured store: entries are records in segments outside the JavaScript heap. The
+// garbage collector sees a few thousand buffers however many entries there are, so entries add no GC pauses
+// or work.
 //
-// The parts, each in its file: `segment-pool.ts` the memory, `log.ts` records in segments in queues,
-// `slot-index.ts` hash tables by slot, `slot-ledger.ts` counts, digests and floors by slot, `record-table.ts`
-// these four in agreement, `reclaimer.ts` cleaning and eviction, `sweeper.ts` expiry. Here is what the Store
-// interface asks, decided as the rules of store.ts say.
+// The parts: `segment-pool.ts` allocates memory, `log.ts` appends records to queues of segments,
+// `slot-index.ts` has a hash table per slot, `slot-ledger.ts` has counts, digests and floors per slot,
+// `record-table.ts` keeps these four consistent, `reclaimer.ts` compacts and evicts, and `sweeper.ts`
+// expires. This file implements the Store interface on top of them, by the rules in store.ts.
 //
-// Invariants, beside those rules:
-// 1. Between calls: segments in use, the ghosts among them, are within the budget.
-// 2. Nothing that was handed out lies in a segment: readers get copies, valid for as long as they hold them.
-// 3. No call walks over more than a few segments: what is larger is cut up and paid for by the calls that
-//    follow. The exceptions are large values, for which as much must go as they take, and clearing a slot up
-//    to a version older than some of it.
+// Invariants, besides those rules:
+// 1. Between calls, the segments in use plus the ghost table fit in the budget.
+// 2. No returned value points into a segment: readers get copies, valid for as long as they hold them.
+// 3. No call scans more than a few segments: larger jobs are amortised over the calls that follow. The
+//    exceptions are storing a large value, which must free as much as it takes, and clearing a slot up to a
+//    version older than some of its entries.
 
 import { assert } from "../../base/assert.ts";
 import { invalidOption } from "../../base/errors.ts";
@@ -78,36 +79,36 @@ const SEGMENT_BYTES_MIN = 512;
 const SEGMENT_BYTES_MAX = 256 * 1024;
 const SEGMENTS_WANTED = 256;
 
-/** Of the budget, for one entry and for all tombstones. */
+/** The largest share of the budget for one entry, and for all tombstones. */
 const ENTRY_SHARE_MAX = 0.5;
 const TOMBSTONE_SHARE_MAX = 0.5;
 
-/** More than a record that is not large takes beside its key and value. */
+/** Upper bound of an inline record's overhead beyond its key and value. */
 const RECORD_EXTRA_BYTES = 64;
 
 /** Segments that are free before a record is put: for the index, and for what the reclaimer moves. */
 const FREE_MIN = 4;
-/** Below this part of all segments free, every write pays for some reclaiming. */
+/** When less than this share of the segments is free, every write does some reclaiming. */
 const FREE_SHARE = 1 / 64;
 /**
- * What a write pays in reclaiming, in multiples of its own bytes: from the first where some are free to the
- * second where none are.
+ * Reclaiming work per write, in multiples of its own size. It rises from the minimum to the maximum as the
+ * free segments run out.
  */
 const PACE_MIN = 2;
 const PACE_MAX = 24;
 /**
- * The most of the budget that is kept free for large values, and what is left of it with each sweep: half
- * after a minute of none.
+ * The largest share of the budget kept free for large values, and its decay per sweep: it halves after a
+ * minute without one.
  */
 const LARGE_SHARE_MAX = 1 / 16;
 const LARGE_DECAY = 0.9995;
-/** What sweeping costs in bytes of reclaiming: as much as one record. */
+/** Bytes of reclaiming per unit of sweep budget: about the cost of one record. */
 const RECLAIM_PER_UNIT = 512;
-/** Slots with at most so many records are dropped one by one: no burial is due for them. */
+/** Slots with at most this many records are dropped eagerly, which saves a full scan for orphans. */
 const EAGER_DROP_MAX = 8;
-/** Idle memory that is kept: part of the budget. The rest is let go, a segment with each sweep. */
+/** Share of the budget kept as idle memory. The rest is released, at most one arena per sweep. */
 const IDLE_SHARE = 1 / 16;
-/** Memory that the system refused is asked for again after so many sweeps: a second or a few. */
+/** Sweeps between retries of a failed allocation: one to a few seconds. */
 const SWEEPS_PER_REFUSAL = 50;
 
 const STORED: MergeResult = Object.freeze({ status: "stored" });
@@ -116,7 +117,7 @@ const ABSENT: PurgeResult = Object.freeze({ status: "absent" });
 const DONE: PurgeResult = Object.freeze({ status: "done" });
 const NO_LISTENER: StoreListener = Object.freeze({ purged: () => {}, used: () => {}, idle: () => {} });
 
-/** Records that are fetched from memory at once. */
+/** Records prefetched at a time. */
 const LOOK_AHEAD = 32;
 
 /** No slot has this number. */
@@ -126,7 +127,7 @@ const NO_SLOT = -1;
 export interface SegmentStoreOptions {
   /**
    * Budget for segments (records and index) and ghosts, in bytes: a safe integer from 1 to 32 GiB. One entry
-   * takes at most half of it. Beside it there is a fixed megabyte for the slots.
+   * takes at most half of it. Per-slot state takes a fixed megabyte on top.
    */
   readonly bytesMax: number;
   /**
@@ -140,9 +141,9 @@ export interface SegmentStoreOptions {
    */
   readonly tombstoneTtlMs?: number;
   /**
-   * Size of a segment: a power of two from 512 to 262,144. Larger ones lose less at their ends; smaller ones
-   * are emptied in shorter steps. Keys longer than a third of a segment do not fit. @default a 256th of the
-   * budget, 1 KiB to 256 KiB
+   * Size of a segment: a power of two from 512 to 262,144. Larger segments waste less at their ends; smaller
+   * ones are emptied in shorter steps. Keys longer than a third of a segment do not fit. @default a 256th of
+   * the budget, 1 KiB to 256 KiB
    */
   readonly segmentBytes?: number;
 }
@@ -162,12 +163,12 @@ interface Arrival {
   readonly held: number;
 }
 
-/** See the top of the file. */
+/** The {@link Store} that nodes use: off-heap, log-structured, with S3-FIFO eviction. */
 export class SegmentStore implements Store {
   readonly #options: Readonly<Required<SegmentStoreOptions>>;
   readonly #tombstoneBytesMax: number;
   readonly #entryBytesMax: number;
-  /** Of key and value together, for {@link mergePacked}. */
+  /** Limit on key plus value in {@link mergePacked}. */
   readonly #packedBytesMax: number;
   readonly #freeWanted: number;
   readonly #watch: StoreWatch;
@@ -180,33 +181,33 @@ export class SegmentStore implements Store {
   readonly #log: Log;
   readonly #reclaimer: Reclaimer;
   readonly invalidations = new Invalidations();
-  /** The latest wall time that a caller named. */
+  /** The last wall time that a caller passed. */
   #wallMs = 0;
   readonly #sweeper: Sweeper;
-  /** The key that the call under way is about. */
+  /** The key of the current call. */
   readonly #key: KeyBuffer;
-  /** What {@link SegmentStore.#find} found last; `NO_SLOT` after any change. */
+  /** Caches the last result of {@link SegmentStore.#find}; `NO_SLOT` after any change. */
   #foundSlot = NO_SLOT;
   #foundKey = "";
   #found = 0;
   readonly #packed = new PackedEntry();
   #evictionsTotal = 0;
   #expirationsTotal = 0;
-  /** What others have of the budget. */
+  /** Bytes of the budget set aside by {@link reserve}. */
   #reservedBytes = 0;
-  /** Segments kept free for the next large value, after the last ones; falls slowly. */
+  /** Segments kept free for the next large value, sized by recent ones. Decays slowly. */
   #largeWanted = 0;
   #sweeps = 0;
 
-  /** The walk over the oldest segment of tombstones, for those that go early. */
+  /** Cursor in the oldest tombstone segment, for dropping tombstones early. */
   #dropSegment = NONE;
   #dropBirth = 0;
   #dropOffset = 0;
 
   /**
-   * @param watch Told of every change in the slots that it watches
-   * @param allocate Where memory comes from, 64 segments at a time. Where there is no more the store evicts,
-   * whatever its budget is
+   * @param watch Notified of every change in the slots that it watches
+   * @param allocate Allocates memory, 64 segments at a time. When it fails, the store evicts even if it is
+   * below its budget
    * @throws {CacheError} ERR_INVALID_OPTION when an option is out of range
    */
   constructor(
@@ -240,14 +241,14 @@ export class SegmentStore implements Store {
       },
       (ref) => {
         this.#evictionsTotal++;
-        this.#tellGone(ref);
+        this.#notifyGone(ref);
         this.#notePurged(this.#hashedVersionOf(ref));
       },
     );
     this.#sweeper = new Sweeper(this.#recordTable, {
       onDue: (ref) => this.#onDue(ref),
-      onLook: (ref) => {
-        if (this.#isOver(ref, this.#recordTable.keyOf(ref))) this.#expire(ref, this.#wallMs);
+      checkInvalidated: (ref) => {
+        if (this.#isRecordInvalidated(ref, this.#recordTable.keyOf(ref))) this.#expire(ref, this.#wallMs);
       },
     });
   }
@@ -367,7 +368,7 @@ export class SegmentStore implements Store {
     }
     const dueMs = recordTable.dueOf(ref);
     const key = recordTable.keyOf(ref);
-    if ((dueMs !== 0 && dueMs <= this.#wallMs) || this.#isOver(ref, key)) {
+    if ((dueMs !== 0 && dueMs <= this.#wallMs) || this.#isRecordInvalidated(ref, key)) {
       this.#expire(ref, this.#wallMs);
       return this.applyPurge(purged, isFinal);
     }
@@ -382,7 +383,7 @@ export class SegmentStore implements Store {
     if (ref === 0) return;
     this.#foundSlot = NO_SLOT;
     this.raiseFloor(slot, this.#recordTable.versionOf(ref).version);
-    this.#tellGone(ref);
+    this.#notifyGone(ref);
     this.#recordTable.remove(ref);
   }
 
@@ -437,7 +438,7 @@ export class SegmentStore implements Store {
   *entries(slot: Slot): Generator<Entry, void> {
     for (const ref of this.#recordTable.index.refs(slot)) {
       const key = this.#recordTable.keyOf(ref);
-      yield this.#isOver(ref, key) ? this.#recordTable.tombstoneOf(ref) : this.#recordTable.entryOf(ref, key);
+      yield this.#isRecordInvalidated(ref, key) ? this.#recordTable.tombstoneOf(ref) : this.#recordTable.entryOf(ref, key);
     }
   }
 
@@ -446,7 +447,7 @@ export class SegmentStore implements Store {
     for (const refs of this.#recordTable.index.refsByTable(slot)) {
       for (let index = 0; index < refs.length; index++) {
         if (taker.isFull) return count;
-        if (index % LOOK_AHEAD === 0) this.#log.bring(refs, index, LOOK_AHEAD);
+        if (index % LOOK_AHEAD === 0) this.#log.prefetch(refs, index, LOOK_AHEAD);
         const ref = refs[index]!;
         if (this.#recordTable.showPacked(ref, this.#packed)) taker.packed(this.#packed);
         else taker.entry(this.#recordTable.entryOf(ref, this.#recordTable.keyOf(ref)));
@@ -459,7 +460,7 @@ export class SegmentStore implements Store {
   *heads(slot: Slot): Generator<EntryHead, void> {
     for (const ref of this.#recordTable.index.refs(slot)) {
       const key = this.#recordTable.keyOf(ref);
-      yield this.#isOver(ref, key)
+      yield this.#isRecordInvalidated(ref, key)
         ? headOf(this.#recordTable.tombstoneOf(ref))
         : this.#asRead(this.#recordTable.headOf(ref, key), ref);
     }
@@ -467,7 +468,7 @@ export class SegmentStore implements Store {
 
   #asRead(head: EntryHead, ref: number): EntryHead {
     if (head.size === undefined || head.format !== VALUE_FORMAT.msgpack) return head;
-    const { format, value } = this.#recordTable.beginningOf(ref);
+    const { format, value } = this.#recordTable.valuePrefixOf(ref);
     if (!hasMetadata(format, value)) return head;
     const expiresAt = freshUntil({ expiresAt: head.expiresAt, format, value });
     return { ...head, expiresAt, size: standsForNothing({ format, value }) ? undefined : head.size };
@@ -529,10 +530,7 @@ export class SegmentStore implements Store {
     };
   }
 
-  /**
-   * Records that were overwritten, moved, evicted or removed so far: what single calls cost, counted and not
-   * timed.
-   */
+  /** Records overwritten, moved, evicted or removed so far: measures the work of a call without timing it. */
   get recordsKilledTotal(): number {
     return this.#log.killed;
   }
@@ -543,8 +541,8 @@ export class SegmentStore implements Store {
   }
 
   /**
-   * The record held under the key, 0 for none. A replica looks at what it holds and then merges: the second
-   * search of a key is spared, unless something has changed in between.
+   * The record held under the key, 0 for none. The result is cached until the next change, because a replica
+   * usually reads a key and then merges into it.
    */
   #find(slot: Slot, key: string): number {
     if (this.#foundSlot === slot && this.#foundKey === key) return this.#found;
@@ -552,7 +550,7 @@ export class SegmentStore implements Store {
     this.#foundSlot = slot;
     this.#key.set(key);
     this.#found = this.#recordTable.find(slot, this.#key.hash, this.#key);
-    if (this.#found !== 0 && this.#isOver(this.#found, key)) {
+    if (this.#found !== 0 && this.#isRecordInvalidated(this.#found, key)) {
       this.#expire(this.#found, this.#wallMs);
       this.#found = this.#recordTable.find(slot, this.#key.hash, this.#key);
     }
@@ -565,10 +563,10 @@ export class SegmentStore implements Store {
     return this.invalidations.seq > 0 && this.invalidations.versionFor(key, format, value) >= made;
   }
 
-  /** Whether a value that is held was invalidated. */
-  #isOver(ref: number, key: string): boolean {
+  /** Whether a stored value has been invalidated. */
+  #isRecordInvalidated(ref: number, key: string): boolean {
     if (this.invalidations.seq === 0 || this.#recordTable.isTombstone(ref)) return false;
-    const { format, value } = this.#recordTable.beginningOf(ref);
+    const { format, value } = this.#recordTable.valuePrefixOf(ref);
     return this.invalidations.versionFor(key, format, value) >= this.#madeAt(ref);
   }
 
@@ -590,8 +588,9 @@ export class SegmentStore implements Store {
   }
 
   /**
-   * A key stays in its queue whoever brings its next version. A copy of a new key goes to the main queue: the
-   * other replicas know its age, and their purge notices remove it if it is evicted there first.
+   * Chooses the S3-FIFO queue. An existing key stays in its queue, whatever the source of the write. A cold
+   * copy of a new key goes to the main queue: the other replicas know its age, and their purge notices remove
+   * it if they evict it first.
    */
   #placeOf(held: number, hash: number, isCold: boolean): Place {
     const heldQueue = held === 0 ? TOMBSTONES : this.#log.queueOf(held);
@@ -610,7 +609,7 @@ export class SegmentStore implements Store {
       bytes <= this.#tombstoneBytesMax && this.#makeRoom(0) && recordTable.index.hasRoom(slot, hash);
     const replaced = this.#log.killed === killed ? held : recordTable.find(slot, hash, key);
     if (!hasRoom) {
-      // It would go at once: the floor speaks for it (rule 2).
+      // No room for the tombstone: raise the floor instead (rule 2).
       if (replaced !== 0) recordTable.remove(replaced);
       this.#notePurged({ slot, hash, version: entry.version, origin: entry.origin });
       return;
@@ -619,7 +618,7 @@ export class SegmentStore implements Store {
     this.#dropOverShare();
   }
 
-  /** Forgets a tombstone, at its time or before: from now on the floor speaks for it (rule 2). */
+  /** Drops a tombstone, when due or early, and raises the floor in its place (rule 2). */
   #dropTombstone(ref: number): void {
     this.#notePurged(this.#hashedVersionOf(ref));
     this.#recordTable.remove(ref);
@@ -637,9 +636,7 @@ export class SegmentStore implements Store {
     return { slot, hash: hashAt(words, at), version: versionAt(words, at), origin: originAt(words, at) };
   }
 
-  /**
-   * Drops the oldest tombstones until the rest keep to their share. Constant cost per tombstone ever held.
-   */
+  /** Drops the oldest tombstones until the rest fit in their share. Amortised constant cost. */
   #dropOverShare(): void {
     const log = this.#log;
     while (log.liveBytes(TOMBSTONES) > this.#tombstoneBytesMax) {
@@ -656,19 +653,19 @@ export class SegmentStore implements Store {
       this.#dropOffset += sizeAt(words, at);
       if ((words[at]! & DEAD) !== 0) continue;
       const ref = log.refOf(segment, at);
-      if (this.#recordTable.isForeign(words, at)) log.kill(ref);
+      if (this.#recordTable.isOrphan(words, at)) log.kill(ref);
       else this.#dropTombstone(ref);
     }
   }
 
-  /** Sees to it that a value of so many bytes can be put. Returns false when it cannot. */
+  /** Frees enough segments for a value of this size. Returns false if that is impossible. */
   #makeRoom(valueBytes: number): boolean {
     const pool = this.#pool;
     const needed = FREE_MIN + this.#recordTable.segmentsFor(valueBytes) - 3;
     this.#limitPool();
-    pool.provide(Math.max(needed, this.#freeWanted));
-    // Nothing is evicted for what would not fit all the same.
-    if (needed > pool.reach) return false;
+    pool.preallocate(Math.max(needed, this.#freeWanted));
+    // Do not evict for a value that cannot fit anyway.
+    if (needed > pool.usableCount) return false;
     const shortage = this.#freeWanted - pool.freeCount;
     if (shortage > 0) {
       const bytes = 256 + valueBytes;
@@ -676,14 +673,14 @@ export class SegmentStore implements Store {
         PACE_MIN + ((PACE_MAX - PACE_MIN) * Math.min(shortage, this.#freeWanted)) / this.#freeWanted;
       this.#reclaimer.work(Math.min(bytes, pool.segmentBytes) * pace);
     }
-    // Evicting as much as a large value takes is no short step: from now on so much is kept free.
+    // Evicting for a large value is a long step, so keep that much free for the next one.
     if (needed > FREE_MIN) {
       this.#largeWanted = Math.min(Math.max(this.#largeWanted, needed), pool.countMax * LARGE_SHARE_MAX);
     }
     return pool.freeCount >= needed || this.#reclaimer.free(needed);
   }
 
-  /** Keeps room for the ghosts that so many entries will have, and for what others keep. */
+  /** Limits the pool to the budget minus the ghost table's expected size and the reserved bytes. */
   #limitPool(): void {
     const { ghosts } = this.#reclaimer;
     const ghostBytes = Math.max(ghosts.bytes, Ghosts.bytesFor(this.#recordTable.ledger.total));
@@ -694,9 +691,9 @@ export class SegmentStore implements Store {
   #removeAll(slot: Slot): void {
     const { ledger } = this.#recordTable;
     if (ledger.allIn(slot) === 0) return;
-    if (ledger.allIn(slot) <= EAGER_DROP_MAX || !this.#recordTable.maybeDisown(slot)) {
+    if (ledger.allIn(slot) <= EAGER_DROP_MAX || !this.#recordTable.maybeOrphanSlot(slot)) {
       this.#removeUpTo(slot, Number.POSITIVE_INFINITY);
-    } else this.#sweeper.slotDisowned();
+    } else this.#sweeper.slotOrphaned();
   }
 
   /** Cost: all records of the slot. */
@@ -710,25 +707,25 @@ export class SegmentStore implements Store {
     const { version } = this.#recordTable.versionOf(ref);
     return this.#recordTable.isTombstone(ref)
       ? version
-      : madeAt({ version, ...this.#recordTable.beginningOf(ref) });
+      : madeAt({ version, ...this.#recordTable.valuePrefixOf(ref) });
   }
 
-  #tellGone(ref: number): void {
+  #notifyGone(ref: number): void {
     const slot = slotAt(this.#log.wordsOf(ref), this.#log.wordOf(ref)) as Slot;
     if (this.#watch.watches(slot)) this.#watch.gone(slot, this.#recordTable.keyOf(ref));
   }
 
-  /** The sweeper found a value that expired, or a tombstone whose time is over. */
+  /** Handles an expired value, or a tombstone past its TTL, that the sweeper found. */
   #onDue(ref: number): void {
     if (this.#recordTable.isTombstone(ref)) this.#dropTombstone(ref);
     else this.#expire(ref, this.#recordTable.dueOf(ref));
   }
 
-  /** Leaves a tombstone in the place of a value whose time was over at `wallMs`. */
+  /** Replaces a value that expired at `wallMs` with a tombstone. */
   #expire(ref: number, wallMs: number): void {
     const recordTable = this.#recordTable;
     this.#expirationsTotal++;
-    this.#tellGone(ref);
+    this.#notifyGone(ref);
     const words = this.#log.wordsOf(ref);
     const at = this.#log.wordOf(ref);
     const slot = slotAt(words, at) as Slot;

@@ -1,16 +1,16 @@
-// The index of the off-heap store: for each slot a small hash table from a key's 32-bit hash to the reference
-// of its record. So a slot is enumerated, dropped and grown at a cost proportional to itself, and growing is
-// never one long step.
+// The index of the off-heap store: one small hash table per slot, from a key's 32-bit hash to its record's
+// reference. So listing, dropping or growing a slot costs in proportion to that slot, and there is no long
+// rehash pause.
 //
-// A table is an open-addressing one with linear probing; a bucket is two words, the reference (0: empty) and
-// the whole hash, so that a miss touches no record, and growing or deleting reads none. Tables lie in pages,
-// which are segments of the pool; a page holds tables of one capacity. Where a slot has more entries than one
-// table may hold (keys that share a hash tag), a directory takes its place: 2^depth tables chosen by the top
-// bits of the hash, split one by one (extendible hashing, Fagin et al. 1979).
+// Tables use open addressing with linear probing. A bucket is two words, the reference (0: empty) and the
+// full hash, so that a miss, a resize or a delete reads no record. Tables are slab-allocated from pages,
+// which are segments of the pool; a page holds tables of one size class. A slot that outgrows the largest
+// table (keys that share a hash tag) gets a directory instead: 2^depth tables chosen by the top bits of the
+// hash, split one at a time (extendible hashing, Fagin et al. 1979).
 //
 // Invariants:
 // 1. A table has at least one empty bucket; an entry lies between its home bucket and the next empty one.
-// 2. A page is in the list of its capacity exactly while it has a free place.
+// 2. A page is in the list of its size class if and only if it has a free place for a table.
 
 import { assert } from "../../base/assert.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
@@ -19,21 +19,20 @@ import type { SegmentPool } from "./segment-pool.ts";
 const NONE = -1;
 const BUCKET_WORDS = 2;
 /**
- * In the place of a class, for a slot: it has no table; its tables are in a directory, whose number is in the
- * place of an address.
+ * Sentinels for a slot's size class: the slot has no table, or it has a directory, whose number is stored as
+ * its address.
  */
 const NO_TABLE = 255;
 const IN_DIRECTORY = 254;
-/** Growing such a table moves 1,600 buckets: some 20 microseconds. */
+/** Growing a table of this size moves 1,600 buckets: about 20 microseconds. */
 const CAPACITY_MAX = 2048;
 /**
- * Tables of one slot: at most 2^14. Past that, and for keys whose hashes are all alike,
- * {@link SlotIndex.insert} refuses.
+ * A slot has at most 2^14 tables. Past that, or when all hashes are alike, {@link SlotIndex.insert} refuses.
  */
 const DEPTH_MAX = 14;
 const LOAD_MAX = 0.8;
 const LOAD_MIN = 0.2;
-/** Numbers of tables: each slot's own, and as a start so many for directories. */
+/** Initial size of the per-table arrays: one table per slot, plus some for directories. */
 const TABLES_AT_FIRST = SLOT_COUNT + 64;
 
 interface Directory {
@@ -41,16 +40,16 @@ interface Directory {
   tables: Int32Array;
 }
 
-/** See the top of the file. */
+/** Maps a slot and a key hash to record references. */
 export class SlotIndex {
   readonly #pool: SegmentPool;
   readonly #pageBuckets: number;
-  /** By class, ascending by half a power of two, the last one at most a page. */
+  /** Capacity by size class, ascending by half a power of two. The largest fits in a page. */
   readonly #capacities: Int32Array;
   /**
-   * By table: its address, its class of capacity, and how many entries it has. A slot's own table has the
-   * slot's number; further ones are those of directories. Every read looks at the first two, which are small
-   * enough to stay in the processor's cache.
+   * By table: its address, size class and entry count. A slot's own table has the slot's number; higher
+   * numbers belong to directories. Every read uses the first two arrays, which are small enough to stay in
+   * the CPU cache.
    */
   #addresses = new Int32Array(TABLES_AT_FIRST);
   #classes = new Uint8Array(TABLES_AT_FIRST).fill(NO_TABLE);
@@ -63,8 +62,8 @@ export class SlotIndex {
   readonly #freeDirectories: number[] = [];
 
   /**
-   * By page (a segment's number): places taken, the first one that was given back, the first one that was
-   * never taken, neighbours in the list of its class. Places are words of its arena.
+   * By page (a segment number): places in use, head of the free list, first never-used place, and neighbours
+   * in the list of its size class. Places are word indexes in the page's arena.
    */
   readonly #pageTaken: Int32Array;
   readonly #pageFree: Int32Array;
@@ -75,7 +74,7 @@ export class SlotIndex {
   readonly #pages: Int32Array;
   #pageCount = 0;
 
-  /** Where {@link next} goes on: the bucket behind the one found last. */
+  /** The cursor of {@link next}: the bucket after the last match. */
   #soughtTable = NONE;
   #soughtHash = 0;
   #soughtAt = 0;
@@ -102,9 +101,7 @@ export class SlotIndex {
     return this.#pageCount;
   }
 
-  /**
-   * The first reference under this hash, 0 for none. {@link next} goes on from there; any change ends that.
-   */
+  /** The first reference under this hash, 0 for none. {@link next} continues until the index changes. */
   seek(slot: number, hash: number): number {
     const table = this.#tableOf(slot, hash);
     if (table === NONE) return 0;
@@ -135,8 +132,8 @@ export class SlotIndex {
   }
 
   /**
-   * Whether {@link insert} would find a place: false only when a slot holds some million entries or the
-   * hashes are alike.
+   * Whether {@link insert} would succeed. False only if a slot holds millions of entries or their hashes are
+   * alike.
    */
   hasRoom(slot: number, hash: number): boolean {
     const table = this.#tableOf(slot, hash);
@@ -147,10 +144,7 @@ export class SlotIndex {
     return this.#canSplit(table);
   }
 
-  /**
-   * Begins a slot that has nothing with room for so many, instead of growing step by step; the caller keeps
-   * two segments of the pool free.
-   */
+  /** Presizes an empty slot's table for `count` entries. The caller keeps two segments of the pool free. */
   maybeBegin(slot: number, count: number): void {
     if (this.#classes[slot] !== NO_TABLE) return;
     const cls = this.#capacities.findIndex((capacity) => Math.floor(capacity * LOAD_MAX) >= count);
@@ -178,13 +172,13 @@ export class SlotIndex {
     this.#put(table, hash, ref);
   }
 
-  /** Replaces a reference that is there: the record moved. */
+  /** Replaces an existing reference after its record moved. */
   replace(slot: number, hash: number, before: number, ref: number): void {
     const bucket = this.#bucketOf(slot, hash, before);
     this.#words[bucket] = ref;
   }
 
-  /** Removes a reference that is there. */
+  /** Removes an existing reference. */
   remove(slot: number, hash: number, ref: number): void {
     const table = this.#tableOf(slot, hash);
     const bucket = this.#bucketOf(slot, hash, ref);
@@ -195,7 +189,7 @@ export class SlotIndex {
     else this.#maybeShrink(table, count);
   }
 
-  /** Forgets all of a slot. Cost: its tables, not its entries. */
+  /** Removes all references of a slot. The cost depends on its tables, not its entries. */
   dropSlot(slot: number): void {
     this.#forEachTable(slot, (table) => this.#freeTable(table));
     if (this.#classes[slot] !== IN_DIRECTORY) return;
@@ -205,15 +199,12 @@ export class SlotIndex {
     this.#classes[slot] = NO_TABLE;
   }
 
-  /**
-   * All references of a slot, in no particular order; proportional to the slot. No change may come in
-   * between.
-   */
+  /** All references of a slot, in no particular order. The index must not change during the iteration. */
   *refs(slot: number): Generator<number, void> {
     for (const refs of this.refsByTable(slot)) for (const ref of refs) yield ref;
   }
 
-  /** The same, as many at a time as lie in one table: some thousand at most. */
+  /** Like {@link refs}, in one batch per table: at most about 1,600 references each. */
   *refsByTable(slot: number): Generator<readonly number[], void> {
     const tables: number[] = [];
     this.#forEachTable(slot, (table) => tables.push(table));
@@ -263,7 +254,7 @@ export class SlotIndex {
     }
   }
 
-  /** Points the search at a table. */
+  /** Makes `table` the current table. */
   #open(table: number): void {
     const address = this.#addresses[table]!;
     this.#words = this.#pool.wordsAt(address);
@@ -271,7 +262,7 @@ export class SlotIndex {
     this.#capacity = this.#capacityOf(table);
   }
 
-  /** The word of the bucket that holds `ref`; leaves the search pointed at its table. */
+  /** The word of the bucket that holds `ref`. Makes its table the current one. */
   #bucketOf(slot: number, hash: number, ref: number): number {
     const table = this.#tableOf(slot, hash);
     assert(table !== NONE, "a table of the record's slot");
@@ -290,7 +281,7 @@ export class SlotIndex {
     this.#counts[table]!++;
   }
 
-  /** Writes into the first empty bucket of the table that the search points at. */
+  /** Writes into the first empty bucket of the probe sequence in the current table. */
   #place(hash: number, ref: number): void {
     const words = this.#words;
     const capacity = this.#capacity;
@@ -300,10 +291,7 @@ export class SlotIndex {
     words[this.#offset + at * BUCKET_WORDS + 1] = hash;
   }
 
-  /**
-   * Empties a bucket and moves back what would no longer be found behind it (Knuth, volume 3, 6.4, algorithm
-   * R).
-   */
+  /** Backward-shift deletion: empties a bucket and closes the gap (Knuth, volume 3, 6.4, algorithm R). */
   #closeGap(gapAt: number): void {
     const words = this.#words;
     const capacity = this.#capacity;
@@ -323,7 +311,7 @@ export class SlotIndex {
     words[this.#offset + gap * BUCKET_WORDS] = 0;
   }
 
-  /** Only while it costs no page: it is called where space is being made. */
+  /** Shrinks a sparse table, unless that needs a scarce new page: this runs while memory is being freed. */
   #maybeShrink(table: number, count: number): void {
     const cls = this.#classes[table]!;
     if (cls < 2 || count > this.#capacities[cls]! * LOAD_MIN) return;
@@ -382,10 +370,7 @@ export class SlotIndex {
     if (table !== slot) this.#freeTables.push(table);
   }
 
-  /**
-   * The slot's directory, of at least that depth. One that begins is filled by the split of the slot's own
-   * table.
-   */
+  /** The slot's directory, created or doubled to reach `depth`. The caller's split fills a new one. */
   #directoryOf(slot: number, depth: number): Directory {
     if (this.#classes[slot] !== IN_DIRECTORY) {
       const directory = { depth, tables: new Int32Array(2 ** depth) };
@@ -430,11 +415,11 @@ export class SlotIndex {
     if (table >= SLOT_COUNT) this.#freeTables.push(table);
   }
 
-  // ---- places for tables in pages. One that was given back holds the offset of the next such place in its
-  // first word. Nothing is written to a page that begins: a slot that grows from nothing may need one of each
-  // capacity for a moment.
+  // ---- slab allocation of tables in pages. A freed place holds the offset of the next free one in its first
+  // word. A new page is not initialised: a slot that grows from empty may briefly need one of each size
+  // class.
 
-  /** Gives the table an empty place of a capacity. */
+  /** Allocates a zeroed place of size class `cls` for the table. */
   #allocate(table: number, cls: number): void {
     if (this.#pages[cls] === NONE) this.#addPage(cls);
     const page = this.#pages[cls]!;
@@ -501,7 +486,7 @@ function enlarged<T extends Int32Array | Uint16Array | Uint8Array>(before: T, af
   return after;
 }
 
-/** The bucket where the search for a hash begins; the bits that a directory looks at do not count. */
+/** The bucket where probing for a hash begins. Ignores the high bits, which directories use. */
 function homeOf(hash: number, capacity: number): number {
   return ((hash & 0xffff) * capacity) >>> 16;
 }

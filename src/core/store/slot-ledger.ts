@@ -1,10 +1,9 @@
-// What the off-heap store knows of each slot beside its records: how many there are, their digest, floor and
-// cleared version, and the generation that tells records of today from those of a slot that was dropped. A
-// slot with many records is dropped by raising its generation; the records are buried later, when somebody
-// walks over them.
+// Per-slot bookkeeping of the off-heap store: record counts, digest, floor, cleared version and generation. A
+// slot with many records is dropped lazily by incrementing its generation. That orphans its records, which
+// the sweeper or the reclaimer marks dead later.
 //
-// Invariant: a generation is not used again before every record of its last use is buried. Generations have 6
-// bits, so a slot can be dropped that way 63 times between two burials; then its records are removed one by
+// Invariant: a generation is not reused before all of its orphans are reclaimed. Generations have 6 bits, so
+// a slot can be dropped lazily 63 times between two full scans; after that its records are removed one by
 // one.
 
 import { SLOT_COUNT } from "../../base/ids.ts";
@@ -13,7 +12,7 @@ import { addToDigest, entryHash, subtractFromDigest } from "./digest.ts";
 import type { EntryVersion } from "./entry.ts";
 import { GENERATIONS } from "./record.ts";
 
-/** A slot's numbers lie side by side, in one line of the processor's cache: a write needs most of them. */
+/** A slot's fields share one CPU cache line, because a write needs most of them. */
 const STRIDE = 8;
 const SUM = 0;
 const ALL = 1;
@@ -22,13 +21,13 @@ const FLOOR = 3;
 const CLEARED = 4;
 /** At or above the version of every record of the slot. */
 const NEWEST = 5;
-/** Generations begun since the last burial. */
+/** Generation increments since orphans were last reclaimed. */
 const RAISED = 6;
 
-/** See the top of the file. Constant cost. */
+/** Keeps the counters and version bounds of every slot. Constant cost per update. */
 export class SlotLedger {
   readonly #slots = new Float64Array(SLOT_COUNT * STRIDE);
-  /** Apart from the rest: every read looks at it, and these few bytes stay in the processor's cache. */
+  /** A separate array: every read needs it, and it is small enough to stay in the CPU cache. */
   readonly #generations = new Uint8Array(SLOT_COUNT);
   #valueTotal = 0;
   #total = 0;
@@ -92,7 +91,7 @@ export class SlotLedger {
     return this.#slots[slot * STRIDE + CLEARED]!;
   }
 
-  /** Raises the cleared version, and the floor with it: it alone decides about absent keys. */
+  /** Raises the cleared version and the floor, since writes to absent keys are checked against the floor. */
   raiseCleared(slot: number, version: number): void {
     this.raiseFloor(slot, version);
     if (version > this.cleared(slot)) this.#slots[slot * STRIDE + CLEARED] = version;
@@ -113,13 +112,13 @@ export class SlotLedger {
     return this.#generations[slot]!;
   }
 
-  /** Whether the slot's records can all be disowned at once. */
-  canDisown(slot: number): boolean {
+  /** Whether the slot has an unused generation left for {@link orphan}. */
+  canOrphan(slot: number): boolean {
     return this.#slots[slot * STRIDE + RAISED]! < GENERATIONS - 1;
   }
 
-  /** Makes all records of the slot foreign, and its counts zero. */
-  disown(slot: number): void {
+  /** Orphans all records of the slot and resets its counts. */
+  orphan(slot: number): void {
     const slots = this.#slots;
     const at = slot * STRIDE;
     this.#total -= slots[at + ALL]!;
@@ -132,8 +131,8 @@ export class SlotLedger {
     slots[at + RAISED]!++;
   }
 
-  /** Every foreign record has been buried since the last call of {@link disown}. */
-  allBuried(): void {
+  /** Notes that every orphan has been reclaimed since the last call of {@link orphan}. */
+  orphansReclaimed(): void {
     for (let slot = 0; slot < SLOT_COUNT; slot++) this.#slots[slot * STRIDE + RAISED] = 0;
   }
 }

@@ -1,5 +1,5 @@
-// What the replication layer needs from a store of entries. Nodes use `segment-store.ts`; its tests compare
-// it with an obvious one.
+// The storage engine interface that replication uses. Nodes run `segment-store.ts`, whose tests compare it
+// with a simple reference model.
 //
 // Rules:
 // 1. A key has at most one entry: a value or a tombstone. The newest by (version, origin) wins, whatever the
@@ -11,9 +11,9 @@
 // 4. An expired entry is a miss from its instant on. It is kept as a tombstone, without its bytes, because
 //    its version still has to win.
 // 5. Bytes, tombstones included, stay within the budget; tombstones within their share of it.
-// 6. What was invalidated (invalidations.ts) is as if it had expired, also when it comes later.
-// 7. The store owns its bytes. It copies what it is given, and what it hands out stays as it is for as long
-//    as somebody holds it.
+// 6. An invalidated entry (invalidations.ts) is treated as expired, even if it arrives after the rule.
+// 7. The store owns its bytes. It copies its input, and a value that it returns stays unchanged for as long
+//    as the caller holds it.
 
 import type { Slot } from "../../base/ids.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
@@ -22,14 +22,14 @@ import type { EntryVersion } from "./entry.ts";
 import type { InvalidationRules, Invalidations } from "./invalidations.ts";
 import type { PackedEntry } from "./packed-entry.ts";
 
-/** The most of the budget that {@link Store.reserve} leaves to others. */
+/** The largest share of the budget that {@link Store.reserve} sets aside. */
 export const RESERVED_SHARE_MAX = 0.25;
 
-/** The most of the budget that is admitted for pinned entries (`eviction/pinned-quota.ts`). */
+/** The largest share of the budget admitted for pinned entries (`eviction/pinned-quota.ts`). */
 export const PINNED_SHARE_MAX = 0.5;
 
 export interface MergeOptions {
-  /** The entry is a copy (hint, repair, transfer), not a caller's write: storing it is no use of the key. */
+  /** The entry is a copy (hint, repair, transfer), not a client's write, so it does not count as a use. */
   readonly cold?: boolean;
   /** Stores the entry although the floor covers it: the caller has checked that it is not stale. */
   readonly belowFloor?: boolean;
@@ -52,24 +52,22 @@ export type PurgeResult =
   | { readonly status: "disputed"; readonly key: string };
 
 /**
- * Receives what the other replicas have to be told. Called within the store's calls: must not use the store.
+ * Receives the eviction events that other replicas need. Called synchronously: must not re-enter the store.
  */
 export interface StoreListener {
   /** An entry was evicted, or a tombstone dropped. */
   purged(purged: HashedVersion): void;
   /** A read raised an entry's use count, or was the first since {@link Store.reportNextRead}. */
   used(slot: Slot, hash: number): void;
-  /** An entry is in the main queue with a use count of 0: it is evicted unless it is used before its turn. */
+  /** An entry is in the main queue with a use count of 0: it will be evicted unless it is used first. */
   idle(slot: Slot, hash: number): void;
 }
 
 /** The outcome of {@link Store.merge}. */
 export type MergeResult =
-  /** Held now; also when exactly this version was held already. */
+  /** The entry was stored, or exactly this version was already held. */
   | { readonly status: "stored" }
-  /**
-   * Something newer is held, or the slot's floor or cleared version forbids it: `heldVersion` says how new.
-   */
+  /** Rejected: the held entry, or the slot's floor or cleared version, is at `heldVersion`. */
   | { readonly status: "newer"; readonly heldVersion: number }
   /** The entry alone is larger than the store's budget allows. */
   | { readonly status: "full" };
@@ -81,26 +79,26 @@ export interface StoreStats {
   /** Bytes accounted for: keys, values, per-entry overhead. */
   readonly bytes: number;
   readonly bytesMax: number;
-  /** Of `bytes`: pinned entries and locks. Nodes of 0.2.0 and before do not say. */
+  /** The part of `bytes` in pinned entries and locks. Nodes up to 0.2.0 do not report it. */
   readonly pinnedBytes?: number;
   readonly evictionsTotal: number;
   readonly expirationsTotal: number;
 }
 
-/** An entry without its bytes: what can be told at a cost that does not grow with the value. */
+/** An entry without its value: the fields that can be read at a cost independent of the value's size. */
 export interface EntryHead extends Omit<Entry, "value"> {
   /** Length of the value in bytes; `undefined` for a tombstone. */
   readonly size: number | undefined;
 }
 
 /**
- * Wants to know what changes in a store, so that what was read from it can be taken back. Called within the
- * store's calls, so it must not use the store.
+ * Observes changes to a store, so that cached copies can be invalidated. Called synchronously: must not
+ * re-enter the store.
  */
 export interface StoreWatch {
-  /** Whether anybody watches the slot. Asked before anything is told of it, once for each change. */
+  /** Whether the slot is watched. The store checks this before each notification. */
   watches(slot: Slot): boolean;
-  /** The entry is held now, in place of whatever was. */
+  /** The entry was stored, replacing any previous one. */
   changed(slot: Slot, entry: Entry): void;
   /** The value under the key expired or was evicted. */
   gone(slot: Slot, key: string): void;
@@ -108,7 +106,7 @@ export interface StoreWatch {
   cleared(slot: Slot): void;
 }
 
-/** Nobody watches. */
+/** Watches no slot. */
 export const NO_WATCH: StoreWatch = Object.freeze({
   watches: () => false,
   changed: () => {},
@@ -116,7 +114,7 @@ export const NO_WATCH: StoreWatch = Object.freeze({
   cleared: () => {},
 });
 
-/** Tells two of them. */
+/** Combines two watches into one that notifies both. */
 export function watchBoth(one: StoreWatch, other: StoreWatch): StoreWatch {
   return {
     watches: (slot) => one.watches(slot) || other.watches(slot),
@@ -135,19 +133,19 @@ export function watchBoth(one: StoreWatch, other: StoreWatch): StoreWatch {
   };
 }
 
-/** Takes entries out of a store. What it is handed is good until it returns. */
+/** Receives the entries of {@link Store.pack}. An argument is valid only during the call. */
 export interface EntryTaker {
-  /** Whether it takes no more. */
+  /** Whether it accepts no more entries. */
   readonly isFull: boolean;
   packed(entry: PackedEntry): void;
-  /** One that does not lie in one piece, or is about a transaction. */
+  /** Receives an entry that cannot be packed: a chunked value or a transaction entry. */
   entry(entry: Entry): void;
 }
 
 export interface Store {
   /** The entry held under `key`, be it a value, an expired value or a tombstone. Does not count as a use. */
   peek(slot: Slot, key: string): Entry | undefined;
-  /** What {@link Store.peek} answers, without the bytes. */
+  /** Like {@link Store.peek}, without the value. */
   head(slot: Slot, key: string): EntryHead | undefined;
   /**
    * The value under `key`: not a tombstone, not expired at `wallMs`; it may be stale. Counts as a use for
@@ -155,8 +153,8 @@ export interface Store {
    */
   get(slot: Slot, key: string, wallMs: number): Entry | undefined;
   /**
-   * Takes back a value that {@link Store.get} answered and nobody holds any more. Its memory may serve for
-   * the next one. Need not be called.
+   * Returns a value from {@link Store.get} that is no longer referenced, so that its buffer can be reused.
+   * Calling it is optional.
    */
   giveBack?(value: Uint8Array): void;
   /** Keeps `entry` if it is newer than what is held. */
@@ -168,13 +166,13 @@ export interface Store {
   /** The 32-bit hash, signed, by which replicas name the key to each other. */
   hashOf(key: string): number;
 
-  /** Counts a use of the value with that hash, if there is one. The listener is not told. */
+  /** Counts a use of the value with that hash, if there is one, without notifying the listener. */
   countUse(slot: Slot, hash: number): void;
 
-  /** Does what {@link Store.get} does for eviction, for the value with that hash. */
+  /** Counts a read of the value with that hash for eviction, as {@link Store.get} does. */
   countRead(slot: Slot, hash: number): void;
 
-  /** The listener is told of the next read of the value with that hash. */
+  /** Makes the next read of the value with that hash notify the listener. */
   reportNextRead(slot: Slot, hash: number): void;
 
   /** The same for all values. Constant cost. */
@@ -192,12 +190,11 @@ export interface Store {
   applyPurge(purged: HashedVersion, isFinal: boolean): PurgeResult;
 
   /**
-   * Removes a stale entry that the other replicas do not have, and raises the floor. The listener is not
-   * told.
+   * Removes a stale entry that the other replicas lack and raises the floor, without notifying the listener.
    */
   discard(slot: Slot, key: string): void;
 
-  /** The highest version that an absent key of the slot may not be at or below; 0 for none. */
+  /** The slot's floor: a write to an absent key is rejected at or below this version. 0 for none. */
   floor(slot: Slot): number;
   /** Everything of the slot up to this version has been cleared; 0 for none. */
   clearedVersion(slot: Slot): number;
@@ -206,8 +203,8 @@ export interface Store {
   /** Raises the floor; lower values do nothing. */
   raiseFloor(slot: Slot, version: number): void;
   /**
-   * Removes everything of the slot up to `version`, raises the floor to it and remembers it as cleared.
-   * Returns how many live values went.
+   * Removes the slot's entries up to `version`, and raises the floor and the cleared version to it. Returns
+   * the number of live values removed.
    */
   clear(slot: Slot, version: number): number;
   /**
@@ -216,47 +213,47 @@ export interface Store {
    */
   entries(slot: Slot): Iterable<Entry>;
   /**
-   * Hands over the entries of the slot, in the order of {@link Store.heads}, until the taker is full; returns
-   * how many. What was invalidated is as it was. Many times as fast as {@link Store.entries}, where there is
-   * such a way.
+   * Passes the slot's entries to `taker`, in the order of {@link Store.heads}, until it is full; returns how
+   * many. Invalidation rules are not applied. An optional fast path, many times faster than
+   * {@link Store.entries}.
    */
   pack?(slot: Slot, taker: EntryTaker): number;
-  /** So many entries are about to come to the slot: what they need is got ready at once. */
+  /** Presizes the slot for `count` entries that are about to arrive. */
   expect?(slot: Slot, count: number): void;
   /**
-   * Does as {@link Store.merge} with `cold` and `belowFloor`, for a value that is new to the store and simple
-   * to store. Returns false for others, and has done nothing then.
+   * Fast path of {@link Store.merge} with `cold` and `belowFloor`, for a plain value under a new key. For any
+   * other entry it stores nothing and returns false.
    */
   mergePacked?(slot: Slot, entry: PackedEntry, wallMs: number): boolean;
   /**
-   * What {@link Store.entries} yields, without the bytes, and as a reader finds it: until when it is fresh,
-   * and no size where it stands for nothing.
+   * Like {@link Store.entries}, without values and as a reader sees them: `expiresAt` is the end of
+   * freshness, and a negative-cache entry has no size.
    */
   heads(slot: Slot): Iterable<EntryHead>;
   /** Live values in the slot. */
   count(slot: Slot): number;
   /** Order-free digest of the slot's (key, version, origin), tombstones included. Constant cost. */
   digest(slot: Slot): SlotDigest;
-  /** Forgets the slot altogether, floors included: this node is no replica of it any more. */
+  /** Removes the slot entirely, floors included, when this node is no longer one of its replicas. */
   drop(slot: Slot): void;
   /**
-   * Does at most `budget` units of upkeep: turns expired values into tombstones, and drops old tombstones.
+   * Does at most `budget` units of maintenance: turns expired values into tombstones and drops old ones.
    *
-   * @returns When there is work again, in wall ms; `Infinity` for never. An engine that rests between two
-   * looks may name a later time than something falls due.
+   * @returns When there is work again, in wall ms; `Infinity` for never. An engine that throttles its scans
+   * may return a time later than the next expiry.
    */
   sweep(wallMs: number, budget: number): number;
-  /** What was invalidated, to be looked at; {@link Store.invalidate} adds to it. */
+  /** A read-only view of the invalidation rules; {@link Store.invalidate} adds to them. */
   readonly invalidations: Pick<Invalidations, "versionFor" | "since" | "seq">;
   /**
-   * From now on the entries that the rules name are over. Costs the same for one entry and for a million.
-   * Returns whether that was news.
+   * Invalidates the entries that match the rules, at a cost independent of their number. Returns whether any
+   * rule was new.
    */
   invalidate(rules: InvalidationRules): boolean;
   /**
-   * Leaves `bytes` of the budget to what the node keeps beside its entries, instead of what it left before;
-   * the writes that follow make the room. Returns false, and changes nothing, for more than
-   * {@link RESERVED_SHARE_MAX} of the budget.
+   * Sets aside `bytes` of the budget for the node's other data, replacing the previous reservation; later
+   * writes free the space. Returns false, and changes nothing, above {@link RESERVED_SHARE_MAX} of the
+   * budget.
    */
   reserve(bytes: number): boolean;
   stats(): StoreStats;

@@ -1,59 +1,58 @@
-// What time does to the store: expired values become tombstones, old tombstones go, and records of dropped
-// slots are buried.
+// Active expiry: a background sweep turns expired values into tombstones, drops old tombstones, and reclaims
+// the orphaned records of dropped slots.
 //
-// There is no list of deadlines. Each segment knows a time before which nothing in it is due; a segment whose
-// time has come is walked from end to end, and what remains says when to come again. That costs no bytes per
-// entry, nothing when a deadline is overwritten, and little where values that came together expire together.
-// Where they do not, a segment would be walked for each of its values: so it rests after a walk, for as long
-// as keeps all walks together near a hundredth of the processor's time. Until then an expired value takes
-// room, and nothing else: readers see it as a miss from its instant on.
+// There is no timer queue. Each segment has a lower bound on the due times of its records. When that time
+// comes, the sweeper walks the whole segment and computes a new bound from the remaining records. That costs
+// no bytes per entry, nothing when a TTL is overwritten, and little if values written together expire
+// together. If they do not, a segment would be walked once per value, so walks are throttled to about 1 % of
+// CPU time in total. The delay only costs memory: readers see a miss from the instant of expiry.
 //
-// What was invalidated has no time that a segment could know. All segments are walked for it, in the same
-// pass that buries.
+// Invalidated entries have no due time. A full scan of all segments finds them, the same scan that reclaims
+// orphans.
 
 import { FIRST_OFFSET, type Log, NONE } from "./log.ts";
 import { CHUNK, DEAD, dueAt, sizeAt, TOMBSTONE } from "./record.ts";
 import type { RecordTable } from "./record-table.ts";
 
 /**
- * Walking over a record takes some 15 ns: a hundred times that, per record held, is the rest between two
- * walks.
+ * Pause between two walks of a segment, per record in the store: 100 times the 15 ns that visiting a record
+ * takes.
  */
 const REST_MS_PER_RECORD = 0.0015;
-/** Records that are looked at and left, for one unit of upkeep. */
-const LOOKS_PER_UNIT = 32;
+/** Records skipped per unit of sweep budget. */
+const VISITS_PER_UNIT = 32;
 
-/** What is done with the records that are walked over. */
+/** Callbacks for the records that the sweeper visits. */
 export interface SweeperHandlers {
-  /** The record's time has come. It may move or remove this one, and others only with their whole segment. */
+  /** Handles a due record. May move or remove it, and other records only with their whole segment. */
   onDue(ref: number): void;
-  /** A value, which may have been invalidated. As above. */
-  onLook(ref: number): void;
+  /** Checks whether a value was invalidated. The same restrictions apply. */
+  checkInvalidated(ref: number): void;
 }
 
-/** See the top of the file. */
+/** Walks segments incrementally to find due, invalidated and orphaned records. */
 export class Sweeper {
   readonly #recordTable: RecordTable;
   readonly #log: Log;
   readonly #handlers: SweeperHandlers;
 
-  /** The walk under way, the time it was due, and the earliest time due among what it left. */
+  /** The expiry walk in progress: its cursor, its due time, and the earliest due time that it skipped. */
   #segment = NONE;
   #birth = 0;
   #offset = 0;
   #walkedDueMs = Number.POSITIVE_INFINITY;
   #leftDueMs = Number.POSITIVE_INFINITY;
 
-  /** The burial under way: the next segment, and whether slots were dropped since it began. */
-  #burialAt = NONE;
-  #isBurialDue = false;
+  /** The full scan in progress: its next segment, and whether slots were dropped since it began. */
+  #scanAt = NONE;
+  #isOrphanScanDue = false;
   /**
-   * Something was invalidated since the last pass for that began; when the next one may begin; whether the
-   * present pass is one.
+   * Whether rules were added since the last invalidation scan began; when the next may begin; whether the
+   * current full scan is one.
    */
-  #isLookDue = false;
-  #lookAtMs = 0;
-  #isLooking = false;
+  #isInvalidationScanDue = false;
+  #invalidationScanAtMs = 0;
+  #isInvalidationScan = false;
 
   constructor(recordTable: RecordTable, handlers: SweeperHandlers) {
     this.#recordTable = recordTable;
@@ -61,79 +60,79 @@ export class Sweeper {
     this.#handlers = handlers;
   }
 
-  /** Values are to be looked at. */
+  /** Schedules a full scan for invalidated values. */
   invalidated(): void {
-    this.#isLookDue = true;
+    this.#isInvalidationScanDue = true;
   }
 
-  /** Slots were disowned: their records are to be buried. */
-  slotDisowned(): void {
-    this.#isBurialDue = true;
+  /** Schedules a full scan for the orphans of a dropped slot. */
+  slotOrphaned(): void {
+    this.#isOrphanScanDue = true;
   }
 
-  get isBurying(): boolean {
-    return this.#isBurialDue || this.#burialAt !== NONE;
+  get isScanning(): boolean {
+    return this.#isOrphanScanDue || this.#scanAt !== NONE;
   }
 
   /** Does at most `budget` units. */
   sweep(wallMs: number, budget: number): void {
     let units = budget;
-    if (this.#isLookDue && wallMs >= this.#lookAtMs && !this.isBurying) {
-      this.#isLookDue = false;
-      this.#isLooking = true;
-      this.#burialAt = 0;
-      this.#isBurialDue = false;
-      this.#lookAtMs = wallMs + Math.floor(this.#recordTable.ledger.total * REST_MS_PER_RECORD);
+    if (this.#isInvalidationScanDue && wallMs >= this.#invalidationScanAtMs && !this.isScanning) {
+      this.#isInvalidationScanDue = false;
+      this.#isInvalidationScan = true;
+      this.#scanAt = 0;
+      this.#isOrphanScanDue = false;
+      this.#invalidationScanAtMs = wallMs + Math.floor(this.#recordTable.ledger.total * REST_MS_PER_RECORD);
     }
-    while (units > 0 && this.isBurying) units -= this.bury();
+    while (units > 0 && this.isScanning) units -= this.scanNext();
     while (units > 0 && (this.#isWalking() || this.#choose(wallMs))) units -= this.#walk(wallMs, units);
   }
 
   /** The earliest time that something may be due; `Infinity` for none. Cost: a pass over the segments. */
   nextDueMs(): number {
-    if (this.isBurying) return 0;
+    if (this.isScanning) return 0;
     const { dueMs, pool } = this.#log;
     let next = this.#isWalking() ? this.#walkedDueMs : Number.POSITIVE_INFINITY;
-    if (this.#isLookDue) next = Math.min(next, this.#lookAtMs);
+    if (this.#isInvalidationScanDue) next = Math.min(next, this.#invalidationScanAtMs);
     for (let segment = 0; segment < pool.numberEnd; segment++) {
       if (dueMs[segment]! < next) next = dueMs[segment]!;
     }
     return next;
   }
 
-  /** Buries the foreign records of one segment. Returns its cost in units. */
-  bury(): number {
-    if (this.#burialAt === NONE) {
-      this.#burialAt = 0;
-      this.#isBurialDue = false;
+  /** Advances the full scan by one segment. Returns the cost in units. */
+  scanNext(): number {
+    if (this.#scanAt === NONE) {
+      this.#scanAt = 0;
+      this.#isOrphanScanDue = false;
     }
     const { pool } = this.#log;
-    while (this.#burialAt < pool.numberEnd && this.#log.queueOfSegment(this.#burialAt) === 0)
-      this.#burialAt++;
-    if (this.#burialAt >= pool.numberEnd) {
-      this.#burialAt = NONE;
-      this.#isLooking = false;
-      if (!this.#isBurialDue) this.#recordTable.ledger.allBuried();
+    while (this.#scanAt < pool.numberEnd && this.#log.queueOfSegment(this.#scanAt) === 0)
+      this.#scanAt++;
+    if (this.#scanAt >= pool.numberEnd) {
+      this.#scanAt = NONE;
+      this.#isInvalidationScan = false;
+      if (!this.#isOrphanScanDue) this.#recordTable.ledger.orphansReclaimed();
       return 1;
     }
-    return this.#burySegment(this.#burialAt++);
+    return this.#scanSegment(this.#scanAt++);
   }
 
-  #burySegment(segment: number): number {
+  #scanSegment(segment: number): number {
     const words = this.#log.pool.wordsOf(segment);
     const birth = this.#log.birthOf(segment);
-    let looks = 0;
-    for (let offset = FIRST_OFFSET; offset < this.#log.usedOf(segment); looks++) {
+    let visits = 0;
+    for (let offset = FIRST_OFFSET; offset < this.#log.usedOf(segment); visits++) {
       const at = this.#log.wordAt(segment, offset);
       offset += sizeAt(words, at);
       if ((words[at]! & DEAD) !== 0) continue;
-      if (this.#recordTable.isForeign(words, at)) this.#log.kill(this.#log.refOf(segment, at));
-      else if (this.#isLooking && (words[at]! & (CHUNK | TOMBSTONE)) === 0)
-        this.#handlers.onLook(this.#log.refOf(segment, at));
+      if (this.#recordTable.isOrphan(words, at)) this.#log.kill(this.#log.refOf(segment, at));
+      else if (this.#isInvalidationScan && (words[at]! & (CHUNK | TOMBSTONE)) === 0)
+        this.#handlers.checkInvalidated(this.#log.refOf(segment, at));
       else continue;
       if (this.#log.queueOfSegment(segment) === 0 || this.#log.birthOf(segment) !== birth) break;
     }
-    return 1 + looks / LOOKS_PER_UNIT;
+    return 1 + visits / VISITS_PER_UNIT;
   }
 
   #isWalking(): boolean {
@@ -157,7 +156,7 @@ export class Sweeper {
     this.#offset = FIRST_OFFSET;
     this.#walkedDueMs = firstMs;
     this.#leftDueMs = Number.POSITIVE_INFINITY;
-    // What is written into the segment from now on notes its own time.
+    // Records written to the segment during the walk lower this again.
     dueMs[first] = Number.POSITIVE_INFINITY;
     return true;
   }
@@ -171,14 +170,14 @@ export class Sweeper {
     while (this.#isWalking() && this.#offset < log.usedOf(segment)) {
       if (units >= budget) return units;
       const at = log.wordAt(segment, this.#offset);
-      const isLive = (words[at]! & (DEAD | CHUNK)) === 0 && !this.#recordTable.isForeign(words, at);
+      const isLive = (words[at]! & (DEAD | CHUNK)) === 0 && !this.#recordTable.isOrphan(words, at);
       const dueMs = isLive ? dueAt(words, at) : 0;
       this.#offset += sizeAt(words, at);
       if (dueMs !== 0 && dueMs <= wallMs) {
         units++;
         this.#handlers.onDue(log.refOf(segment, at));
       } else {
-        units += 1 / LOOKS_PER_UNIT;
+        units += 1 / VISITS_PER_UNIT;
         if (dueMs !== 0 && dueMs < this.#leftDueMs) this.#leftDueMs = dueMs;
       }
     }

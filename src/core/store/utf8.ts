@@ -1,7 +1,7 @@
-// Text to UTF-8 bytes in words and back, without a TextEncoder (which the core may not use). The first byte
-// is the lowest of a word, whatever the machine's order: keys are only ever looked at by words. Lone
-// surrogates are kept as the three bytes that they would have as code points of their own, so that every
-// JavaScript string comes back as what it was and different strings stay different.
+// UTF-8 encoding into 32-bit words and back, without TextEncoder (which the core may not use). The first byte
+// is the lowest of a word on any endianness: keys are only accessed by words. A lone surrogate is encoded as
+// its own three bytes (WTF-8), so that every JavaScript string round-trips and distinct strings stay
+// distinct.
 
 /** The bytes of the code unit at `index` alone: 1 to 3; a surrogate pair counts 3 + 1, see {@link isPair}. */
 function unitBytes(unit: number): number {
@@ -32,7 +32,7 @@ export function utf8Length(text: string): number {
   return length;
 }
 
-/** Writes `text` into words from the first on; there must be room. The last word is filled up with zeros. */
+/** Writes `text` from the first word on; there must be room. The last word is padded with zeros. */
 export function writeUtf8(text: string, words: Int32Array): void {
   let at = 0;
   const put = (byte: number): void => {
@@ -61,10 +61,7 @@ export function writeUtf8(text: string, words: Int32Array): void {
   }
 }
 
-/**
- * The text of `length` bytes that begins at word `start`, as {@link writeUtf8} wrote it. At most some
- * thousand bytes.
- */
+/** Decodes `length` bytes at word `start`, as {@link writeUtf8} wrote them. At most a few thousand bytes. */
 export function readUtf8(words: Int32Array, start: number, length: number): string {
   const units: number[] = [];
   let at = 0;
