@@ -6,9 +6,14 @@ import type { Slot } from "../../src/base/ids.ts";
 import type { SlotDigest } from "../../src/core/messages/replicas.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import { entryHash } from "../../src/core/store/digest.ts";
-import { headOf } from "../../src/core/store/entry.ts";
 import { type InvalidationRules, Invalidations } from "../../src/core/store/invalidations.ts";
-import type { EntryHead, MergeResult, Store, StoreStats } from "../../src/core/store/store.ts";
+import {
+  type EntryHead,
+  headOf,
+  type MergeResult,
+  type Store,
+  type StoreStats,
+} from "../../src/core/store/store.ts";
 
 interface Item {
   slot: Slot;

@@ -3,7 +3,6 @@
 
 import type { Entry } from "../messages/values.ts";
 import { freshUntil, isBound, standsForNothing } from "../metadata.ts";
-import type { EntryHead } from "./store.ts";
 
 /** The part of an entry that orders it among the versions of its key. */
 export type EntryVersion = Pick<Entry, "version" | "origin">;
@@ -89,21 +88,6 @@ export function isLive(entry: Pick<Entry, "value" | "expiresAt" | "format">, wal
 /** Whether the entry is not stale yet, so that it needs no reload. Also applies to negative-cache entries. */
 export function isFresh(entry: Pick<Entry, "value" | "expiresAt" | "format">, wallMs: number): boolean {
   return !isExpired({ expiresAt: freshUntil(entry) }, wallMs);
-}
-
-/** The entry without its bytes. */
-export function headOf(entry: Entry): EntryHead {
-  return {
-    key: entry.key,
-    version: entry.version,
-    origin: entry.origin,
-    expiresAt: entry.expiresAt,
-    format: entry.format,
-    opClient: entry.opClient,
-    opSeq: entry.opSeq,
-    opAttempt: entry.opAttempt,
-    size: entry.value?.length,
-  };
 }
 
 /**

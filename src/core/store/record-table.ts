@@ -324,7 +324,12 @@ export class RecordTable {
     if (!isLarge && value !== undefined)
       this.log.bytesOf(ref).set(value, (keyWord + ((key.length + 3) >> 2)) * 4);
     if (put.dueMs !== 0) this.log.noteDue(this.log.segmentOf(ref), put.dueMs);
-    this.ledger.add(slot, hash, entry, value !== undefined && !isTransactionRecordAt(words, this.log.wordOf(ref)));
+    this.ledger.add(
+      slot,
+      hash,
+      entry,
+      value !== undefined && !isTransactionRecordAt(words, this.log.wordOf(ref)),
+    );
     if (replaced === 0) this.index.insert(slot, hash, ref);
     else if (!isInPlace) {
       this.index.replace(slot, hash, replaced, ref);

@@ -21,7 +21,7 @@ import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
 import { type Entry, VALUE_FORMAT } from "../messages/values.ts";
 import { freshUntil, hasMetadata, isBound, madeAt, mayBeBound, standsForNothing } from "../metadata.ts";
-import { compareVersions, headOf, isExpired, isPrepared, isUnevictable, tombstoneOf } from "./entry.ts";
+import { compareVersions, isExpired, isPrepared, isUnevictable, tombstoneOf } from "./entry.ts";
 import { Ghosts } from "./ghosts.ts";
 import { type InvalidationRules, Invalidations } from "./invalidations.ts";
 import { KeyBuffer } from "./key-buffer.ts";
@@ -60,6 +60,7 @@ import {
   type EntryHead,
   type EntryTaker,
   type HashedVersion,
+  headOf,
   type MergeOptions,
   type MergeResult,
   NO_WATCH,
@@ -438,7 +439,9 @@ export class SegmentStore implements Store {
   *entries(slot: Slot): Generator<Entry, void> {
     for (const ref of this.#recordTable.index.refs(slot)) {
       const key = this.#recordTable.keyOf(ref);
-      yield this.#isRecordInvalidated(ref, key) ? this.#recordTable.tombstoneOf(ref) : this.#recordTable.entryOf(ref, key);
+      yield this.#isRecordInvalidated(ref, key)
+        ? this.#recordTable.tombstoneOf(ref)
+        : this.#recordTable.entryOf(ref, key);
     }
   }
 

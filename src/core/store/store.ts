@@ -91,6 +91,21 @@ export interface EntryHead extends Omit<Entry, "value"> {
   readonly size: number | undefined;
 }
 
+/** The entry without its value. */
+export function headOf(entry: Entry): EntryHead {
+  return {
+    key: entry.key,
+    version: entry.version,
+    origin: entry.origin,
+    expiresAt: entry.expiresAt,
+    format: entry.format,
+    opClient: entry.opClient,
+    opSeq: entry.opSeq,
+    opAttempt: entry.opAttempt,
+    size: entry.value?.length,
+  };
+}
+
 /**
  * Observes changes to a store, so that cached copies can be invalidated. Called synchronously: must not
  * re-enter the store.

@@ -107,8 +107,7 @@ export class Sweeper {
       this.#isOrphanScanDue = false;
     }
     const { pool } = this.#log;
-    while (this.#scanAt < pool.numberEnd && this.#log.queueOfSegment(this.#scanAt) === 0)
-      this.#scanAt++;
+    while (this.#scanAt < pool.numberEnd && this.#log.queueOfSegment(this.#scanAt) === 0) this.#scanAt++;
     if (this.#scanAt >= pool.numberEnd) {
       this.#scanAt = NONE;
       this.#isInvalidationScan = false;
