@@ -1,7 +1,7 @@
-// Turns rows of member indexes into lists of ids, one shared list per distinct row, so that asking for a
-// preference list allocates nothing and a small cluster keeps a few dozen lists instead of 16,384. They are
-// not frozen: every write goes through its list several times, and that takes up to eight times as long for a
-// frozen one.
+// Interns preference lists: slots with the same row of member indexes share one array of ids. So looking up a
+// preference list allocates nothing, and a small cluster keeps a few dozen lists instead of 16,384. The
+// arrays are not frozen: every write iterates over its list several times, which is up to eight times slower
+// when frozen.
 //
 // Equal rows are found with a hash table of slots, open addressing, at most half full. (A Map keyed by text
 // is shorter, and took half the time of building a whole ring.)

@@ -1,16 +1,15 @@
-// Facts about pairs of preference lists, worked out once per pair.
+// Memoization of functions on pairs of preference lists.
 //
-// A ring has 16,384 slots and few distinct lists: slots with the same members in the same order share one
-// array. Whoever compares two rings slot by slot therefore meets few distinct pairs of arrays, and recognises
-// them by identity.
+// A ring has 16,384 slots but few distinct lists, and equal lists share one array. A slot-by-slot comparison
+// of two rings therefore meets few distinct pairs, which can be cached by array identity.
 
 import type { MemberId } from "../../base/ids.ts";
 
 type List = readonly MemberId[];
 
 /**
- * `compute` with a memory. Holds on to the lists it has seen: to be dropped with the rings they belong to.
- * `compute` must depend on nothing but the lists while the memory lives.
+ * Memoizes `compute`, which must depend only on the two lists while the result is in use. The cache retains
+ * the lists, so drop it together with their rings.
  */
 export function rememberByLists<T>(compute: (a: List, b: List) => T): (a: List, b: List) => T {
   const memory = new Map<List, Map<List, { readonly value: T }>>();

@@ -1,19 +1,19 @@
-// Who keeps the copies of a slot: its owner, then the owners of the slots that follow clockwise, each member
-// once. With zones, copies are kept apart, so that losing one zone does not lose a slot.
+// Zone-aware replica placement. A slot's preference list is its owner, then the owners of the following slots
+// clockwise, each member once. Replicas are spread over zones, so that losing a zone does not lose a slot.
 //
-// - `distinct`: every copy is in another zone. Only when there are at least as many zones as copies, and none
-//   of them is so small that its members would drown (a zone with one of nine members would hold a copy of
+// - `distinct`: each replica is in a different zone. Requires at least as many zones as replicas, and no zone
+//   so small that its members would be overloaded (a zone with one of nine members would hold a copy of
 //   everything: 3 times the mean).
-// - `preferred`: otherwise, the second copy goes to the nearest member outside the owner's zone, the rest to
-//   whoever is next.
+// - `preferred`: otherwise, the second replica is the nearest member outside the owner's zone, and the rest
+//   follow in ring order.
 //
-// The rule follows from the members alone, so nodes and clients agree on it. Source: Dynamo 4.3 and 6.2,
+// The rule depends only on the members, so nodes and clients agree on it. Source: Dynamo 4.3 and 6.2,
 // Cassandra's NetworkTopologyStrategy, and CASSANDRA-3810 for the danger of a small zone.
 
 import { assert } from "../../base/assert.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
 
-/** See the top of the file. With a single zone both rules are the plain walk. */
+/** How strictly replicas are spread over zones. With a single zone, both rules give plain ring order. */
 export type ZoneRule = "distinct" | "preferred";
 
 interface Zoned {
@@ -59,7 +59,7 @@ export function computeReplicaTable({ owners, members, copies }: WalkInput): Uin
   const wantedApart = computeZoneRule(members, copies) === "distinct" ? copies : 2;
   const placesApart = Math.min(copies, wantedApart, zonesOwning);
   const table = new Uint16Array(SLOT_COUNT * copies);
-  // One row for all slots: rings are built seldom, by code that is not compiled by then, and a view for each
+  // Reuse one row for all slots: rings are built too rarely for the JIT to optimise this code, and a view per
   // slot took most of the time.
   const walked: Walk = { owners, zones, placesApart, row: new Uint16Array(copies) };
   for (let slot = 0; slot < SLOT_COUNT; slot++) {
@@ -88,9 +88,7 @@ function numberZones(members: readonly Zoned[]): Uint16Array {
 interface Walk {
   readonly owners: Uint16Array;
   readonly zones: Uint16Array;
-  /**
-   * The first so many replicas are all in different zones; at most as many as there are zones that own slots.
-   */
+  /** How many leading replicas must be in distinct zones; at most the number of zones that own slots. */
   readonly placesApart: number;
   /** Filled with the replicas of a slot. */
   readonly row: Uint16Array;

@@ -1,5 +1,5 @@
-// What changes from one ring to the next: which slots a member must fetch or may drop, and how much data
-// moves in all against the least that could.
+// Compares two rings for rebalancing: which slots a member must fetch or may drop, and how much data moves
+// compared with the theoretical minimum.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { Ring } from "./ring.ts";
@@ -17,24 +17,20 @@ export function ringDiff(from: Ring | undefined, to: Ring, member: MemberId): Ri
   return { gained, lost };
 }
 
-/** The part of all slots that change their owner, 0 to 1. */
+/** The fraction of slots that change owner, 0 to 1. */
 export function movedShare(from: Ring, to: Ring): number {
   let moved = 0;
   for (const slot of allSlots()) if (from.ownerOf(slot) !== to.ownerOf(slot)) moved++;
   return moved / SLOT_COUNT;
 }
 
-/**
- * The least {@link movedShare} that could be: what the members whose share grows are entitled to more than
- * before.
- */
+/** The minimum possible {@link movedShare}: the sum of the increases in members' fair shares. */
 export function idealMovedShare(from: Ring, to: Ring): number {
   return to.members.reduce((sum, { id }) => sum + Math.max(0, to.idealShare(id) - from.idealShare(id)), 0);
 }
 
 /**
- * The part of all copies in `to` that are at a member which had none of that slot in `from`, 0 to 1: what is
- * transferred.
+ * The fraction of replicas in `to` that must be transferred, 0 to 1: their member lacked the slot in `from`.
  */
 export function movedCopiesShare(from: Ring, to: Ring): number {
   let moved = 0;
@@ -44,7 +40,7 @@ export function movedCopiesShare(from: Ring, to: Ring): number {
   return moved / (SLOT_COUNT * copiesOf(to));
 }
 
-/** The least {@link movedCopiesShare} that could be. */
+/** The minimum possible {@link movedCopiesShare}. */
 export function idealMovedCopiesShare(from: Ring, to: Ring): number {
   const copies = (ring: Ring, id: MemberId): number => ring.idealShare(id) * copiesOf(ring);
   const gained = to.members.reduce((sum, { id }) => sum + Math.max(0, copies(to, id) - copies(from, id)), 0);

@@ -1,15 +1,16 @@
-// The ring: which members keep a slot's copies, for all 16,384 slots (the virtual nodes). It is immutable and
-// a function of the set of members and the parameters alone, so every node and every client that computes it
-// holds the same table; `id` names it. When members come or go, a new ring is built, in some milliseconds,
-// and compared with the old one.
+// The consistent-hashing ring: the replicas of each of the 16,384 slots (virtual nodes). It is immutable and
+// depends only on the set of members and the parameters, so every node and client computes the same table;
+// `id` identifies it. When members join or leave, a new ring is built, in a few milliseconds, and compared
+// with the old one.
 //
-// Invariants, tested as properties: R1. The same members in any order give the same table and id. R2. Every
-// slot has min(replicas, members) distinct replicas, its owner first. R3. Nobody owns more slots than its
-// cap: 104 % of its share, rounded up. R4. A join or leave moves at most 2 % of the slots between two members
-// that are there before and after, up to 100 members
-//     (4 % where a weight is over the limit of `shares.ts`).
-// R5. Copies are in distinct zones where the zone rule says so (`preference.ts`). R6. Golden tables are
-// committed, so that the function cannot drift.
+// Invariants, tested as properties:
+// R1. The same members in any order give the same table and id.
+// R2. Every slot has min(replicas, members) distinct replicas, its owner first.
+// R3. No member owns more slots than its cap: 104 % of its share, rounded up.
+// R4. A join or leave moves at most 2 % of the slots between members that are in both rings, up to 100
+//     members (4 % where a weight is over the limit of `shares.ts`).
+// R5. Copies are in distinct zones where the zone rule says so (`preference.ts`).
+// R6. Golden tables are committed, so that the function cannot drift.
 
 import { assert } from "../../base/assert.ts";
 import { type Hashes, mix32 } from "../../base/hash.ts";
@@ -21,15 +22,15 @@ import { computeCaps, computeShares, type Shares } from "./shares.ts";
 import { computeSlotTable } from "./slot-table.ts";
 
 /**
- * Names the whole ring function. Any change to a table it produces is a new version; the handshake refuses
- * another one.
+ * Version of the placement algorithm. Any change to the tables it produces needs a new one; the handshake
+ * rejects a mismatch.
  */
 export const HASH_VERSION = 1;
 
 /** One member as the ring sees it. */
 export interface RingMember {
   readonly id: MemberId;
-  /** Integer from 1 to 64: its share of the slots against the others. */
+  /** Integer from 1 to 64: its share of the slots relative to the other members. */
   readonly weight: number;
   /** Members of one zone are expected to fail together; "" is a zone like any other. */
   readonly zone: string;
@@ -141,31 +142,31 @@ export class Ring {
     return this.#indexes.has(id);
   }
 
-  /** Whether `id` keeps a copy of the slot; false for strangers. */
+  /** Whether `id` keeps a copy of the slot; false for non-members. */
   isReplica(slot: Slot, id: MemberId): boolean {
     return this.preferenceList(slot).includes(id);
   }
 
-  /** Slots whose first copy `id` keeps; 0 for strangers. */
+  /** The number of slots that `id` owns; 0 for non-members. */
   slotsOwnedBy(id: MemberId): number {
     return this.#ownedCounts[this.#indexes.get(id) ?? -1] ?? 0;
   }
 
-  /** Slots of which `id` keeps a copy, owned ones included; 0 for strangers. */
+  /** The number of slots that `id` replicates, owned ones included; 0 for non-members. */
   slotsReplicatedBy(id: MemberId): number {
     return this.#replicaCounts[this.#indexes.get(id) ?? -1] ?? 0;
   }
 
   /**
-   * The part of all slots that the member's weight entitles it to own, 0 to 1; 0 for strangers. Its weight
-   * over all weights, but at most one over the number of copies (`shares.ts`).
+   * The member's fair share of slots, 0 to 1; 0 for non-members. It is its weight over the total weight, but
+   * at most 1 / copies (`shares.ts`).
    */
   idealShare(id: MemberId): number {
     const index = this.#indexes.get(id);
     return index === undefined ? 0 : this.#shares.numerators[index]! / this.#shares.denominator;
   }
 
-  /** Slots of which `id` keeps a copy, ascending; empty for strangers. Costs a walk over the table. */
+  /** The slots that `id` replicates, ascending; empty for non-members. Scans the whole table. */
   replicaSlots(id: MemberId): readonly Slot[] {
     const member = this.#indexes.get(id);
     const slots: Slot[] = [];
@@ -178,8 +179,8 @@ export class Ring {
 }
 
 /**
- * Names the ring of these members, in any order, without building its table. Costs one sort and one short
- * hash.
+ * Computes the ring id of these members, in any order, without building the table. Costs one sort and one
+ * short hash.
  */
 export function computeRingId(
   members: readonly RingMember[],

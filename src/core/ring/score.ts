@@ -1,11 +1,10 @@
-// How much a slot prefers a member: rendezvous (highest random weight) hashing, with less chance in it than
-// usual.
+// Scores for rendezvous (highest random weight) hashing, stratified to reduce variance.
 //
-// Slots come in 128 blocks of 128 neighbours. Within a block a member's scores are spread evenly: the top 7
-// bits are a permutation of 0 to 127 that is drawn for each member and block, the other 25 bits are a hash.
-// So each member has exactly one score in each 128th of the range in every block, and wins nearly the same
-// number of slots everywhere on the ring. That halves the variance of independent scores. The cap turns away
-// fewer slots, and a join moves less (`bench/ring.ts` measures both).
+// Slots form 128 blocks of 128 neighbours. Within a block a member's scores are spread evenly: the top 7 bits
+// are a permutation of 0 to 127, drawn per member and block, and the other 25 bits are a hash. So in every
+// block each member has exactly one score in each 128th of the range, and wins nearly the same number of
+// slots everywhere on the ring. That halves the variance of independent scores. The cap rejects fewer slots,
+// and a join moves less (`bench/ring.ts` measures both).
 //
 // A member of weight w scores as its best of w copies. (The usual -ln(u)/w needs a logarithm, which engines
 // may round differently; two members must never disagree on a slot.) Source: Thaler and Ravishankar 1998; the
@@ -24,8 +23,8 @@ const BLOCK_COUNT = SLOT_COUNT / BLOCK_SIZE;
 /** 2^32 / golden ratio, as a step: successive multiples are far apart in all bits. */
 const GOLDEN = 0x9e3779b1;
 /**
- * Step from one weight copy's seed to the next; odd, and not GOLDEN, so that copies never walk along the
- * slots' seeds.
+ * Step between the seeds of a member's weight copies. Odd, and different from GOLDEN so that the sequence
+ * does not track the slots' seeds.
  */
 const COPY_STEP = 0x61c88647;
 

@@ -1,11 +1,10 @@
-// How much of the ring each member is entitled to. Its weight over all weights, except that a member keeps at
-// most one copy of a slot: with R copies nobody can hold more than 1/R of them, so weight above that is of no
-// use and its share is limited to 1/R. What it cannot take goes to the others by weight, which may bring the
-// next heaviest to the limit too.
+// Each member's fair share of the ring, by water filling. A share is the member's weight over the total
+// weight, capped at 1/R for R copies, because a member holds at most one copy of a slot. The excess goes to
+// the other members by weight, which may bring the next heaviest to the cap too. The cap follows from
+// Dynamo's rule of distinct nodes (section 4.3).
 //
-// Shares are integers over one common denominator: floating point must not decide anything that members have
-// to agree on. This is water filling; the limit is Dynamo's rule of distinct nodes (section 4.3) seen from
-// the side of the load.
+// Shares are integers over a common denominator: floating point must not decide anything that members have to
+// agree on.
 
 /** Shares as fractions `numerators[index] / denominator`. The numerators add up to the denominator. */
 export interface Shares {

@@ -2,16 +2,16 @@
 // 1962).
 //
 // Every slot proposes to the member it scores highest. A member keeps its best-scored slots up to its cap and
-// turns the others away; those propose to their next choice, and so on until nobody is over its cap. Whatever
-// order proposals are made in, the outcome is the same one, so it depends on nothing but the set of members:
-// no coordinator, no memory of past rings.
+// rejects the others, which propose to their next choice, until no member is over its cap. The outcome does
+// not depend on the order of proposals, only on the set of members, so it needs no coordinator and no history
+// of past rings.
 //
 // 1. No member owns more slots than its cap.
-// 2. A slot's owner is the best-scored member that did not turn it away for better-scored slots.
+// 2. A slot's owner is the best-scored member that did not reject it for better-scored slots.
 // 3. Ties: a slot prefers the smaller id (the lower index here); a member prefers the lower slot.
 //
-// Without the cap, peak load is 1.09 times the mean at 50 members; with it 1.04, and few slots are turned
-// away, so that nearly all a join moves is what the joiner takes.
+// Without the cap, peak load is 1.09 times the mean at 50 members; with it, 1.04. Few slots are rejected, so
+// nearly all slots that a join moves go to the new member.
 
 import { assert } from "../../base/assert.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
@@ -46,7 +46,7 @@ export function computeSlotTable(members: readonly Scorer[], caps: readonly numb
 function assignFirstChoices(members: readonly Scorer[]): Assignment {
   const owners = new Uint16Array(SLOT_COUNT);
   const scores = new Uint32Array(SLOT_COUNT);
-  // In order of ids: of equal scores the earlier member's, that is the smaller id's, stays (3).
+  // Members claim in id order, so the smaller id wins a tie (3).
   members.forEach((member, index) => {
     claimSlots(index, member, { scores, owners });
   });
@@ -55,7 +55,7 @@ function assignFirstChoices(members: readonly Scorer[]): Assignment {
   return { owners, counts, scores };
 }
 
-/** The slots that members over their caps turn away: their worst-scored ones. */
+/** The slots that members over their caps reject: their worst-scored ones. */
 function rejectBeyondCaps(table: Assignment, caps: readonly number[]): number[] {
   const held = new Map<number, number[]>();
   table.counts.forEach((count, member) => {
@@ -85,7 +85,7 @@ function slotOf(rank: number): number {
   return SLOT_COUNT - 1 - (rank % SLOT_COUNT);
 }
 
-/** Moves a slot from the member that turned it away to the next in the slot's order of preference. */
+/** Moves a slot from the member that rejected it to the slot's next choice. */
 function proposeToNext(slot: number, members: readonly Scorer[], table: Assignment): void {
   const last = table.owners[slot]!;
   const lastScore = table.scores[slot]!;
