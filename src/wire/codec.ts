@@ -1,10 +1,10 @@
-// Frames: the bytes of one WebSocket message, which are all messages of one turn.
-// `[FRAME_VERSION, group, group, ...]` in msgpack, where a group is one message, or a run of one frequent
-// kind as packed columns.
+// Frame encoding and decoding. A frame is one WebSocket message and batches the messages of one event-loop
+// turn: `[FRAME_VERSION, group, group, ...]` in msgpack. A group is one message, or a run of messages of one
+// frequent kind in columnar form.
 //
-// Encoding trusts its input. Decoding trusts nothing and never throws: first the header walk (`scan.ts`),
-// then msgpackr, then every field's type and range and whether that kind of message may come from there.
-// Value bytes are not copied on the way in. Kinds that this build does not know are passed over.
+// Encoding trusts its input. Decoding validates everything and never throws: first the header scan
+// (`scan.ts`), then msgpackr, then each field's type and range, and whether the sender may send that kind.
+// Values are decoded without copying. Unknown kinds are skipped, for forward compatibility.
 
 import { Packr, Unpackr } from "msgpackr";
 import type { Message } from "../core/messages/message.ts";
@@ -15,7 +15,7 @@ import { PackedReader, PackedWriter } from "./packed.ts";
 import { type ScanLimits, scanFrame } from "./scan.ts";
 import { allowedFrom, codeOf, kindOf, packMessage, parseMessage, type Source } from "./schema.ts";
 
-/** The first item of every frame: its layout. Another one is refused. */
+/** The first item of every frame: the version of its layout. Any other version is rejected. */
 export const FRAME_VERSION = 1;
 
 // No records, no shared structures, no extension types, nothing kept from one frame to the next. Integers
@@ -36,18 +36,18 @@ const HEAD_BYTES = 6;
 /** Before the bytes of a run: the group's header, its kind, and the bytes' header. */
 const RUN_HEAD_BYTES = 7;
 
-/** The result of {@link decodeFrame}; `reason` names what was wrong, and no value. */
+/** The result of {@link decodeFrame}. `reason` says what was wrong and never contains a value. */
 export type Decoded =
   | { readonly ok: true; readonly messages: readonly Message[] }
   | { readonly ok: false; readonly reason: string };
 
-/** Frames of messages that go to all clients of a node. */
+/** Cached frames of the messages that a node broadcasts to all its clients. */
 const sharedFrames = new WeakMap<Message, Uint8Array>();
 const areShared = new WeakSet<Uint8Array>();
 
 /**
- * Encodes the messages, in order, as one frame; byte arrays of the messages are copied into it. The result is
- * the caller's to send, and not to change: what goes to many is encoded once.
+ * Encodes the messages, in order, as one frame, copying their byte arrays. The caller must not modify the
+ * result: a broadcast is encoded once and shared.
  */
 export function encodeFrame(messages: readonly Message[]): Uint8Array {
   const [first] = messages;
@@ -81,7 +81,7 @@ function encode(messages: readonly Message[]): Uint8Array {
       end++;
     writer.byte(ARRAY_OF_2);
     const code = codeOf(first.kind);
-    // A small negative integer is its own byte.
+    // A msgpack negative fixint takes one byte; larger codes need an int8 header.
     if (code > OWN_BYTE_MAX) writer.byte(INT_8);
     writer.byte(0x100 - code);
     writer.byte(BYTES_32);
@@ -94,18 +94,14 @@ function encode(messages: readonly Message[]): Uint8Array {
   return writer.finish();
 }
 
-/**
- * Says that nobody holds the frame of {@link encodeFrame} any more: its memory may be used again. Need not be
- * said.
- */
+/** Allows reuse of the memory of an {@link encodeFrame} result that is no longer referenced. Optional. */
 export function releaseFrame(frame: Uint8Array): void {
   if (!areShared.has(frame)) writer.release(frame);
 }
 
 /**
- * Decodes a frame that came from `source`. Whatever the bytes, it returns: either messages whose fields all
- * have the type and range that their interfaces state, or the reason why not. Byte arrays in them are views
- * of `frame`.
+ * Decodes a frame from `source`. For any input it returns either messages whose fields all have their
+ * declared type and range, or the reason for rejection. Byte arrays in the messages are views of `frame`.
  */
 export function decodeFrame(frame: Uint8Array, source: Source, limits?: Partial<ScanLimits>): Decoded {
   try {
@@ -122,7 +118,7 @@ export function decodeFrame(frame: Uint8Array, source: Source, limits?: Partial<
   }
 }
 
-/** The run of a frame that is nothing but one run, as most are: there is nothing to walk over. */
+/** Fast path: most frames consist of a single run, which needs no header scan. `undefined` for others. */
 function onlyRun(frame: Uint8Array): { readonly code: number; readonly bytes: Uint8Array } | undefined {
   const start = HEAD_BYTES + RUN_HEAD_BYTES;
   if (frame.length < start || frame[0] !== ARRAY_32 || readUint32(frame, 1) !== 2) return undefined;
@@ -157,7 +153,7 @@ function parseFrame(frame: unknown, allowed: ReadonlySet<string>): readonly Mess
   return messages;
 }
 
-/** None for a kind that this build does not know. @throws {InvalidField} */
+/** Returns no messages for an unknown kind. @throws {InvalidField} */
 function parseRun(
   code: number,
   bytes: Uint8Array,
@@ -171,23 +167,21 @@ function parseRun(
   return readRun(columns, new PackedReader(bytes), countMax);
 }
 
-/** One value in msgpack. The result is the caller's. */
+/** Encodes one value as msgpack. The caller owns the result. */
 export function packValue(value: unknown): Uint8Array {
   return plain(packr.pack(value));
 }
 
 /**
- * The same bytes as no subclass: Node's Buffer has a `slice` that does not copy, and it passes itself on to
- * its parts.
+ * The same bytes as a plain Uint8Array. Node's Buffer has a `slice` that does not copy, and its subarrays are
+ * Buffers too.
  */
 function plain(bytes: Uint8Array): Uint8Array {
   if (bytes.constructor === Uint8Array) return bytes;
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-/**
- * The value in `bytes` after the header walk; arrays, scalars, text and views of `bytes` only. Never throws.
- */
+/** Scans and decodes one msgpack value: only arrays, scalars, text and views of `bytes`. Never throws. */
 export function unpackValue(
   bytes: Uint8Array,
   limits?: Partial<ScanLimits>,
@@ -197,7 +191,7 @@ export function unpackValue(
   try {
     return { ok: true, value: unpackr.unpack(plain(bytes)) };
   } catch {
-    // Nothing that passes the walk is known to get here.
+    // No known input passes the scan and then fails here.
     return { ok: false, reason: "not msgpack" };
   }
 }

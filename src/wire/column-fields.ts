@@ -1,6 +1,6 @@
-// What the packed columns of `columns.ts` are made of: the ranges of fields, and the columns that several
-// kinds of message share. Writing takes a run of messages and one of their fields; reading gives one array
-// per column, which the next frame overwrites.
+// Building blocks of the columnar encoding (`columns.ts`): field ranges, and the columns that several message
+// kinds share. A writer encodes one field of a run of messages. A reader returns one scratch array per
+// column, which the next frame overwrites.
 
 import type { RingId } from "../base/ids.ts";
 import type { Entry, ValueFormat } from "../core/messages/values.ts";
@@ -8,7 +8,7 @@ import { type Constant, check } from "./fields.ts";
 import { FRAME_ITEMS_MAX, KEY_BYTES_MAX } from "./limits.ts";
 import type { NumberRange, PackedReader, PackedWriter, Scratch } from "./packed.ts";
 
-/** How runs of one kind travel. */
+/** The columnar codec for runs of one message kind. */
 export interface Columns<M> {
   /** Whether the message can be part of a run. */
   takes(message: M): boolean;
@@ -18,7 +18,7 @@ export interface Columns<M> {
   read(bytes: PackedReader, count: number): M[];
 }
 
-// ---- ranges, in the words of the single fields
+// ---- ranges, matching the fields of `fields.ts`
 
 export const UINT32: NumberRange = { min: 0, max: 0xffff_ffff, expected: "an integer from 0 to 2^32 - 1" };
 export const COUNT: NumberRange = {
@@ -46,7 +46,7 @@ export function below(count: number): NumberRange {
   return { min: 0, max: count - 1, expected: "a known constant" };
 }
 
-/** A closed set as a column of its numbers. */
+/** An enumeration as a column of its wire numbers. */
 export function choice<T extends string>({ numbers, values }: Constant<T>) {
   return { numbers, values, range: below(values.length) };
 }
@@ -55,8 +55,8 @@ export const FORMAT = below(4);
 
 // ---- reading
 
-/** Numbers being read, one array per column; meaningless between two groups. */
-class Room {
+/** Reusable arrays for decoding, one per column. Their contents are valid only within one group. */
+class ScratchPool {
   readonly #columns: Scratch[] = [];
   #next = 0;
 
@@ -74,21 +74,21 @@ class Room {
   }
 }
 
-export const room = new Room();
+export const scratchPool = new ScratchPool();
 
 export function readIntegers(bytes: PackedReader, count: number, range: NumberRange): Scratch {
-  return bytes.integers(room.take(count), count, range);
+  return bytes.integers(scratchPool.take(count), count, range);
 }
 
 export function readMillis(bytes: PackedReader, count: number): Scratch {
-  return bytes.numbers(room.take(count), count, MILLIS);
+  return bytes.numbers(scratchPool.take(count), count, MILLIS);
 }
 
 export function readKeys(bytes: PackedReader, count: number): string[] {
-  return bytes.texts(count, room.take(count), KEY);
+  return bytes.texts(count, scratchPool.take(count), KEY);
 }
 
-/** A number that fits becomes a small integer of the engine, which needs no memory of its own. */
+/** Converts an int32 to a V8 small integer (Smi), which needs no heap allocation. Other numbers pass. */
 export function small(value: number): number {
   const integer = value | 0;
   return integer === value ? integer : value;
@@ -121,7 +121,7 @@ export function write<M>(run: readonly M[], out: PackedWriter, read: (message: M
   out.numbers(scratch, run.length);
 }
 
-/** Ring ids: mostly one for the whole run, and then it is there once. */
+/** Writes ring ids. Usually the whole run has the same one, which is then written once. */
 export function writeRingIds(run: readonly { readonly ringId: RingId }[], out: PackedWriter): void {
   const first = run[0]!.ringId;
   const isOne = run.every(({ ringId }) => ringId === first);
@@ -134,18 +134,18 @@ const RING_ID_PATTERN = /^[0-9a-f]{16}$/;
 export function readRingIds(bytes: PackedReader, count: number): readonly RingId[] {
   const mode = bytes.byte();
   check(mode <= 1, "a mode of ring ids");
-  const texts = bytes.texts(mode === 1 ? 1 : count, room.take(count), RING_ID);
+  const texts = bytes.texts(mode === 1 ? 1 : count, scratchPool.take(count), RING_ID);
   for (const text of texts) check(RING_ID_PATTERN.test(text), "a ring id");
   return (mode === 1 ? new Array<string>(count).fill(texts[0]!) : texts) as RingId[];
 }
 
-/** What was written last. The same entries mostly go to several replicas, one frame after the other. */
+/** Caches the last encoded entries, which usually go to several replicas in consecutive frames. */
 let last: { readonly entries: readonly Entry[]; readonly bytes: Uint8Array } = {
   entries: [],
   bytes: new Uint8Array(0),
 };
 
-/** The ten columns of entries; a tombstone is an entry whose value is not there. */
+/** Writes the ten columns of entries. A tombstone is an entry flagged as having no value. */
 export function writeEntries(entries: readonly Entry[], out: PackedWriter): void {
   if (last.entries.length === entries.length && last.entries.every((entry, at) => entry === entries[at])) {
     out.raw(last.bytes);
@@ -198,7 +198,7 @@ export function readEntries(bytes: PackedReader, count: number): Entry[] {
   const expiries = readMillis(bytes, count);
   const formats = readIntegers(bytes, count, FORMAT);
   const haveValues = readIntegers(bytes, count, BOOL);
-  const values = bytes.bytes(count, room.take(count), BYTES);
+  const values = bytes.bytes(count, scratchPool.take(count), BYTES);
   const opClients = readIntegers(bytes, count, COUNT);
   const opSeqs = readIntegers(bytes, count, COUNT);
   const opAttempts = readIntegers(bytes, count, UINT32);

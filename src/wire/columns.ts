@@ -1,13 +1,12 @@
-// The frequent kinds of message as columns: `[-number, bytes]`, where the bytes hold the count and then one
-// packed column (`packed.ts`) per field. Against one small array per message this spares the headers, and,
-// mostly, the fields that never change, such as the ring id; and no value needs a branch of a general
-// decoder.
+// Columnar encoding of the frequent message kinds: `[-number, bytes]`, where the bytes hold the count and
+// then one packed column (`packed.ts`) per field. Compared with an array per message, this saves the headers,
+// most of the space of constant fields such as the ring id, and a general decoder's branch per value.
 //
 // Invariants:
 // 1. Every message takes at least one byte (its id), so a group cannot announce more messages than it has
 //    bytes; and a frame holds at most FRAME_ITEMS_MAX messages.
-// 2. The fields are those of the single message (`schema.ts`), in their order, nested ones spread out, with
-//    the same ranges.
+// 2. The fields, their order and their ranges are those of the single message (`schema.ts`), with nested
+//    fields flattened.
 
 import type { Message } from "../core/messages/message.ts";
 import type {
@@ -35,7 +34,7 @@ import {
   readKeys,
   readMillis,
   readRingIds,
-  room,
+  scratchPool,
   small,
   UINT32,
   write,
@@ -131,7 +130,7 @@ const got: Columns<GetReply> = {
     const ids = readIntegers(bytes, count, UINT32);
     const founds = readIntegers(bytes, count, BOOL);
     const formats = readIntegers(bytes, count, FORMAT);
-    const values = bytes.bytes(count, room.take(count), BYTES);
+    const values = bytes.bytes(count, scratchPool.take(count), BYTES);
     const versions = readIntegers(bytes, count, COUNT);
     const expiries = readMillis(bytes, count);
     const messages = new Array<GetReply>(count);
@@ -161,7 +160,7 @@ function setOf(message: WriteRequest) {
 const WANTS_VERSION = CONDITION.values.length;
 const CONDITION_AND_WANT = below(2 * WANTS_VERSION);
 
-/** Only writes of type `set` that any replica may hand on; the others are rare and travel alone. */
+/** Only `set` writes that a replica may forward. Other writes are rare and are encoded singly. */
 const writeColumns: Columns<WriteRequest> = {
   takes: ({ change, isDecidedHere }) => change.type === "set" && !isDecidedHere,
   write(run, out) {
@@ -187,7 +186,7 @@ const writeColumns: Columns<WriteRequest> = {
   read(bytes, count) {
     const ids = readIntegers(bytes, count, UINT32);
     const keys = readKeys(bytes, count);
-    const values = bytes.bytes(count, room.take(count), BYTES);
+    const values = bytes.bytes(count, scratchPool.take(count), BYTES);
     const formats = readIntegers(bytes, count, FORMAT);
     const ttls = readMillis(bytes, count);
     const conditions = readIntegers(bytes, count, CONDITION_AND_WANT);
@@ -240,7 +239,7 @@ const written: Columns<WriteReply> = {
   read(bytes, count) {
     const ids = readIntegers(bytes, count, UINT32);
     const types = readIntegers(bytes, count, OUTCOME);
-    const numbers = bytes.numbers(room.take(count), count, FINITE);
+    const numbers = bytes.numbers(scratchPool.take(count), count, FINITE);
     const messages = new Array<WriteReply>(count);
     for (let index = 0; index < count; index++) {
       const type = types[index];
@@ -287,7 +286,7 @@ const read: Columns<ReadReplica> = {
   },
 };
 
-/** Only replies that hold an entry and say nothing of an operation: the others are short. */
+/** Only replies with an entry and no retry outcome. Other replies are short. */
 const readReply: Columns<ReadReplicaReply> = {
   takes: (message) => message.entry !== undefined && message.known === undefined && !message.isNewcomer,
   write(run, out) {
@@ -295,7 +294,7 @@ const readReply: Columns<ReadReplicaReply> = {
     write(run, out, (message) => READ_STATUS.numbers[message.status]);
     write(run, out, (message) => (message.counts ? 1 : 0));
     write(run, out, (message) => message.clearedVersion);
-    // `takes` saw to it that there is an entry.
+    // `takes` guarantees an entry.
     writeEntries(
       run.map((message) => message.entry!),
       out,
@@ -360,7 +359,7 @@ const replicate: Columns<Replicate> = {
   },
 };
 
-/** Only changes that were decided alone: the others have lists. */
+/** Only unbatched proposals. Batches carry a list of operations. */
 const decide: Columns<Decide> = {
   takes: ({ operations }) => operations.length === 0,
   write(run, out) {
@@ -473,7 +472,7 @@ export function readRun(columns: Columns<Message>, bytes: PackedReader, countMax
   const count = bytes.uint32();
   check(count > 0, "at least one message");
   check(count <= countMax && count <= bytes.left, "no more messages than there can be");
-  room.reset();
-  // Behind the columns there may be those of a later build.
+  scratchPool.reset();
+  // Trailing bytes are ignored: a later version may append columns.
   return columns.read(bytes, count);
 }

@@ -1,31 +1,30 @@
-// How one field of a message becomes something msgpack can carry, and back. `pack` trusts its value: it comes
-// from this process. `parse` trusts nothing: it checks type and range and throws an `InvalidField`, which
-// `codec.ts` turns into a failure.
+// Field codecs: convert one field of a message to a msgpack value and back. `pack` trusts its input, which
+// comes from this process. `parse` validates type and range and throws `InvalidField`, which `codec.ts` turns
+// into a failure.
 //
 // Invariants:
 // 1. `parse` returns exactly what `pack` was given (text with lone surrogates excepted), or throws.
 // 2. A packed field is a scalar, text or bytes, unless its comment says that it is an array.
-// 3. `pack` never yields `undefined`: msgpackr would write an extension for it, which the header walk
-//    refuses.
+// 3. `pack` never yields `undefined`: msgpackr would write an extension type, which the header scan rejects.
 
 import { isMemberId, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import { interned } from "../base/interned.ts";
 import { KEY_BYTES_MAX } from "./limits.ts";
 
-/** Upper bounds of what something adds to a frame. */
+/** Upper bounds of the bytes and msgpack items that a value adds to a frame. */
 export interface FrameCost {
   bytes: number;
   items: number;
 }
 
-/** One field's two directions, and what it costs. */
+/** The encoder, decoder and size estimate of one field. */
 export interface Field<T> {
   pack(value: T): unknown;
   /** @throws {InvalidField} when `raw` is no such value */
   parse(raw: unknown): T;
-  /** What a value takes at most, where that does not depend on it; 9, a double, unless it says less. */
+  /** Maximum encoded size of a fixed-size field. Defaults to 9, a double. */
   readonly bytesMax?: number;
-  /** Adds what a value takes at most, where that depends on it. */
+  /** Adds the maximum encoded size of a variable-size value to `cost`. */
   weigh?(value: T, cost: FrameCost): void;
 }
 
@@ -35,17 +34,17 @@ const HEADER_BYTES = 5;
 const SLOT_BYTES = 3;
 const RING_ID_BYTES = 17;
 
-/** A field for every property of `T`: a new property that nobody encodes does not compile. */
+/** A field for every property of `T`, so that a property without a codec is a compile error. */
 export type Fields<T> = { readonly [K in keyof T]-?: Field<T[K]> };
 
-/** Bytes from a stranger that mean nothing. Never leaves the wire layer. */
+/** Malformed input from the network. Never leaves the wire layer. */
 export class InvalidField extends Error {
   override readonly name = "InvalidField";
 }
 
 /**
- * Throws {@link InvalidField} unless `condition` holds. `expected` should be at hand: building it costs more
- * than the check.
+ * Throws {@link InvalidField} unless `condition` holds. Pass a prebuilt `expected`: building the string costs
+ * more than the check.
  */
 export function check(condition: boolean, expected: string): asserts condition {
   if (!condition) throw new InvalidField(`expected ${expected}`);
@@ -103,7 +102,7 @@ export const bool: Field<boolean> = {
   },
 };
 
-/** `true`, `false` or a finite number: what a write came to. */
+/** `true`, `false` or a finite number: the result of a write. */
 export const outcome: Field<boolean | number> = {
   pack: identity,
   parse: (raw) => (typeof raw === "boolean" ? raw : finite.parse(raw)),
@@ -179,7 +178,7 @@ function weighText(value: string, cost: FrameCost): void {
   cost.items += 1;
 }
 
-/** Text for people: what is too long is cut when it is sent. */
+/** Human-readable text, which the sender truncates if it is too long. */
 export function clipped(charactersMax: number): Field<string> {
   const field = text(3 * charactersMax);
   return {
@@ -215,7 +214,7 @@ export const key: Field<string> = text(KEY_BYTES_MAX, 1);
 /** A key or the start of one; "" allowed. */
 export const keyPart: Field<string> = text(KEY_BYTES_MAX);
 
-/** Text that matches; for short ASCII names. @param bytesMax where all are about as long */
+/** A short ASCII name that matches `pattern`. @param bytesMax For names of nearly fixed length */
 function matching<T extends string>(pattern: RegExp, expected: string, bytesMax?: number): Field<T> {
   return {
     ...(bytesMax === undefined ? { weigh: weighText } : { bytesMax }),
@@ -245,9 +244,9 @@ export const ringIdOrNone: Field<RingId | ""> = matching(
   "a ring id or nothing",
   RING_ID_BYTES,
 );
-/** Zones, cluster names, genesis ids: "" to 64 characters. */
+/** Zones, cluster names, cluster IDs: 0 to 64 characters. */
 export const shortName: Field<string> = matching(/^[A-Za-z0-9._-]{0,64}$/, "a short name");
-/** A release and what it was made from. */
+/** A release version and the source it was built from. */
 export const buildName: Field<string> = matching(/^[A-Za-z0-9.+_-]{1,64}$/, "the name of a build");
 /** `host:port`, or "" where there is none. No spaces and no control characters: it ends up in logs. */
 export const address: Field<string> = matching(/^[\x21-\x7e]{0,300}$/, "an address");
@@ -260,7 +259,7 @@ export function list<T>(field: Field<T>, lengthMax: number): Field<readonly T[]>
     parse(raw) {
       check(Array.isArray(raw), expected);
       check(raw.length <= lengthMax, expected);
-      // In place: the array is fresh from the decoder and nobody else holds it.
+      // Parse in place: the array is fresh from the decoder and has no other references.
       for (let index = 0; index < raw.length; index++) raw[index] = field.parse(raw[index]);
       return raw as T[];
     },
@@ -315,8 +314,8 @@ export function optional<T>(field: Field<T>): Field<T | undefined> {
 }
 
 /**
- * An object as an array of its fields, in the order given. What a later build appends is passed over, here
- * and in all that is made of fields.
+ * An object as an array of its fields, in the order given. Fields that a later version appends are ignored,
+ * here and in every other array of fields.
  */
 export function struct<T extends object>(fields: Fields<T>): Field<T> {
   const names = Object.keys(fields) as (keyof T)[];

@@ -1,4 +1,4 @@
-// The handshake: what two processes tell each other before the first message, and whether they fit together.
+// The connection handshake: version and capability negotiation, and mutual authentication.
 //
 //   dialer                                acceptor
 //   hello (who I am, nonce)          ->
@@ -6,19 +6,19 @@
 //   proof                            ->                                only with a secret
 //                                    <-   ready (who I am, proof)      or refused (why)
 //
-// With a secret, a proof is HMAC-SHA256 over the whole conversation so far: who speaks, the path, the hello
-// (role, cluster name, id), both nonces, and for the acceptor its own answer. So a recorded proof is useless,
-// none can be sent back to its maker, and no name can be exchanged. The acceptor says nothing of itself or
-// the cluster before the dialer has proved that it knows the secret. Without a secret on either side the
-// middle is left out: one round trip. Under TLS the conversation includes a value that only the two ends of
-// this TLS connection can compute (RFC 9266), so that nobody can pass a proof on from one to another.
+// Authentication is by challenge-response. A proof is HMAC-SHA256 over the transcript so far: the proving
+// side, the path, the hello (role, cluster name, id), both nonces, and for the acceptor its own reply. So a
+// proof cannot be replayed or reflected, and no name can be substituted. The acceptor reveals nothing about
+// itself or the cluster until the dialer has proved that it knows the secret. If neither side has a secret,
+// the middle steps are skipped: one round trip. Under TLS the transcript includes a channel binding (RFC
+// 9266), so that a man in the middle cannot relay a proof to another connection.
 //
-// A client may be a user instead of a holder of the cluster's secret: then the hello names it, the proofs are
-// made with its own keys, and `ready` says what it may do.
+// A client may authenticate as a user instead of with the cluster secret. Then the hello names the user, the
+// proofs use that user's keys, and `ready` carries its permissions.
 //
-// The layout of a hello never changes, so that any two versions understand each other well enough to
-// disagree; items that a later version appends are ignored, here as in all messages. Here are the bytes and
-// the rules; `io/link-handshake.ts` has the conversation.
+// The layout of a hello never changes, so that any two versions can at least report a mismatch. Items that a
+// later version appends are ignored, as in all messages. This file has the encoding and the compatibility
+// rules; `io/link-handshake.ts` has the state machines.
 
 import type { ErrorCode } from "../base/errors.ts";
 import {
@@ -75,35 +75,35 @@ export const PROTOCOL_MIN = 1;
 export const PROTOCOL_MAX = 1;
 
 /**
- * Knows what Redis doors need of other nodes: the messages that doors and stores tell each other with, `put`,
- * and increments of integers only. To a node without it nothing of that is sent.
+ * The node supports what Redis (RESP) servers need from peers: their pub/sub and key-tracking messages,
+ * `put`, and integer-only increments. None of these is sent to a node without it.
  */
 export const REDIS_SERVER = "redis-door";
 
-/** Doors tell each other who listens to what. */
+/** Redis servers can ask each other for their pub/sub subscriptions. */
 const LISTENERS = "listeners";
 
-/** Nodes tell each other the names of their secrets. */
+/** Nodes exchange the fingerprints of their secrets. */
 const SECRETS = "secrets";
 
-/** Gossip may come on the link for data, where that has little to carry (`server/links/peer-links.ts`). */
+/** Gossip may share the data link while that has little traffic (`server/links/peer-links.ts`). */
 export const ONE_LINK = "one-link";
 
-/** Nodes say how they are, for the page in the browser. */
+/** Nodes send status reports for the dashboard. */
 const REPORTS = "reports";
 
-/** A node founds a cluster where there is none, together with others (core/membership/formation.ts). */
+/** The node can bootstrap a new cluster jointly with other nodes (core/membership/formation.ts). */
 export const FORMATION = "formation";
 
 /**
- * Not what a build can do, but how one process is: it has loaded copies from a snapshot. Such a one founds a
- * cluster before others do.
+ * A state of the process, not a feature of the build: it has loaded data from a snapshot. Such a node takes
+ * precedence in bootstrapping a cluster.
  */
 export const IS_WARM = "is-warm";
 
 /**
- * What this build can do beyond its protocol version. Two sides use what both have. `overloaded`: a client
- * takes that message.
+ * The optional features of this build, beyond its protocol version. Two sides use those that both have.
+ * `overloaded`: a client understands that message.
  */
 export const CAPABILITIES: readonly string[] = Object.freeze([
   "overloaded",
@@ -129,7 +129,7 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   INVALIDATE_UP_TO,
 ]);
 
-/** What the receiver must have for the message to be sent to it; `undefined` for what every version knows. */
+/** The capability that a receiver needs for this message; `undefined` if every version understands it. */
 export function capabilityFor(message: Message): string | undefined {
   switch (message.kind) {
     case "doorAddress":
@@ -200,9 +200,9 @@ export function capabilityFor(message: Message): string | undefined {
       if (isPinning(change) || isTaggedIncrement(change)) return PURGES;
       if (change.type === "commit") return TRANSACTIONS;
       if (change.type === "set" && change.wantsVersion) return TURNS;
-      const isOfDoors =
+      const isRedisOnly =
         change.type === "put" || (change.type === "increment" && change.integersOnly === true);
-      return isOfDoors ? REDIS_SERVER : undefined;
+      return isRedisOnly ? REDIS_SERVER : undefined;
     }
     default:
       return undefined;
@@ -212,7 +212,7 @@ export function capabilityFor(message: Message): string | undefined {
 /** Bytes of a nonce: as many as SHA-256 yields, so that none ever repeats. */
 export const NONCE_BYTES = 32;
 
-/** What one side says of itself. See `LocalIdentity` in `io/link.ts` for what the fields mean. */
+/** How one side identifies itself. `LocalIdentity` in `io/link.ts` documents the fields. */
 export interface Identity {
   readonly role: "client" | "node";
   readonly clusterName: string;
@@ -250,7 +250,7 @@ export interface Hello {
   readonly isSecured: boolean;
   readonly nonce: Uint8Array;
   readonly identity: Identity;
-  /** Whose secret is proved. @default "", the cluster's */
+  /** The user to authenticate as. @default "", for the cluster secret */
   readonly user?: string | undefined;
 }
 
@@ -272,12 +272,12 @@ export interface Ready {
   readonly proof: Uint8Array;
 }
 
-/** What the acceptor settles and says of itself. */
+/** The acceptor's reply: the negotiated protocol, its capabilities and its identity. */
 export interface Welcome {
   readonly protocol: number;
   readonly capabilities: readonly string[];
   readonly identity: Identity;
-  /** What the user may do; `undefined` unless the dialer is one. */
+  /** The user's permissions; `undefined` unless the dialer is a user. */
   readonly grants?: Grants | undefined;
 }
 
@@ -289,7 +289,7 @@ export interface Refused {
 
 export type HandshakeMessage = Hello | Challenge | Proof | Ready | Refused;
 
-/** More than this build has: later ones have more. The first release takes 32, of 32 bytes. */
+/** Leaves room for the capabilities of later versions. The first release accepts 32, of 32 bytes each. */
 const capabilities = list(text(64, 1), 128);
 const version = integer(1, 0xffff);
 const identity: Field<Identity> = struct<Identity>({
@@ -369,7 +369,7 @@ export function decodeHandshake(frame: Uint8Array): HandshakeMessage | undefined
   const type = typeof number === "number" ? TYPES[number] : undefined;
   if (type === undefined || !Array.isArray(fields)) return undefined;
   if (type !== "hello") return typed(type, parsed<object>(MESSAGES[type], fields));
-  // The user was appended to the first layout, and is left out by those who are none.
+  // `user` was appended to the original layout, and is omitted unless the dialer is a user.
   const user = parsed(shortName, fields[HELLO_FIELDS] ?? "");
   const values = parsed<object>(MESSAGES.hello, fields);
   return user === undefined
@@ -403,40 +403,38 @@ function parsed<T>(field: Field<T>, raw: unknown): T | undefined {
   }
 }
 
-/** What a proof is made over: the frames as they were sent. */
+/** The input of a proof: the handshake frames exactly as sent. */
 export interface Transcript {
   readonly path: Path;
   readonly hello: Uint8Array;
   readonly challenge: Uint8Array;
   /** Of the acceptor's proof; empty for the dialer's. */
   readonly welcome: Uint8Array;
-  /** What only the ends of this TLS connection know; empty without TLS. */
+  /** The TLS channel binding (RFC 9266); empty without TLS. */
   readonly binding?: Uint8Array | undefined;
 }
 
-/**
- * The bytes that the HMAC of a side's proof is taken over. Different for the two sides, and for any two
- * conversations.
- */
+/** The HMAC input of a side's proof. It differs between the two sides and between any two handshakes. */
 export function proofInput(side: "dialer" | "acceptor", transcript: Transcript): Uint8Array {
   const { path, hello, challenge, welcome, binding } = transcript;
   const parts = ["ringhold handshake 1", side, path, hello, challenge, welcome];
   return packValue(binding === undefined || binding.length === 0 ? parts : [...parts, binding]);
 }
 
-/** Why two processes do not fit together. */
+/** Why two processes are incompatible. */
 export interface Mismatch {
   readonly code: ErrorCode;
-  /** For this side. */
+  /** The reason reported locally. */
   readonly reason: string;
   /**
-   * For the other side, when that is less: a process of another cluster is told nothing of this one.
+   * The reason sent to the peer, if it must reveal less: a process of another cluster learns nothing about
+   * this one.
    * @default `reason`
    */
   readonly told?: string;
 }
 
-/** What {@link checkHello} compares: a hello, or what stands for it on the other side. */
+/** The fields that {@link checkHello} compares, taken from a hello or a welcome. */
 export interface Introduction {
   readonly protocolMin: number;
   readonly protocolMax: number;
@@ -516,15 +514,15 @@ function ringMismatch(mine: Identity, theirs: Identity): string | undefined {
 }
 
 /**
- * Same id and another generation is a node that has restarted, or a second one of that name: for its users to
- * tell apart.
+ * Detects a node that dialled itself. The same id with another generation is a restarted node or a duplicate
+ * name, which the link's users must tell apart.
  */
 function selfMismatch(mine: Identity, theirs: Identity): string | undefined {
   const isSelf = mine.role === "node" && theirs.role === "node" && mine.id === theirs.id;
   return isSelf && mine.generation === theirs.generation ? reachedItself(mine) : undefined;
 }
 
-/** What a node refuses itself with: whoever hears that has called its own address. */
+/** The reason with which a node refuses itself. A dialer that receives it has dialled its own address. */
 export function reachedItself(identity: Pick<Identity, "role" | "id" | "address" | "clientId">): string {
   return `${nameOf(identity)} reached itself`;
 }

@@ -1,6 +1,6 @@
-// How much one connection may ask of this process. Each bound says why it is what it is, and what happens
-// there. Two ideas: whoever has not proved anything gets almost nothing, and a frame is only as large as the
-// largest honest message.
+// Resource limits for connections and frames. Each says why it has its value and what happens when it is
+// exceeded. Two principles: an unauthenticated connection gets almost no resources, and a frame may be only
+// as large as the largest legitimate message.
 
 import type { Path } from "../core/messages/message.ts";
 
@@ -8,8 +8,8 @@ import type { Path } from "../core/messages/message.ts";
 export const KEY_BYTES_MAX = 1_024;
 
 /**
- * Arrays within arrays in a frame. The deepest honest message has 6; the rest is room for later ones. A frame
- * with more is invalid.
+ * Nesting depth of arrays in a frame. The deepest legitimate message has 6; the rest is room for later
+ * versions. A deeper frame is invalid.
  */
 export const FRAME_DEPTH_MAX = 16;
 
@@ -20,7 +20,7 @@ export const FRAME_DEPTH_MAX = 16;
 export const FRAME_ITEMS_MAX = 65_536;
 
 /**
- * Frame size until the other side has proved itself. The longest handshake message has about 1 KiB; more
+ * Frame size before authentication. The longest handshake message has about 1 KiB; a frame over the limit
  * closes the connection.
  */
 export const HANDSHAKE_BYTES_MAX = 4 * 1024;
@@ -28,7 +28,7 @@ export const HANDSHAKE_BYTES_MAX = 4 * 1024;
 /** Members in one message, be it a topology or a full sync. A message with more is invalid. */
 export const MEMBERS_MAX = 4_096;
 
-/** Names of secrets in one message: as many as a node may accept. A message with more is invalid. */
+/** Secret fingerprints in one message: as many as a node may accept. A message with more is invalid. */
 export const FINGERPRINTS_MAX = 4;
 
 /**
@@ -39,19 +39,19 @@ export const SLOTS_MAX = 1_024;
 /** Keys in one scan reply, and the largest limit a scan may ask for. */
 export const SCAN_KEYS_MAX = 1_000;
 
-/** Tags, and prefixes, in one message; the sender begins another one. */
+/** Tags, and prefixes, in one invalidation message; the sender splits longer lists. */
 export const RULES_MAX = 1_000;
 
-/** Keys in one message about changes; the sender begins another one. */
+/** Keys in one change notification; the sender splits longer lists. */
 export const CHANGED_KEYS_MAX = 1_000;
-/** Changes in one answer to a client that follows them. */
+/** Changes in one reply to a near cache's poll. */
 export const FOLLOWED_MAX = 16_384;
-/** Operations that a client names as lacking on some replica. */
+/** Direct writes that a client's `confirm` may list as missing on some replica. */
 export const LACKING_MAX = 1_024;
-/** Channels or patterns in one message between doors. */
+/** Channels or patterns in one message between Redis servers. */
 export const LISTENED_MAX = 10_000;
 
-/** Operations that one version may stand for; the next ones go into the next version. */
+/** Operations batched into one version; further ones go into the next version. */
 export const DECIDED_OPERATIONS_MAX = 1_024;
 
 /** Keys of one transaction. */
@@ -60,13 +60,13 @@ export const TRANSACTION_KEYS_MAX = 100;
 /** Entries in one pull reply. The sender stops at 128; four times that is invalid. */
 export const PULL_ENTRIES_MAX = 512;
 
-/** Requests that one refusal may name; the sender splits a longer list. */
+/** Request ids in one `overloaded` message; the sender splits a longer list. */
 export const REFUSED_IDS_MAX = 4_096;
 
 /** Characters of a failure's message; a longer one is cut by the sender. */
 export const FAILURE_TEXT_MAX = 1_024;
 
-/** Largest value unless a node says otherwise. */
+/** Default limit on the size of a value. */
 export const VALUE_BYTES_MAX_DEFAULT = 8 * 1024 * 1024;
 
 /** Bounds of one WebSocket link, see {@link resolveLinkLimits}. */
@@ -76,25 +76,21 @@ export interface LinkLimits {
    * message that needs more is dropped by its sender.
    */
   readonly frameBytesMax: Readonly<Record<Path, number>>;
-  /**
-   * Bytes that wait to be sent on one link, by path. Past it the other side reads too slowly, and the link is
-   * cut.
-   */
+  /** Send buffer of one link in bytes, by path. Past it the peer is a slow consumer and is disconnected. */
   readonly outputBytesMax: Readonly<Record<Path, number>>;
   /**
-   * Bytes of answers that wait for all clients of a node together. Past it no more large answers are made,
-   * and none for clients that have some waiting. Clients that have taken no whole answer for two seconds are
-   * cut until there is room.
+   * Backpressure: bytes of unsent replies to all clients of a node together. Past it the node produces no
+   * large replies, and none for clients that have some queued. Clients that have not read a whole reply for
+   * two seconds are disconnected until there is room.
    */
   readonly unreadBytesMax: number;
   /**
-   * Milliseconds for which a client may take nothing while requests of its own wait for it. Past it the link
-   * is cut.
+   * Milliseconds that a client may read nothing while its requests are held back. Then it is disconnected.
    */
   readonly readerStallMs: number;
   /**
-   * Bytes of frames that all clients of a node together have begun and not finished. Past it the client that
-   * has been at one frame for longest is cut, once it has taken a second, until there is room.
+   * Bytes of partially received frames from all clients of a node together. Past it the client with the
+   * oldest partial frame is disconnected, once that frame is a second old, until there is room.
    */
   readonly unfinishedBytesMax: number;
   /** Milliseconds from the connection to the end of the handshake. Past it the connection is cut. */

@@ -1,47 +1,46 @@
-// Columns of numbers, texts and bytes, packed into one run of bytes: the form in which frequent messages
-// travel. A column costs one look for each message and no object. msgpack would spend a header and a branch
-// on every value.
+// Packed columns of numbers, texts and bytes: the encoding of frequent messages. A column costs one array
+// access per message and no object, whereas msgpack spends a header and a branch on every value.
 //
-// A column of numbers:
+// A column of numbers uses frame-of-reference encoding:
 // - a head byte, `16 * base + width`;
 // - a base of `base` bytes: 1 or 4 for an unsigned integer, 8 for a double;
 // - for each message an unsigned integer of `width` bytes (0, 1, 2 or 4) that is added to the base.
 //
-// With `base` 0 and `width` 8 there is a double for each message. Times, versions and sequence numbers of one
-// moment differ by little, and flags mostly not at all.
+// With `base` 0 and `width` 8 there is a double for each message. Times, versions and sequence numbers in one
+// batch differ little, and flags usually not at all.
 //
 // A column of texts: their lengths in bytes as numbers, then all of them as one UTF-8 text. Bytes likewise.
 // Numbers of several bytes are little-endian.
 //
-// Writing trusts its input. Reading trusts nothing: every length is checked against what is there, and
-// nothing is allocated that was only announced.
+// Writing trusts its input. Reading checks every length against the remaining bytes, and never allocates on
+// the strength of a declared length alone.
 
 import { check } from "./fields.ts";
 
 /**
- * New frames begin in the same block of memory until it is used up. Larger than most frames, small enough to
- * be let go soon.
+ * Consecutive frames share a block of this size until it is full. Larger than most frames, and small enough
+ * to be garbage-collected soon.
  */
 const BLOCK_BYTES = 64 * 1024;
-/** A block with less room than this is left: growing copies. */
+/** A frame does not start in a block with less room than this, because outgrowing a block costs a copy. */
 const ROOM_BYTES_MIN = 4 * 1024;
 /**
- * Blocks of large frames that were sent, kept for the next ones. Memory outside the heap that comes and goes
- * with each frame keeps the garbage collector running. More blocks than these, and larger ones, are let go.
+ * Pool of blocks from large frames that were sent. Allocating off-heap memory for each frame would keep the
+ * garbage collector busy. Further blocks, and larger ones, are not pooled.
  */
 const SPARES_MAX = 4;
 const SPARE_BYTES_MAX = 4 * 1024 * 1024;
-/** A spare block may be so many times as large as is needed. */
+/** A pooled block is used only if it is at most this many times the size needed. */
 const SPARE_EXCESS = 4;
-/** Shorter bytes are copied by a loop: a call costs more. */
+/** Up to this many bytes, a loop is faster than `TypedArray.set`. */
 const LOOP_BYTES_MAX = 24;
-/** Likewise for texts, such as the key of a lone call. */
+/** The same threshold for texts, such as the key of a single call. */
 const LOOP_CHARACTERS_MAX = 64;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true, fatal: true });
 
-/** Room for numbers on their way in or out, reused from column to column. */
+/** A scratch array for numbers being encoded or decoded, reused from column to column. */
 export type Scratch = Float64Array<ArrayBuffer>;
 
 /** Writes one frame at a time: {@link begin}, anything, {@link finish}. */
@@ -50,7 +49,7 @@ export class PackedWriter {
   #view = new DataView(this.#bytes.buffer);
   #start = 0;
   #end = 0;
-  /** The block of the frames before, while the present frame has one to itself. */
+  /** The shared block to return to, while the current frame has a block of its own. */
   #shared: { readonly bytes: Uint8Array<ArrayBuffer>; readonly end: number } | undefined;
   readonly #spares: Uint8Array<ArrayBuffer>[] = [];
   #scratch: Scratch = new Float64Array(256);
@@ -60,10 +59,7 @@ export class PackedWriter {
     if (this.#bytes.length - this.#end < ROOM_BYTES_MIN) this.#replace(BLOCK_BYTES);
   }
 
-  /**
-   * The bytes written since {@link begin}. They are the caller's: later frames are written behind them, or
-   * elsewhere.
-   */
+  /** The bytes written since {@link begin}. The caller owns them: later frames do not overwrite them. */
   finish(): Uint8Array {
     const frame = this.#bytes.subarray(this.#start, this.#end);
     if (this.#shared !== undefined) {
@@ -75,7 +71,7 @@ export class PackedWriter {
     return frame;
   }
 
-  /** Nobody holds the frame any more: where it had a block to itself, that serves for another one. */
+  /** Pools the block of a frame that is no longer referenced, if the frame had a block of its own. */
   release(frame: Uint8Array): void {
     const { buffer } = frame;
     const isSpare = buffer.byteLength > BLOCK_BYTES && buffer.byteLength <= SPARE_BYTES_MAX;
@@ -88,8 +84,8 @@ export class PackedWriter {
   }
 
   /**
-   * What was written from there on, as it stays after the frame has been sent; `undefined` for large frames,
-   * whose memory is used again. Not to be changed.
+   * A read-only view of the bytes written since offset `start`, which stays valid after the frame is sent.
+   * `undefined` for large frames, whose memory is reused.
    */
   writtenSince(start: number): Uint8Array | undefined {
     const isKept = this.#bytes.length <= BLOCK_BYTES;
@@ -107,9 +103,7 @@ export class PackedWriter {
     this.#bytes[this.#end++] = value;
   }
 
-  /**
-   * Four bytes to be filled in later by {@link patchUint32}, big-endian as msgpack has them. Returns where.
-   */
+  /** Reserves four bytes for {@link patchUint32}, big-endian as in msgpack. Returns their offset. */
   reserveUint32(): number {
     this.#ensure(4);
     const at = this.length;
@@ -132,7 +126,7 @@ export class PackedWriter {
     this.#copy(bytes);
   }
 
-  /** A column of the first `count` numbers of `values`. `widthMin` 1: even if they are all the same. */
+  /** A column of the first `count` of `values`. `widthMin` 1 forces a byte each even if all are equal. */
   numbers(values: Scratch, count: number, widthMin: 0 | 1 = 0): void {
     this.#ensure(9 + 8 * count);
     let least = values[0]!;
@@ -210,13 +204,12 @@ export class PackedWriter {
     this.numbers(lengths, count);
     this.#ensure(total);
     if (total <= LOOP_CHARACTERS_MAX && this.#maybeCopyAscii(values)) return;
-    // All at once: joining them and one call outside the language take a third of the time of a loop over
-    // their characters.
+    // Joining the texts for one native call takes a third of the time of a loop over their characters.
     const room = this.#bytes.subarray(this.#end, this.#end + total);
     if (encoder.encodeInto(values.join(""), room).read === total) {
       this.#end += total;
     } else {
-      // Not ASCII, so that the lengths are others. The frame may lie in another block by now.
+      // Not ASCII, so the byte lengths differ: rewind. The frame may have moved to another block.
       this.#end = this.#start + start;
       this.bytes(values.map((value) => encoder.encode(value)));
     }
@@ -264,14 +257,13 @@ export class PackedWriter {
 
   #ensure(count: number): void {
     if (this.#bytes.length - this.#end < count)
-      // Twice as much, unless most of it is at hand: large values come in one column, and behind it there is
-      // little.
+      // Double the size, unless this write dominates: large values come in one column, and little follows it.
       this.#replace(Math.max(BLOCK_BYTES, this.length + count + Math.max(this.length, ROOM_BYTES_MIN)));
   }
 
   /**
-   * Moves to another block, with what has been written of this frame. The old block holds earlier frames. The
-   * next frames go on in it when this one needs a block to itself.
+   * Moves the current frame to a new block. Earlier frames stay in the old one. If this frame needs a block
+   * of its own, later frames continue in the old one.
    */
   #replace(bytesMin: number): void {
     const written = this.#bytes.subarray(this.#start, this.#end);
@@ -330,7 +322,7 @@ export class PackedReader {
     return out;
   }
 
-  /** Returns whether the base and the width alone say that all are safe integers. */
+  /** Reads a column. Returns whether its base and width alone prove that all values are safe integers. */
   #column(out: Scratch, count: number, { min, max, expected }: NumberRange): boolean {
     const head = this.byte();
     const width = head & 0x0f;
@@ -400,7 +392,7 @@ export class PackedReader {
     return texts;
   }
 
-  /** Bytes, as views of what is read. */
+  /** Byte arrays, as views of the input. */
   bytes(count: number, lengths: Scratch, range: NumberRange): Uint8Array[] {
     const total = this.#readLengths(lengths, count, range);
     let at = this.#take(total) + this.#bytes.byteOffset;
@@ -431,8 +423,8 @@ export class PackedReader {
 }
 
 /**
- * A text of bytes that must be UTF-8. Read leniently, each wrong byte would become three, and the next reader
- * would refuse the text.
+ * Decodes strict UTF-8. Lenient decoding would turn each invalid byte into three, and the next receiver would
+ * reject the text.
  *
  * @throws {InvalidField}
  */
@@ -441,16 +433,16 @@ function textOf(bytes: Uint8Array): string {
   try {
     text = decoder.decode(bytes);
   } catch {
-    // Said below.
+    // Reported by the check below.
   }
   check(text !== undefined, "text in UTF-8");
   return text;
 }
 
-/** What numbers of a column may be. */
+/** The valid range of a column's numbers. */
 export interface NumberRange {
   readonly min: number;
   readonly max: number;
-  /** For the reason when one is not. */
+  /** Describes the range in error messages. */
   readonly expected: string;
 }

@@ -1,7 +1,6 @@
-// What copies of slots travel as: pulls and their answers, as packed columns like the other frequent kinds
-// (`columns.ts`). Their lists are columns too, those of all messages of the run one after the other; how long
-// each is stands in a column of its own. A slot whose digests agree so costs the asker about 11 bytes and the
-// source 4, and no object on the way.
+// Columnar encoding (`columns.ts`) of `pull` and `pulled`, which carry anti-entropy and slot transfers. The
+// lists of all messages in a run are concatenated into one column, and their lengths form another. A slot
+// whose digests match thus costs the requester about 11 bytes and the source 4, with no intermediate objects.
 //
 // Invariant: the lists of a run hold at most FRAME_ITEMS_MAX values, and those of a message what `schema.ts`
 // allows.
@@ -17,7 +16,7 @@ import {
   readEntries,
   readIntegers,
   readRingIds,
-  room,
+  scratchPool,
   small,
   UINT32,
   write,
@@ -69,12 +68,12 @@ function readLengths(
 }
 
 function readList(bytes: PackedReader, total: number, range: NumberRange): Scratch {
-  return total === 0 ? room.take(0) : readIntegers(bytes, total, range);
+  return total === 0 ? scratchPool.take(0) : readIntegers(bytes, total, range);
 }
 
 /** A text for each message; "" allowed. */
 function readAfters(bytes: PackedReader, count: number): string[] {
-  return bytes.texts(count, room.take(count), KEY_PART);
+  return bytes.texts(count, scratchPool.take(count), KEY_PART);
 }
 
 export const pull: Columns<Pull> = {

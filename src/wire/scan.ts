@@ -1,11 +1,10 @@
-// The walk over a frame's headers that comes before every decode. A decoder allocates what a header
-// announces, so the headers are checked first: nesting, number of items, and every length against the bytes
-// that are there. It walks without recursion and allocates nothing, whatever it is fed, and costs a few
-// nanoseconds per item.
+// Validates a frame's msgpack headers before it is decoded. A decoder allocates whatever a header declares,
+// so this scan first checks nesting, item count, and every length against the remaining bytes. For any input
+// it uses no recursion, allocates nothing, and costs a few nanoseconds per item.
 //
-// Only what this protocol uses passes: nil, booleans, numbers, text, bytes and arrays. Maps and extension
-// types (records, dates, sets, errors, pointers: all objects that a decoder would build from a stranger's
-// data) end the walk. Format: https://github.com/msgpack/msgpack/blob/master/spec.md
+// Only the types of this protocol pass: nil, booleans, numbers, text, bytes and arrays. Maps and extension
+// types (records, dates, sets, errors, pointers) are rejected, because a decoder would build objects from
+// untrusted data. Format: https://github.com/msgpack/msgpack/blob/master/spec.md
 
 import { FRAME_DEPTH_MAX, FRAME_ITEMS_MAX } from "./limits.ts";
 
@@ -20,11 +19,9 @@ export interface ScanLimits {
 // Scratch, meaningless between two calls: items still to come at each depth.
 const pending = new Float64Array(FRAME_DEPTH_MAX + 1);
 
-// What a first byte says, by its high bits and then by this table for 0xc0 to 0xdf. Scalars: bytes of payload
-// that follow.
+// An item's type is in the high bits of its first byte, or in these tables for 0xc0 to 0xdf.
 const REFUSED = -1;
-// Bytes of a length field that follows; the payload is as long as it says. Kept apart from scalars by the
-// sign bit of a kind.
+// `SIZES` holds the payload size of a scalar, and the size of the length field for bytes and arrays.
 const KIND_SCALAR = 0;
 const KIND_BYTES = 1;
 const KIND_ARRAY = 2;

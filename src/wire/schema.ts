@@ -1,13 +1,13 @@
-// The tables of messages, one for each side that may send them: every kind with its number on the wire and
-// its fields in their order. What each costs follows from its fields. A message alone travels as
-// `[number, ...fields]`; runs of the frequent kinds travel as columns (`columns.ts`) of the same fields.
+// The wire schema: one table of messages per sender, with each kind's wire number and its fields in order.
+// Size estimates are derived from the fields. A single message is encoded as `[number, ...fields]`; runs of
+// the frequent kinds are encoded as columns (`columns.ts`) of the same fields.
 //
-// Numbers and the order of fields are the protocol. Changing either needs a new PROTOCOL_MAX; a number is
-// never used again. `test/wire/golden.test.ts` holds the bytes.
+// Numbers and field order are the protocol. Changing either needs a new PROTOCOL_MAX, and a number is never
+// reused. `test/wire/golden.test.ts` pins the bytes.
 //
-// A later build may add kinds, and fields at the end of what is an array of fields: this one passes over them
-// (`test/wire/later-builds.test.ts`). The first release does not, nor does any know new constants in fields
-// that it has: those need a capability (`handshake.ts`).
+// Forward compatibility: a later version may add kinds and append fields, which this one skips
+// (`test/wire/later-builds.test.ts`). The first release does not skip them, and no version accepts new
+// constants in existing fields: those need a capability (`handshake.ts`).
 
 import { SLOT_COUNT } from "../base/ids.ts";
 import { DEPARTED_MAX } from "../core/membership/departed.ts";
@@ -104,7 +104,7 @@ function nested<M extends Message>(kinds: readonly M["kind"][]): Field<M> {
   };
 }
 
-/** A tag or prefix, and the version up to which it is over. */
+/** An invalidation rule: a tag or prefix, and the version up to which it is invalidated. */
 function rule<T>(what: Field<T>): Field<readonly [T, number]> {
   const pair = struct<{ name: T; version: number }>({ name: what, version: positive });
   return {
@@ -122,9 +122,9 @@ interface Schema<M> {
   readonly code: number;
   readonly kind: string;
   readonly fields: readonly (readonly [name: string, field: Field<unknown>])[];
-  /** Those whose size depends on their value. */
+  /** The variable-size fields. */
   readonly varying: readonly (readonly [name: string, field: Field<unknown>])[];
-  /** What must hold between fields. */
+  /** Validates constraints between fields. */
   agrees(message: M): boolean;
 }
 
@@ -155,10 +155,10 @@ const replicated = schema("replicated", 20, {
   heldVersion: count,
 });
 
-/** For each kind of a union, how it travels: a message that is in the union and not here does not compile. */
+/** A schema for each kind in a union, so that a kind without one is a compile error. */
 type Schemas<M extends Message> = { readonly [K in M["kind"]]: Schema<MessageOf<K>> };
 
-/** What clients say to nodes. */
+/** Requests from clients to nodes. */
 const REQUESTS: Schemas<ClientRequest> = {
   get: schema("get", 1, { id, key, read: readScope, want, notAfter }),
   write: schema("write", 2, {
@@ -222,7 +222,7 @@ const REQUESTS: Schemas<ClientRequest> = {
   use: schema("use", 76, { id, keys: bytes }, ({ keys }) => isPackedList(keys, PACKED_KEY_BYTES)),
 };
 
-/** What nodes say to clients. */
+/** Messages from nodes to clients. */
 const REPLIES: Schemas<ClientReply> = {
   got: schema("got", 8, { id, found: bool, format, value: bytes, version: count, expiresAt: millis }),
   written: schema("written", 9, { id, outcome }),
@@ -285,7 +285,7 @@ const REPLIES: Schemas<ClientReply> = {
   replicated,
 };
 
-/** What nodes say to each other. */
+/** Messages between nodes. */
 const PEER: Schemas<PeerMessage> = {
   ping: REQUESTS.ping,
   pong: REPLIES.pong,
@@ -466,7 +466,7 @@ const PEER: Schemas<PeerMessage> = {
   safetyReply: schema("safetyReply", 78, { sentMs: millis, ringId: ringIdOrNone, isInSync: bool }),
 };
 
-/** What they say of their members. */
+/** Membership gossip (SWIM) between nodes. */
 const GOSSIP: Schemas<GossipMessage> = {
   probe: schema("probe", 29, { seq: count, target: memberId, updates }),
   ack: schema("ack", 30, { seq: count, updates }),
@@ -505,12 +505,12 @@ export function packMessage(message: Message): unknown[] {
   return packed;
 }
 
-/** For the group, and for all fields of fixed size of the largest kind: at most 17 doubles. */
+/** Fixed cost of a message: its group header and the largest kind's fixed-size fields (17 doubles). */
 const MESSAGE: Readonly<FrameCost> = { bytes: 192, items: 20 };
 
 /**
- * At most what the message adds to a frame: what a sender splits its batches by. Columns are never larger
- * than the single form, which this bounds.
+ * An upper bound of what the message adds to a frame, by which senders split batches. It bounds the single
+ * form, and columns are never larger.
  */
 export function costOf(message: Message): Readonly<FrameCost> {
   const cost = { bytes: 0, items: 0 };
@@ -522,7 +522,7 @@ function weighMessage(message: Message, cost: FrameCost): void {
   cost.bytes += MESSAGE.bytes;
   cost.items += MESSAGE.items;
   switch (message.kind) {
-    // The most frequent kinds go without a look at the table, which takes longer than all the rest.
+    // Fast path for the most frequent kinds: the table lookup would take longer than all the rest.
     case "written":
     case "replicated":
       return;
@@ -589,11 +589,11 @@ const FROM_CLIENTS = kindsOf(REQUESTS);
 const TO_CLIENTS = kindsOf(REPLIES);
 const BETWEEN_NODES = kindsOf(PEER);
 const OF_MEMBERS = kindsOf(GOSSIP);
-/** Two nodes that have little to say share one link: see `ONE_LINK` in `handshake.ts`. */
+/** Two nodes with little traffic use one link for both: see `ONE_LINK` in `handshake.ts`. */
 const ON_DATA_LINKS = new Set([...BETWEEN_NODES, ...OF_MEMBERS]);
 const NOTHING: ReadonlySet<string> = new Set<string>();
 
-/** The kinds of message that may come from there. Clients say nothing on the paths between nodes. */
+/** The message kinds that `source` may send. Clients may send none on the paths between nodes. */
 export function allowedFrom(source: Source): ReadonlySet<string> {
   if (source.path === "client") return source.from === "client" ? FROM_CLIENTS : TO_CLIENTS;
   if (source.from === "client") return NOTHING;

@@ -1,5 +1,5 @@
-// The values that messages are made of: constants with their numbers on the wire, entries, changes, members.
-// A constant's number and the order of fields are the protocol, as in `schema.ts`.
+// Codecs of the values inside messages: enumerations with their wire numbers, entries, changes, members. A
+// constant's number and the order of fields are the protocol, as in `schema.ts`.
 
 import type { ErrorCode } from "../base/errors.ts";
 import type {
@@ -60,7 +60,7 @@ import {
 } from "./fields.ts";
 import { MEMBERS_MAX, TRANSACTION_KEYS_MAX } from "./limits.ts";
 
-/** Its number already is the one on the wire. */
+/** A value format is already its wire number. */
 export const format = integer(0, 3) as Field<ValueFormat>;
 export const writeMode = oneOf<WriteMode>({ async: 0, quorum: 1, all: 2 });
 export const readMode = oneOf<ReadMode>({ one: 0, quorum: 1 });
@@ -127,7 +127,7 @@ const knownErrorCode = oneOf<ErrorCode>({
   ERR_CONFLICT: 14,
   ERR_FULL: 15,
 });
-/** One of a later build reads as ERR_PROTOCOL: the text beside it says what went wrong. */
+/** An unknown code from a later version decodes as ERR_PROTOCOL; the message still says what went wrong. */
 export const errorCode: Constant<ErrorCode> = {
   ...knownErrorCode,
   parse: (raw) =>
@@ -223,7 +223,7 @@ export const change: Field<Change> = {
     else if (value.type === "put") changePut.weigh?.(value, cost);
     else if (value.type === "commit") transactionItems.weigh?.(value.items, cost);
     else if (value.type === "increment" && value.terms !== undefined) bytes.weigh?.(value.terms, cost);
-    // The others are as small as any message's fields of fixed size.
+    // The other changes fit in a message's fixed cost.
   },
 };
 
@@ -277,8 +277,8 @@ const placeChange = struct<Pick<MemberRecord, "placeSeq" | "wanted">>({
 });
 
 /**
- * A record's array ends with a change of place where there was one. Builds that know of none refuse that, and
- * read all others.
+ * A member record. A change of zone or weight is appended only if there was one: versions that predate such
+ * changes reject that record, but read all others.
  */
 export const memberRecord: Field<MemberRecord> = {
   pack(record) {
