@@ -1,5 +1,5 @@
-// Addresses as people write them: `host:port`, `[::1]:7400`, `ringhold://a:7400,b:7400`. Nothing is resolved
-// here: a name stays a name, so that a cluster survives a change of its DNS.
+// Parses and formats addresses: `host:port`, `[::1]:7400`, `ringhold://a:7400,b:7400`. Host names are not
+// resolved here, so that a cluster survives DNS changes.
 
 /** The port a node listens on unless told otherwise. */
 export const DEFAULT_PORT = 7400;
@@ -56,7 +56,7 @@ export function parseSeeds(
   return { seeds: [...seeds] };
 }
 
-/** Whether the host is an address, and not a name that is to be looked up. */
+/** Whether the host is an IP address rather than a DNS name. */
 export function isIpAddress(host: string): boolean {
   return host.includes(":") || /^\d{1,3}(\.\d{1,3}){3}$/.test(host);
 }
@@ -71,8 +71,8 @@ export function isLoopbackHost(host: string): boolean {
 const LOGIN = /^(\s*ringholds?:\/\/)([^:@/]+):([^@/]+)@(.*)$/s;
 
 /**
- * The parts of a URL that names a user, `ringhold://user:secret@host`: user and secret as they stand there,
- * percent-encoded, and the URL without them. `undefined` when there are none in it, or not in this form.
+ * Splits `ringhold://user:secret@host` into user and secret (still percent-encoded) and the URL without them.
+ * `undefined` if the URL has no credentials in this form.
  */
 export function splitLogin(
   url: string,

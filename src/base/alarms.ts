@@ -1,29 +1,30 @@
-// Many alarms of which few ever ring: a request sets one and is answered long before. Setting and clearing
-// one costs a few nanoseconds and no memory, which a heap cannot offer: it would hold every alarm until its
-// time, and with it the request.
+// Bucketed timers, like a timing wheel, for timeouts that rarely fire: most requests are answered long
+// before. Setting or clearing an alarm takes a few nanoseconds and no allocation. A heap would instead retain
+// every alarm, and its request, until it is due.
 //
-// Alarms lie in lists, one per {@link SPAN_MS} of time; each list knows its earliest alarm, so that rings are
-// exact all the same. What a list knows may be out of date after a clear: then `deadline` is early, and
-// nothing rings.
+// There is one linked list per {@link SPAN_MS} of time. Each list tracks its earliest alarm, so alarms still
+// fire at their exact time. After a clear that minimum may be stale: then `deadline` is early and nothing
+// fires.
 //
-// Invariants: 1. An item is in the list of its `alarmMs`, or in none while that is `Infinity`. 2. A list's
-// `leastMs` is at or before every alarm in it.
+// Invariants:
+// 1. An item is in the list of its `alarmMs`, or in none while that is `Infinity`.
+// 2. A list's `leastMs` is at or before every alarm in it.
 
 import { Heap } from "./heap.ts";
 
 /**
- * Time per list. Half would make twice the lists; double would have `takeDue` look at twice the alarms that
- * are not due.
+ * Time per list. Half would double the lists; double would make `takeDue` visit twice as many alarms that are
+ * not due.
  */
 const SPAN_MS = 16;
 
-/** Something with at most one alarm. The fields are kept by {@link Alarms}. */
+/** An item with at most one alarm. {@link Alarms} maintains the fields. */
 export interface Alarmed {
-  /** When it rings; `Infinity` for never. */
+  /** When the alarm fires; `Infinity` for never. */
   alarmMs: number;
   alarmPrevious: Alarmed | undefined;
   alarmNext: Alarmed | undefined;
-  /** Orders alarms of the same instant: the one set first rings first. */
+  /** Breaks ties: of two alarms for the same instant, the one set first fires first. */
   alarmOrder: number;
 }
 
@@ -65,7 +66,7 @@ export class Alarms<T extends Alarmed> {
     item.alarmMs = Number.POSITIVE_INFINITY;
   }
 
-  /** When the next alarm rings, or a little before; `Infinity` for never. */
+  /** When the next alarm fires, or a little before; `Infinity` for never. */
   deadline(): number {
     for (let index = this.#indexes.peek(); index !== undefined; index = this.#indexes.peek()) {
       const span = this.#spans.get(index);

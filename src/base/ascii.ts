@@ -1,6 +1,5 @@
-// Short texts in ASCII as bytes and back, such as numbers and names that programs made. In loops and one
-// call: spreading bytes into arguments, or making them by a function for each character, takes four to seven
-// times as long.
+// Converts short ASCII strings, such as numbers and generated names, to bytes and back. A plain loop and
+// `apply` are four to seven times faster than spread arguments or a callback per character.
 
 /** One byte for each character. */
 export function asciiBytes(text: string): Uint8Array {
@@ -11,6 +10,6 @@ export function asciiBytes(text: string): Uint8Array {
 
 /** One character for each byte; at most some thousands. */
 export function asciiText(bytes: Uint8Array): string {
-  // It takes whatever is like an array, which its type does not know.
+  // `apply` accepts any array-like, although its type says otherwise.
   return String.fromCharCode.apply(undefined, bytes as unknown as number[]);
 }

@@ -1,5 +1,5 @@
-// Things sorted by whom they go to, in batches of a bounded size: for questions about many slots, of which
-// each node gets few.
+// Groups items by destination into batches of bounded size, for requests about many slots that are spread
+// over the nodes.
 
 /** What goes to one destination. */
 export interface Batch<Item, To> {

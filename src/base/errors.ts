@@ -61,9 +61,9 @@ export class CacheError extends Error {
 }
 
 /**
- * The same error without a stack: for what is told to callers by the thousand, long after their call. Taking
- * the stack is most of what an error costs (20 microseconds of 22), and it would show nothing but the inside
- * of this client.
+ * Creates a {@link CacheError} without a stack trace, for calls that fail asynchronously by the thousand.
+ * Capturing the stack is most of an error's cost (20 of 22 microseconds), and it would show only the client's
+ * internals.
  */
 export function cacheErrorWithoutStack(
   code: ErrorCode,
@@ -91,7 +91,7 @@ export function invalidOption(option: string, expected: string, received: unknow
   );
 }
 
-/** A value for a message: short, on one line, and never a throw. */
+/** Formats a value for a message: short and on one line. Never throws. */
 function show(value: unknown): string {
   if (typeof value === "string")
     return JSON.stringify(value.length > 100 ? `${value.slice(0, 100)}...` : value);

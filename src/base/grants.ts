@@ -1,10 +1,10 @@
-// What a user may do: classes of commands, on keys that begin with certain texts. Nodes enforce it at the
-// connection that proved the user's name; clients are told theirs, so that a call on many keys can be refused
-// before any of it was sent.
+// Access control lists (ACL): a user is granted command classes on key prefixes. Nodes enforce the grants on
+// each authenticated connection. Clients receive their own, so that they can reject a bulk call before
+// sending any of it.
 //
-// Two rules: what is not granted is denied, and a class that works on keys needs one of the prefixes as well.
+// Two rules: anything not granted is denied, and a command on keys also needs a matching prefix.
 
-/** In the order in which they are listed. */
+/** The command classes, in their canonical order. */
 export const COMMAND_CLASSES = ["read", "write", "delete", "admin", "cluster"] as const;
 
 /**
@@ -16,8 +16,8 @@ export const COMMAND_CLASSES = ["read", "write", "delete", "admin", "cluster"] a
 export type CommandClass = (typeof COMMAND_CLASSES)[number];
 
 /**
- * Prefixes of one user, and bytes of each; a users file with more is refused. So a user's grants fit into the
- * handshake.
+ * Limits on a user's prefixes and on the bytes of each, so that the grants fit in the handshake. A users file
+ * that exceeds them is rejected.
  */
 export const PREFIXES_MAX = 16;
 export const PREFIX_BYTES_MAX = 128;
@@ -26,13 +26,11 @@ export const PREFIX_BYTES_MAX = 128;
 export interface Grants {
   /** Without repeats, in the order of {@link COMMAND_CLASSES}. */
   readonly classes: readonly CommandClass[];
-  /** Keys that begin with any of them; "" is every key. */
+  /** The permitted key prefixes; "" permits every key. */
   readonly prefixes: readonly string[];
 }
 
-/**
- * Whether the class is granted, whatever the key. `undefined` grants stand for everything, here and below.
- */
+/** Whether the class is granted, ignoring keys. Here and below, `undefined` grants permit everything. */
 export function mayUse(grants: Grants | undefined, commandClass: CommandClass): boolean {
   return grants === undefined || grants.classes.includes(commandClass);
 }
@@ -42,12 +40,12 @@ export function mayUseKey(grants: Grants | undefined, commandClass: CommandClass
   return grants === undefined || (grants.classes.includes(commandClass) && isWithin(grants, key));
 }
 
-/** Whether the class is granted for every key there is. */
+/** Whether the class is granted for all keys. */
 export function mayUseAllKeys(grants: Grants | undefined, commandClass: CommandClass): boolean {
   return grants === undefined || (grants.classes.includes(commandClass) && grants.prefixes.includes(""));
 }
 
-/** Whether the key, or every key that begins with this text, is among those of the grants. */
+/** Whether the key, or every key with this prefix, falls under a granted prefix. */
 export function isWithin(grants: Grants | undefined, keyOrPrefix: string): boolean {
   return grants === undefined || grants.prefixes.some((prefix) => keyOrPrefix.startsWith(prefix));
 }

@@ -11,8 +11,8 @@ export interface Hashes {
   /** xxHash32 of the text's UTF-8 bytes: an unsigned 32-bit integer. */
   hash32(text: string, seed?: number): number;
   /**
-   * What {@link Hashes.hash32} answers for ASCII text without a seed, given its bytes in words, the first the
-   * lowest of a word. Absent where there is nothing faster than the text.
+   * Fast path of {@link Hashes.hash32} for unseeded ASCII text, given as little-endian words. Absent if it
+   * would be no faster than hashing the string.
    */
   readonly hashWords32?: (words: Int32Array, length: number) => number;
   /** xxHash64 of the text's UTF-8 bytes: 16 lower-case hex digits. */
@@ -21,8 +21,8 @@ export interface Hashes {
 
 /**
  * CRC16-XMODEM: polynomial 0x1021, initial value 0, no reflection (Redis Cluster specification, appendix A).
- * Four tables, one behind the other: what a byte does to the sum when 0, 1, 2 or 3 more follow, so that four
- * bytes are taken in one step (slicing, Kounavis and Berry 2005).
+ * Four consecutive tables for slicing-by-4 (Kounavis and Berry 2005): a byte's contribution when 0, 1, 2 or 3
+ * more bytes follow.
  */
 const CRC16_TABLES = buildCrc16Tables();
 

@@ -1,6 +1,6 @@
-// A histogram of durations with log-linear buckets, after HdrHistogram (Gil Tene): each power of two is cut
-// into 64 equal buckets, so that every percentile is right within 1.6 %, recording costs a few nanoseconds
-// and memory is constant. Values are whole microseconds; larger than about 71 minutes counts as that.
+// A latency histogram with log-linear buckets, after HdrHistogram (Gil Tene). Each power of two has 64 equal
+// buckets, so every percentile is accurate to 1.6 %, recording takes a few nanoseconds, and memory is
+// constant. Values are whole microseconds, clamped to about 71 minutes.
 
 const SUB_BUCKETS = 64;
 /** Below this each microsecond has its own bucket. */
@@ -14,7 +14,7 @@ export class Histogram {
   #count = 0;
   #maxMs = 0;
 
-  /** Adds one duration in milliseconds; fractions are welcome. */
+  /** Records one duration in milliseconds, which may be fractional. */
   record(ms: number): void {
     const micros = Math.min(VALUE_MAX, Math.max(0, Math.round(ms * 1000)));
     const bucket = bucketOf(micros);

@@ -1,24 +1,24 @@
-// Items by number, where numbers are handed out one after the other and items go in about the order in which
-// they came: a circular array, and no hash. An item that stays while the numbers go round makes its successor
-// in place skip a number, never lose its own. One item may have several numbers.
+// A table of items by sequential id, for items that are removed roughly in insertion order: a circular array,
+// with no hashing. If an item is still present when the ids wrap around the array, the allocator skips the id
+// that would collide with it. One item may have several ids.
 
 const SIZE_MIN = 64;
 
-/** Numbers are unsigned 32-bit integers, above 0 until they go round. */
+/** Allocates ids and maps them to items. Ids are unsigned 32-bit integers, above 0 until they wrap. */
 export class IdTable<T> {
   #items: (T | undefined)[] = new Array<T | undefined>(SIZE_MIN).fill(undefined);
-  /** The number of the item in each place; what is left of one that went away means nothing. */
+  /** The id of the item at each index; meaningless where the item was deleted. */
   #ids = new Uint32Array(SIZE_MIN);
   #mask = SIZE_MIN - 1;
   #size = 0;
   #last = 0;
 
-  /** Numbers in use. */
+  /** The number of ids in use. */
   get size(): number {
     return this.#size;
   }
 
-  /** A number that no item has. The caller adds its item before it asks for another. Amortised constant. */
+  /** An unused id. The caller must add its item before asking for another. Amortised constant time. */
   nextId(): number {
     // At most half full, so that a free place is near.
     if (2 * this.#size > this.#mask) this.#grow();
@@ -27,7 +27,7 @@ export class IdTable<T> {
     return this.#last;
   }
 
-  /** Adds an item under the number that {@link nextId} gave last. */
+  /** Adds an item under the id that {@link nextId} returned last. */
   add(id: number, item: T): void {
     const place = id & this.#mask;
     this.#items[place] = item;
@@ -40,7 +40,7 @@ export class IdTable<T> {
     return this.#ids[place] === id ? this.#items[place] : undefined;
   }
 
-  /** Puts an item in the place of the one that has the number. Does nothing when there is none. */
+  /** Replaces the item with this id. Does nothing if there is none. */
   replace(id: number, item: T): void {
     if (this.get(id) !== undefined) this.#items[id & this.#mask] = item;
   }
@@ -53,14 +53,14 @@ export class IdTable<T> {
     return true;
   }
 
-  /** Numbers in use, ascending as long as they have not gone round. */
+  /** The ids in use, ascending, which is allocation order until they wrap. */
   ids(): number[] {
     const ids = [];
     for (const [place, item] of this.#items.entries()) if (item !== undefined) ids.push(this.#ids[place]!);
     return ids.sort((a, b) => a - b);
   }
 
-  /** All items, by number as {@link ids}. */
+  /** All items, in the order of {@link ids}. */
   values(): T[] {
     return this.ids().map((id) => this.get(id)!);
   }
@@ -70,7 +70,7 @@ export class IdTable<T> {
     this.#size = 0;
   }
 
-  /** Items whose numbers differed in the old places differ in the new ones too. */
+  /** Doubles the array. Ids that did not collide before cannot collide afterwards. */
   #grow(): void {
     const items = this.#items;
     const ids = this.#ids;

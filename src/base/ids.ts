@@ -1,5 +1,4 @@
-// Branded names: a member id is not just any string and a slot is not just any number, and the compiler
-// knows.
+// Branded types, so that the compiler tells member ids, slots and ring ids from plain strings and numbers.
 
 declare const memberIdBrand: unique symbol;
 declare const slotBrand: unique symbol;

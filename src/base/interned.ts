@@ -1,8 +1,8 @@
-// Names that are looked up with every call, such as ids and addresses of members. A decoder hands out slices
-// of one long text, and the engine leaves compiled code to compare a slice with anything. Of the names of
-// properties it keeps one copy each, and compares those by their address.
+// String interning for names that every call looks up, such as member ids and addresses. A decoder returns
+// slices of one long string, and V8 leaves optimised code to compare a slice. It interns property names,
+// however, and compares those by pointer.
 
-/** The same text, as the engine's one copy of it. */
+/** Returns the engine's interned copy of the string. */
 export function interned<T extends string>(text: T): T {
   const holder: Record<string, true> = Object.create(null);
   holder[text] = true;

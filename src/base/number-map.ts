@@ -1,18 +1,19 @@
-// A map from whole numbers, for what comes and goes all the time. The language's own Map is as quick, but
-// each time it makes room, the table it leaves behind points to the next one and still holds what was in it;
-// once one of them has grown old, the collector of young objects takes them all, with what they hold, for
-// alive. With a hundred thousand calls a second that was a fifth of all time.
+// A hash map with integer keys, for high churn. The built-in Map is as fast, but after each rehash its old
+// table still points to the new one and to its former contents. Once one such table reaches the old
+// generation, minor garbage collections treat the whole chain and its contents as live. At 100,000 calls a
+// second that took a fifth of all time.
 //
-// Open addressing, linear probing, deletion by moving back (Knuth 6.4, algorithm R). Invariants: 1. An item
-// lies at or after the home of its number with no gap between. 2. The table is at most half full.
+// Open addressing with linear probing and backward-shift deletion (Knuth 6.4, algorithm R). Invariants:
+// 1. An item lies at or after its key's home bucket, with no gap between.
+// 2. The table is at most half full.
 
 import { mix32 } from "./hash.ts";
 
 const SIZE_MIN = 16;
-/** A table that has become this much too large is made anew when it is empty. */
+/** A table larger than this shrinks to the minimum size when it becomes empty. */
 const SIZE_KEPT_MAX = 4_096;
 
-/** Numbers are safe integers from 0. */
+/** Maps non-negative safe integers to items. */
 export class NumberMap<T> {
   #numbers = new Float64Array(SIZE_MIN);
   #items = emptyItems<T>(SIZE_MIN);
@@ -69,7 +70,7 @@ export class NumberMap<T> {
     return item;
   }
 
-  /** All items, by number: an order that does not depend on chance. */
+  /** All items in ascending key order, which is deterministic. */
   values(): T[] {
     const found: { readonly number: number; readonly item: T }[] = [];
     for (let place = 0; place <= this.#mask; place++) {

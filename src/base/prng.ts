@@ -1,6 +1,6 @@
-// Seeded randomness. Every part that needs chance gets its own generator, derived by name from one seed, so
-// that using one more number in one part never reshuffles another. The algorithm is sfc32 (PractRand): small,
-// fast, integers only.
+// Seeded pseudo-random numbers. Each component gets its own generator, derived by name from one seed, so that
+// an extra draw in one component does not change another's sequence. The algorithm is sfc32 (PractRand):
+// small, fast, integers only.
 
 /** A seeded pseudo-random generator. Not for secrets. */
 export class Prng {

@@ -1,31 +1,30 @@
-// A monotonic clock that also counts the time for which the machine slept.
+// A monotonic clock that includes the time during which the machine was suspended.
 //
-// Linux' monotonic clock stands still while the machine is suspended (clock_gettime(2), CLOCK_MONOTONIC), and
-// so would every deadline, lease and heartbeat that is measured by it. The system has another clock that runs
-// on, CLOCK_BOOTTIME, but a program reads that one from a file: too dear for each step. So it is asked only
-// when the wall clock has leapt. If the machine slept, both have gone ahead of the monotonic one; if somebody
-// set the wall clock, only that has. Then this is nobody's sleep, and cluster-time.ts deals with it.
+// Linux's CLOCK_MONOTONIC stops during suspend (clock_gettime(2)), and so would every deadline, lease and
+// heartbeat measured by it. CLOCK_BOOTTIME keeps running, but must be read from a file, which is too slow for
+// every step. So it is read only when the wall clock jumps. After a suspend, both have advanced relative to
+// the monotonic clock. If only the wall clock has, it was set, and cluster-time.ts handles that.
 //
-// A wall clock that went back may hide a sleep. That one is never counted: later on it would make stopwatches
-// leap that were started after it.
+// A backward step of the wall clock can hide a suspend. Such a suspend is never counted: adding it later
+// would distort intervals that began after it.
 
-/** Less is a matter of reading clocks one after the other, or of a time daemon. */
+/** Smaller jumps come from reading the clocks at different moments, or from a time daemon. */
 const AHEAD_MS_MIN = 100;
-/** The other clock is told in hundredths of a second. */
+/** Tolerance for the boot clock, which has a resolution of 10 ms. */
 const GRAIN_MS = 20;
 
-/** See the top of the file. */
+/** Detects suspends and adds their duration to the monotonic clock. */
 export class SteadyClock {
   readonly #readBootMs: () => number;
   /** Wall minus monotonic clock, when last seen. */
   #wallOffsetMs: number;
-  /** The clock that runs on minus the monotonic one, when last asked. */
+  /** Boot clock minus monotonic clock, when last read. */
   #bootOffsetMs: number;
   #sleptMs = 0;
 
   /**
    * @param monoMs The monotonic clock now
-   * @param readBootMs Reads a clock that goes like the monotonic one and runs on while the machine sleeps
+   * @param readBootMs Reads a monotonic clock that keeps running during suspend
    */
   constructor(monoMs: number, wallMs: number, readBootMs: () => number) {
     this.#readBootMs = readBootMs;
@@ -51,7 +50,7 @@ export class SteadyClock {
     const bootOffsetMs = this.#readBootMs() - monoMs;
     const sleptMs = bootOffsetMs - this.#bootOffsetMs;
     this.#bootOffsetMs = bootOffsetMs;
-    // Where the system makes its own numbers up, as some containers do, the wall clock still bounds them.
+    // Some containers fake the boot clock, so the wall clock's jump bounds the result.
     if (sleptMs > GRAIN_MS && aheadMs > 0) this.#sleptMs += Math.min(sleptMs, aheadMs);
   }
 }

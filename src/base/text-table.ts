@@ -9,13 +9,13 @@ export interface Column {
   readonly align?: "left" | "right";
 }
 
-/** Gives `text` a look; {@link plainPaint} gives none. The visible width must stay the same. */
+/** Applies a terminal style to `text` without changing its visible width. {@link plainPaint} applies none. */
 export type Paint = (look: "bold" | "dim" | "red" | "green" | "yellow", text: string) => string;
 
 /** Changes nothing. */
 export const plainPaint: Paint = (_look, text) => text;
 
-/** Decides the look of a cell after its padding is known; `undefined` for none. */
+/** Chooses a cell's style, which is applied after padding; `undefined` for none. */
 export type CellLook = (row: number, column: number) => Parameters<Paint>[0] | undefined;
 
 /**

@@ -1,29 +1,27 @@
-// Measures how long what enters a driver has waited, as far as a process can see: from turns of the event
-// loop. What is read in this turn came while the turn before was at work, at half of it on average, and has
-// waited since this turn began for those that were read before it. When the loop rested in between, nothing
-// came earlier.
+// Estimates the queueing delay of a driver's inputs from the length of event-loop turns (event-loop lag). An
+// input read in this turn arrived, on average, halfway through the previous turn, and has also waited since
+// this turn began. If the loop was idle between the turns, the previous turn adds nothing.
 //
-// A process that the system does not let run sees its turns grow: also that is waiting. Costs two comparisons
-// per entry, and one immediate per turn.
+// A process that is starved of CPU sees longer turns, which count as delay too. The cost is two comparisons
+// per input and one immediate per turn.
 
 /**
- * A pause between two turns that is longer, and longer than half of the turn before, was a rest: then nothing
- * waited for that turn. Shorter ones are what the system let others run for, or the time it took to decode a
- * large frame.
+ * A gap between turns counts as idle time if it exceeds both this and half of the previous turn. Shorter gaps
+ * are preemption by the operating system, or the decoding of a large frame.
  */
 const REST_MS = 2;
 
-/** Pure; fed with monotonic milliseconds. */
+/** Tracks event-loop turns. Pure: the caller passes monotonic milliseconds. */
 export class TurnWatch {
   #isOpen = false;
   #beganMs = 0;
   #endedMs = Number.NEGATIVE_INFINITY;
   #lastMs = 0;
-  /** Of the turn before, when this one followed at once. */
+  /** Length of the previous turn; 0 if the loop was idle since. */
   #beforeMs = 0;
 
   /**
-   * Something enters. Returns whether it is the first of its turn: then {@link end} is to be called when the
+   * Notes an input. Returns true for the first of its turn: the caller must then call {@link end} when the
    * turn ends.
    */
   enter(nowMs: number): boolean {
@@ -42,14 +40,14 @@ export class TurnWatch {
   }
 
   /**
-   * How much of a round trip that ends now this process's own turns may have taken: the answer came while the
-   * turn before was at work, or what was said in it left at its end.
+   * How much of a round trip that ends now may be this process's own delay: the reply arrived during the
+   * previous turn, or the request was sent only at that turn's end.
    */
   ownMs(nowMs: number): number {
     return nowMs - this.#beganMs + this.#beforeMs;
   }
 
-  /** How long what enters now has waited, in milliseconds; after {@link enter}. */
+  /** The estimated queueing delay of the current input, in milliseconds. Call after {@link enter}. */
   waitedMs(nowMs: number): number {
     return nowMs - this.#beganMs + this.#beforeMs / 2;
   }

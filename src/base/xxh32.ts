@@ -1,6 +1,6 @@
-// xxHash32 (Collet's specification) of bytes that lie in words already. For a short key, handing the text to
-// the WebAssembly module costs more than hashing it. Integers only, so every engine agrees; tests compare it
-// with the module for every length.
+// xxHash32 (Collet's specification) of bytes that are already packed in words. For a short key, passing the
+// string to the WebAssembly module costs more than hashing it. Integers only, so every engine agrees; tests
+// compare it with the module for every length.
 
 const PRIME_1 = 0x9e3779b1 | 0;
 const PRIME_2 = 0x85ebca77 | 0;
@@ -10,8 +10,8 @@ const PRIME_5 = 0x165667b1;
 const STRIPE_WORDS = 4;
 
 /**
- * xxHash32 with seed 0 of the first `length` bytes of `words`, the first the lowest of a word: from 0 to 2^32
- * - 1. Allocates nothing.
+ * xxHash32, with seed 0, of the first `length` bytes of little-endian `words`: an unsigned 32-bit integer.
+ * Allocates nothing.
  */
 export function xxh32(words: Int32Array, length: number): number {
   const wholeWords = length >> 2;
