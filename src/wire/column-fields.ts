@@ -205,7 +205,7 @@ export function readEntries(bytes: PackedReader, count: number): Entry[] {
   const entries = new Array<Entry>(count);
   for (let index = 0; index < count; index++) {
     const value = values[index]!;
-    check(haveValues[index] === 1 || value.length === 0, "no bytes of a value that is not there");
+    check(haveValues[index] === 1 || value.length === 0, "no value bytes in a tombstone");
     entries[index] = {
       key: keys[index]!,
       version: versions[index]!,

@@ -471,7 +471,7 @@ export function writeRun(columns: Columns<Message>, run: readonly Message[], out
 export function readRun(columns: Columns<Message>, bytes: PackedReader, countMax: number): Message[] {
   const count = bytes.uint32();
   check(count > 0, "at least one message");
-  check(count <= countMax && count <= bytes.left, "no more messages than there can be");
+  check(count <= countMax && count <= bytes.left, "a message count that fits the frame");
   scratchPool.reset();
   // Trailing bytes are ignored: a later version may append columns.
   return columns.read(bytes, count);

@@ -459,7 +459,7 @@ export function checkHello(mine: Introduction, theirs: Introduction, path: Path)
   const { clusterName, genesisId } = theirs.identity;
   const asked =
     mine.identity.clusterName === clusterName ? `genesis ${genesisId}` : `the name "${clusterName}"`;
-  return { ...mismatch, told: `It belongs to another cluster than that of ${asked}` };
+  return { ...mismatch, told: `It belongs to another cluster, not the one with ${asked}` };
 }
 
 /** The newest protocol version that both sides speak. They must have one in common. */
@@ -480,7 +480,7 @@ function roleMismatch(theirs: Identity, path: Path): string | undefined {
   if (isNode && theirs.generation === 0) return `${nameOf(theirs)} introduced itself without a generation`;
   if (isNode && theirs.address === "") return `${nameOf(theirs)} introduced itself without an address`;
   if (!isNode && theirs.clientId === 0) return "A client introduced itself without a client id";
-  if (!isNode && path !== "client") return `Path /${path} is for nodes, ${nameOf(theirs)} is none`;
+  if (!isNode && path !== "client") return `Path /${path} is for nodes, but ${nameOf(theirs)} is not a node`;
   return undefined;
 }
 

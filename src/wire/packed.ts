@@ -415,7 +415,7 @@ export class PackedReader {
 
   /** Moves on by `count` bytes, which must be there; returns where they begin. */
   #take(count: number): number {
-    check(count <= this.#end - this.#position, "bytes that are there");
+    check(count <= this.#end - this.#position, "a length within the frame");
     const at = this.#position;
     this.#position += count;
     return at;

@@ -100,7 +100,7 @@ describe("the handshake with a secret", () => {
     });
     expect(dialer.receive(frameOf(refused))).toMatchObject({
       kind: "refused",
-      reason: 'It belongs to another cluster than that of the name "other"',
+      reason: 'It belongs to another cluster, not the one with the name "other"',
     });
     // Neither its name nor its id, address or genesis.
     for (const word of ["test", "n1", "7401", "genesis-1"])

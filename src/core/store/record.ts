@@ -150,7 +150,10 @@ function writePair(words: Int32Array, at: number, low: number, high: number): nu
 
 function assertPair(words: Int32Array, at: number): void {
   const high = words[at + 1]!;
-  assert(high >>> CHECK_SHIFT === fold(words[at]! ^ (high & CHECKED_MASK)), "unharmed optional words");
+  assert(
+    high >>> CHECK_SHIFT === fold(words[at]! ^ (high & CHECKED_MASK)),
+    "optional words with a valid checksum",
+  );
 }
 
 /** Five parity bits of a word: flipping any single bit changes them. */
@@ -184,7 +187,7 @@ function referencesAt(flags: number, at: number): number {
 
 /** Asserts that the header at word `at` is intact and that its record ends within its segment. */
 export function assertHeader(words: Int32Array, at: number, segmentBytes: number): void {
-  assert(words[at + 1]! >>> CHECK_SHIFT === checkOf(words, at), "an unharmed record header");
+  assert(words[at + 1]! >>> CHECK_SHIFT === checkOf(words, at), "a record header with a valid checksum");
   const flags = words[at]!;
   if ((flags & (DUE | WIDE | LARGE)) !== 0) {
     const end = referencesAt(flags, at);
