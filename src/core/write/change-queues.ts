@@ -1,5 +1,5 @@
-// Changes that wait for their key. While some are being decided the others gather, and go together as soon as
-// those are answered: however many callers change a key, each waits for two round trips at most.
+// Per-key batching of Paxos writes. While one batch is in flight, later changes queue up and form the next
+// batch. However many clients change a key, each waits for two round trips at most.
 
 import type { Slot } from "../../base/ids.ts";
 import type { Now } from "../machine.ts";
@@ -7,12 +7,12 @@ import type { TaskContext } from "../quorum/tasks.ts";
 import { type Change, isPreparing, mayBeDone, Proposer } from "./proposer.ts";
 
 /**
- * Changes decided together; the wire takes no longer lists (`DECIDED_OPERATIONS_MAX`). The next ones wait for
- * the next round trip.
+ * Changes in one batch; the wire format allows no more (`DECIDED_OPERATIONS_MAX`). The rest wait for the next
+ * round trip.
  */
 const TOGETHER_MAX = 1_024;
 
-/** A change, and what its decision goes by. */
+/** A change with its slot and deadline. */
 export interface QueuedChange extends Change {
   readonly slot: Slot;
   readonly deadlineMs: number;
@@ -20,34 +20,34 @@ export interface QueuedChange extends Change {
 
 interface Queue {
   waiting: QueuedChange[];
-  /** To be decided again, group by group. */
+  /** Batches that a proposer handed back. They run before `waiting`, one at a time. */
   again: (readonly QueuedChange[])[];
   isBusy: boolean;
 }
 
 export interface ChangeQueuesParts {
   readonly context: TaskContext;
-  /** Whether this node is the one that decides changes of the slot as long as all is well. */
+  /** Whether this node is the slot's usual proposer, which may skip the prepare phase. */
   isUsual(slot: Slot): boolean;
 }
 
-/** Bounded by the requests under way. */
+/** Runs one proposer at a time for each key. Bounded by the requests in flight. */
 export class ChangeQueues {
   readonly #parts: ChangeQueuesParts;
   readonly #queues = new Map<string, Queue>();
-  /** Keys that something may be begun for. */
+  /** Keys whose next batch may be ready to start. */
   #due = new Set<string>();
 
   constructor(parts: ChangeQueuesParts) {
     this.#parts = parts;
   }
 
-  /** Whether changes of the key are under way. */
+  /** Whether changes of the key are queued or in flight. */
   has(key: string): boolean {
     return this.#queues.size > 0 && this.#queues.has(key);
   }
 
-  /** Begun with the next {@link flush}. */
+  /** Queues the change. It starts no earlier than the next {@link flush}. */
   add(change: QueuedChange): void {
     const { key } = change.request;
     let queue = this.#queues.get(key);
@@ -59,7 +59,9 @@ export class ChangeQueues {
     this.#due.add(key);
   }
 
-  /** To be called at the end of each step: what came with one frame is decided together. */
+  /**
+   * Starts the ready batches. Called at the end of each step, so that the changes of one frame are batched.
+   */
   flush(now: Now): void {
     while (this.#due.size > 0) {
       const due = this.#due;
@@ -91,9 +93,9 @@ export class ChangeQueues {
   }
 
   /**
-   * The next changes that go together: of one mode, and all or none of them repeated. Retries and first
-   * attempts may pass each other. In strict order they would alternate, each with a prepare phase of its own,
-   * and the queue of a busy key would grow faster than it drains.
+   * Takes the next batch: changes of one write mode, either all retries or all first attempts. Retries and
+   * first attempts may pass each other. In strict order they would alternate, each with a prepare phase of
+   * its own, and the queue of a busy key would grow faster than it drains.
    */
   #takeNext(queue: Queue): readonly QueuedChange[] {
     const group = queue.again.shift();
@@ -104,7 +106,7 @@ export class ChangeQueues {
     const { context } = this.#parts;
     const { write } = first.request;
     const isRepeat = mayBeDone(context, first);
-    // What is decided after a prepared value depends on how its transaction ends.
+    // A transaction's prepare runs alone: the changes after it depend on the transaction's outcome.
     if (isPreparing(first)) {
       queue.waiting = waiting.slice(1);
       return [first];

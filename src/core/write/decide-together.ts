@@ -1,5 +1,5 @@
-// Several changes of one key, one after the other, as one version: pure rules over those of
-// `replica/decide.ts`.
+// Applies a batch of changes to one key, in order, and yields a single version. Pure; the rules for each
+// change are in `replica/decide.ts`.
 
 import type { ErrorCode } from "../../base/errors.ts";
 import type { DecidedOperation } from "../messages/replicas.ts";
@@ -8,12 +8,12 @@ import type { Change, Entry, Outcome } from "../messages/values.ts";
 import { type Current, currentFor, type Decision, decide, FOUND_NOTHING } from "../replica/decide.ts";
 import { isKept } from "../store/entry.ts";
 
-/** What a change answers. */
+/** The result of one change. */
 export type ChangeOutcome =
   | { readonly status: "ok"; readonly outcome: Outcome }
   | { readonly status: "refused"; readonly code: ErrorCode; readonly message: string };
 
-/** What is to be stored, without its version and operation. */
+/** The entry to store, without its version and operation ID. */
 export type Content = Pick<Entry, "key" | "expiresAt" | "format" | "value">;
 
 export interface DecidedTogether {
@@ -21,24 +21,25 @@ export interface DecidedTogether {
   readonly outcomes: readonly ChangeOutcome[];
   /** `undefined` when nothing is to be written. */
   readonly content: Content | undefined;
-  /** Those of the changes that write. */
+  /** The operations of the changes that write. */
   readonly operations: readonly DecidedOperation[];
 }
 
-/** What else changes are decided on. */
+/** Inputs to the decision besides the current entry. */
 export interface Circumstances {
   readonly wallMs: number;
   /**
-   * Whether a delete that finds nothing leaves a tombstone all the same: another replica may hold what it was
-   * to delete.
+   * Whether a delete that finds nothing still writes a tombstone, because another replica may hold the value.
    */
   readonly marksDeletes: boolean;
-  /** Whether what was loaded is invalidated since the version that it was made from. */
+  /** Whether the change stores a loaded value that was invalidated after the version its load began from. */
   isInvalidated(change: Change): boolean;
 }
 
 /**
- * @param held What is held under the key, be it a tombstone or expired.
+ * Returns the outcome of each request, and the content to store after the last one.
+ *
+ * @param held The key's current entry, even if it is a tombstone or has expired.
  */
 export function decideTogether(
   requests: readonly WriteRequest[],
@@ -52,8 +53,8 @@ export function decideTogether(
   for (const request of requests) {
     const { key, change } = request;
     const current = isInvalidated(change) ? undefined : currentFor(change, there, wallMs);
-    // A load's placeholder, or a stale value, is nothing to a reader; left in place it would let the load
-    // finish.
+    // Readers see a load placeholder or a stale value as a miss. A delete must still replace it, or the load
+    // in flight could store its value.
     const isMarked =
       change.type === "delete" && (marksDeletes || (there !== undefined && isKept(there, wallMs)));
     const decision = markedIf(isMarked, decide(change, current, wallMs));
@@ -68,7 +69,7 @@ export function decideTogether(
   return { outcomes, content, operations };
 }
 
-/** Nobody can name the version that is being made. */
+/** Stands for the batch's own version, which no `ifVersion` condition can match yet. */
 const NO_VERSION = 0;
 
 function outcomeOf(decision: Decision): ChangeOutcome {
@@ -82,7 +83,7 @@ function markedIf(isMarked: boolean, decision: Decision): Decision {
   return { type: "write", outcome: false, value: undefined, format: FOUND_NOTHING, expiresAt: 0 };
 }
 
-/** As `rememberedOf` in `decide.ts` says it of an entry of one operation. */
+/** The result to remember for retries, encoded as `rememberedOf` (`decide.ts`) does for a single write. */
 function numberOf({ outcome }: Extract<Decision, { type: "write" }>, { value, format }: Content): number {
   if (value === undefined) return format;
   if (typeof outcome === "number") return outcome;

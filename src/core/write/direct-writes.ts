@@ -1,23 +1,21 @@
-// Writes that a client coordinates itself: it gives an unconditional `set` its version, sends it to all
-// replicas of the key at once, and counts their answers (`client/requests/direct-sets.ts`). That takes one
-// round trip instead of two.
+// Replica side of the fast path (direct writes). The client assigns the version of an unconditional `set`,
+// sends it to all replicas of the key at once, and counts their acknowledgements
+// (`client/requests/direct-sets.ts`). That takes one round trip instead of two.
 //
-// To a replica such a write is what a coordinator's is, a `Replicate`, and goes by the same rules. What only
-// a coordinator would know, each replica looks at by itself: whether it may take writes, is in touch with
-// half of the ring, and all members know this way; whether a change of the ring is planned, whose newcomers
-// would have to be told; and whether the key is being changed here. If anything is amiss it says "not now",
-// and the client has a coordinator go on, with the next attempt of the same operation. So asking who knows
-// the write, shutting out its first attempt and completing it are left to those who do that anyway.
+// A replica handles a direct write like a coordinator's `Replicate`, and also makes the coordinator's checks:
+// it may accept writes, holds its lease, all members support direct writes, no planned ring change adds
+// replicas that would need the write, and no Paxos write of the key is in flight here. If a check fails, the
+// replica rejects the write and the client retries the same operation through a coordinator. Deduplication,
+// fencing and completion of the first attempt are thus left to the ordinary retry path.
 //
 // Invariants:
-// 1. What a client says of itself is checked: it gives versions of the cluster's time, as itself, and to
-//    nothing but values.
-// 2. A client may die when some replicas have its write and others do not. So each remembers what it has
-//    stored until the client says that all have it. This node sees to the rest: what the client names, what
-//    it does not confirm in time, and what is left when its link is gone. Each of the other replicas gets a
-//    hint.
-// 3. A confirmation holds only together with all names before it. Where some have not arrived, any write that
-//    is remembered may be among them.
+// 1. The client's claims are verified: its version is in cluster time, the origin is its own, and the entry
+//    is a plain value.
+// 2. A client may crash when only some replicas have its write. So each replica remembers a write until the
+//    client confirms that all have it. It stores hints for the other replicas if the client reports the write
+//    as missed, does not confirm it in time, or disconnects.
+// 3. A confirmation is valid only if all earlier reports of missed writes arrived. If one was lost, any
+//    remembered write may have been in it.
 
 import { mix32, slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
@@ -33,24 +31,24 @@ import { NO_MEMBER } from "../replica/replica.ts";
 import { isOfSeveral, isPrepared } from "../store/entry.ts";
 import { Unconfirmed } from "./unconfirmed.ts";
 
-/** Clients confirm several times a second: what is older than this is not going to be confirmed. */
+/** Clients confirm several times a second, so an older write is not going to be confirmed. */
 const CONFIRMED_MS_MAX = 1_000;
-/** Writes of one client that are not confirmed. Past the bound the oldest are seen to at once. */
+/** Unconfirmed writes of one client. Past the bound the oldest is turned into hints at once. */
 const UNCONFIRMED_MAX = 16_384;
 
 /**
- * A client whose machine was saved and goes on tells the time by clocks that have stood still until it hears
- * from the nodes, and what it sets would expire by them.
+ * How far the version of a write with a TTL may lag this node's clock. A client on a resumed machine has a
+ * stale clock until it hears from the nodes, and its entries would expire early.
  */
 const BEHIND_MS_MAX = 1_000;
 
-/** See the top of the file. */
+/** Validates and stores direct writes, and tracks them until their client confirms them. */
 export class DirectWrites {
   readonly #requestContext: RequestContext;
   readonly #isChanging: (key: string) => boolean;
   readonly #unconfirmed = new Map<ClientHandle, Unconfirmed>();
 
-  /** @param isChanging Whether changes of the key are being decided here: a write would make them void. */
+  /** @param isChanging Whether Paxos writes of the key are in flight here. A direct write would void them. */
   constructor(requestContext: RequestContext, isChanging: (key: string) => boolean) {
     this.#requestContext = requestContext;
     this.#isChanging = isChanging;
@@ -73,7 +71,8 @@ export class DirectWrites {
       reply = replica.replicate(request, NO_MEMBER, now, slot);
     } else {
       reply = { kind: "replicated", id, status: obstacle, counts: false, heldVersion: 0 };
-      // Nothing is acknowledged without the first replica. The others may do without this one.
+      // The client needs the first replica's acknowledgement, but may reach a quorum without any other
+      // replica. This one would then lack the write: flag the slot for anti-entropy.
       if (!isFirst) slots.flagForRepair(slot);
     }
     if (reply.status === "stored") this.#remember(client, entry, now);
@@ -82,8 +81,8 @@ export class DirectWrites {
   }
 
   /**
-   * What only a coordinator can see to: `newer` when it is about this key, `ring` for anything else;
-   * `undefined` for nothing.
+   * Why the write needs a coordinator: `newer` for a conflict on this key, `ring` for any other reason.
+   * `undefined` when it needs none.
    */
   #obstacle({ entry }: Replicate, slot: Slot, now: Now): "newer" | "ring" | undefined {
     const { context, state } = this.#requestContext;
@@ -106,7 +105,10 @@ export class DirectWrites {
     if (unconfirmed.size > UNCONFIRMED_MAX) this.#seeTo(unconfirmed.takeFirst(), now);
   }
 
-  /** All replicas have the client's writes up to a number, but for those that it names, now or before. */
+  /**
+   * Handles a confirmation: all replicas have the client's writes up to `upTo`, except those that it reports
+   * as missed, now or earlier.
+   */
   confirm(client: ClientHandle, { upTo, lacking, namedBefore }: ConfirmRequest, now: Now): void {
     const unconfirmed = this.#unconfirmed.get(client);
     if (unconfirmed === undefined) return;
@@ -123,7 +125,7 @@ export class DirectWrites {
     this.#seeToAll(unconfirmed, now);
   }
 
-  /** To be called every so often. */
+  /** Stores hints for writes that were not confirmed in time. Called periodically. */
   review(now: Now): void {
     for (const unconfirmed of this.#unconfirmed.values()) {
       while (unconfirmed.size > 0 && now.monoMs - unconfirmed.firstMs > CONFIRMED_MS_MAX)
@@ -135,7 +137,7 @@ export class DirectWrites {
     while (unconfirmed.size > 0) this.#seeTo(unconfirmed.takeFirst(), now);
   }
 
-  /** The others are told of whatever is newest here by then. */
+  /** Stores a hint for each other replica. Handoff sends whichever version is newest here by then. */
   #seeTo(key: string, now: Now): void {
     const { view, hints } = this.#requestContext.context;
     const slot = slotOfKey(key);
@@ -145,8 +147,8 @@ export class DirectWrites {
 }
 
 /**
- * Breaks ties between writers, as a node's does. The same at all replicas, whatever the client may say: it is
- * made from the id that its operations have.
+ * The origin of a client's direct writes, which breaks ties between equal versions as a node's origin does.
+ * It is derived from the client ID of the operation, so all replicas compute the same one.
  */
 export function originOfClient(clientId: number): number {
   const high = Math.floor(clientId / 0x1_0000_0000);

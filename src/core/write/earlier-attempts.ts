@@ -1,17 +1,17 @@
-// What the replicas of a key know of a write that was tried before, and how its present attempt goes on: a
-// pure decision.
+// Retry deduplication without Paxos: a pure function decides how an attempt continues, given what the
+// replicas know of the write's earlier attempts.
 //
-// The answers of a gathering that asked about the operation are looked at in this order:
-// 1. The newest version anywhere is this write's: it is completed under that version. Unless others hold a
-//    write that it was decided without: that one may be acknowledged, and completing this one would undo it.
-//    Then it is decided anew, on the newest of the others.
+// The replies of a quorum read that asked about the operation are tested in this order:
+// 1. The newest version belongs to this write: complete it under that version. Exception: other replicas hold
+//    a write that this one did not see. That write may be acknowledged, and completion would undo it, so this
+//    one is decided again on the newest of the other entries.
 // 2. A majority knows the write: it is done, and has been overwritten since.
-// 3. Fewer know it, but more than can have missed what was acknowledged before it, and something newer has
-//    replaced it there: it is done as well (`wasReplaced`).
-// 4. Nobody who could know it does, or a majority of those who would know it if it had taken effect does not:
-//    it is written as if for the first time. What is left of it on the others is dead then.
-// 5. Anything in between cannot be told apart. Everybody is asked; when that does not help, the write ends as
-//    "maybe".
+// 3. A minority knows it, but more replicas than can have missed an earlier acknowledged write, and a newer
+//    version has replaced it there: it is also done (`wasReplaced`).
+// 4. No replica that could know the write does, or a majority of those that would know it had it taken effect
+//    does not: it is written as a first attempt. Any version of it left on other replicas becomes dead.
+// 5. Anything else is ambiguous. The coordinator asks all replicas; if that does not help, the write fails
+//    with `applied: "maybe"`.
 
 import { majorityOf } from "../cluster/cluster-view.ts";
 import type { MemberSet } from "../cluster/member-set.ts";
@@ -27,33 +27,33 @@ export type Verdict =
   /** The write is stored under `entry`, which some replicas lack. */
   | { readonly type: "complete"; readonly entry: Entry; readonly outcome: Outcome }
   | { readonly type: "done"; readonly outcome: Outcome }
-  /** Done as well, as soon as the entry that replaced it is on a majority. */
+  /** Also done, once the entry that replaced the write is on a majority. */
   | { readonly type: "replaced"; readonly by: Entry; readonly outcome: Outcome }
-  /** Some replica has stored the write: those that did not answer are to be asked as well. */
+  /** Some replica has stored the write: the coordinator must also hear the replicas that have not replied. */
   | { readonly type: "askAll" }
   | { readonly type: "cannotTell"; readonly message: string }
-  /** Some replica has stored the write; it is decided again, on what the others hold. */
+  /** Some replica has stored the write; it is decided again on the other replicas' newest entry. */
   | { readonly type: "decideAnew"; readonly held: Entry | undefined }
-  /** Nobody knows the write. `newest` is what they hold. */
+  /** The write has not taken effect. `newest` is the newest entry among the replies. */
   | { readonly type: "unknown"; readonly newest: Entry | undefined };
 
-/** What the present attempt has done so far, and where. */
+/** The state of the current attempt. */
 export interface AttemptFacts {
   readonly request: WriteRequest;
   /** Replicas of the key. */
   readonly replicas: number;
   /** Whether the ring is the one that the attempt began under. */
   readonly isSameRing: boolean;
-  /** Whether everybody was asked already, and given time. */
+  /** Whether the coordinator has already asked all replicas and waited for them. */
   readonly askedAll: boolean;
   /**
-   * The version this attempt gave last, be it a completion of an earlier one; and who may hold any that it
-   * gave.
+   * The entry that this attempt sent last, whether it completes an earlier attempt, and the replicas that may
+   * hold any version that this attempt sent.
    */
   readonly issued: Entry | undefined;
   readonly isCompletion: boolean;
   readonly holders: MemberSet;
-  /** What its last decision was built on, and whether some replica held something newer than that. */
+  /** The entry that the last decision was based on, and whether some replica held a newer one. */
   readonly base: Entry | undefined;
   readonly wasOvertaken: boolean;
 }
@@ -85,9 +85,9 @@ export function judgeEarlierAttempts(result: ReadRoundSuccess, facts: AttemptFac
 }
 
 /**
- * Somebody may hold a version of this very attempt above the one that the write is stored under, by an
- * earlier attempt or issue. Only a later attempt can complete that one and leave the other dead; completed by
- * this one, both would live, and the newer would undo what came between.
+ * Whether a replica may hold a version of this attempt above `stored`, which an earlier attempt or round
+ * wrote. Only a later attempt can then complete `stored` and make the other version dead. If this attempt
+ * did, both would be live, and the newer would undo the writes in between.
  */
 export function leftNewerBehind(
   stored: Entry,
@@ -96,10 +96,7 @@ export function leftNewerBehind(
   return issued !== undefined && !isCompletion && holders.size > 0 && issued.version > stored.version;
 }
 
-/**
- * Whether what is written, or whether anything is, depends on what is there. A delete removes whatever there
- * is.
- */
+/** Whether the current value affects what is written, or whether anything is. A delete removes any value. */
 function dependsOnValue({ change }: WriteRequest): boolean {
   return needsCurrent(change) && change.type !== "delete";
 }
@@ -109,15 +106,15 @@ function isVouching({ reply }: Answer): boolean {
 }
 
 /**
- * Whether the write took effect before `newest` did, which replaced it, and after everything that was
+ * Whether the write took effect before `newest`, which replaced it, and after every write that was
  * acknowledged before its call began.
  *
- * Of what was acknowledged at most N - W counted replicas lack something, and each refuses a version that is
- * older than what it has. So if anything newer had been acknowledged before the call, those who stored this
- * write would all be among the few that lack it. The coordinator that gave the version would be, too: it
- * gives none below what it has, and stores its own copy after another counted replica has. That makes two at
- * least; more than N - W with up to four copies. Whoever decides on what is there would have to know what it
- * was: for such writes a majority has to tell.
+ * At most N - W in-sync replicas lack an acknowledged write, and each replica rejects a version older than
+ * its own. So if a newer write had been acknowledged before the call, every replica that stored this write
+ * would be among those that lack it. So would the coordinator that assigned the version: it assigns none
+ * below its own copy, and stores that copy after another in-sync replica has. That makes at least two, which
+ * is more than N - W for up to four replicas. A write that depends on the value would also have to know what
+ * the value was, so it needs a majority.
  */
 function wasReplaced(
   countedBy: readonly Answer[],
@@ -134,16 +131,16 @@ function cannotTell(message: string): Verdict {
 }
 
 /**
- * Whether all who might have stored this write have said so. Not for a repeat: a replica that has started
- * since the first attempt cannot tell, even when it counts again, because what it copied are entries and not
- * what they replaced. And not after a change of the ring: what they know may be a later attempt's, which
- * would have shut out this one under the same ring.
+ * Whether every replica that might have stored this write has given a reliable answer. Never for a retry: a
+ * replica that started after the first attempt cannot tell, even when it is in sync again, because it copied
+ * entries and not the writes that they replaced. Never after a ring change: the replicas may know a later
+ * attempt, which would have fenced this one under the same ring.
  */
 function isCertain({ isComplete }: ReadRoundSuccess, { request, isSameRing }: AttemptFacts): boolean {
   return isComplete && request.attempt === 1 && isSameRing;
 }
 
-/** What the write answered, as those say who know it. */
+/** The write's outcome, as remembered by the replicas that know it. */
 function outcomeKnownBy(answers: readonly Answer[], request: WriteRequest): Outcome {
   const remembered = answers.map(({ reply }) => {
     const own = reply.entry !== undefined && isOf(reply.entry, request) ? rememberedOf(reply.entry) : 0;
@@ -153,9 +150,10 @@ function outcomeKnownBy(answers: readonly Answer[], request: WriteRequest): Outc
 }
 
 /**
- * The newest version is this write's, and others hold a write that it was decided without: that one may be
- * acknowledged, and to complete this one would undo it. The present attempt knows that replicas refused it
- * for that; of what an earlier one was decided on, it knows what would have come out of what the others hold.
+ * Whether the newest version is this write's, but other replicas hold a write that it did not see. That write
+ * may be acknowledged, and completing this one would undo it. The current attempt knows this from rejections.
+ * For an earlier attempt, it compares the stored value with the result of applying the change to the other
+ * replicas' entry.
  */
 function mustDecideAnew(
   { answers }: ReadRoundSuccess,
@@ -175,15 +173,15 @@ function mustDecideAnew(
   return decision.type !== "write" || !isSameValue(decision.value, newest.value);
 }
 
-/** On the newest version but its own. */
+/** Decides the write again, on the newest version other than its own. */
 function decideAnew({ answers, isComplete }: ReadRoundSuccess, facts: AttemptFacts, now: Now): Verdict {
   const { request, base, askedAll, replicas } = facts;
   const other = newestOf(ofOthers(answers, request));
   const isBaseNewest = base !== undefined && (other === undefined || compareVersions(base, other) > 0);
   const held = isBaseNewest ? base : other;
   if (!isBaseNewest && other !== undefined && holdersOf(other, answers) < majorityOf(replicas)) {
-    // Left on one replica by a write that is repeated where nobody knows it, it would count twice if it were
-    // built upon.
+    // The entry may be the leftover of a write that is being retried on replicas that do not know it.
+    // Building on the entry would apply that write twice.
     if (!isComplete && !askedAll) return { type: "askAll" };
     return cannotTell("The write is stored on some replicas, and others hold what may not last");
   }
@@ -192,14 +190,14 @@ function decideAnew({ answers, isComplete }: ReadRoundSuccess, facts: AttemptFac
   return cannotTell("The write is stored on some replicas, and others hold what forbids it");
 }
 
-/** The answers without what the write left. */
+/** The replies without this write's own entries. */
 function ofOthers(answers: readonly Answer[], request: WriteRequest): readonly Answer[] {
   return answers.map((answer) =>
     isOf(answer.reply.entry, request) ? { ...answer, reply: { ...answer.reply, entry: undefined } } : answer,
   );
 }
 
-/** How many counted replicas hold just this version. */
+/** How many in-sync replicas hold exactly this version. */
 function holdersOf(entry: Entry, answers: readonly Answer[]): number {
   return answers.filter(
     ({ reply }) => reply.counts && reply.entry !== undefined && compareVersions(reply.entry, entry) === 0,

@@ -1,27 +1,27 @@
-// Changes whose outcome depends on what is there: increments, conditions, deletes, touches. All that wait for
-// a key are decided together, on one version, and stored as one.
+// Paxos proposer (CASPaxos) for conditional writes: increments, compare-and-set, deletes, touches. The
+// changes queued for a key are decided as a batch and stored as one version. The version is the ballot.
 //
-//   on what is held here --> stored by a majority --> answered
-//          | refused                 | refused
-//          v                         v
-//   agreement (`prepare-round.ts`) --> on what was agreed, under the promised version --> stored by a
-//   majority --> answered
+//   decide on the local copy (no prepare phase) --> stored by a majority --> answered
+//          | rejected                                  | rejected
+//          v                                           v
+//   prepare phase (`quorum/prepare-round.ts`) --> decide on its entry, under the promised ballot
+//                                             --> stored by a majority --> answered
 //
-// Why no change is lost and none applied twice, with N replicas and W a majority of them:
-// 1. Of two versions that a majority stored, the newer was decided on the older or on one since. What is
-//    decided after an agreement knows of every older one: the majority that promised either told of it or
-//    refuses it.
-// 2. So it is without an agreement, for up to three copies. Whoever decides promises the version to itself,
-//    and stores its own copy only after another replica did. A majority that stored something older meanwhile
-//    had either this node in it, which refuses what is older than its promise, or all the others, one of
-//    which would have had to hold both. With more copies two replicas may be outside that majority: there an
-//    agreement comes first.
-// 3. A replica stores such a version only over just the one that it was decided on. So that one is on a
-//    majority, too, whoever wrote it.
-// 4. What was refused or not answered is not tried again by itself: an agreement finds out whether it is
-//    done, and shuts it out if it is not.
-// 5. "Nothing is to be written" is an answer only on what a majority holds, and where an earlier try may have
-//    been left somewhere, only once something newer is stored.
+// Why no change is lost or applied twice, with N replicas and a majority W:
+// 1. Of two versions that a majority stored, the newer is based on the older or on a later one. A decision
+//    after a prepare phase accounts for every older version: the majority that promised either reported it or
+//    rejects it.
+// 2. The same holds without a prepare phase for up to three replicas. The proposer promises the ballot to
+//    itself, and stores its own copy only after another replica has. A majority that stored an older version
+//    meanwhile included either this node, which rejects versions below its promise, or all the others, one of
+//    which would have had to accept both. With more replicas, two may be outside that majority, so the
+//    prepare phase is always run.
+// 3. A replica accepts such a version only over the exact version that it is based on. So the base is on a
+//    majority too, whichever node wrote it.
+// 4. A rejected or unanswered proposal is never simply resent: a prepare phase finds out whether it took
+//    effect, and fences it if not.
+// 5. "Nothing to write" is answered only from an entry that a majority holds. If an earlier try may have left
+//    a version on some replica, it is answered only after a newer version is stored.
 
 import { assert } from "../../base/assert.ts";
 import type { ErrorCode } from "../../base/errors.ts";
@@ -51,7 +51,7 @@ import { isOfSeveral, isPrepared } from "../store/entry.ts";
 import { type ChangeOutcome, type DecidedTogether, decideTogether } from "./decide-together.ts";
 import type { WriteResult } from "./write-task.ts";
 
-/** With more copies than this, no version is decided without an agreement (2.). */
+/** With more replicas than this, the prepare phase is never skipped (2.). */
 const COPIES_WITHOUT_PREPARE_MAX = 3;
 
 type Outcomes = ReadonlyMap<Change, ChangeOutcome>;
@@ -62,7 +62,7 @@ export interface Change {
   readonly request: WriteRequest;
   /** Whether some replica may hold it already. */
   readonly wasSent: boolean;
-  /** From then on no version is given to it any more; 0 for never. */
+  /** The caller's deadline, after which the change gets no new version; 0 for none. */
   readonly notAfter: number;
   /** Called once. */
   answer(result: WriteResult, now: Now): void;
@@ -74,30 +74,27 @@ export interface ProposerPlan {
   readonly write: WriteMode;
   readonly deadlineMs: number;
   /**
-   * Whether this node is the one that usually decides: others begin with an agreement, or the two would get
-   * in each other's way.
+   * Whether this node is the slot's usual proposer. Other nodes start with a prepare phase, or two proposers
+   * would keep rejecting each other's writes.
    */
   readonly isUsual: boolean;
 }
 
-/** See the top of the file. */
+/** Runs Paxos for one batch of changes to a key, and answers each change once. */
 export class Proposer implements WriteRoundOwner {
   readonly #context: TaskContext;
   readonly #plan: ProposerPlan;
-  /** Those that are not answered. */
+  /** The changes that are not answered yet. */
   #changes: readonly Change[];
-  /** Called when all are answered but those that are to be decided `again`, group by group. */
+  /** Called when all changes are answered, except for the batches in `again`, which need new proposers. */
   readonly #done: (again: Groups, now: Now) => void;
-  /** What was sent last, until enough replicas have it. */
+  /** The latest replication round, until a quorum has acknowledged it. */
   #issue: WriteRound | undefined;
   /** What the changes answer once the version that was sent last is stored. */
   #outcomes: Outcomes = new Map();
-  /**
-   * What they answer by each version of several operations that was sent; its place is the attempt of {@link
-   * #own}.
-   */
+  /** The outcomes of each batch version that was sent. Index + 1 is its attempt number under {@link #own}. */
   readonly #sent: Outcomes[] = [];
-  /** The operation that versions of several changes name. */
+  /** The operation ID that this node gave to the batch, if it has several changes. */
   #own: { readonly opClient: number; readonly opSeq: number } | undefined;
   /** The ring under which {@link #own} was first sent. */
   #ringId: RingId | undefined;
@@ -105,13 +102,13 @@ export class Proposer implements WriteRoundOwner {
   #mayBeStored = false;
   /** The newest version that any replica was found to hold or to have promised. */
   #newest = 0;
-  /** Until when the promises for the version that is being decided may be used. */
+  /** When the promises for the current ballot expire. */
   #untilMs = 0;
   #marksDeletes = false;
-  /** A later attempt of one of them took over. */
+  /** A later attempt of one of the changes has fenced this batch. */
   #isFenced = false;
   #isOver = false;
-  /** To be decided by themselves. */
+  /** Retries that each need a proposer of their own. */
   readonly #alone: (readonly Change[])[] = [];
 
   constructor(
@@ -136,12 +133,14 @@ export class Proposer implements WriteRoundOwner {
     else this.#agree(now);
   }
 
-  /** Whether it is about changes that may be done already: they are never decided with others. */
+  /**
+   * Whether the changes may have been applied already. Such changes are never batched with first attempts.
+   */
   #isRepeat(): boolean {
     return this.#changes.some((change) => mayBeDone(this.#context, change));
   }
 
-  // ---- on what is held here
+  // ---- without a prepare phase
 
   #decideOnHeld(now: Now): void {
     const { key, slot } = this.#plan;
@@ -161,8 +160,8 @@ export class Proposer implements WriteRoundOwner {
   }
 
   /**
-   * Too late are left out, and told so. `undefined` when nobody is left, or the changes have to wait for a
-   * transaction.
+   * Fails the changes whose deadline has passed, and applies the rest to `held`. Returns `undefined` when
+   * none is left, or a transaction has prepared the key.
    */
   #decide(held: Entry | undefined, now: Now): DecidedTogether | undefined {
     const late = this.#changes.filter(({ notAfter }) => isTooLate(notAfter, now));
@@ -190,7 +189,9 @@ export class Proposer implements WriteRoundOwner {
     });
   }
 
-  /** Another transaction might wait for this one as well: it begins anew. */
+  /**
+   * Waits for the transaction that prepared the key. Another transaction gets a conflict, to avoid deadlock.
+   */
   #meetPrepared(held: Entry, now: Now): void {
     const [first] = this.#changes;
     if (first !== undefined && isPreparing(first)) {
@@ -201,7 +202,7 @@ export class Proposer implements WriteRoundOwner {
     this.#context.transactions.whenSettled(held, this.#plan.deadlineMs, settled, now);
   }
 
-  /** Nothing would be written on what this node holds: a majority has to say the same. */
+  /** The local copy says that there is nothing to write: a quorum read must confirm that (5.). */
   #confirm(now: Now): void {
     const { key, slot, deadlineMs } = this.#plan;
     if (this.#changes.some(({ request }) => request.change.type === "delete")) {
@@ -222,8 +223,9 @@ export class Proposer implements WriteRoundOwner {
   }
 
   /**
-   * A delete of nothing needs no tombstone only when nobody holds anything: the majority may have evicted the
-   * newest value, and another replica may have missed it and hold the one before.
+   * Asks all replicas before a delete of a missing key. It needs no tombstone only if no replica has an
+   * entry: the majority may have evicted the newest value, while another replica missed it and holds the
+   * previous one.
    */
   #lookForAny(now: Now): void {
     const { key, slot, deadlineMs } = this.#plan;
@@ -238,19 +240,19 @@ export class Proposer implements WriteRoundOwner {
     new ReadRound(this.#context, { patienceMs: EVERYBODY_MS, ...request }, heard).start(now);
   }
 
-  // ---- on what was agreed
+  // ---- with a prepare phase
 
   #agree(now: Now): void {
     const { key, slot, deadlineMs } = this.#plan;
     const asked = this.#asked(now);
     new PrepareRound(this.#context, { key, slot, deadlineMs, asked }, this.#newest, (agreed, at) => {
-      // The ring has changed meanwhile (`Coordinator.ringChanged`).
+      // A ring change during the prepare phase turned the changes into retries (`Coordinator.ringChanged`).
       if (agreed.status === "ok" && asked === undefined && this.#isRepeat()) this.#agreeInTime(at);
       else this.#agreed(agreed, at);
     }).start(now);
   }
 
-  /** What may be done: the operation of versions that were sent, or those of repeated changes. */
+  /** The operations that the prepare phase must ask about: the batch's own, or those of retried changes. */
   #asked(now: Now): Asked | undefined {
     const begunAts = this.#changes.map(({ request }) => knownBegunAt(request.begunAt, now));
     const begunAt = Math.min(now.monoMs, ...begunAts);
@@ -275,13 +277,14 @@ export class Proposer implements WriteRoundOwner {
     if (this.#changes.length === 0) {
       this.#finish([], now);
     } else if (this.#own !== undefined && this.#ringId !== this.#context.view.ring?.id) {
-      // Not done here; but one of them may be done elsewhere, and the replicas that refused it for that gone.
+      // The batch did not take effect. But a retry of one of its changes may have, and the replicas that
+      // fenced the change may have left with the old ring.
       this.#own = undefined;
       this.#sent.length = 0;
       this.#isFenced = false;
       this.#agreeInTime(now);
     } else if (this.#isFenced && this.#changes.length > 1) {
-      // One of them is repeated by somebody else, and nobody has said which one.
+      // Another coordinator is retrying one of the changes, and the rejection does not say which: bisect.
       const half = this.#changes.length >> 1;
       this.#finish([this.#changes.slice(0, half), this.#changes.slice(half)], now);
     } else if (this.#isFenced) {
@@ -291,7 +294,7 @@ export class Proposer implements WriteRoundOwner {
     }
   }
 
-  /** Answers the changes that were found to be done, each by what is remembered of it. */
+  /** Answers the retries that had already taken effect, each with its remembered outcome. */
   #settleFound(retryOutcomes: readonly RetryOutcome[], now: Now): void {
     const asked = this.#changes;
     const left: Change[] = [];
@@ -299,7 +302,7 @@ export class Proposer implements WriteRoundOwner {
       const finding = retryOutcomes[index];
       if (finding === undefined) left.push(change);
       else if (finding !== "cannotTell") this.#answerDone(change, finding, now);
-      // With newcomers to the slot only those who held it before can tell, and they are asked about one.
+      // If the slot has new replicas, only its previous ones can tell, and they take one operation at a time.
       else if (asked.length > 1) this.#alone.push([change]);
       else change.answer(CANNOT_TELL, now);
     }
@@ -311,7 +314,7 @@ export class Proposer implements WriteRoundOwner {
     change.answer({ status: "ok", outcome: outcomeOf(change.request.change, remembered) }, now);
   }
 
-  /** Answers all changes if a version that stands for them was found to be stored. */
+  /** Answers all changes if the prepare phase found that a version of the batch took effect. */
   #settleSent(finding: RetryOutcome, now: Now): void {
     if (finding === undefined) return;
     const changes = this.#changes;
@@ -321,7 +324,7 @@ export class Proposer implements WriteRoundOwner {
       return;
     }
     const tried = finding.find((number) => number > 0) ?? this.#sent.length;
-    const outcomes = this.#sent[tried - 1]!; // nobody else gives versions to it
+    const outcomes = this.#sent[tried - 1]!; // only this proposer sends versions of the batch
     for (const change of changes) change.answer(resultOf(outcomes.get(change)!), now);
   }
 
@@ -329,7 +332,7 @@ export class Proposer implements WriteRoundOwner {
     const { version, untilMs } = agreed;
     const entry = this.#context.transactions.seen(agreed.entry);
     if (version === 0) {
-      // It went to storing again what was there: the next one follows that.
+      // The prepare phase used the ballot to store the current entry again: start over on top of that.
       this.start(now);
       return;
     }
@@ -343,14 +346,14 @@ export class Proposer implements WriteRoundOwner {
     else this.#answerAll(this.#outcomesOf(decided), now);
   }
 
-  /** Whether an earlier try may have left a version with a replica that has not been heard. */
+  /** Whether an earlier try may have left a version on a replica that has not replied. */
   #mayBeLeft(): boolean {
     return this.#mayBeStored || this.#changes.some(({ request }) => request.attempt > 1);
   }
 
   /**
-   * Nothing is to be written; what is there is stored once more, above whatever may have been left somewhere
-   * (5.).
+   * With nothing to write, stores the current entry again under the new ballot, to supersede any version that
+   * an earlier try left behind (5.).
    */
   #seal({ entry, operations, version }: PrepareSuccess, decided: DecidedTogether, now: Now): void {
     const { key } = this.#plan;
@@ -375,7 +378,7 @@ export class Proposer implements WriteRoundOwner {
   ): void {
     const outcomes = this.#toldVersion(version) ?? this.#outcomesOf(decided);
     const { opClient, opSeq, opAttempt } = this.#writer(outcomes);
-    const { key, expiresAt, format, value } = decided.content!; // the caller has looked
+    const { key, expiresAt, format, value } = decided.content!; // checked by the caller
     const { origin } = this.#context;
     const entry = { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt };
     const operations = isOfSeveral(entry) ? decided.operations : [];
@@ -386,8 +389,8 @@ export class Proposer implements WriteRoundOwner {
   }
 
   /**
-   * Who wrote the version: its only operation; or one that stands for several, of which this is another
-   * attempt.
+   * The operation ID of the new version: that of the only change, or the batch's with its next attempt
+   * number.
    */
   #writer(outcomes: Outcomes): Pick<Entry, "opClient" | "opSeq" | "opAttempt"> {
     const [change] = this.#changes;
@@ -407,7 +410,7 @@ export class Proposer implements WriteRoundOwner {
     return new Map(this.#changes.map((change, index) => [change, outcomes[index]!]));
   }
 
-  /** What a single change answers that wants to know its version. With others it does not learn it. */
+  /** The outcome of a lone `set` that asked for its version. A `set` in a batch is not told the version. */
   #toldVersion(version: number): Outcomes | undefined {
     const [only] = this.#changes;
     if (only === undefined || this.#changes.length > 1) return undefined;
@@ -444,7 +447,7 @@ export class Proposer implements WriteRoundOwner {
     this.outdated(now);
   }
 
-  /** The promises for it are over, or the time of the call is. */
+  /** The promises have expired, or the request's deadline has passed. */
   late(now: Now): void {
     this.#issue?.abandon();
     this.#agreeInTime(now);
@@ -503,9 +506,7 @@ function isPlain({ request: { change } }: Change): boolean {
   return !needsCurrent(change) && !(change.type === "set" && change.wantsVersion);
 }
 
-/**
- * Whether the change may be stored already. A first attempt that is known is a message that arrived twice.
- */
+/** Whether the change may be stored already. A first attempt that this node knows is a duplicate message. */
 export function mayBeDone(
   { replica }: TaskContext,
   { request: { attempt, opClient, opSeq }, wasSent }: Pick<Change, "request" | "wasSent">,

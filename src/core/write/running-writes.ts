@@ -1,5 +1,5 @@
-// Writes under way on this node: found by their operation, so that repeats join them, and one at a time for
-// each key where the outcome depends on what is there.
+// This node's in-flight writes: an index by operation ID, so that retries can join them, and per-key queues
+// that serialize conditional writes outside Paxos.
 
 import type { Slot } from "../../base/ids.ts";
 import { NumberMap } from "../../base/number-map.ts";
@@ -8,13 +8,13 @@ import type { WriteRequest } from "../messages/requests.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import type { WriteResult } from "./write-task.ts";
 
-/** Another attempt at a write that is under way. */
+/** Another attempt of a write that is in flight. */
 export interface Repeat {
   readonly request: WriteRequest;
   readonly replyTo: ReplyTo;
 }
 
-/** A write under way, and who is to be told. */
+/** An in-flight write, and where its replies go. */
 export interface RunningWrite {
   readonly request: WriteRequest;
   readonly slot: Slot;
@@ -24,7 +24,7 @@ export interface RunningWrite {
   wasSent: boolean;
   /** Called once. */
   answer: (result: WriteResult, now: Now) => void;
-  /** Repeats that came here meanwhile; and the latest of their last instants. */
+  /** Retries that joined this write, and the latest deadline among its attempts. */
   repeats: Repeat[] | undefined;
   notAfter: number;
   /** The next write with this sequence number, of another client. */
@@ -32,7 +32,8 @@ export interface RunningWrite {
 }
 
 /**
- * Writes under way by operation. By sequence number alone first: clients that are at the same one are few.
+ * In-flight writes by operation ID. Hashed by sequence number and chained by client, since few clients are at
+ * the same number.
  */
 export class RunningWrites {
   readonly #bySeq = new NumberMap<RunningWrite>();
@@ -75,11 +76,11 @@ interface Queue {
   isDraining: boolean;
 }
 
-/** Runs what belongs to one key one after the other. Bounded by the number of tasks. */
+/** Runs the tasks of each key one at a time, in FIFO order. Bounded by the number of tasks. */
 export class KeyQueues {
   readonly #queues = new Map<string, Queue>();
 
-  /** Calls `begin` when all that was entered for the key before has left; at once when nothing is there. */
+  /** Calls `begin` once all earlier tasks of the key have left; at once if there are none. */
   enter(key: string, begin: (now: Now) => void, now: Now): void {
     let queue = this.#queues.get(key);
     if (queue === undefined) {
@@ -90,7 +91,7 @@ export class KeyQueues {
     this.#drain(key, queue, now);
   }
 
-  /** What began last for the key is over. */
+  /** Ends the key's running task and starts the next. */
   leave(key: string, now: Now): void {
     const queue = this.#queues.get(key);
     if (queue === undefined) return;
@@ -98,7 +99,7 @@ export class KeyQueues {
     this.#drain(key, queue, now);
   }
 
-  /** A loop, not recursion: a write may end while it begins, and a queue may be long. */
+  /** A loop, not recursion: a write may finish synchronously, and a queue may be long. */
   #drain(key: string, queue: Queue, now: Now): void {
     if (queue.isDraining) return;
     queue.isDraining = true;

@@ -1,17 +1,17 @@
-// One client's direct writes that it has not confirmed, in the order in which they came, which is that of
-// their numbers. In columns: objects that live as long as these do, the engine comes to make among the old
-// ones, where they keep alive all that they refer to.
+// One client's unconfirmed direct writes, in arrival order, which is also sequence order. Stored as parallel
+// arrays: V8 would pretenure objects that live this long, and from the old generation they would keep alive
+// everything that they refer to.
 
 import type { Entry } from "../messages/values.ts";
 
-/** See the top of the file. The first is to be asked for only while there are any. */
+/** A FIFO queue of unconfirmed writes. `firstSeq`, `firstMs` and `takeFirst` require that it is not empty. */
 export class Unconfirmed {
-  /** How many writes the client has named as lacking somewhere, as far as this node has heard. */
+  /** How many writes the client has reported as missed by some replica, as far as this node has heard. */
   namedCount = 0;
   readonly #keys: string[] = [];
   readonly #seqs: number[] = [];
   readonly #timesMs: number[] = [];
-  /** Those before it are gone. */
+  /** Index of the oldest write; earlier elements have been taken. */
   #head = 0;
 
   get size(): number {
@@ -22,12 +22,12 @@ export class Unconfirmed {
     return this.#seqs[this.#head]!;
   }
 
-  /** When the first one came. */
+  /** When the oldest write arrived. */
   get firstMs(): number {
     return this.#timesMs[this.#head]!;
   }
 
-  /** The keys of the writes with these numbers. */
+  /** The keys of the writes with these sequence numbers. */
   keysOf(seqs: ReadonlySet<number>): readonly string[] {
     return this.#keys.filter((_, index) => index >= this.#head && seqs.has(this.#seqs[index]!));
   }
@@ -38,10 +38,10 @@ export class Unconfirmed {
     this.#timesMs.push(nowMs);
   }
 
-  /** Returns its key. */
+  /** Removes the oldest write and returns its key. */
   takeFirst(): string {
     const key = this.#keys[this.#head++]!;
-    // Moving what is left costs less than what has been taken since the last time.
+    // Amortized compaction: it moves fewer elements than were taken since the last one.
     if (2 * this.#head > this.#keys.length) {
       for (const column of [this.#keys, this.#seqs, this.#timesMs]) column.splice(0, this.#head);
       this.#head = 0;

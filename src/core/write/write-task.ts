@@ -1,19 +1,18 @@
-// One write, from request to answer and on until every natural replica has it or a hint.
+// A Dynamo-style quorum write without Paxos (paths 2 to 4 in `coordinator/write-router.ts`). It runs until
+// every replica has the write or a hint.
 //
-//   ask ------> decide ------> issue ------> answered (acknowledged by enough counted replicas) ------> over
+//   ask --> decide --> replicate --> answered (acknowledged by enough in-sync replicas) --> finished
 //
-// - ask: only when the outcome depends on what is there and this node cannot tell alone, or when the write is
-//   a repeated attempt, or has waited while the ring changed. A repeat first asks a majority whether they
-//   know the operation, which also shuts out its earlier attempts; `earlier-attempts.ts` says what follows
-//   from their answers. A value that an outcome depends on is one that a majority holds: nothing is built on
-//   a version that might be lost.
-// - decide: `decide.ts`.
-// - issue: `write-round.ts` brings the version to all natural replicas. A replica that holds something newer
-//   refuses: the same write goes out again with a higher version (a write whose outcome depends on the value
-//   is decided anew).
+// - ask: only if the write depends on the current value and the local copy is not enough, if it is a retry,
+//   or if it waited through a ring change. A retry first asks a majority whether they know the operation,
+//   which also fences its earlier attempts; `earlier-attempts.ts` interprets the replies. A conditional write
+//   is based on a value that a majority holds, never on a version that might be lost.
+// - decide: `replica/decide.ts`.
+// - replicate: `quorum/write-round.ts` sends the version to all replicas. If one holds a newer version and
+//   rejects it, the write is sent again with a higher version (a conditional write is decided again).
 //
-// What is promised: an acknowledgement means that the mode's number of counted natural replicas stored it,
-// under one ring. "no" means that no replica can have stored it; everything else that fails is "maybe".
+// Guarantees: an acknowledgement means that as many in-sync replicas as the mode requires stored the write,
+// under one ring. `applied: "no"` means that no replica can have stored it; every other failure is "maybe".
 
 import type { ErrorCode } from "../../base/errors.ts";
 import type { RingId, Slot } from "../../base/ids.ts";
@@ -39,7 +38,9 @@ import { NO_OPERATION } from "../replica/operations.ts";
 import { compareVersions, isLive, isOf, isPrepared } from "../store/entry.ts";
 import { judgeEarlierAttempts, leftNewerBehind } from "./earlier-attempts.ts";
 
-/** A write is re-issued at most this often; each time it lost to a concurrent write of the same key. */
+/**
+ * Replication rounds of one write. Each lost to a concurrent write of the key; at the bound the write fails.
+ */
 const ROUNDS_MAX = 16;
 
 export type WriteResult =
@@ -58,18 +59,18 @@ export interface WritePlan {
   /** Whether this node's own copy is known to be current. */
   readonly canDecideAlone: boolean;
   /**
-   * Called instead of the listener when something newer has come between: whoever decided that may not have
-   * known of this write. From then on it is somebody else's.
+   * Hands the write over to Paxos. Called instead of the listener when a newer version intervened, whose
+   * writer may not have seen this write, or when a transaction has prepared the key.
    *
-   * @default it goes on by itself
+   * @default the task continues by itself
    */
   readonly contested?: () => void;
 }
 
-/** Called exactly once; the task may go on for a while to see to the remaining replicas. */
+/** Called exactly once; the task may keep replicating to the remaining replicas afterwards. */
 export type WriteListener = (result: WriteResult, now: Now) => void;
 
-/** See the top of the file. */
+/** Coordinates one attempt of a write without Paxos, and reports the result to its listener. */
 export class WriteTask implements WriteRoundOwner {
   readonly #context: TaskContext;
   readonly #request: WriteRequest;
@@ -79,7 +80,7 @@ export class WriteTask implements WriteRoundOwner {
   readonly #canDecideAlone: boolean;
   readonly #contested: (() => void) | undefined;
   readonly #issue: WriteRound;
-  /** The ring when it began, and when its replicas were last asked who knows this write. */
+  /** The ring when the task started, and when the replicas were last asked whether they know this write. */
   #startRingId: RingId | undefined;
   #askedRingId: RingId | undefined;
   #outcome: Outcome = true;
@@ -87,14 +88,14 @@ export class WriteTask implements WriteRoundOwner {
   #isStoredSomewhere = false;
   /** A replica that may hold this write, from this attempt or an earlier one, has not answered. */
   #mayBeLeft = false;
-  /** What was issued last completes an earlier attempt's version. */
+  /** Whether the latest round completes an earlier attempt's version. */
   #isCompletion = false;
   /** What the last decision was built on; and whether any replica held something newer than that. */
   #base: Entry | undefined;
   #wasOvertaken = false;
-  /** The newest version that any replica was found to hold: what is issued goes above it. */
+  /** The newest version that any replica was found to hold. New versions go above it. */
   #newestHeld = 0;
-  /** Of a delete: all replicas have said that they hold no value, be it one that has expired. */
+  /** For a delete: all replicas reported that they hold no value, not even an expired one. */
   #isNoValueHeld = false;
   #isAnswered = false;
 
@@ -114,7 +115,7 @@ export class WriteTask implements WriteRoundOwner {
     const { change, attempt, opClient, opSeq } = this.#request;
     this.#startRingId = this.#context.view.ring?.id;
     this.#askedRingId = this.#startRingId;
-    // A first attempt that is known already is a message that arrived twice.
+    // A first attempt that this node already knows is a duplicate message.
     if (attempt > 1 || this.#context.replica.knows(opClient, opSeq)) this.#ask(now);
     else if (!needsCurrent(change) && this.#isInformed()) this.#decide(undefined, now);
     else if (this.#canDecideAlone) this.#decideAlone(now);
@@ -122,9 +123,9 @@ export class WriteTask implements WriteRoundOwner {
   }
 
   /**
-   * Whether the versions that this node gives are above all that was acknowledged before. So they are where
-   * its copy counts: it holds that, or hears of it from the replicas that refuse. One that is being filled
-   * has to ask, for another that is may not refuse.
+   * Whether this node's versions will be above all acknowledged writes without a read. True for an in-sync
+   * replica: it holds those writes, or learns of them from rejections. A replica that is still copying the
+   * slot must read first, because another such replica may not reject an old version.
    */
   #isInformed(): boolean {
     return this.#request.write === "async" || this.#context.slots.counts(this.#slot);
@@ -133,10 +134,10 @@ export class WriteTask implements WriteRoundOwner {
   // ---- ask
 
   /**
-   * On this node's own copy, when it gave the version itself and the decision is to write: then it goes to a
-   * majority. What another node gave may be here only, and shut out elsewhere by a repeat, which would then
-   * be applied on top of what is built on it. A reason not to write may be such a version, too: others have
-   * to share it.
+   * Decides on the local copy if this node wrote that version and the result is a write, which then goes to a
+   * majority. Another node's version may exist only here and be fenced elsewhere by a retry, which would then
+   * be applied a second time. A result that writes nothing could rest on such a version too, so it needs a
+   * quorum read.
    */
   #decideAlone(now: Now): void {
     const held = this.#context.store.peek(this.#slot, this.#request.key);
@@ -148,7 +149,7 @@ export class WriteTask implements WriteRoundOwner {
     else this.#readCurrent(now);
   }
 
-  /** What is there, held by a majority: a write is never built on a version that might still be lost. */
+  /** Reads the current entry from a majority: a write is never based on a version that might be lost. */
   #readCurrent(now: Now): void {
     const { change, write } = this.#request;
     if (change.type === "delete" && write !== "async") this.#lookForAny(now);
@@ -156,10 +157,10 @@ export class WriteTask implements WriteRoundOwner {
   }
 
   /**
-   * A delete of nothing needs no tombstone only when nobody holds anything: the majority may have evicted the
-   * newest value, and another replica may have missed it and hold the one before, which would be all that is
-   * left. And a delete of what has expired needs none only when nobody holds the value any more: by another
-   * node's clock it may have a moment to live.
+   * Asks all replicas before a delete. A delete of a missing key needs no tombstone only if no replica has an
+   * entry: the majority may have evicted the newest value, while another replica missed it and holds the
+   * previous one. A delete of an expired key needs none only if no replica still holds the value, which may
+   * be live by another node's clock.
    */
   #lookForAny(now: Now): void {
     const { key } = this.#request;
@@ -196,8 +197,7 @@ export class WriteTask implements WriteRoundOwner {
     } else if (result.entry !== undefined && isOf(result.entry, this.#request)) {
       this.#haveReadOwn(result.entry, now);
     } else if (this.#askedRingId !== this.#context.view.ring?.id) {
-      // Another attempt may have been made meanwhile. It has shut out this one where the ring before had its
-      // replicas, and nowhere else.
+      // Another attempt may have run meanwhile. It fenced this one only on the previous ring's replicas.
       this.#ask(now);
     } else {
       this.#decide(result.entry, now);
@@ -205,8 +205,8 @@ export class WriteTask implements WriteRoundOwner {
   }
 
   /**
-   * An earlier issue of this very write was the newest, and reading has just completed it on a majority: not
-   * on the others.
+   * Handles a read that returned an earlier round of this very write. Read repair has completed that version
+   * on a majority, but not on the remaining replicas.
    */
   #haveReadOwn(stored: Entry, now: Now): void {
     if (leftNewerBehind(stored, this.#issued())) {
@@ -220,9 +220,9 @@ export class WriteTask implements WriteRoundOwner {
   }
 
   /**
-   * Does any replica know this operation? Everybody gets a moment to say so: a majority that a change of the
-   * ring made may know nothing of what was written before it. `wantsAll`: a majority did not tell, and the
-   * others get longer.
+   * Asks the replicas whether they know this operation. All get a short time to reply, because a majority
+   * formed by a ring change may know nothing of earlier writes. With `wantsAll`, a majority was inconclusive
+   * and the rest get longer.
    */
   #ask(now: Now, wantsAll = false): void {
     const { key, opClient, opSeq, attempt, begunAt } = this.#request;
@@ -293,8 +293,8 @@ export class WriteTask implements WriteRoundOwner {
   }
 
   /**
-   * Done, once what has replaced the write is on a majority: readers must never find what was there before
-   * it.
+   * Succeeds once the entry that replaced the write is on a majority, so that no reader can find the value
+   * from before the write.
    */
   #succeedReplaced({ by, outcome }: { readonly by: Entry; readonly outcome: Outcome }, now: Now): void {
     const { key } = this.#request;
@@ -312,7 +312,7 @@ export class WriteTask implements WriteRoundOwner {
     new ReadTask(this.#context, request, heard).start(now);
   }
 
-  /** Whether somebody may hold this write and did not answer. */
+  /** Whether a replica that may hold this write did not reply. */
   #isAnySilent({ answers, isComplete }: Extract<ReadRoundResult, { status: "ok" }>): boolean {
     if (this.#request.attempt > 1) return !isComplete;
     const answered = new Set(answers.map(({ member }) => member));
@@ -334,7 +334,7 @@ export class WriteTask implements WriteRoundOwner {
     return this.#context.clock.next(now.wallMs, this.#newestHeld);
   }
 
-  /** What this attempt has given versions to. */
+  /** The entry that this attempt sent last, and the replicas that may hold one of its versions. */
   #issued() {
     const { entry, holders } = this.#issue;
     return { issued: entry, isCompletion: this.#isCompletion, holders };
@@ -350,7 +350,7 @@ export class WriteTask implements WriteRoundOwner {
 
   // ---- decide
 
-  /** @param held What is held under the key, be it a tombstone or expired. */
+  /** @param held The key's current entry, even if it is a tombstone or has expired. */
   #decide(held: Entry | undefined, now: Now): void {
     const { origin } = this.#context;
     const { change, key, opClient, opSeq, attempt } = this.#request;
@@ -374,9 +374,9 @@ export class WriteTask implements WriteRoundOwner {
   }
 
   /**
-   * Whether another replica may have what a delete has not found: somebody holds something or cannot be
-   * asked, or what has expired has a moment to live by another clock. Of others an asynchronous delete knows
-   * only whether this node has ever forgotten anything in the slot.
+   * Whether another replica may hold a value that a delete did not find: a replica has an entry or is
+   * unreachable, or the expired value is still live by another clock. An `async` delete asks no other
+   * replica, and knows only whether this node has ever purged an entry of the slot.
    */
   #mayBeElsewhere(held: Entry | undefined): boolean {
     if (this.#request.write === "async")
@@ -401,9 +401,9 @@ export class WriteTask implements WriteRoundOwner {
   }
 
   /**
-   * Whether what was left on a replica that does not answer may be newer than the reason for not writing:
-   * readers would find it although the answer was no. An earlier attempt has seen a reason from long before
-   * the call, and issued nothing.
+   * Whether a version left on a silent replica may be newer than the entry that made the write a no-op.
+   * Readers could then find a write that was reported as not applied. If that entry dates from well before
+   * the call, earlier attempts saw it too and sent nothing.
    */
   #mayComeUp(held: Entry | undefined, now: Now): boolean {
     const { attempt, begunAt, write } = this.#request;
@@ -415,7 +415,7 @@ export class WriteTask implements WriteRoundOwner {
     return ageMs <= now.monoMs - knownBegunAt(begunAt, now) + this.#context.options.clockSkewMsMax;
   }
 
-  /** A tombstone, although nothing was found; over what a clear left (0 for none). */
+  /** Writes a tombstone although no value was found. `over` is the version that a clear left, or 0. */
   #markDeleted(over: number, now: Now): void {
     const { origin } = this.#context;
     const { key, opClient, opSeq, attempt, notAfter } = this.#request;
@@ -435,7 +435,7 @@ export class WriteTask implements WriteRoundOwner {
       format: FOUND_NOTHING,
       value: undefined,
     } as const;
-    // An asynchronous one has asked nobody what is there: it goes over all that is older.
+    // An `async` delete has not read the other replicas, so it overwrites any older version.
     const isBlind = this.#request.write === "async";
     this.#issue.begin(
       { opClient, opSeq, opAttempt: attempt, ...tombstone },
@@ -444,7 +444,7 @@ export class WriteTask implements WriteRoundOwner {
     );
   }
 
-  // ---- issue
+  // ---- replicate
 
   acknowledged(now: Now): void {
     this.#answer({ status: "ok", outcome: this.#outcome }, now);
@@ -470,8 +470,8 @@ export class WriteTask implements WriteRoundOwner {
       return;
     }
     this.#context.outbox.event({ type: "writeReissued" });
-    // What was issued, by this attempt or an earlier one, may have been stored, seen and overwritten since:
-    // writing it once more would undo what came after.
+    // A version from this or an earlier attempt may have been stored, read and overwritten since. Writing it
+    // again would undo the later writes.
     const mustAsk = this.#isCompletion || issue.holders.size > 0 || this.#request.attempt > 1;
     const isContested = (mustAsk && this.#request.write !== "async") || this.#meetsPrepared();
     if (isContested && this.#contested !== undefined) {
@@ -493,7 +493,7 @@ export class WriteTask implements WriteRoundOwner {
     issue.begin({ ...issue.entry!, version, origin: this.#context.origin }, version - 1, now);
   }
 
-  /** Whether this node's copy is held for a transaction: a higher version would be refused as well. */
+  /** Whether a transaction has prepared the local copy, so that a higher version would be rejected too. */
   #meetsPrepared(): boolean {
     const held = this.#context.store.head(this.#slot, this.#request.key);
     return held !== undefined && isPrepared(held);
@@ -522,8 +522,8 @@ export class WriteTask implements WriteRoundOwner {
   }
 
   /**
-   * The caller has moved on, and what it or others did since must not be overwritten: from the last instant
-   * on no version is given to this write any more. One that was given before may still be completed.
+   * Fails a write whose deadline has passed. The caller has moved on and later writes must not be
+   * overwritten, so this one gets no new version. A version assigned earlier may still be completed.
    */
   #failTooLate(now: Now): void {
     this.#fail("ERR_TIMEOUT", "The caller stopped waiting before the write could be decided", now);
