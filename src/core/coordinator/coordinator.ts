@@ -47,16 +47,18 @@ import { mayBeDone } from "../write/proposer.ts";
 import { KeyQueues, type RunningWrite, RunningWrites } from "../write/running-writes.ts";
 import { type WriteResult, WriteTask } from "../write/write-task.ts";
 
-/** Keys whose last write here may not have reached a majority; past this bound every key is treated so. */
+/**
+ * Keys whose last write here may not have reached a majority. Past the bound all keys are treated as such.
+ */
 const UNCERTAIN_KEYS_MAX = 10_000;
 
-/** Repeats of one write that wait for its end here; one more is refused. */
+/** Retries that may join one in-flight write. Further ones are rejected. */
 const REPEATS_MAX = 64;
 
-/** How long a load may take whose value is kept. */
+/** Lifetime of a load placeholder. The value of a load that takes longer is not stored. */
 const LOAD_MS_MAX = 600_000;
 
-/** A write with whoever waits for it, or this node's own. */
+/** A write without its reply routing: a client's, or this node's own. */
 type OwnWrite = Omit<RunningWrite, "replyTo" | "repeats" | "next">;
 
 /** See the top of the file. */
@@ -69,14 +71,14 @@ export class Coordinator {
   readonly reads: Reads;
   readonly removals: Removals;
   readonly direct: DirectWrites;
-  /** Writes that depend on their key's value: those that the replicas agree on, and all others. */
+  /** Per-key queues: `#changes` for Paxos writes, `#queues` for conditional writes without Paxos. */
   readonly #changes: ChangeQueues;
   readonly #queues = new KeyQueues();
-  /** Writes under way by operation, to join repeats that arrive at the same node. */
+  /** In-flight writes by operation ID, so that retries that arrive at the same node can join them. */
   readonly #running = new RunningWrites();
   readonly #uncertain = new Set<string>();
   #isAllUncertain = false;
-  /** Since when this node has gone by its ring. */
+  /** When this node adopted its current ring. */
   #ringSinceMs = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -107,14 +109,18 @@ export class Coordinator {
     this.direct = new DirectWrites(this.#requestContext, (key) => this.#changes.has(key));
   }
 
-  /** Requests under way. */
+  /** Requests in flight, including forwarded ones. */
   get pending(): number {
     return this.#requestContext.total;
   }
 
   // ---- writes
 
-  /** @param isForwarded Whether another node handed it on: then it is coordinated here or not at all. */
+  /**
+   * Validates a write, then coordinates it here or forwards it to a replica.
+   *
+   * @param isForwarded Whether another node forwarded it. It is then never forwarded again.
+   */
   write(request: WriteRequest, replyTo: ReplyTo, isForwarded: boolean, now: Now): void {
     const { view } = this.#context;
     const slot = slotOfKey(request.key);
@@ -187,14 +193,14 @@ export class Coordinator {
     return hasOwnMetadata ? this.#requestContext.olderMembers("keep tags and stale values") : undefined;
   }
 
-  /** Only nodes prepare values, and transactions are written to records. */
+  /** Rejects malformed writes: only nodes may prepare values, and a commit must name a transaction record. */
   #objectionToCaller({ change, key }: WriteRequest, { type }: ReplyTo) {
     const isForged = change.type === "put" && type === "client" && isPrepared(change);
     const isMisplaced = change.type === "commit" && !isRecordKey(key);
     return isForged || isMisplaced ? NO_SUCH_WRITE : undefined;
   }
 
-  /** Who should run the write; `undefined` when nobody who may can be reached. */
+  /** The member that should coordinate the write; `undefined` when no eligible one is reachable. */
   #coordinatorFor(request: WriteRequest, slot: Slot, isForwarded: boolean): MemberId | undefined {
     const { view, slots } = this.#context;
     const list = view.ring?.preferenceList(slot) ?? [];
@@ -206,13 +212,14 @@ export class Coordinator {
       view.isUsable(member) && view.mayCount(member) && member !== view.self;
     if (!isReplica) return list.find(isCandidate) ?? list.find((member) => view.isUsable(member));
     if (!slots.counts(slot)) return list.find(isCandidate) ?? view.self;
-    // The acting primary: the first in the list that can be reached.
+    // The acting primary: the first reachable replica in the preference list.
     return list.find((member) => member === view.self || isCandidate(member));
   }
 
   /**
-   * Before anything is stored: on a minority side a write certainly fails, and says so. A member that is
-   * filling up may count for this slot already; its answer tells.
+   * Whether enough replicas are reachable. Checked before anything is stored, so that a write in a minority
+   * partition fails as certainly not applied. A peer that is still copying slots may already be in sync for
+   * this one; its reply will say.
    */
   #hasQuorum(request: WriteRequest, slot: Slot): boolean {
     const { view, slots } = this.#context;
@@ -293,9 +300,9 @@ export class Coordinator {
     new Transaction(this.#transactions, (...own) => this.call(...own), plan, running.answer).start(now);
   }
 
-  /** A request of this node's own, wherever its key is kept. `then` is told at the end of a step. */
+  /** Runs one of this node's own requests, forwarding it if needed. `then` is called at the end of a step. */
   call(own: OwnRequest, then: (reply: OwnReply, now: Now) => void, now: Now): void {
-    // Nothing else answers these two.
+    // A get or a write has no other kinds of reply.
     const replyTo: ReplyTo = { type: "own", id: 0, tell: (reply, at) => then(reply as OwnReply, at) };
     if (own.kind === "get") {
       this.reads.get({ ...own, id: 0, read: "quorum", want: "value", notAfter: 0 }, replyTo, now);
@@ -319,9 +326,8 @@ export class Coordinator {
   }
 
   /**
-   * Whether the replicas agree on it (`write/proposer.ts`). Of the writes that depend on nothing these
-   * do: repeats, which may be done already; and those whose key is being changed, for each would make the
-   * others' decisions void.
+   * Whether the write goes through Paxos (`write/proposer.ts`). An unconditional write does if it is a retry,
+   * which may have been applied already, or if Paxos writes of its key are in flight, which it would void.
    */
   #isExact(running: OwnWrite): boolean {
     const { change, key, write } = running.request;
@@ -335,7 +341,7 @@ export class Coordinator {
     return held !== undefined && isPrepared(held);
   }
 
-  /** Begins what has gathered during a step. */
+  /** Starts the work that was queued during a step. */
   flush(now: Now): void {
     this.reads.suspects.flush(now);
     do this.#changes.flush(now);
@@ -344,7 +350,7 @@ export class Coordinator {
 
   #begin(running: OwnWrite, now: Now): void {
     const { request, slot, deadlineMs } = running;
-    // It may have waited for its turn too long.
+    // Its deadline may have expired in the queue.
     if (isTooLate(running.notAfter, now) || now.monoMs >= deadlineMs) {
       running.answer(TOO_LATE, now);
       if (needsCurrent(request.change)) this.#queues.leave(request.key, now);
@@ -378,9 +384,9 @@ export class Coordinator {
     this.#written(running.replyTo, result);
     const { repeats, slot } = running;
     if (repeats === undefined) return;
-    // Nobody remembers that nothing was done, and an attempt elsewhere may have done it since. The latest one
-    // that came here has to find out: its caller goes by it. Unless that is the one that was answered, and
-    // came twice: its caller goes by the answer.
+    // Replicas do not remember an attempt that wrote nothing, and an attempt at another node may have applied
+    // the write since. The client acts on the reply to its latest attempt, so that attempt must run itself,
+    // unless it is a duplicate of the attempt just answered.
     const latest = repeats.reduce((a, b) => (b.request.attempt > a.request.attempt ? b : a));
     const isNothingDone =
       result.status === "ok" ? result.outcome === false : result.applied === "no" && !result.elsewhere;
@@ -390,8 +396,7 @@ export class Coordinator {
   }
 
   /**
-   * Whether changes of the slot's keys are decided here as long as all is well: it is the first replica that
-   * can be reached, and current.
+   * Whether this node is the slot's acting primary: the first reachable replica, in sync and not catching up.
    */
   #isActing(slot: Slot): boolean {
     const { view, slots } = this.#context;
@@ -401,9 +406,9 @@ export class Coordinator {
   }
 
   /**
-   * Whether an outcome may depend on what this node holds, without asking others. Not while a majority may go
-   * on under the ring before: what is then built on an older value here has a newer version than what they
-   * acknowledge.
+   * Whether a conditional write may be decided on the local copy without a quorum read. Not while a majority
+   * may still use the previous ring: a write based on a stale value here would get a newer version than the
+   * writes that they acknowledge.
    */
   #canDecideAlone(slot: Slot, key: string): boolean {
     const { view, slots } = this.#context;
@@ -418,7 +423,7 @@ export class Coordinator {
     );
   }
 
-  /** A write that may not have reached a majority must not be built upon before it has. */
+  /** Tracks keys whose last write may not have reached a majority, so that no write is based on it yet. */
   #noteCertainty(key: string, result: WriteResult): void {
     if (result.status === "ok") this.#uncertain.delete(key);
     else if (result.applied === "maybe" && this.#uncertain.size < UNCERTAIN_KEYS_MAX)
@@ -439,12 +444,9 @@ export class Coordinator {
     this.#requestContext.replies.fail(replyTo, result.code, result.message, result);
   }
 
-  // ---- requests and answers by way of other nodes
+  // ---- forwarded requests
 
-  /**
-   * Hands a request on to the member that is to answer it; for questions about slots that this node does not
-   * keep.
-   */
+  /** Forwards a query about slots that this node does not store to the member that should answer it. */
   ask(request: ForwardedRequest, replyTo: ReplyTo, member: MemberId, now: Now): void {
     if (!this.#requestContext.isOverloaded(replyTo)) this.#forwards.send(request, replyTo, member, now);
   }
@@ -507,7 +509,7 @@ export class Coordinator {
     );
   }
 
-  // ---- answers of other nodes, time, changes
+  // ---- replies from peers, timers, membership changes
 
   readReplied(from: MemberId, reply: ReadReplicaReply | PromiseReply, now: Now): void {
     this.#tasks.byId(reply.id)?.readReplied?.(from, reply, now);
@@ -534,14 +536,14 @@ export class Coordinator {
     this.#forwards.memberLost(member);
   }
 
-  /** The member is another process than before, and empty. */
+  /** The member has restarted and lost its data. */
   memberRestarted(member: MemberId, now: Now): void {
     this.#tasks.memberRestarted(member, now);
   }
 
   /**
-   * Replicas remember which attempts of a write are shut out, and newcomers have not heard of it. So what is
-   * under way counts as repeated from now on: its caller may have gone elsewhere, and got it done.
+   * Treats all in-flight writes as retries from now on. New replicas do not know which attempts were fenced,
+   * and a client may have completed its write through another node.
    */
   ringChanged(now: Now): void {
     this.#ringSinceMs = now.monoMs;
@@ -555,8 +557,8 @@ export class Coordinator {
   }
 
   /**
-   * Ends all that is under way as if its time were over: nobody knows how long this node stood still, and
-   * what a caller has long repeated elsewhere must not be done now.
+   * Times out all in-flight requests. This node was paused for an unknown time, and must not apply a write
+   * that its client has long since retried elsewhere.
    */
   giveUp(now: Now): void {
     const late = { ...now, monoMs: now.monoMs + this.#context.options.requestMsMax };
@@ -569,7 +571,7 @@ export class Coordinator {
   }
 }
 
-/** An earlier attempt of a refused write may have been admitted elsewhere. */
+/** The failure for an exceeded pinned quota. An earlier attempt may have been admitted at another node. */
 function pinnedFull(member: MemberId, { request }: OwnWrite): WriteResult {
   const message = `Pinned entries fill half of the memory of node ${member}: delete some, or give the nodes more memory`;
   return {
@@ -581,7 +583,7 @@ function pinnedFull(member: MemberId, { request }: OwnWrite): WriteResult {
   };
 }
 
-/** Enough replicas have it; but they may have been evicted, with this node, since it was begun. */
+/** A quorum stored the write, but the lease has expired: its replicas and this node may have been evicted. */
 const LEASE_OUTLIVED = Object.freeze({
   status: "failed",
   code: "ERR_TIMEOUT",
@@ -596,7 +598,7 @@ const NO_SUCH_WRITE = Object.freeze({
   elsewhere: false,
 } as const);
 
-/** A write that must not be started any more: its caller has moved on. */
+/** The failure for a write whose deadline expired before it started. */
 const TOO_LATE = Object.freeze({
   status: "failed",
   code: "ERR_TIMEOUT",
