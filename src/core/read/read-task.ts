@@ -1,20 +1,20 @@
-// A read that one replica cannot answer alone: it gathers what the replicas hold. In mode `quorum` it also
-// writes the newest version back to those that lack it, before it answers. So a value that a read returned is
-// on a majority, and no later read can return an older one (Attiya, Bar-Noy and Dolev 1995).
+// Quorum read with read repair, for reads that one replica cannot answer alone. In mode `quorum` the
+// coordinator writes the newest version back to the replicas that lack it before it answers. So a returned
+// value is on a majority, and no later read can return an older one (ABD: Attiya, Bar-Noy and Dolev 1995).
 //
-// The same is done with what a clear has hidden. A replica that has not heard of the clear gets a tombstone
-// of its version, which goes when the clear comes.
+// A clear is repaired in the same way. A replica that missed it gets a tombstone with the clear's version,
+// which is dropped when the clear arrives.
 //
-// Four things can stand in the way of a write-back:
-// - `newer`: a write overtook the read. Gather again.
-// - A replica cannot take the version. If it has no room, the majority has to come from the others. If its
-//   floor refuses a value that is not stale (`quorum/checked-read.ts`), the value is stored again under a new
-//   version. Members without a purge log cannot tell: there a value below floors is given up.
-// - `ring`, again and again: replicas have promised something newer. They have to agree
+// A write-back can fail in four ways:
+// - `newer`: a write overtook the read. The coordinator reads again.
+// - A replica cannot store the version. If it is full, the others must form the majority. If its floor
+//   rejects a value that is not stale (`quorum/checked-read.ts`), the value is stored again under a new
+//   version. Members without a purge log cannot tell, so with them a value below the floors is dropped.
+// - `ring`, repeatedly: replicas have promised a higher ballot. The coordinator runs a Paxos prepare phase
 //   (`quorum/prepare-round.ts`).
 // - `fenced`: the newest version is dead. An abandoned attempt wrote it, and the operation completed under
-//   another version. What the dead version hides is written again above it, so that the dead one loses
-//   everywhere.
+//   another version. The entry that the dead version hides is written again above it, so that the dead one
+//   loses everywhere.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { EXACT, PURGES } from "../capabilities.ts";
@@ -30,7 +30,7 @@ import type { Registration, Task, TaskContext } from "../quorum/tasks.ts";
 import { NO_OPERATION } from "../replica/operations.ts";
 import { compareVersions, isOfSeveral } from "../store/entry.ts";
 
-/** Gathers again at most this often before it gives up. Each round was lost to a concurrent write. */
+/** Read rounds before the read fails. Each was lost to a concurrent write. */
 const ROUNDS_MAX = 8;
 
 export interface ReadRequest {
@@ -38,13 +38,11 @@ export interface ReadRequest {
   readonly slot: Slot;
   readonly mode: "quorum" | "degraded";
   readonly deadlineMs: number;
-  /**
-   * Milliseconds for which the last replicas are waited for although a majority has answered. @default none
-   */
+  /** How long to wait for the remaining replicas after a majority has replied. @default none */
   readonly patienceMs?: number;
 }
 
-/** `entry` is `undefined` where nothing is there. It may also be a tombstone, or expired. */
+/** `entry` is `undefined` for a missing key. It may also be a tombstone, or expired. */
 export type ReadResult =
   | { readonly status: "ok"; readonly entry: Entry | undefined }
   | { readonly status: "noQuorum" };
@@ -55,11 +53,11 @@ export class ReadTask implements Task {
   readonly #context: TaskContext;
   readonly #request: ReadRequest;
   readonly #done: (result: ReadResult, now: Now) => void;
-  /** Dead versions that were met, each with its entry. */
+  /** The dead versions found so far, each with its entry. */
   readonly #dead = new Map<number, Entry>();
-  /** Who held nothing, and called the newest version old all the same. */
+  /** Replicas that reported no entry, yet rejected the write-back as too old. */
   readonly #refusedEmpty = new Set<MemberId>();
-  /** Replicas that cannot take the newest version, and whether a floor was the reason of any. */
+  /** Replicas that cannot store the newest version, and whether a floor was the reason for any. */
   readonly #refusing = new Set<MemberId>();
   #isBelowFloor = false;
   #rounds = 0;
@@ -112,13 +110,13 @@ export class ReadTask implements Task {
     } else if (hidden === undefined) {
       this.#settle(undefined, now);
     } else if (this.#context.view.canAll(EXACT)) {
-      // A majority may have gone on meanwhile: then it is told, and nothing is written over that.
+      // A majority may have accepted a newer write meanwhile. The prepare phase finds it and keeps it.
       this.#agree(now);
     } else {
       const { origin, clock } = this.#context;
       const version = clock.next(now.wallMs, Math.max(...this.#dead.keys()));
       const opAttempt = attemptAbove(hidden, this.#dead);
-      // Only over what it was when it was hidden. A write since then must not be undone.
+      // Conditional on the hidden version, so that a later write is not undone.
       this.#settle({ ...hidden, version, origin, opAttempt }, now, hidden.version);
     }
   }
@@ -129,8 +127,9 @@ export class ReadTask implements Task {
   }
 
   /**
-   * @param over The version that a write of this read's own is to replace. Without it, what is there already
-   * is spread.
+   * Read repair: sends the newest entry to the replicas that lack it, unless a majority has it.
+   *
+   * @param over The version to replace, if this read assigned a new one. Otherwise the entry is sent as is.
    */
   #writeBack(newest: Entry | undefined, over: number | undefined, now: Now): void {
     const { view, outbox, replica } = this.#context;
@@ -181,8 +180,8 @@ export class ReadTask implements Task {
         if (reply.counts) this.#holders++;
         break;
       case "fenced":
-        // What this read has written again is refused while somebody asks about its operation. That does not
-        // make it dead.
+        // A version that this read rewrote is also rejected while a retry asks about its operation. That does
+        // not make it dead.
         if (this.#newest !== undefined && !this.#isWrittenAgain) {
           this.#dead.set(this.#newest.version, this.#newest);
           this.#context.clock.observe(this.#newest.version, now.wallMs);
@@ -209,8 +208,8 @@ export class ReadTask implements Task {
   }
 
   /**
-   * Where a change is being decided, or was when its node died, replicas take nothing older. And a version
-   * that stands for several operations goes with their list.
+   * Finishes the read with a Paxos prepare phase. Replicas reject versions below the ballot of a proposer,
+   * even a crashed one. A batch's version also needs this, since it is replicated with its operation list.
    */
   #agree(now: Now): void {
     const { key, slot, deadlineMs } = this.#request;
@@ -232,8 +231,8 @@ export class ReadTask implements Task {
   }
 
   /**
-   * A replica that holds nothing and refuses as if it did has a floor above the version. Or it has stored
-   * something since it was asked: then that is found in the next round.
+   * Handles a `newer` rejection. A replica that reported no entry either has a floor above the version, or
+   * has stored a write since, which the next round finds.
    */
   #newer(from: MemberId, heldVersion: number, now: Now): void {
     this.#context.clock.observe(heldVersion, now.wallMs);
@@ -290,17 +289,14 @@ export class ReadTask implements Task {
 }
 
 /**
- * Whether a read found nothing, or only that a clear has left nothing. A replica that was not asked may still
- * hold something newer.
+ * Whether a read found no entry, or only the tombstone of a clear. A replica that was not asked may still
+ * hold a newer entry.
  */
 export function isNothing(entry: Entry | undefined): boolean {
   return entry === undefined || (entry.value === undefined && entry.opClient === 0);
 }
 
-/**
- * What a clear that has reached one of the answers leaves of the key: as good as a tombstone, of no
- * operation.
- */
+/** The tombstone, without an operation ID, that stands for the newest clear among the replies, if any. */
 function clearedAs(key: string, answers: readonly Answer[]): Entry | undefined {
   const version = answers.reduce((most, { reply }) => Math.max(most, reply.clearedVersion), 0);
   if (version === 0) return undefined;
@@ -309,8 +305,8 @@ function clearedAs(key: string, answers: readonly Answer[]): Entry | undefined {
 }
 
 /**
- * Whether an answer needs `newest` written to it. Holding nothing is not as good as holding the tombstone:
- * another replica may still hold what was deleted, and the two of them would bring it back.
+ * Whether the replica needs `newest` written back. Having no entry does not equal having the tombstone:
+ * another replica may still hold the deleted value, and a quorum of those two would resurrect it.
  */
 function lacks({ reply }: Answer, newest: Entry): boolean {
   if (reply.entry === undefined) return reply.clearedVersion < newest.version;

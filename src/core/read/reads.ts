@@ -1,9 +1,9 @@
-// Runs clients' reads, and their questions about whole slots.
+// Entry point for clients' reads, scans and counts, and for background read repair.
 //
-// A read of mode `one` is answered from this node's copy alone only where that keeps the promise: this node
-// is first in the key's preference list, counts for the slot, which is not in doubt, and is not behind. One
-// of scope `any` is answered by every replica that counts and is not behind, as it has it. Everything else
-// gathers.
+// A read of mode `one` is answered from the local copy only if that keeps the mode's guarantee: this node is
+// first in the key's preference list, is in sync for the slot, is not catching up, and the slot does not need
+// anti-entropy. A read of scope `any` is answered locally by any in-sync replica that is not catching up. All
+// other reads ask the replicas (`read-task.ts`).
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
@@ -33,7 +33,7 @@ export interface Found {
   readonly entry: Entry | undefined;
 }
 
-/** See the top of the file. */
+/** Answers reads from the local copy when that is safe, and by a quorum read otherwise. */
 export class Reads {
   readonly #requestContext: RequestContext;
   readonly #context: TaskContext;
@@ -82,7 +82,7 @@ export class Reads {
       key: request.key,
       slot,
       mode: request.read === "quorum" ? "quorum" : "degraded",
-      // Nobody waits for it after that.
+      // The client stops waiting at `notAfter`.
       deadlineMs: Math.min(
         now.monoMs + this.#context.options.requestMsMax,
         request.notAfter || Number.POSITIVE_INFINITY,
@@ -98,7 +98,7 @@ export class Reads {
     }).start(now);
   }
 
-  /** Of what is prepared for a transaction a reader gets what was there, or the outcome. */
+  /** Replies with the entry. For a prepared value, that is the old value or the transaction's outcome. */
   #found(replyTo: ReplyTo, request: GetRequest, entry: Entry | undefined, now: Now): void {
     if (entry === undefined || !isPrepared(entry)) {
       this.#got(replyTo, request, entry);
@@ -125,8 +125,8 @@ export class Reads {
   }
 
   /**
-   * The live entry, or `undefined` for none, when this node may say so by itself; {@link NOT_ALONE} when
-   * others have to be asked.
+   * Reads the local copy synchronously. Returns the live entry, `undefined` for a miss, or {@link NOT_ALONE}
+   * when other replicas must be asked.
    */
   getAlone(key: string, read: ReadScope, now: Now): Entry | undefined | typeof NOT_ALONE {
     const slot = slotOfKey(key);
@@ -138,10 +138,7 @@ export class Reads {
     return this.#isFloorAhead(slot, now) ? NOT_ALONE : undefined;
   }
 
-  /**
-   * Finds what a read of mode `one` would, and what is stale as well; `undefined` when that cannot be told
-   * now.
-   */
+  /** Reads as mode `one` does, but includes stale values. `then` gets `undefined` when the read fails. */
   find(key: string, now: Now, then: (found: Found | undefined, now: Now) => void): void {
     const { store, options, transactions } = this.#context;
     const slot = slotOfKey(key);
@@ -173,9 +170,9 @@ export class Reads {
   }
 
   /**
-   * What this node may say of the slots of which it is the first replica. Others may acknowledge a write
-   * without it while it cannot be reached. Then it finds out as soon as they answer again: what they sent it
-   * comes before that answer, and for what they could not send it is told to be behind.
+   * How current this node is for the slots of which it is the first replica. Other replicas may acknowledge a
+   * write while it is unreachable. It finds out by their next heartbeat reply: the writes that they sent
+   * arrive before the reply, and for those that they could not send it is told that it is behind.
    */
   standing(now: Now): Standing {
     const { view, slots, transactions } = this.#context;
@@ -191,7 +188,7 @@ export class Reads {
     };
   }
 
-  /** The one guard of all reads: why this node must not answer any now; `undefined` when it may. */
+  /** The guard shared by all reads: why this node must not answer any now; `undefined` when it may. */
   #obstacle(now: Now): string | undefined {
     return this.#context.view.ring === undefined ? NOT_IN_RING : this.#requestContext.state.readObstacle(now);
   }
@@ -209,8 +206,8 @@ export class Reads {
   }
 
   /**
-   * Whether a clock that was ahead has left a floor below which new writes lie: those of keys that this node
-   * does not hold are refused here.
+   * Whether a fast clock has left the slot's floor in the future. This node then rejects new writes of keys
+   * that it does not hold, so a local miss proves nothing.
    */
   #isFloorAhead(slot: Slot, { wallMs }: Now): boolean {
     const { store, options } = this.#context;
@@ -247,8 +244,8 @@ export class Reads {
   }
 
   /**
-   * As for a read of mode `one`, and in touch with all who might have acknowledged something without this
-   * node.
+   * Whether a scan may use the local copy alone: as for a read of mode `one`, and every replica that could
+   * have acknowledged a write without this node is responding.
    */
   #mayListAlone(slot: Slot, now: Now): boolean {
     const { view } = this.#context;
@@ -263,8 +260,7 @@ export class Reads {
   }
 
   /**
-   * Makes the replicas of a key agree, in the background. Past the bound the slot is marked for a comparison
-   * instead.
+   * Starts a background read repair of the key. Past the bound the slot is flagged for anti-entropy instead.
    */
   repair(key: string, now: Now): void {
     const slot = slotOfKey(key);
@@ -292,7 +288,7 @@ export class Reads {
 
   #readAll(key: string, now: Now, then: (result: ReadResult, now: Now) => void): void {
     const deadlineMs = now.monoMs + this.#context.options.requestMsMax;
-    // The majority may agree already: what is to be mended may be on the one that is slow to answer.
+    // A majority may already agree, while the stale copy is on the slowest replica.
     const request = {
       key,
       slot: slotOfKey(key),
@@ -308,12 +304,12 @@ function liveOf(entry: Entry | undefined, { wallMs }: Now): Entry | undefined {
   return entry !== undefined && isLive(entry, wallMs) ? entry : undefined;
 }
 
-/** What there is for whoever could load it, be it stale. */
+/** The entry as a loader sees it: stale values are included, load placeholders are not. */
 function keptOf(entry: Entry | undefined, { wallMs }: Now): Entry | undefined {
   return entry !== undefined && isKept(entry, wallMs) && !isLoadPlaceholder(entry) ? entry : undefined;
 }
 
 const NO_BYTES = new Uint8Array(0);
 
-/** Told from "nothing is there". */
+/** Returned by {@link Reads.getAlone} when other replicas must be asked; `undefined` there is a miss. */
 export const NOT_ALONE = Symbol("not alone");

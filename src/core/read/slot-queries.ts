@@ -1,4 +1,4 @@
-// Questions about whole slots that one replica answers from its own copy: which keys there are, and how many.
+// Key scans and counts over whole slots, which one replica answers from its own copy.
 
 import type { Slot } from "../../base/ids.ts";
 import type { ScanReply } from "../messages/replies.ts";
@@ -9,8 +9,8 @@ import type { Store } from "../store/store.ts";
 /** Bytes of keys in one answer to a scan. */
 const SCAN_BYTES_MAX = 256 * 1024;
 /**
- * Entries looked at for one answer to a scan, the first slot's aside: some 5 ms. The asker goes on where it
- * ended.
+ * Entries examined for one scan reply, not counting the first slot: about 5 ms. The client resumes from the
+ * returned cursor.
  */
 const SCAN_HEADS_MAX = 20_000;
 
@@ -56,7 +56,7 @@ export function scanSlots(
   return { keys, slotsDone, after };
 }
 
-/** Live entries of the slots on this node, whatever it may say about them. */
+/** Counts the local live entries of the slots, whether or not this node is in sync for them. */
 export function countSlots({ slots }: CountRequest, store: Store): number {
   return slots.reduce((count, slot) => count + store.count(slot), 0);
 }
