@@ -1,9 +1,10 @@
-// One transaction, run by the node that keeps its record. Why it is all or nothing `transactions.ts` says.
+// Two-phase commit coordinator for one transaction, run by the node that stores the transaction record.
+// `transactions.ts` explains why it is atomic.
 //
-//   prepare all keys --> all prepared: "committed" into the record --> answered
-//          \-> a condition does not hold, or a key cannot be reached: "aborted"
+//   prepare all keys --> all prepared: write "committed" to the record --> answered
+//          \-> a condition fails, or a key is unreachable: write "aborted"
 //
-// It is never run twice: who repeats it only hears how it ended, and ends it if it has not.
+// A transaction never runs twice: a retry only learns the outcome, and aborts it if it is still undecided.
 
 import type { Now } from "../machine.ts";
 import type { TransactionItem } from "../messages/values.ts";
@@ -20,17 +21,17 @@ export interface TransactionPlan {
   readonly untilMs: number;
 }
 
-/** See the top of the file. */
+/** Prepares the keys of one transaction, records the decision and reports it. */
 export class Transaction {
   readonly #transactions: Transactions;
   readonly #call: TransactionsParts["call"];
   readonly #plan: TransactionPlan;
   readonly #answer: (result: WriteResult, now: Now) => void;
-  /** Keys that have not answered. */
+  /** Prepare requests that are not answered yet. */
   #left: number;
   #isDeciding = false;
 
-  /** @param answer Called once. The outcome is whether all was done; otherwise nothing was. */
+  /** @param answer Called once. The outcome is true if all items were applied, and false if none was. */
   constructor(
     transactions: Transactions,
     call: TransactionsParts["call"],
@@ -61,7 +62,7 @@ export class Transaction {
     if (this.#isDeciding) return;
     this.#left--;
     if (reply.kind === "failed") {
-      // Nobody has decided that it is done, and nobody but this node would.
+      // Certainly not applied: only this node could commit the transaction, and it has not.
       const { code, message, elsewhere } = reply;
       this.#decide(false, { status: "failed", code, message, applied: "no", elsewhere }, now);
     } else if (reply.kind === "got" || reply.outcome !== true) {
@@ -71,7 +72,7 @@ export class Transaction {
     }
   }
 
-  /** @param otherwise What is answered when it is aborted. */
+  /** @param otherwise The result to report if the transaction is aborted. */
   #decide(isCommitted: boolean, otherwise: WriteResult, now: Now): void {
     this.#isDeciding = true;
     const { record, items, untilMs, isRepeat } = this.#plan;

@@ -1,24 +1,23 @@
-// Transactions over several keys, as each node has a part in them.
+// Participant side of multi-key transactions: two-phase commit on top of conditional writes.
 //
-//   prepare: a conditional change of every key -->  decide: the record is written, once  -->  settle
+//   prepare: a conditional write of every key --> decide: the record is written once --> settle (resolve)
 //
-// The record is an entry under a key of its own, stored only where there is none: whoever writes it first has
-// decided, "committed" or "aborted". So there is one decision, whoever asks, and whatever becomes of the node
-// that runs the transaction (`transaction.ts`).
+// The transaction record is an entry under its own key, stored only if absent, so the first write decides:
+// "committed" or "aborted". There is exactly one decision, even if the coordinator (`transaction.ts`) fails.
 //
-// Whoever meets a prepared value does this:
-// 1. A reader looks at the record. Where there is none the transaction is not decided, and what was there
-//    before is what there is.
-// 2. A change of the key waits until it is decided. What takes too long (`PATIENCE_MS`) one of the key's
-//    replicas decides: it writes "aborted" into the record, or learns what is there.
-// 3. Another transaction does not wait, or two could wait for each other: it is told of a conflict.
-// 4. Nothing else is stored over it (`keeps`), be it a plain write, a hint or a copy. So between the moment
-//    at which all keys are prepared and the decision nobody has changed any of them.
+// An operation that finds a prepared value follows these rules:
+// 1. A read looks up the record. Without one the transaction is undecided, and the read returns the old
+//    value.
+// 2. A conditional write waits for the decision. After `PATIENCE_MS` one of the key's replicas forces it: it
+//    writes "aborted" to the record, or learns the existing outcome.
+// 3. Another transaction gets a conflict instead of waiting, which prevents deadlock.
+// 4. No plain write, hint or slot copy is stored over the prepared value (`keeps`). So no key changes between
+//    the moment when all are prepared and the decision.
 //
-// Each replica settles its own copy, as `prepared.ts` says.
+// Each replica settles its own copy, as `replica/prepared.ts` describes.
 //
-// Snapshots hold prepared values and records as they are, so a restart of all nodes only interrupts a
-// transaction: it ends by its record, and is aborted where there is none.
+// Snapshots include prepared values and records, so a restart of all nodes only interrupts a transaction: its
+// record gives the outcome, and without a record it is aborted.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
@@ -40,32 +39,32 @@ import { isPrepared, isRecordKey } from "../store/entry.ts";
 import type { EntryHead, Store } from "../store/store.ts";
 
 /**
- * A transaction that is not decided after so long is aborted: by the first replica, and by each further one
- * so much later. Sooner would abort all of them on a busy machine, and each comes again. Where the node is
- * gone that keeps its record, and so has probably run it, nobody needs to wait for it.
+ * A key's first replica aborts an undecided transaction after this time, and each further replica waits that
+ * much longer. A shorter time would abort every transaction on a busy machine, and each would be retried. The
+ * second value applies when the record's first replica, the likely coordinator, is unreachable.
  */
 const PATIENCE_MS = 1_000;
 const PATIENCE_WITHOUT_MS = 200;
 /**
- * How long a record is kept. Who cannot reach its replicas for a minute is evicted, and what it held is
- * copied anew.
+ * TTL of a transaction record. A node that cannot reach the record's replicas for a minute is evicted, and
+ * its data is copied again.
  */
 const RECORD_MS = 120_000;
-/** A prepared value that is older, and whose record is gone, may have been either. */
+/** If a prepared value is older than this and has no record, its outcome is unknown ("lost"). */
 const LOST_MS = 90_000;
-/** A record that is loaded from a snapshot is kept for so long, however long the node was down. */
+/** TTL of a record loaded from a snapshot, counted from the load, however long the node was down. */
 const LOADED_RECORD_MS = 900_000;
-/** For so long after a restart of all nodes a missing record still means that there never was one. */
+/** For this long after a restart of all nodes, a missing record still means that none was written. */
 const RESTART_GRACE_MS = 600_000;
-/** Outcomes that are remembered; past it the record is asked again. */
+/** Cached outcomes. Past the bound the oldest is dropped, and its record is read again when needed. */
 const OUTCOMES_MAX = 20_000;
-/** Transactions that this node looks after. What is prepared for others is settled by whoever meets it. */
+/** Undecided transactions that this node tracks. The others' values are settled when they are accessed. */
 const OPEN_MAX = 20_000;
 
 const COMMITTED = Uint8Array.of(1);
 const ABORTED = Uint8Array.of(0);
 
-/** A request of this node's own. */
+/** A request that this node makes on its own behalf. */
 export type OwnRequest =
   | { readonly kind: "get"; readonly key: string }
   | { readonly kind: "write"; readonly key: string; readonly change: Change; readonly notAfter: number };
@@ -77,13 +76,13 @@ export interface TransactionsParts {
   readonly outbox: Outbox;
   /** Longest time for one request. */
   readonly requestMsMax: number;
-  /** Sends a request wherever its key is kept. `then` hears of it later, once. */
+  /** Routes a request to its key's replicas. `then` is called once, never synchronously. */
   call(request: OwnRequest, then: (reply: OwnReply, now: Now) => void, now: Now): void;
   /** When this process started, in wall time, if all nodes were down and start from snapshots. */
   restartedMs(): number | undefined;
-  /** The outcome has taken the place of a prepared value. */
+  /** Called when the outcome has replaced a prepared value. */
   onSettled(entry: Entry, now: Now): void;
-  /** Makes the replicas of a key agree, in the background. */
+  /** Starts a background read repair of the key. */
   repair(key: string, now: Now): void;
 }
 
@@ -91,19 +90,19 @@ export interface TransactionsParts {
 interface Open {
   readonly sinceMs: number;
   readonly preparedMs: number;
-  /** Prepared for it here. */
+  /** The keys that are prepared for it on this node. */
   readonly keys: Set<string>;
   readonly waiting: { readonly untilMs: number; readonly then: (now: Now) => void }[];
   isAsked: boolean;
 }
 
-/** See the top of the file. */
+/** Tracks prepared values and transaction outcomes on this node, and aborts stalled transactions. */
 export class Transactions implements PreparedValues {
   readonly #parts: TransactionsParts;
   /** By the key of the record; insertion order is age order, in both. */
   readonly #outcomes = new Map<string, TransactionOutcome>();
   readonly #open = new Map<string, Open>();
-  /** Goes on where it was: a new one would pass the places of all that were forgotten. */
+  /** One long-lived iterator: a new one would have to skip over all deleted entries each time. */
   readonly #oldestOutcomes = this.#outcomes.keys();
 
   constructor(parts: TransactionsParts) {
@@ -115,7 +114,7 @@ export class Transactions implements PreparedValues {
     return this.#outcomes.get(record);
   }
 
-  /** Keys that are prepared here, as far as this node looks after them. */
+  /** The keys that tracked transactions have prepared on this node. */
   unsettled(): readonly string[] {
     return [...this.#open.values()].flatMap(({ keys }) => [...keys]);
   }
@@ -131,7 +130,7 @@ export class Transactions implements PreparedValues {
       this.#openFor({ record, preparedMs }, now).keys.add(entry.key);
   }
 
-  /** Looks after the keys that came from a snapshot or a copy and are still prepared. Empties the set. */
+  /** Tracks the keys that came from a snapshot or a slot copy and are still prepared. Empties the set. */
   resume(keys: Set<string>, now: Now): void {
     for (const key of keys) {
       const entry = this.#parts.store.peek(slotOfKey(key), key);
@@ -141,7 +140,8 @@ export class Transactions implements PreparedValues {
   }
 
   /**
-   * Whether what is held is prepared, and keeps the entry from being stored: it does not come of the outcome.
+   * Whether `held` is an undecided prepared value that blocks `entry` (rule 4). An entry that derives from
+   * the transaction's outcome is not blocked.
    */
   keeps(held: EntryHead | undefined, entry: Pick<Entry, "version" | "origin">, now: Now): boolean {
     if (held === undefined || !isPrepared(held) || isSettledFrom(entry, held)) return false;
@@ -151,7 +151,7 @@ export class Transactions implements PreparedValues {
     return this.#outcomes.get(readPrepared(whole.value).record) === undefined;
   }
 
-  /** What is held, with the outcome in place of what was prepared, where this node knows it. */
+  /** Returns the entry, with a prepared value replaced by its outcome if this node knows it. */
   seen(entry: Entry): Entry;
   seen(entry: Entry | undefined): Entry | undefined;
   seen(entry: Entry | undefined): Entry | undefined {
@@ -160,7 +160,9 @@ export class Transactions implements PreparedValues {
     return outcome === undefined ? entry : settledEntry(entry, outcome);
   }
 
-  /** What a reader finds in place of a prepared entry. `undefined` when that cannot be told now. */
+  /**
+   * Resolves a prepared entry for a reader (rule 1). `then` gets `undefined` if the record cannot be read.
+   */
   read(entry: Entry, now: Now, then: (found: { readonly entry: Entry } | undefined, now: Now) => void): void {
     const known = this.seen(entry);
     if (!isPrepared(known)) {
@@ -175,7 +177,7 @@ export class Transactions implements PreparedValues {
     });
   }
 
-  /** Calls `then` once the transaction is decided, or it is too late. */
+  /** Calls `then` once the transaction is decided, or `untilMs` has passed. */
   whenSettled(entry: Entry, untilMs: number, then: (now: Now) => void, now: Now): void {
     this.#openFor(readPrepared(entry.value), now).waiting.push({ untilMs, then });
   }
@@ -191,8 +193,7 @@ export class Transactions implements PreparedValues {
   // ---- the record
 
   /**
-   * Decides the transaction, unless that is done; `then` hears how it ended, `undefined` when nobody can
-   * tell.
+   * Writes the record unless it exists. `then` gets the actual outcome, or `undefined` if that is unknown.
    */
   decide(
     record: string,
@@ -211,7 +212,7 @@ export class Transactions implements PreparedValues {
     this.#parts.call({ kind: "write", key: record, change, notAfter: untilMs }, answered, now);
   }
 
-  /** What the record says; `undefined` when there is none. */
+  /** Reads the record. `then` gets `undefined` when there is none, and "unknown" when the read fails. */
   #ask(
     record: string,
     now: Now,
@@ -233,7 +234,9 @@ export class Transactions implements PreparedValues {
     );
   }
 
-  /** As {@link #ask}, for a value that was prepared: its record may have expired. */
+  /**
+   * Like {@link #ask}, but reports "lost" when the prepared value is so old that its record may have expired.
+   */
   #look(
     { record, preparedMs }: Pick<Prepared, "record" | "preparedMs">,
     now: Now,
@@ -244,9 +247,9 @@ export class Transactions implements PreparedValues {
     );
   }
 
-  // ---- the end
+  // ---- settling
 
-  /** The transaction has ended: tells everybody who keeps one of the keys. */
+  /** Sends the outcome to every current and incoming replica of the keys. */
   end(record: string, isCommitted: boolean, keys: readonly string[], now: Now): void {
     const { view, outbox } = this.#parts;
     const byMember = new Map<MemberId, string[]>();
@@ -290,7 +293,7 @@ export class Transactions implements PreparedValues {
     onSettled(settled, now);
   }
 
-  /** Sees to what is not decided in time. To be called every so often. */
+  /** Times out waiters and aborts overdue transactions. Called periodically. */
   tick(now: Now): void {
     for (const [record, open] of this.#open) {
       const late = open.waiting.filter(({ untilMs }) => untilMs <= now.monoMs);
@@ -319,7 +322,7 @@ export class Transactions implements PreparedValues {
       open.isAsked = false;
       if (outcome === "lost") this.#ended(record, outcome, [], at);
       else if (outcome !== undefined) this.end(record, outcome === "committed", [...open.keys], at);
-      // Who found a key prepared may have stored that again, and not everywhere.
+      // An operation that found the key prepared may have stored it again on only some replicas.
       if (outcome !== undefined) for (const key of open.keys) this.#parts.repair(key, at);
     };
     const untilMs = now.monoMs + this.#parts.requestMsMax;
@@ -330,7 +333,7 @@ export class Transactions implements PreparedValues {
       );
   }
 
-  /** Whether the record of a value that was prepared then may have expired. */
+  /** Whether the record of a value prepared at `preparedMs` may have expired. */
   #isLost(preparedMs: number, { wallMs }: Now): boolean {
     const restartedMs = this.#parts.restartedMs();
     const isInterrupted =
@@ -340,9 +343,10 @@ export class Transactions implements PreparedValues {
 }
 
 /**
- * An entry of a snapshot as it is loaded: a record is kept until the keys of its transaction are settled.
+ * Returns a snapshot entry as it should be loaded. A transaction record gets a longer TTL, so that it lasts
+ * until its keys are settled.
  *
- * @param writtenMs When the snapshot was written. A record that was prolonged before is not again
+ * @param writtenMs When the snapshot was written. A record's TTL is extended only once.
  */
 export function asLoaded(
   entry: Entry,
