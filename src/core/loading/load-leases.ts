@@ -1,18 +1,18 @@
-// Who loads what: for each key one client at a time has the right to load its value, the others get the value
-// when it is there.
+// Stampede protection (single-flight): one client at a time holds the lease to load a key, and the others get
+// the value once it is stored.
 //
-//   claim --> fresh value there: answered with it
-//         \-> nobody loads it: the right, and what is stale
-//         \-> somebody does: what is stale at once, or the fresh value as soon as it is stored
+//   claim --> the value is fresh: the value
+//         \-> the lease is free: the lease, and the stale value if any
+//         \-> the lease is held: the stale value at once (stale-while-revalidate), or else wait for the load
 //
-// What is loaded is to replace just what was there when the right was given: a stale value, or a mark that is
-// stored where there is none (`loadPlaceholder` in `../terms.ts`). So it is kept only if nobody has written,
-// deleted or invalidated the key since, whichever nodes they asked.
+// The loaded value is stored by compare-and-set on the version at the time of the grant: that of the stale
+// value, or of a placeholder written for a missing key (`loadPlaceholder` in `../metadata.ts`). So a write,
+// delete or invalidation during the load wins, whichever node coordinated it.
 //
-// The right ends when anything newer is stored, when it is given back, or when the client's connection ends
-// or is silent for a second. Then the next one that waits has it. After a load that failed or found nothing,
-// all that wait have it: one after the other, the last would wait for all their loads. Only this node knows
-// who has the right: should it fail, another one gives it anew, which costs a load more and never a wrong
+// The lease ends when a newer version is stored, when the client releases it, or when its connection closes
+// or is silent for a second. It then passes to the next waiter. After a load that failed or found nothing,
+// all waiters get it at once; otherwise the last would wait for all the others' loads. Only this node knows
+// the holder. If it fails, another node grants a new lease, which costs an extra load but never a wrong
 // value.
 //
 // Several clients may load for one placeholder. The first to store wins.
@@ -25,34 +25,29 @@ import type { Entry } from "../messages/values.ts";
 import type { Found } from "../read/reads.ts";
 import { isFresh as isFreshAt } from "../store/entry.ts";
 
-/**
- * A client whose connection says nothing for so long has no rights any more; its heartbeats come four times
- * as often.
- */
+/** A client that is silent for this long loses its leases. It sends four heartbeats in that time. */
 const SILENCE_MS_MAX = 1_000;
 /**
- * Keys that are being loaded. Past it the right of the oldest is forgotten: another client may load the same.
+ * Keys being loaded. Past the bound the oldest lease is dropped, and another client may load that key too.
  */
 const LOADS_MAX = 100_000;
-/** Clients that wait for a value. Past it a claim is told at once that somebody else loads. */
+/** Clients that wait for a value. Past the bound a claim is told at once that the lease is taken. */
 const WAITERS_MAX = 50_000;
-/** The longest that a claim may wait, and that a failed load may hold others up. */
+/** The longest that a claim may wait, and that a failed load may delay the next one. */
 const WAIT_MS_MAX = 10_000;
 
-/** The placeholder of an abandoned load is used again for so long: a new one would keep it from storing. */
+/** An abandoned load's placeholder is reused for this long: a new one would fail its compare-and-set. */
 const ABANDONED_MS = 10_000;
 
-/** What a claim is decided on. */
+/** What the leases need from the rest of the node. */
 export interface LoadLeasesParts {
   readonly outbox: Outbox;
   /**
-   * Marks a key without a value, and tells the version of the mark; `undefined` when there is a value by now,
-   * or it cannot be done.
+   * Writes a load placeholder for a missing key and reports its version; `undefined` if the key has a value
+   * by now, or the write fails.
    */
   mark(key: string, now: Now, then: (version: number | undefined, now: Now) => void): void;
-  /**
-   * Finds what a read of mode `one` would, stale values included; `undefined` when that cannot be told now.
-   */
+  /** Reads as mode `one` does, but includes stale values. `then` gets `undefined` when the read fails. */
   find(key: string, now: Now, then: (found: Found | undefined, now: Now) => void): void;
 }
 
@@ -63,22 +58,27 @@ interface Waiter {
 }
 
 interface Load {
-  /** Who has the right; `undefined` while nobody does. */
+  /** The lease holder; `undefined` while the lease is free. */
   holder: { readonly client: ClientHandle } | undefined;
-  /** The version to replace; 0 while the key is being marked. Without a holder: that of an abandoned load. */
+  /**
+   * The version to replace; 0 while the placeholder is being written. Without a holder: that of an abandoned
+   * load.
+   */
   version: number;
   /** Whether that is a value's version, and not a placeholder's. */
   isRenewal: boolean;
-  /** Without a holder the load is forgotten then. Until then a stale value is served, and not renewed. */
+  /**
+   * Backoff: until then a stale value is served and not reloaded. A load without a holder is then dropped.
+   */
   restUntilMs: number;
   readonly waiters: Waiter[];
 }
 
-/** See the top of the file. */
+/** Grants load leases, and queues the clients that wait for a loaded value. */
 export class LoadLeases {
   readonly #parts: LoadLeasesParts;
   readonly #loads = new Map<string, Load>();
-  /** When holders and those who wait were heard last. */
+  /** When each holder or waiter last sent a message. */
   readonly #heardMs = new Map<ClientHandle, number>();
   #waiterCount = 0;
 
@@ -104,14 +104,14 @@ export class LoadLeases {
     const entry = found?.entry;
     const load = this.#loads.get(request.key);
     const isFresh = entry !== undefined && isFreshAt(entry, now.wallMs);
-    // The renewal of a value that has gone since cannot be stored.
+    // If the value being refreshed is gone, the holder's compare-and-set will fail, so the lease is free.
     const isFree = load === undefined || !this.#isHeld(load, now) || (load.isRenewal && entry === undefined);
     const isTakeover = request.isEarly && request.waitMs > 0 && entry === undefined && load?.version !== 0;
     const isResting = entry !== undefined && load !== undefined && now.monoMs < load.restUntilMs;
     if (isFresh && !(request.isEarly && isFree && !isResting)) {
       this.#answer(client, request, "fresh", entry);
     } else if (found === undefined) {
-      // Whoever loads without the right keeps nothing.
+      // The read failed. The client may load without a lease, but does not store the value.
       this.#answer(client, request, "taken", undefined);
     } else if ((isFree && !isResting) || isTakeover) {
       this.#grant(client, request, entry, now);
@@ -183,12 +183,12 @@ export class LoadLeases {
   }
 
   /**
-   * A version of the key was stored here: what was being loaded, or something newer. Costs nothing for keys
-   * that nobody loads.
+   * Called when a version of the key is stored here: the loaded value, or a newer write. Costs nothing for
+   * keys that are not being loaded.
    */
   stored(key: string, version: number, now: Now): void {
     const load = this.#loads.size === 0 ? undefined : this.#loads.get(key);
-    // While the key is being marked that is what was stored, or the mark fails.
+    // While the placeholder is being written, this version is either the placeholder or makes it fail.
     if (load === undefined || load.version === 0 || version <= load.version) return;
     load.restUntilMs = 0;
     this.#end(key, load, now);
@@ -213,12 +213,12 @@ export class LoadLeases {
   #grantToAll(load: Load): void {
     const waiters = load.waiters.splice(0);
     this.#waiterCount -= waiters.length;
-    load.holder = { client: waiters[0]!.client }; // there is one
+    load.holder = { client: waiters[0]!.client }; // the caller checked that there is a waiter
     for (const { client, request } of waiters)
       this.#answer(client, request, "yours", undefined, load.version);
   }
 
-  /** The holder has no right any more: those who wait are decided on anew, the first of them first. */
+  /** Revokes the lease and re-evaluates the waiters' claims, in arrival order. */
   #end(key: string, load: Load, now: Now): void {
     load.holder = undefined;
     load.version = 0;
@@ -235,7 +235,7 @@ export class LoadLeases {
     }
   }
 
-  /** Something came on the client's connection. */
+  /** Renews the client's leases: a message arrived on its connection. */
   heard(client: ClientHandle, now: Now): void {
     if (this.#heardMs.has(client)) this.#heardMs.set(client, now.monoMs);
   }
@@ -253,11 +253,11 @@ export class LoadLeases {
     }
   }
 
-  /** Ends the rights of the silent, and the waits that are over. To be called every so often. */
+  /** Revokes the leases of silent clients and times out expired waits. Called periodically. */
   tick(now: Now): void {
     if (this.#loads.size === 0) return;
     for (const [key, load] of this.#loads) {
-      // A silent holder keeps its right while no other client wants it.
+      // A silent holder keeps its lease while no other client wants it.
       const isDue = load.waiters.length > 0 || (load.holder === undefined && load.restUntilMs <= now.monoMs);
       if (isDue && !this.#isHeld(load, now)) this.#end(key, load, now);
       while (load.waiters[0] !== undefined && load.waiters[0].untilMs <= now.monoMs) {
