@@ -1,8 +1,8 @@
-// Lock waiters of released clients, which keep their queue in the lock's entry: each is told as soon as the
-// entry has its tag. Today's clients use `lock-queues.ts`.
+// Lock waiters of 0.2.0 clients, which keep their queue in the lock's entry. A waiter is notified as soon as
+// the entry carries its tag. Later clients use `lock-queues.ts`.
 //
-// It only saves them from asking all the time. What a client is told is what this node holds, so it decides
-// nothing by that alone; and it looks by itself every so often, for the node may fail, or hear of it late.
+// Notifications only save polling. They reflect this node's copy, so a client decides nothing from one alone.
+// It also polls occasionally, because this node may fail or learn of a write late.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -12,7 +12,7 @@ import type { Entry } from "../messages/values.ts";
 import { bareValue, hasMetadata, tagHashesOf } from "../metadata.ts";
 import type { Store } from "../store/store.ts";
 
-/** Clients' waits. Past it one more is answered at once. */
+/** Waiting requests. Past the bound a new one is answered at once. */
 const WAITS_MAX = 50_000;
 /** The longest wait. */
 const WAIT_MS_MAX = 10_000;
@@ -23,11 +23,11 @@ interface Wait {
   readonly untilMs: number;
 }
 
-/** See the top of the file. */
+/** Holds each `await` request until the lock's entry has its tag or is deleted, or the wait times out. */
 export class LegacyLockWaiters {
   readonly #store: Store;
   readonly #outbox: Outbox;
-  /** By key, in the order in which they came. */
+  /** By key, in arrival order. */
   readonly #waits = new Map<string, Wait[]>();
   #count = 0;
 
@@ -50,7 +50,7 @@ export class LegacyLockWaiters {
     this.#count++;
   }
 
-  /** A version of the key was stored here. Costs nothing for keys that nobody waits for. */
+  /** Called when a version of the key is stored here. Costs nothing for keys without waiters. */
   stored(entry: Entry): void {
     if (this.#count === 0 || !this.#waits.has(entry.key)) return;
     const isOver = ({ request }: Wait) => entry.value === undefined || isTagged(entry, request.tag);
@@ -62,14 +62,14 @@ export class LegacyLockWaiters {
     for (const key of [...this.#waits.keys()]) this.#end(key, (wait) => wait.client === client);
   }
 
-  /** Ends the waits that are over. To be called every so often. */
+  /** Times out expired waits. Called periodically. */
   tick({ monoMs }: Now): void {
     for (const key of [...this.#waits.keys()])
       for (const { client, request } of this.#end(key, ({ untilMs }) => untilMs <= monoMs))
         this.#answer(client, request, undefined);
   }
 
-  /** Returns those that are over. */
+  /** Removes and returns the key's waits that match `isOver`. */
   #end(key: string, isOver: (wait: Wait) => boolean): readonly Wait[] {
     const waits = this.#waits.get(key) ?? [];
     const over = waits.filter(isOver);

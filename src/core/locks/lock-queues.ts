@@ -1,8 +1,8 @@
-// Wait queues for locks, in this node's memory: when a lock is free, only the first waiter is told.
+// In-memory wait queues for distributed locks: when a lock is free, only the first waiter is notified.
 //
-// The queue only gives order and saves polling. A waiter takes the lock by compare-and-set, so a wrong or
-// lost queue never gives a lock two holders. Waiters are sorted by the arrival time that they state, so they
-// form the same queue at another node when this one fails.
+// The queue only provides fairness and saves polling. A waiter takes the lock by compare-and-set, so a wrong
+// or lost queue never gives a lock two holders. Waiters are sorted by the arrival time that they state, so
+// they form the same queue at another node when this one fails.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -11,10 +11,10 @@ import type { QueueReply } from "../messages/replies.ts";
 import type { QueueRequest } from "../messages/requests.ts";
 import type { Store } from "../store/store.ts";
 
-/** Past it a further waiter is answered at once, and polls. */
+/** Past the bound a new waiter is answered at once, and polls. */
 const WAITERS_MAX = 50_000;
 const WAIT_MS_MAX = 10_000;
-/** A waiter that was answered keeps its place for so long, to take the lock or to ask again. */
+/** A waiter that was answered keeps its place for this long, to take the lock or to ask again. */
 const GRACE_MS = 1_000;
 
 interface Waiter {
@@ -56,7 +56,7 @@ export class LockQueues {
     this.#maybeOffer(key, now);
   }
 
-  /** A version of the key was stored here. Costs nothing while no lock is waited for. */
+  /** Called when a version of the key is stored here. Costs nothing while no lock has waiters. */
   stored(key: string, now: Now): void {
     if (this.#count === 0 || !this.#queues.has(key)) return;
     // A waiter that lost the race for the lock asks again, and gets its place back.
@@ -64,7 +64,7 @@ export class LockQueues {
     this.#maybeOffer(key, now);
   }
 
-  /** The client's connection has ended. The next tick tells its successors. */
+  /** Drops the waiters of a disconnected client. The next tick notifies their successors. */
   closed(client: ClientHandle): void {
     for (const key of this.#queues.keys()) this.#remove(key, (waiter) => waiter.client === client);
   }
