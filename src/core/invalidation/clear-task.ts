@@ -1,19 +1,17 @@
-// Clears whole slots.
+// Clears whole slots, in two quorum phases.
 //
-//   ask a majority how new what they hold is --> send one newer version to every replica --> answered by a
-//   majority of each slot's counted replicas: done
+//   ask a majority for their newest version --> send a higher one to every replica
+//                                           --> done when a majority of each slot (in-sync only) has cleared
 //
-// 1. Every write that was acknowledged before is known to one of the majority that is asked. The clear must
-//    be newer, whatever this node's clock says.
-// 2. Replicas that have not said by the end that they cleared get a hint, whatever the reason. They would go
-//    on answering with what was cleared. Where this node is no replica itself, those that have cleared tell
-//    the others as well (`hints.ts`).
-// 3. This node clears its own copy of a slot last, once another replica has. An attempt that others have shut
-//    out must leave nothing behind here that nobody else will ever hear of, and that would hide what came
-//    after it.
-// 4. A repeated attempt is completed under the version that an earlier one was given, if any replica knows
-//    one. What was written since is newer, and stays. The question shuts earlier attempts out, as with other
-//    writes.
+// 1. Every acknowledged write is on a member of the majority that is asked. The clear's version must be
+//    higher, whatever this node's clock says.
+// 2. Every replica that has not acknowledged by the end gets a hint, or it would keep serving cleared
+//    entries. If this node is not a replica, the replicas that cleared also tell the others
+//    (`repair/hints.ts`).
+// 3. This node clears its own copy of a slot last, after another replica has. Otherwise a fenced attempt
+//    could leave a clear that only this node knows, and that hides later writes.
+// 4. A retry reuses the version of an earlier attempt if any replica knows one, so later writes survive. As
+//    with other writes, the question fences earlier attempts.
 
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { majorityOf, toPeerBegunAt } from "../cluster/cluster-view.ts";
@@ -26,7 +24,7 @@ import type { Registration, Task, TaskContext } from "../quorum/tasks.ts";
 import { FIRST_REPLICA_MS } from "../quorum/write-round.ts";
 
 /**
- * Calls `done` exactly once: true when all slots are cleared on a majority. Goes on for a while to see to the
+ * Calls `done` exactly once: true when all slots are cleared on a majority. It may then keep waiting for the
  * remaining replicas.
  */
 export class ClearTask implements Task {
@@ -35,7 +33,7 @@ export class ClearTask implements Task {
   readonly #request: ClearRequest;
   readonly #deadlineMs: number;
   readonly #done: (isCleared: boolean, now: Now) => void;
-  /** 0 while the replicas are asked how new it must be. */
+  /** The clear's version; 0 during the first phase. */
   #version = 0;
   /**
    * The newest version that any replica of the slots holds, and the version under which any of them knows
@@ -46,16 +44,11 @@ export class ClearTask implements Task {
   #acknowledged = new Map<Slot, Set<MemberId>>();
   #byMember = new Map<MemberId, Slot[]>();
   readonly #waiting = new Set<MemberId>();
-  /**
-   * Other members that said that they cleared, whether they count or not, and the slots that they cleared.
-   */
+  /** The peers that acknowledged the clear, in sync or not, and the slots that they cleared. */
   readonly #cleared = new Set<MemberId>();
   readonly #clearedSlots = new Set<Slot>();
   #sentMs = 0;
-  /**
-   * A later attempt has taken over. It may have given the clear another version, so this one is spread no
-   * further.
-   */
+  /** A later attempt has fenced this one. It may use another version, so this attempt leaves no hints. */
   #isTakenOver = false;
   #isAnswered = false;
   #isOver = false;
@@ -127,7 +120,7 @@ export class ClearTask implements Task {
     };
   }
 
-  /** Asks this node's own copies, or clears those that may be. */
+  /** In the first phase, queries the local copies. In the second, clears those that rule 3 allows. */
   #clearOwn(slots: readonly Slot[], now: Now): void {
     const { view, replica } = this.#context;
     const own = this.#version === 0 ? slots : slots.filter((slot) => this.#mayClearOwn(slot));
@@ -168,12 +161,12 @@ export class ClearTask implements Task {
     }
   }
 
-  /** Answers when enough replicas cleared; ends when nobody is left to wait for. */
+  /** Answers once a quorum has cleared; ends when no reply is outstanding. */
   #progress(now: Now): void {
     if (this.#isOver) return;
     if (!this.#isAnswered && this.#hasQuorum() && !this.#waitsForEverybody(now)) {
       if (this.#version === 0) {
-        // The caller has asked another node and moved on. What was written since must stay.
+        // The client has moved on to another node. Writes made since then must survive.
         if (this.#known === 0 && isTooLate(this.#request.notAfter, now)) {
           this.#giveUp(now);
           return;
@@ -195,16 +188,13 @@ export class ClearTask implements Task {
     else this.#context.wake(this, Math.min(now.monoMs + ASK_AGAIN_MS, this.#deadlineMs));
   }
 
-  /**
-   * The last replica to answer may be the one that knows a repeated attempt's version. So all of them get a
-   * moment.
-   */
+  /** A retry waits briefly for all replicas: the slowest may be the one that knows the earlier version. */
   #waitsForEverybody(now: Now): boolean {
     const isRepeat = this.#version === 0 && this.#request.attempt > 1;
     return isRepeat && this.#waiting.size > 0 && now.monoMs < this.#sentMs + EVERYBODY_MS;
   }
 
-  /** As with writes, each slot's first replica gets a moment, because it may answer reads alone. */
+  /** As with writes, waits briefly for each slot's first replica, because it may answer reads alone. */
   #waitsForFirst(now: Now): boolean {
     if (this.#waiting.size === 0 || now.monoMs >= this.#sentMs + FIRST_REPLICA_MS) return false;
     const { ring } = this.#context.view;
@@ -242,8 +232,7 @@ export class ClearTask implements Task {
   }
 
   /**
-   * As with writes: what a member acknowledged before its restart is lost there. It is told again with the
-   * next round.
+   * As with writes, a restart voids the member's acknowledgement. The next round sends it the clear again.
    */
   memberRestarted(member: MemberId): void {
     if (this.#isAnswered || this.#version === 0) return;
@@ -251,7 +240,7 @@ export class ClearTask implements Task {
     for (const members of this.#acknowledged.values()) members.delete(member);
   }
 
-  /** Without success. */
+  /** Ends the task, and reports failure unless it has already answered. */
   #giveUp(now: Now): void {
     this.#end();
     if (!this.#isAnswered) this.#done(false, now);
@@ -266,8 +255,8 @@ export class ClearTask implements Task {
   }
 
   /**
-   * Keeps a hint for everybody who has not cleared. This node's own copies need none: where they are not
-   * cleared yet, they are as soon as a hint has been taken (`hints.ts`).
+   * Stores a hint for every peer that has not cleared. Local copies need none: any that are left are cleared
+   * as soon as a hint is delivered (`repair/hints.ts`).
    */
   #keepHints(): void {
     const { view, hints } = this.#context;

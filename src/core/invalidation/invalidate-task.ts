@@ -1,15 +1,15 @@
-// Invalidates tags and prefixes in the whole cluster, at a cost that does not grow with the entries.
+// Cluster-wide invalidation by tag or prefix, at a cost that does not grow with the number of entries.
 //
-//   ask everybody how new what they hold is --> one version above all that --> tell everybody --> answered
+//   ask all members for their newest version --> choose a higher one --> send it to all members --> answered
 //
-// The version has to be above every write that was acknowledged before: a majority of each slot's replicas
-// has said how new what it holds is, and one of them has the write. It has to be known to a majority of each
-// slot's replicas as well, so that any of their quorums includes one that knows. Beyond that everybody who
-// can be reached is waited for, since the first replica of a slot answers alone. Whoever cannot be reached
-// hears of it before it answers alone again (invalidation-sync.ts).
+// The version must be above every acknowledged write: a majority of each slot's replicas reports its newest
+// version, and one of them has the write. A majority of each slot's replicas must also store the
+// invalidation, so that every quorum includes one that knows it. The coordinator further waits for every
+// reachable member, because a slot's first replica answers reads alone. An unreachable member receives the
+// invalidation before it answers alone again (`invalidation-sync.ts`).
 //
-// Clients ask for the two steps one at a time (`invalidateUpTo`). Otherwise an attempt at a slow node could
-// choose its version after the call has returned through another node, and end newer values.
+// Clients request the two steps separately (`invalidateUpTo`). Otherwise an attempt at a slow node could
+// choose its version after the call has returned through another node, and invalidate newer values.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
@@ -35,9 +35,9 @@ export class InvalidateTask implements Task {
   readonly #done: (isKnown: boolean, now: Now) => void;
   #rules: InvalidationRules = NO_RULES;
   #newest = 0;
-  /** Up to which entries are invalidated; 0 until it is chosen. */
+  /** Entries up to this version are invalidated; 0 until it is chosen. */
   #version = 0;
-  /** Who has answered the question under way, and who is still to answer it. */
+  /** The members that have answered the current step, and those whose reply is outstanding. */
   readonly #answered = new Set<MemberId>();
   readonly #waiting = new Set<MemberId>();
   #sentMs = 0;
@@ -68,7 +68,7 @@ export class InvalidateTask implements Task {
       : { kind: "written", id, outcome: this.#version };
   }
 
-  /** Puts the question, or tells the rules, to every member of the ring that has not answered yet. */
+  /** Sends the current step (the version query or the rules) to each ring member that has not answered it. */
   #ask(now: Now): void {
     const { view, outbox, store } = this.#context;
     const id = this.#context.register(this);
@@ -135,7 +135,8 @@ export class InvalidateTask implements Task {
   }
 
   /**
-   * It has forgotten what it was told, and hears of it again with what it copies. Nobody waits for it twice.
+   * A restart voids the member's answer. It receives the rules again with the slots that it copies, and is
+   * not added back to the outstanding replies.
    */
   memberRestarted(member: MemberId): void {
     this.#answered.delete(member);
@@ -164,7 +165,7 @@ function hasMajorities(ring: Ring, members: ReadonlySet<MemberId>): boolean {
   return true;
 }
 
-/** At or above the version of all that the store holds. */
+/** An upper bound on the versions in the store. */
 export function newestOf(store: TaskContext["store"]): number {
   let newest = 0;
   for (let slot = 0; slot < SLOT_COUNT; slot++) newest = Math.max(newest, store.newest(slot as Slot));

@@ -1,10 +1,10 @@
-// Tells the other nodes what was invalidated while they were not told: before anything that may make them
-// answer alone.
+// Catch-up for invalidations: sends a peer the rules that it missed, ahead of any message that could let it
+// answer reads alone.
 //
-// Whoever connects is told everything at once. Whoever asks whether it has missed something, or for copies of
-// slots, is told first what it has not confirmed yet. So a node that was away, has restarted or has just
-// joined counts for nothing before it knows what those know that it learns from; and every quorum of a slot
-// includes one that knows (invalidate-task.ts).
+// A peer gets its unconfirmed rules when it connects, and before the reply when it asks whether it missed
+// writes or asks for slot copies. So a node that was away, restarted or has just joined receives its sources'
+// invalidations before it takes part in quorums, and every quorum of a slot includes a replica that knows
+// them (`invalidate-task.ts`).
 
 import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -12,7 +12,7 @@ import type { Store } from "../store/store.ts";
 
 /** Rules in one message. */
 const BATCH_MAX = 1_000;
-/** Messages that wait to be confirmed. The oldest are forgotten: what they said is then told again. */
+/** Messages that await confirmation. Past the bound the oldest is forgotten, and its rules are sent again. */
 const UNCONFIRMED_MAX = 10_000;
 
 export interface InvalidationSyncParts {
@@ -21,10 +21,10 @@ export interface InvalidationSyncParts {
   readonly nextId: () => number;
 }
 
-/** See the top of the file. */
+/** Tracks which invalidations each peer has confirmed, and sends it the rest. */
 export class InvalidationSync {
   readonly #parts: InvalidationSyncParts;
-  /** The last change that the member has confirmed, and all before it. */
+  /** The sequence number up to which each member has confirmed all invalidations. */
   readonly #confirmed = new Map<MemberId, number>();
   readonly #unconfirmed = new Map<number, { readonly member: MemberId; readonly seq: number }>();
 
@@ -32,7 +32,7 @@ export class InvalidationSync {
     this.#parts = parts;
   }
 
-  /** Tells the member what it may not know. Nothing where nothing was ever invalidated. */
+  /** Sends the member the rules that it has not confirmed, if any. */
   tell(member: MemberId): void {
     const { store, outbox, nextId } = this.#parts;
     const { seq } = store.invalidations;
@@ -43,7 +43,7 @@ export class InvalidationSync {
       id = nextId();
       outbox.peer(member, { kind: "invalidate", id, ...rules });
     }
-    // Messages arrive in order: who has the last one has them all.
+    // Messages arrive in order, so confirming the last one confirms them all.
     this.#unconfirmed.set(id, { member, seq });
     if (this.#unconfirmed.size > UNCONFIRMED_MAX) {
       const [oldest] = this.#unconfirmed.keys();
@@ -51,7 +51,7 @@ export class InvalidationSync {
     }
   }
 
-  /** Returns whether the answer was to something told here. */
+  /** Records a confirmation. Returns whether it answers a message that {@link tell} sent. */
   confirmed(member: MemberId, id: number): boolean {
     const told = this.#unconfirmed.get(id);
     if (told?.member !== member) return false;
@@ -61,15 +61,14 @@ export class InvalidationSync {
   }
 
   /**
-   * A link to the member opened. What was said on the one before may be lost in part, so that nothing said
-   * there counts.
+   * A link to the member opened. Messages on the previous link may be lost, so unconfirmed rules are resent.
    */
   linked(member: MemberId): void {
     this.#forget(member);
     this.tell(member);
   }
 
-  /** The member is another process now, and knows nothing. */
+  /** The member has restarted and lost all invalidations. */
   restarted(member: MemberId): void {
     this.#forget(member);
     this.#confirmed.delete(member);

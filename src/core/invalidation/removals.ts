@@ -1,4 +1,4 @@
-// Removes many entries at once: what whole slots hold, or what has a tag or a prefix.
+// Entry point for bulk removal: clearing whole slots, and invalidation by tag or prefix.
 
 import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
 import type { Now } from "../machine.ts";
@@ -10,7 +10,7 @@ import type { TaskContext } from "../quorum/tasks.ts";
 import { ClearTask } from "./clear-task.ts";
 import { InvalidateTask, newestOf } from "./invalidate-task.ts";
 
-/** See the top of the file. */
+/** Checks that this node may coordinate a clear or an invalidation, runs its task and replies. */
 export class Removals {
   readonly #requestContext: RequestContext;
   readonly #context: TaskContext;
@@ -46,7 +46,7 @@ export class Removals {
     this.#run(replyTo, now, tooFew, (...plan) => new InvalidateTask(this.#context, request, ...plan));
   }
 
-  /** A version from the future would end values that are not written yet. */
+  /** Whether the version is not too far ahead. A future version would invalidate values not yet written. */
   #isCredible(version: number, { wallMs }: Now): boolean {
     const { options, store } = this.#context;
     const limits = { wallMs, skewMsMax: options.clockSkewMsMax };
@@ -54,7 +54,7 @@ export class Removals {
     return !isTooFarAhead(version, { ...limits, held: newestOf(store) });
   }
 
-  /** `tooFew`: what the caller hears when the task ends without a majority. */
+  /** `tooFew` is the error message for a task that ends without a majority. */
   #run(
     replyTo: ReplyTo,
     now: Now,
