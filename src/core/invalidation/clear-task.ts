@@ -1,7 +1,7 @@
 // Clears whole slots, in two quorum phases.
 //
 //   ask a majority for their newest version --> send a higher one to every replica
-//                                           --> done when a majority of each slot (in-sync only) has cleared
+//   --> done when in-sync replicas that form a majority of each slot have cleared
 //
 // 1. Every acknowledged write is on a member of the majority that is asked. The clear's version must be
 //    higher, whatever this node's clock says.
@@ -155,16 +155,16 @@ export class ClearTask implements Task {
       this.#context.clock.observe(reply.newest, now.wallMs);
     } else if (from !== this.#context.view.self) {
       this.#cleared.add(from);
-      const news = slots.filter((slot) => !this.#clearedSlots.has(slot));
-      for (const slot of news) this.#clearedSlots.add(slot);
-      this.#clearOwn(news, now);
+      const newlyCleared = slots.filter((slot) => !this.#clearedSlots.has(slot));
+      for (const slot of newlyCleared) this.#clearedSlots.add(slot);
+      this.#clearOwn(newlyCleared, now);
     }
   }
 
   /** Answers once a quorum has cleared; ends when no reply is outstanding. */
   #progress(now: Now): void {
     if (this.#isOver) return;
-    if (!this.#isAnswered && this.#hasQuorum() && !this.#waitsForEverybody(now)) {
+    if (!this.#isAnswered && this.#hasQuorum() && !this.#waitsForAll(now)) {
       if (this.#version === 0) {
         // The client has moved on to another node. Writes made since then must survive.
         if (this.#known === 0 && isTooLate(this.#request.notAfter, now)) {
@@ -189,7 +189,7 @@ export class ClearTask implements Task {
   }
 
   /** A retry waits briefly for all replicas: the slowest may be the one that knows the earlier version. */
-  #waitsForEverybody(now: Now): boolean {
+  #waitsForAll(now: Now): boolean {
     const isRepeat = this.#version === 0 && this.#request.attempt > 1;
     return isRepeat && this.#waiting.size > 0 && now.monoMs < this.#sentMs + EVERYBODY_MS;
   }

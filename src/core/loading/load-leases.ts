@@ -70,7 +70,7 @@ interface Load {
   /**
    * Backoff: until then a stale value is served and not reloaded. A load without a holder is then dropped.
    */
-  restUntilMs: number;
+  backoffUntilMs: number;
   readonly waiters: Waiter[];
 }
 
@@ -107,13 +107,13 @@ export class LoadLeases {
     // If the value being refreshed is gone, the holder's compare-and-set will fail, so the lease is free.
     const isFree = load === undefined || !this.#isHeld(load, now) || (load.isRenewal && entry === undefined);
     const isTakeover = request.isEarly && request.waitMs > 0 && entry === undefined && load?.version !== 0;
-    const isResting = entry !== undefined && load !== undefined && now.monoMs < load.restUntilMs;
-    if (isFresh && !(request.isEarly && isFree && !isResting)) {
+    const isBackingOff = entry !== undefined && load !== undefined && now.monoMs < load.backoffUntilMs;
+    if (isFresh && !(request.isEarly && isFree && !isBackingOff)) {
       this.#answer(client, request, "fresh", entry);
     } else if (found === undefined) {
       // The read failed. The client may load without a lease, but does not store the value.
       this.#answer(client, request, "taken", undefined);
-    } else if ((isFree && !isResting) || isTakeover) {
+    } else if ((isFree && !isBackingOff) || isTakeover) {
       this.#grant(client, request, entry, now);
     } else if (entry !== undefined || request.waitMs === 0 || this.#waiterCount >= WAITERS_MAX) {
       this.#answer(client, request, "taken", entry);
@@ -135,7 +135,7 @@ export class LoadLeases {
       holder,
       version: 0,
       isRenewal: false,
-      restUntilMs: 0,
+      backoffUntilMs: 0,
       waiters: [],
     };
     load.holder = holder;
@@ -190,7 +190,7 @@ export class LoadLeases {
     const load = this.#loads.size === 0 ? undefined : this.#loads.get(key);
     // While the placeholder is being written, this version is either the placeholder or makes it fail.
     if (load === undefined || load.version === 0 || version <= load.version) return;
-    load.restUntilMs = 0;
+    load.backoffUntilMs = 0;
     this.#end(key, load, now);
   }
 
@@ -200,12 +200,12 @@ export class LoadLeases {
     const isPlaceholderUnused = !load.isRenewal && restMs > 0;
     if (isPlaceholderUnused && restMs === ABANDONED_REST_MS) {
       load.holder = undefined;
-      load.restUntilMs = now.monoMs + ABANDONED_MS;
+      load.backoffUntilMs = now.monoMs + ABANDONED_MS;
       this.#retry(load, now);
     } else if (isPlaceholderUnused && load.waiters.length > 0) {
       this.#grantToAll(load);
     } else {
-      load.restUntilMs = load.isRenewal ? now.monoMs + Math.min(restMs, WAIT_MS_MAX) : 0;
+      load.backoffUntilMs = load.isRenewal ? now.monoMs + Math.min(restMs, WAIT_MS_MAX) : 0;
       this.#end(key, load, now);
     }
   }
@@ -223,7 +223,7 @@ export class LoadLeases {
     load.holder = undefined;
     load.version = 0;
     if (load.waiters.length > 0) this.#retry(load, now);
-    if (load.holder === undefined && load.waiters.length === 0 && load.restUntilMs <= now.monoMs)
+    if (load.holder === undefined && load.waiters.length === 0 && load.backoffUntilMs <= now.monoMs)
       this.#loads.delete(key);
   }
 
@@ -258,7 +258,8 @@ export class LoadLeases {
     if (this.#loads.size === 0) return;
     for (const [key, load] of this.#loads) {
       // A silent holder keeps its lease while no other client wants it.
-      const isDue = load.waiters.length > 0 || (load.holder === undefined && load.restUntilMs <= now.monoMs);
+      const isDue =
+        load.waiters.length > 0 || (load.holder === undefined && load.backoffUntilMs <= now.monoMs);
       if (isDue && !this.#isHeld(load, now)) this.#end(key, load, now);
       while (load.waiters[0] !== undefined && load.waiters[0].untilMs <= now.monoMs) {
         const { client, request } = load.waiters.shift()!;

@@ -91,12 +91,12 @@ export class ReadTask implements Task {
     } as const;
     const plan = { request, dead: this.#dead, isRepair: patienceMs !== undefined };
     new CheckedRead(this.#context, plan, (result, needsNewVersion, at) => {
-      if (needsNewVersion && mode === "quorum") this.#agree(at);
-      else this.#gathered(result, at);
+      if (needsNewVersion && mode === "quorum") this.#prepare(at);
+      else this.#readDone(result, at);
     }).start(now);
   }
 
-  #gathered(result: ReadRoundResult, now: Now): void {
+  #readDone(result: ReadRoundResult, now: Now): void {
     if (result.status !== "ok") {
       this.#finish({ status: "noQuorum" }, now);
       return;
@@ -111,7 +111,7 @@ export class ReadTask implements Task {
       this.#settle(undefined, now);
     } else if (this.#context.view.canAll(EXACT)) {
       // A majority may have accepted a newer write meanwhile. The prepare phase finds it and keeps it.
-      this.#agree(now);
+      this.#prepare(now);
     } else {
       const { origin, clock } = this.#context;
       const version = clock.next(now.wallMs, Math.max(...this.#dead.keys()));
@@ -138,15 +138,15 @@ export class ReadTask implements Task {
     const spread = newest ?? clearedAs(this.#request.key, this.#answers);
     this.#newest = spread;
     this.#isWrittenAgain = over !== undefined;
-    const counted = this.#answers.filter(({ member, reply }) => reply.counts && !this.#refusing.has(member));
-    const lacking = spread === undefined ? [] : counted.filter((answer) => lacks(answer, spread));
-    this.#holders = counted.length - lacking.length;
+    const inSync = this.#answers.filter(({ member, reply }) => reply.counts && !this.#refusing.has(member));
+    const lacking = spread === undefined ? [] : inSync.filter((answer) => lacks(answer, spread));
+    this.#holders = inSync.length - lacking.length;
     if (spread === undefined || ring === undefined || this.#holders >= majorityOf(list.length)) {
       this.#finish({ status: "ok", entry: newest }, now);
       return;
     }
     if (isOfSeveral(spread) && view.canAll(EXACT)) {
-      this.#agree(now);
+      this.#prepare(now);
       return;
     }
     const id = this.#context.register(this);
@@ -196,7 +196,7 @@ export class ReadTask implements Task {
         this.#again(now);
         return;
       case "ring":
-        if (this.#rounds > 1 && this.#context.view.canAll(EXACT)) this.#agree(now);
+        if (this.#rounds > 1 && this.#context.view.canAll(EXACT)) this.#prepare(now);
         else this.#again(now);
         return;
       default:
@@ -211,7 +211,7 @@ export class ReadTask implements Task {
    * Finishes the read with a Paxos prepare phase. Replicas reject versions below the ballot of a proposer,
    * even a crashed one. A batch's version also needs this, since it is replicated with its operation list.
    */
-  #agree(now: Now): void {
+  #prepare(now: Now): void {
     const { key, slot, deadlineMs } = this.#request;
     this.#context.forget(this);
     const dead = this.#dead.size > 0 ? { dead: this.#dead } : {};
@@ -224,8 +224,8 @@ export class ReadTask implements Task {
       ...dead,
     };
     const above = Math.max(this.#newest?.version ?? 0, ...this.#dead.keys());
-    new PrepareRound(this.#context, plan, above, (agreed, at) => {
-      if (agreed.status === "ok") this.#finish({ status: "ok", entry: agreed.entry }, at);
+    new PrepareRound(this.#context, plan, above, (promised, at) => {
+      if (promised.status === "ok") this.#finish({ status: "ok", entry: promised.entry }, at);
       else this.#finish({ status: "noQuorum" }, at);
     }).start(now);
   }

@@ -44,7 +44,7 @@ import type { EntryHead, Store } from "../store/store.ts";
  * second value applies when the record's first replica, the likely coordinator, is unreachable.
  */
 const PATIENCE_MS = 1_000;
-const PATIENCE_WITHOUT_MS = 200;
+const PATIENCE_UNREACHABLE_MS = 200;
 /**
  * TTL of a transaction record. A node that cannot reach the record's replicas for a minute is evicted, and
  * its data is copied again.
@@ -203,8 +203,8 @@ export class Transactions implements PreparedValues {
   ): void {
     const value = isCommitted ? COMMITTED : ABORTED;
     const expiresAt = Math.ceil(now.wallMs + RECORD_MS);
-    const terms = { format: VALUE_FORMAT.bytes, expiresAt, condition: "absent", ifVersion: 0 } as const;
-    const change = { type: "put", value, ...terms } as const;
+    const fields = { format: VALUE_FORMAT.bytes, expiresAt, condition: "absent", ifVersion: 0 } as const;
+    const change = { type: "put", value, ...fields } as const;
     const answered = (reply: OwnReply, at: Now) => {
       if (reply.kind === "written" && reply.outcome === true) then(isCommitted ? "committed" : "aborted", at);
       else this.#ask(record, at, (found, later) => then(found === "unknown" ? undefined : found, later));
@@ -299,7 +299,7 @@ export class Transactions implements PreparedValues {
       const late = open.waiting.filter(({ untilMs }) => untilMs <= now.monoMs);
       for (const waiter of late) open.waiting.splice(open.waiting.indexOf(waiter), 1);
       for (const { then } of late) then(now);
-      const isDue = !open.isAsked && now.monoMs - open.sinceMs >= PATIENCE_WITHOUT_MS;
+      const isDue = !open.isAsked && now.monoMs - open.sinceMs >= PATIENCE_UNREACHABLE_MS;
       if (isDue && now.monoMs - open.sinceMs >= this.#patienceMs(record, open))
         this.#force(record, open, now);
     }
@@ -308,12 +308,15 @@ export class Transactions implements PreparedValues {
   #patienceMs(record: string, { keys }: Open): number {
     const { view } = this.#parts;
     const listOf = (key: string) => view.ring?.preferenceList(slotOfKey(key)) ?? [];
-    const [keeper] = listOf(record);
-    const isThere = keeper === view.self || (keeper !== undefined && view.isUsable(keeper));
+    const [recordOwner] = listOf(record);
+    const isReachable =
+      recordOwner === view.self || (recordOwner !== undefined && view.isUsable(recordOwner));
     const [key] = keys;
     const usable =
       key === undefined ? [] : listOf(key).filter((each) => each === view.self || view.isUsable(each));
-    return (isThere ? PATIENCE_MS : PATIENCE_WITHOUT_MS) * (1 + Math.max(0, usable.indexOf(view.self)));
+    return (
+      (isReachable ? PATIENCE_MS : PATIENCE_UNREACHABLE_MS) * (1 + Math.max(0, usable.indexOf(view.self)))
+    );
   }
 
   #force(record: string, open: Open, now: Now): void {

@@ -10,7 +10,7 @@ import { type Change, isPreparing, mayBeDone, Proposer } from "./proposer.ts";
  * Changes in one batch; the wire format allows no more (`DECIDED_OPERATIONS_MAX`). The rest wait for the next
  * round trip.
  */
-const TOGETHER_MAX = 1_024;
+const BATCH_CHANGES_MAX = 1_024;
 
 /** A change with its slot and deadline. */
 export interface QueuedChange extends Change {
@@ -28,7 +28,7 @@ interface Queue {
 export interface ChangeQueuesParts {
   readonly context: TaskContext;
   /** Whether this node is the slot's usual proposer, which may skip the prepare phase. */
-  isUsual(slot: Slot): boolean;
+  isUsualProposer(slot: Slot): boolean;
 }
 
 /** Runs one proposer at a time for each key. Bounded by the requests in flight. */
@@ -80,10 +80,16 @@ export class ChangeQueues {
       return;
     }
     queue.isBusy = true;
-    const { context, isUsual } = this.#parts;
+    const { context, isUsualProposer } = this.#parts;
     const { slot } = first;
     const deadlineMs = changes.reduce((latest, change) => Math.max(latest, change.deadlineMs), 0);
-    const plan = { key, slot, write: first.request.write, deadlineMs, isUsual: isUsual(slot) };
+    const plan = {
+      key,
+      slot,
+      write: first.request.write,
+      deadlineMs,
+      isUsualProposer: isUsualProposer(slot),
+    };
     const done = (again: readonly (readonly Change[])[]) => {
       queue.isBusy = false;
       queue.again.push(...again.map((group) => changes.filter((change) => group.includes(change))));
@@ -115,7 +121,7 @@ export class ChangeQueues {
     const taken: QueuedChange[] = [];
     queue.waiting = [];
     for (const [index, change] of waiting.entries()) {
-      const isInReach = (end < 0 || index < end) && taken.length < TOGETHER_MAX;
+      const isInReach = (end < 0 || index < end) && taken.length < BATCH_CHANGES_MAX;
       (isInReach && mayBeDone(context, change) === isRepeat ? taken : queue.waiting).push(change);
     }
     return taken;

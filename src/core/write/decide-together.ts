@@ -26,12 +26,12 @@ export interface DecidedTogether {
 }
 
 /** Inputs to the decision besides the current entry. */
-export interface Circumstances {
+export interface DecisionInputs {
   readonly wallMs: number;
   /**
    * Whether a delete that finds nothing still writes a tombstone, because another replica may hold the value.
    */
-  readonly marksDeletes: boolean;
+  readonly alwaysWritesTombstone: boolean;
   /** Whether the change stores a loaded value that was invalidated after the version its load began from. */
   isInvalidated(change: Change): boolean;
 }
@@ -44,25 +44,25 @@ export interface Circumstances {
 export function decideTogether(
   requests: readonly WriteRequest[],
   held: Entry | undefined,
-  { wallMs, marksDeletes, isInvalidated }: Circumstances,
+  { wallMs, alwaysWritesTombstone, isInvalidated }: DecisionInputs,
 ): DecidedTogether {
   const outcomes: ChangeOutcome[] = [];
   const operations: DecidedOperation[] = [];
-  let there: Current | undefined = held;
+  let latest: Current | undefined = held;
   let content: Content | undefined;
   for (const request of requests) {
     const { key, change } = request;
-    const current = isInvalidated(change) ? undefined : currentFor(change, there, wallMs);
+    const current = isInvalidated(change) ? undefined : currentFor(change, latest, wallMs);
     // Readers see a load placeholder or a stale value as a miss. A delete must still replace it, or the load
     // in flight could store its value.
-    const isMarked =
-      change.type === "delete" && (marksDeletes || (there !== undefined && isKept(there, wallMs)));
-    const decision = markedIf(isMarked, decide(change, current, wallMs));
+    const needsTombstone =
+      change.type === "delete" && (alwaysWritesTombstone || (latest !== undefined && isKept(latest, wallMs)));
+    const decision = tombstoneIf(needsTombstone, decide(change, current, wallMs));
     outcomes.push(outcomeOf(decision));
     if (decision.type !== "write") continue;
     const { value, format, expiresAt } = decision;
     content = { key, value, format, expiresAt };
-    there = { value, format, expiresAt, version: NO_VERSION };
+    latest = { value, format, expiresAt, version: NO_VERSION };
     const { opClient, opSeq, attempt } = request;
     operations.push({ opClient, opSeq, attempt, number: numberOf(decision, content) });
   }
@@ -78,8 +78,8 @@ function outcomeOf(decision: Decision): ChangeOutcome {
   return { status: "refused", code, message };
 }
 
-function markedIf(isMarked: boolean, decision: Decision): Decision {
-  if (!isMarked || decision.type !== "keep") return decision;
+function tombstoneIf(needsTombstone: boolean, decision: Decision): Decision {
+  if (!needsTombstone || decision.type !== "keep") return decision;
   return { type: "write", outcome: false, value: undefined, format: FOUND_NOTHING, expiresAt: 0 };
 }
 

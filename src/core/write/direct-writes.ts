@@ -102,7 +102,7 @@ export class DirectWrites {
       this.#unconfirmed.set(client, unconfirmed);
     }
     unconfirmed.add(entry, now.monoMs);
-    if (unconfirmed.size > UNCONFIRMED_MAX) this.#seeTo(unconfirmed.takeFirst(), now);
+    if (unconfirmed.size > UNCONFIRMED_MAX) this.#storeHints(unconfirmed.takeFirst(), now);
   }
 
   /**
@@ -112,9 +112,10 @@ export class DirectWrites {
   confirm(client: ClientHandle, { upTo, lacking, namedBefore }: ConfirmRequest, now: Now): void {
     const unconfirmed = this.#unconfirmed.get(client);
     if (unconfirmed === undefined) return;
-    if (namedBefore > unconfirmed.namedCount) this.#seeToAll(unconfirmed, now);
+    if (namedBefore > unconfirmed.namedCount) this.#storeAllHints(unconfirmed, now);
     unconfirmed.namedCount = Math.max(unconfirmed.namedCount, namedBefore + lacking.length);
-    if (lacking.length > 0) for (const key of unconfirmed.keysOf(new Set(lacking))) this.#seeTo(key, now);
+    if (lacking.length > 0)
+      for (const key of unconfirmed.keysOf(new Set(lacking))) this.#storeHints(key, now);
     while (unconfirmed.size > 0 && unconfirmed.firstSeq <= upTo) unconfirmed.takeFirst();
   }
 
@@ -122,23 +123,23 @@ export class DirectWrites {
     const unconfirmed = this.#unconfirmed.get(client);
     if (unconfirmed === undefined) return;
     this.#unconfirmed.delete(client);
-    this.#seeToAll(unconfirmed, now);
+    this.#storeAllHints(unconfirmed, now);
   }
 
   /** Stores hints for writes that were not confirmed in time. Called periodically. */
   review(now: Now): void {
     for (const unconfirmed of this.#unconfirmed.values()) {
       while (unconfirmed.size > 0 && now.monoMs - unconfirmed.firstMs > CONFIRMED_MS_MAX)
-        this.#seeTo(unconfirmed.takeFirst(), now);
+        this.#storeHints(unconfirmed.takeFirst(), now);
     }
   }
 
-  #seeToAll(unconfirmed: Unconfirmed, now: Now): void {
-    while (unconfirmed.size > 0) this.#seeTo(unconfirmed.takeFirst(), now);
+  #storeAllHints(unconfirmed: Unconfirmed, now: Now): void {
+    while (unconfirmed.size > 0) this.#storeHints(unconfirmed.takeFirst(), now);
   }
 
   /** Stores a hint for each other replica. Handoff sends whichever version is newest here by then. */
-  #seeTo(key: string, now: Now): void {
+  #storeHints(key: string, now: Now): void {
     const { view, hints } = this.#requestContext.context;
     const slot = slotOfKey(key);
     for (const member of view.ring?.preferenceList(slot) ?? [])

@@ -70,12 +70,12 @@ export function judgeEarlierAttempts(result: ReadRoundSuccess, facts: AttemptFac
     if (leftNewerBehind(newest, facts)) return cannotTell("Another attempt of this write was first");
     return { type: "complete", entry: newest, outcome: outcomeKnownBy(knownBy, request) };
   }
-  const countedBy = answers.filter((answer) => isVouching(answer) && isKnowing(answer));
+  const inSyncKnownBy = answers.filter((answer) => isReliableWitness(answer) && isKnowing(answer));
   const enough = request.write === "async" ? 1 : majorityOf(facts.replicas);
-  if (countedBy.length >= enough) return { type: "done", outcome: outcomeKnownBy(knownBy, request) };
-  if (newest !== undefined && wasReplaced(countedBy, newest, facts))
+  if (inSyncKnownBy.length >= enough) return { type: "done", outcome: outcomeKnownBy(knownBy, request) };
+  if (newest !== undefined && wasReplaced(inSyncKnownBy, newest, facts))
     return { type: "replaced", by: newest, outcome: outcomeKnownBy(knownBy, request) };
-  const deniedBy = answers.filter((answer) => isVouching(answer) && !isKnowing(answer));
+  const deniedBy = answers.filter((answer) => isReliableWitness(answer) && !isKnowing(answer));
   if (!dependsOnValue(request) && deniedBy.length >= enough) return { type: "unknown", newest };
   if (knownBy.length > 0 && !isComplete && !askedAll) return { type: "askAll" };
   if (knownBy.length > 0 && !isCertain(result, facts)) {
@@ -101,7 +101,7 @@ function dependsOnValue({ change }: WriteRequest): boolean {
   return needsCurrent(change) && change.type !== "delete";
 }
 
-function isVouching({ reply }: Answer): boolean {
+function isReliableWitness({ reply }: Answer): boolean {
   return reply.counts && !reply.isNewcomer;
 }
 
@@ -117,13 +117,13 @@ function isVouching({ reply }: Answer): boolean {
  * the value was, so it needs a majority.
  */
 function wasReplaced(
-  countedBy: readonly Answer[],
+  inSyncKnownBy: readonly Answer[],
   newest: Entry,
   { request, replicas }: AttemptFacts,
 ): boolean {
-  if (countedBy.length === 0 || dependsOnValue(request)) return false;
-  if (countedBy.some(({ reply }) => (reply.known?.version ?? 0) >= newest.version)) return false;
-  return Math.max(2, countedBy.length) > replicas - majorityOf(replicas);
+  if (inSyncKnownBy.length === 0 || dependsOnValue(request)) return false;
+  if (inSyncKnownBy.some(({ reply }) => (reply.known?.version ?? 0) >= newest.version)) return false;
+  return Math.max(2, inSyncKnownBy.length) > replicas - majorityOf(replicas);
 }
 
 function cannotTell(message: string): Verdict {

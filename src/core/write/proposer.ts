@@ -52,7 +52,7 @@ import { type ChangeOutcome, type DecidedTogether, decideTogether } from "./deci
 import type { WriteResult } from "./write-task.ts";
 
 /** With more replicas than this, the prepare phase is never skipped (2.). */
-const COPIES_WITHOUT_PREPARE_MAX = 3;
+const REPLICAS_WITHOUT_PREPARE_MAX = 3;
 
 type Outcomes = ReadonlyMap<Change, ChangeOutcome>;
 type Groups = readonly (readonly Change[])[];
@@ -77,7 +77,7 @@ export interface ProposerPlan {
    * Whether this node is the slot's usual proposer. Other nodes start with a prepare phase, or two proposers
    * would keep rejecting each other's writes.
    */
-  readonly isUsual: boolean;
+  readonly isUsualProposer: boolean;
 }
 
 /** Runs Paxos for one batch of changes to a key, and answers each change once. */
@@ -89,14 +89,14 @@ export class Proposer implements WriteRoundOwner {
   /** Called when all changes are answered, except for the batches in `again`, which need new proposers. */
   readonly #done: (again: Groups, now: Now) => void;
   /** The latest replication round, until a quorum has acknowledged it. */
-  #issue: WriteRound | undefined;
+  #round: WriteRound | undefined;
   /** What the changes answer once the version that was sent last is stored. */
   #outcomes: Outcomes = new Map();
-  /** The outcomes of each batch version that was sent. Index + 1 is its attempt number under {@link #own}. */
+  /** The outcomes of each version sent for {@link #batchOperation}. Index + 1 is its attempt number. */
   readonly #sent: Outcomes[] = [];
   /** The operation ID that this node gave to the batch, if it has several changes. */
-  #own: { readonly opClient: number; readonly opSeq: number } | undefined;
-  /** The ring under which {@link #own} was first sent. */
+  #batchOperation: { readonly opClient: number; readonly opSeq: number } | undefined;
+  /** The ring under which {@link #batchOperation} was first sent. */
   #ringId: RingId | undefined;
   /** Some replica may hold a version with these changes. */
   #mayBeStored = false;
@@ -104,7 +104,7 @@ export class Proposer implements WriteRoundOwner {
   #newest = 0;
   /** When the promises for the current ballot expire. */
   #untilMs = 0;
-  #marksDeletes = false;
+  #alwaysWritesTombstone = false;
   /** A later attempt of one of the changes has fenced this batch. */
   #isFenced = false;
   #isOver = false;
@@ -126,11 +126,11 @@ export class Proposer implements WriteRoundOwner {
 
   start(now: Now): void {
     const { view } = this.#context;
-    const copies = view.ring?.preferenceList(this.#plan.slot).length ?? 0;
-    const isQuick = this.#plan.isUsual && copies <= COPIES_WITHOUT_PREPARE_MAX;
+    const replicas = view.ring?.preferenceList(this.#plan.slot).length ?? 0;
+    const maySkipPrepare = this.#plan.isUsualProposer && replicas <= REPLICAS_WITHOUT_PREPARE_MAX;
     if (now.monoMs >= this.#plan.deadlineMs) this.#failAll("ERR_TIMEOUT", TOO_LATE, now);
-    else if (isQuick && !this.#isRepeat()) this.#decideOnHeld(now);
-    else this.#agree(now);
+    else if (maySkipPrepare && !this.#isRepeat()) this.#decideOnLocalCopy(now);
+    else this.#prepare(now);
   }
 
   /**
@@ -142,7 +142,7 @@ export class Proposer implements WriteRoundOwner {
 
   // ---- without a prepare phase
 
-  #decideOnHeld(now: Now): void {
+  #decideOnLocalCopy(now: Now): void {
     const { key, slot } = this.#plan;
     const held = this.#context.transactions.seen(this.#context.store.peek(slot, key));
     const decided = this.#decide(held, now);
@@ -174,13 +174,13 @@ export class Proposer implements WriteRoundOwner {
       return undefined;
     }
     if (held !== undefined && isPrepared(held)) {
-      this.#meetPrepared(held, now);
+      this.#waitForTransaction(held, now);
       return undefined;
     }
     const requests = this.#changes.map(({ request }) => request);
     return decideTogether(requests, held, {
       wallMs: now.wallMs,
-      marksDeletes: this.#marksDeletes,
+      alwaysWritesTombstone: this.#alwaysWritesTombstone,
       isInvalidated: (change) => {
         if (change.type !== "put" || change.condition !== "version" || !isLoaded(change)) return false;
         const { invalidations } = this.#context.store;
@@ -192,13 +192,13 @@ export class Proposer implements WriteRoundOwner {
   /**
    * Waits for the transaction that prepared the key. Another transaction gets a conflict, to avoid deadlock.
    */
-  #meetPrepared(held: Entry, now: Now): void {
+  #waitForTransaction(held: Entry, now: Now): void {
     const [first] = this.#changes;
     if (first !== undefined && isPreparing(first)) {
       this.#answerAll(new Map([[first, { status: "ok", outcome: false }]]), now);
       return;
     }
-    const settled = (at: Now) => (this.#mayBeStored ? this.#agreeInTime(at) : this.start(at));
+    const settled = (at: Now) => (this.#mayBeStored ? this.#prepareInTime(at) : this.start(at));
     this.#context.transactions.whenSettled(held, this.#plan.deadlineMs, settled, now);
   }
 
@@ -206,20 +206,20 @@ export class Proposer implements WriteRoundOwner {
   #confirm(now: Now): void {
     const { key, slot, deadlineMs } = this.#plan;
     if (this.#changes.some(({ request }) => request.change.type === "delete")) {
-      this.#lookForAny(now);
+      this.#probeBeforeDelete(now);
       return;
     }
     new ReadTask(this.#context, { key, slot, mode: "quorum", deadlineMs }, (result, at) => {
       if (result.status === "noQuorum") this.#failAll("ERR_NO_QUORUM", NO_MAJORITY, at);
-      else this.#answerOrAgree(result.entry, at);
+      else this.#answerOrPrepare(result.entry, at);
     }).start(now);
   }
 
-  #answerOrAgree(entry: Entry | undefined, now: Now): void {
+  #answerOrPrepare(entry: Entry | undefined, now: Now): void {
     const decided = this.#decide(this.#context.transactions.seen(entry), now);
     if (decided === undefined) return;
     if (decided.content === undefined) this.#answerAll(this.#outcomesOf(decided), now);
-    else this.#agree(now);
+    else this.#prepare(now);
   }
 
   /**
@@ -227,28 +227,28 @@ export class Proposer implements WriteRoundOwner {
    * entry: the majority may have evicted the newest value, while another replica missed it and holds the
    * previous one.
    */
-  #lookForAny(now: Now): void {
+  #probeBeforeDelete(now: Now): void {
     const { key, slot, deadlineMs } = this.#plan;
     const request = { key, slot, mode: "quorum", ...NO_OPERATION, deadlineMs, wantsAll: true } as const;
     const heard = (result: ReadRoundResult, at: Now) => {
-      const isTold = result.status === "ok" && result.isComplete;
-      const isNothing = isTold && result.answers.every(({ reply }) => reply.entry === undefined);
-      this.#marksDeletes = !isNothing;
-      if (isNothing) this.#answerOrAgree(undefined, at);
-      else this.#agree(at);
+      const hasAllReplies = result.status === "ok" && result.isComplete;
+      const isNothing = hasAllReplies && result.answers.every(({ reply }) => reply.entry === undefined);
+      this.#alwaysWritesTombstone = !isNothing;
+      if (isNothing) this.#answerOrPrepare(undefined, at);
+      else this.#prepare(at);
     };
     new ReadRound(this.#context, { patienceMs: EVERYBODY_MS, ...request }, heard).start(now);
   }
 
   // ---- with a prepare phase
 
-  #agree(now: Now): void {
+  #prepare(now: Now): void {
     const { key, slot, deadlineMs } = this.#plan;
     const asked = this.#asked(now);
-    new PrepareRound(this.#context, { key, slot, deadlineMs, asked }, this.#newest, (agreed, at) => {
-      // A ring change during the prepare phase turned the changes into retries (`Coordinator.ringChanged`).
-      if (agreed.status === "ok" && asked === undefined && this.#isRepeat()) this.#agreeInTime(at);
-      else this.#agreed(agreed, at);
+    new PrepareRound(this.#context, { key, slot, deadlineMs, asked }, this.#newest, (promised, at) => {
+      // A ring change during the prepare phase turned the changes into retries (`WriteRouter.ringChanged`).
+      if (promised.status === "ok" && asked === undefined && this.#isRepeat()) this.#prepareInTime(at);
+      else this.#prepareDone(promised, at);
     }).start(now);
   }
 
@@ -256,8 +256,8 @@ export class Proposer implements WriteRoundOwner {
   #asked(now: Now): Asked | undefined {
     const begunAts = this.#changes.map(({ request }) => knownBegunAt(request.begunAt, now));
     const begunAt = Math.min(now.monoMs, ...begunAts);
-    if (this.#own !== undefined)
-      return { operations: [{ attempt: 1, ...this.#own }], begunAt, isPlain: false };
+    if (this.#batchOperation !== undefined)
+      return { operations: [{ attempt: 1, ...this.#batchOperation }], begunAt, isPlain: false };
     if (!this.#mayBeStored && !this.#isRepeat()) return undefined;
     const operations = this.#changes.map(({ request: { opClient, opSeq, attempt } }) => ({
       opClient,
@@ -267,22 +267,22 @@ export class Proposer implements WriteRoundOwner {
     return { operations, begunAt, isPlain: this.#changes.slice(0, 1).every(isPlain) };
   }
 
-  #agreed(agreed: PrepareResult, now: Now): void {
-    if (agreed.status === "noQuorum") {
+  #prepareDone(promised: PrepareResult, now: Now): void {
+    if (promised.status === "noQuorum") {
       this.#failAll("ERR_NO_QUORUM", NO_MAJORITY, now);
       return;
     }
-    if (this.#own === undefined) this.#settleFound(agreed.retryOutcomes, now);
-    else this.#settleSent(agreed.retryOutcomes[0], now);
+    if (this.#batchOperation === undefined) this.#settleFound(promised.retryOutcomes, now);
+    else this.#settleSent(promised.retryOutcomes[0], now);
     if (this.#changes.length === 0) {
       this.#finish([], now);
-    } else if (this.#own !== undefined && this.#ringId !== this.#context.view.ring?.id) {
+    } else if (this.#batchOperation !== undefined && this.#ringId !== this.#context.view.ring?.id) {
       // The batch did not take effect. But a retry of one of its changes may have, and the replicas that
       // fenced the change may have left with the old ring.
-      this.#own = undefined;
+      this.#batchOperation = undefined;
       this.#sent.length = 0;
       this.#isFenced = false;
-      this.#agreeInTime(now);
+      this.#prepareInTime(now);
     } else if (this.#isFenced && this.#changes.length > 1) {
       // Another coordinator is retrying one of the changes, and the rejection does not say which: bisect.
       const half = this.#changes.length >> 1;
@@ -290,7 +290,7 @@ export class Proposer implements WriteRoundOwner {
     } else if (this.#isFenced) {
       this.#failAll("ERR_TIMEOUT", "Another attempt of this write took over", now);
     } else {
-      this.#decideOnAgreed(agreed, now);
+      this.#decideAfterPrepare(promised, now);
     }
   }
 
@@ -299,9 +299,9 @@ export class Proposer implements WriteRoundOwner {
     const asked = this.#changes;
     const left: Change[] = [];
     for (const [index, change] of asked.entries()) {
-      const finding = retryOutcomes[index];
-      if (finding === undefined) left.push(change);
-      else if (finding !== "cannotTell") this.#answerDone(change, finding, now);
+      const retryOutcome = retryOutcomes[index];
+      if (retryOutcome === undefined) left.push(change);
+      else if (retryOutcome !== "cannotTell") this.#answerDone(change, retryOutcome, now);
       // If the slot has new replicas, only its previous ones can tell, and they take one operation at a time.
       else if (asked.length > 1) this.#alone.push([change]);
       else change.answer(CANNOT_TELL, now);
@@ -315,22 +315,22 @@ export class Proposer implements WriteRoundOwner {
   }
 
   /** Answers all changes if the prepare phase found that a version of the batch took effect. */
-  #settleSent(finding: RetryOutcome, now: Now): void {
-    if (finding === undefined) return;
+  #settleSent(retryOutcome: RetryOutcome, now: Now): void {
+    if (retryOutcome === undefined) return;
     const changes = this.#changes;
     this.#changes = [];
-    if (finding === "cannotTell") {
+    if (retryOutcome === "cannotTell") {
       for (const change of changes) change.answer(CANNOT_TELL, now);
       return;
     }
-    const tried = finding.find((number) => number > 0) ?? this.#sent.length;
+    const tried = retryOutcome.find((number) => number > 0) ?? this.#sent.length;
     const outcomes = this.#sent[tried - 1]!; // only this proposer sends versions of the batch
     for (const change of changes) change.answer(resultOf(outcomes.get(change)!), now);
   }
 
-  #decideOnAgreed(agreed: PrepareSuccess, now: Now): void {
-    const { version, untilMs } = agreed;
-    const entry = this.#context.transactions.seen(agreed.entry);
+  #decideAfterPrepare(promised: PrepareSuccess, now: Now): void {
+    const { version, untilMs } = promised;
+    const entry = this.#context.transactions.seen(promised.entry);
     if (version === 0) {
       // The prepare phase used the ballot to store the current entry again: start over on top of that.
       this.start(now);
@@ -338,11 +338,11 @@ export class Proposer implements WriteRoundOwner {
     }
     this.#newest = Math.max(this.#newest, version);
     this.#untilMs = untilMs;
-    this.#marksDeletes = true;
+    this.#alwaysWritesTombstone = true;
     const decided = this.#decide(entry, now);
     if (decided === undefined) return;
     if (decided.content !== undefined) this.#store(decided, version, "promised", entry, now);
-    else if (this.#mayBeLeft()) this.#seal({ ...agreed, entry }, decided, now);
+    else if (this.#mayBeLeft()) this.#seal({ ...promised, entry }, decided, now);
     else this.#answerAll(this.#outcomesOf(decided), now);
   }
 
@@ -359,8 +359,8 @@ export class Proposer implements WriteRoundOwner {
     const { key } = this.#plan;
     const { origin } = this.#context;
     const sealed = entry ?? { key, expiresAt: 0, format: 0, value: undefined, ...NO_WRITER };
-    const terms = { basis: "again", ...baseOf(entry, now), operations } as const;
-    this.#send({ ...sealed, version, origin }, this.#outcomesOf(decided), terms, now);
+    const writeBasis = { basis: "again", ...baseOf(entry, now), operations } as const;
+    this.#send({ ...sealed, version, origin }, this.#outcomesOf(decided), writeBasis, now);
   }
 
   // ---- storing
@@ -383,9 +383,9 @@ export class Proposer implements WriteRoundOwner {
     const entry = { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt };
     const operations = isOfSeveral(entry) ? decided.operations : [];
     const { baseVersion, baseOrigin, hadValue } = baseOf(held, now);
-    const terms = { basis, baseVersion, baseOrigin, hadValue, operations };
+    const writeBasis = { basis, baseVersion, baseOrigin, hadValue, operations };
     this.#mayBeStored = true;
-    this.#send(entry, outcomes, terms, now);
+    this.#send(entry, outcomes, writeBasis, now);
   }
 
   /**
@@ -394,16 +394,16 @@ export class Proposer implements WriteRoundOwner {
    */
   #writer(outcomes: Outcomes): Pick<Entry, "opClient" | "opSeq" | "opAttempt"> {
     const [change] = this.#changes;
-    if (this.#own === undefined && change !== undefined && this.#changes.length === 1) {
+    if (this.#batchOperation === undefined && change !== undefined && this.#changes.length === 1) {
       const { opClient, opSeq, attempt: opAttempt } = change.request;
       return { opClient, opSeq, opAttempt };
     }
-    if (this.#own === undefined) {
-      this.#own = this.#context.nextOperation();
+    if (this.#batchOperation === undefined) {
+      this.#batchOperation = this.#context.nextOperation();
       this.#ringId = this.#context.view.ring?.id;
     }
     this.#sent.push(outcomes);
-    return { opAttempt: this.#sent.length, ...this.#own };
+    return { opAttempt: this.#sent.length, ...this.#batchOperation };
   }
 
   #outcomesOf({ outcomes }: DecidedTogether): Outcomes {
@@ -419,16 +419,16 @@ export class Proposer implements WriteRoundOwner {
     return new Map([[only, { status: "ok", outcome: version }]]);
   }
 
-  #send(entry: Entry, outcomes: Outcomes, terms: WriteBasis, now: Now): void {
+  #send(entry: Entry, outcomes: Outcomes, writeBasis: WriteBasis, now: Now): void {
     const { slot, write } = this.#plan;
     const deadlineMs = Math.min(this.#plan.deadlineMs, this.#untilMs);
     this.#outcomes = outcomes;
-    this.#issue = new WriteRound(this.#context, { slot, deadlineMs, write }, this);
-    this.#issue.begin(entry, terms, now);
+    this.#round = new WriteRound(this.#context, { slot, deadlineMs, write }, this);
+    this.#round.begin(entry, writeBasis, now);
   }
 
   acknowledged(now: Now): void {
-    this.#issue = undefined;
+    this.#round = undefined;
     this.#answerAll(this.#outcomes, now);
   }
 
@@ -438,8 +438,8 @@ export class Proposer implements WriteRoundOwner {
 
   outdated(now: Now): void {
     this.#context.outbox.event({ type: "writeReissued" });
-    this.#issue?.abandon();
-    this.#agreeInTime(now);
+    this.#round?.abandon();
+    this.#prepareInTime(now);
   }
 
   fenced(now: Now): void {
@@ -449,12 +449,12 @@ export class Proposer implements WriteRoundOwner {
 
   /** The promises have expired, or the request's deadline has passed. */
   late(now: Now): void {
-    this.#issue?.abandon();
-    this.#agreeInTime(now);
+    this.#round?.abandon();
+    this.#prepareInTime(now);
   }
 
-  #agreeInTime(now: Now): void {
-    if (now.monoMs < this.#plan.deadlineMs) this.#agree(now);
+  #prepareInTime(now: Now): void {
+    if (now.monoMs < this.#plan.deadlineMs) this.#prepare(now);
     else this.#failAll("ERR_TIMEOUT", "Not enough replicas acknowledged the write in time", now);
   }
 
@@ -492,7 +492,7 @@ export class Proposer implements WriteRoundOwner {
   #finish(again: Groups, now: Now): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#issue?.end(now);
+    this.#round?.end(now);
     this.#done([...this.#alone, ...again], now);
   }
 }

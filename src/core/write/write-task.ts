@@ -79,7 +79,7 @@ export class WriteTask implements WriteRoundOwner {
   readonly #listener: WriteListener;
   readonly #canDecideAlone: boolean;
   readonly #contested: (() => void) | undefined;
-  readonly #issue: WriteRound;
+  readonly #round: WriteRound;
   /** The ring when the task started, and when the replicas were last asked whether they know this write. */
   #startRingId: RingId | undefined;
   #askedRingId: RingId | undefined;
@@ -108,7 +108,7 @@ export class WriteTask implements WriteRoundOwner {
     this.#canDecideAlone = canDecideAlone;
     this.#contested = contested;
     this.#listener = listener;
-    this.#issue = new WriteRound(context, { slot, deadlineMs, write: request.write }, this);
+    this.#round = new WriteRound(context, { slot, deadlineMs, write: request.write }, this);
   }
 
   start(now: Now): void {
@@ -152,7 +152,7 @@ export class WriteTask implements WriteRoundOwner {
   /** Reads the current entry from a majority: a write is never based on a version that might be lost. */
   #readCurrent(now: Now): void {
     const { change, write } = this.#request;
-    if (change.type === "delete" && write !== "async") this.#lookForAny(now);
+    if (change.type === "delete" && write !== "async") this.#probeBeforeDelete(now);
     else this.#readNewest(now);
   }
 
@@ -162,7 +162,7 @@ export class WriteTask implements WriteRoundOwner {
    * previous one. A delete of an expired key needs none only if no replica still holds the value, which may
    * be live by another node's clock.
    */
-  #lookForAny(now: Now): void {
+  #probeBeforeDelete(now: Now): void {
     const { key } = this.#request;
     const request = {
       key,
@@ -174,10 +174,10 @@ export class WriteTask implements WriteRoundOwner {
       patienceMs: EVERYBODY_MS,
     } as const;
     const heard = (result: ReadRoundResult, at: Now) => {
-      const isTold = result.status === "ok" && result.isComplete;
-      const entries = isTold ? result.answers.map(({ reply }) => reply.entry) : [];
-      this.#isNoValueHeld = isTold && entries.every((entry) => entry?.value === undefined);
-      if (isTold && entries.every((entry) => entry === undefined)) this.#succeed(false, at);
+      const hasAllReplies = result.status === "ok" && result.isComplete;
+      const entries = hasAllReplies ? result.answers.map(({ reply }) => reply.entry) : [];
+      this.#isNoValueHeld = hasAllReplies && entries.every((entry) => entry?.value === undefined);
+      if (hasAllReplies && entries.every((entry) => entry === undefined)) this.#succeed(false, at);
       else this.#readNewest(at);
     };
     new ReadRound(this.#context, request, heard).start(now);
@@ -209,14 +209,14 @@ export class WriteTask implements WriteRoundOwner {
    * on a majority, but not on the remaining replicas.
    */
   #haveReadOwn(stored: Entry, now: Now): void {
-    if (leftNewerBehind(stored, this.#issued())) {
+    if (leftNewerBehind(stored, this.#sent())) {
       this.#failMaybe("Another issue of this write was first", now);
       return;
     }
     const { change, opClient, opSeq } = this.#request;
     const remembered = [rememberedOf(stored), this.#context.replica.remembered(opClient, opSeq)];
     this.#outcome = outcomeOf(change, remembered);
-    this.#issue.completed(stored, now);
+    this.#round.completed(stored, now);
   }
 
   /**
@@ -255,7 +255,7 @@ export class WriteTask implements WriteRoundOwner {
       replicas: ring?.preferenceList(this.#slot).length ?? 0,
       isSameRing: this.#startRingId === ring?.id,
       askedAll,
-      ...this.#issued(),
+      ...this.#sent(),
       base: this.#base,
       wasOvertaken: this.#wasOvertaken,
     };
@@ -316,7 +316,7 @@ export class WriteTask implements WriteRoundOwner {
   #isAnySilent({ answers, isComplete }: Extract<ReadRoundResult, { status: "ok" }>): boolean {
     if (this.#request.attempt > 1) return !isComplete;
     const answered = new Set(answers.map(({ member }) => member));
-    return this.#issue.holders.values().some((member) => !answered.has(member));
+    return this.#round.holders.values().some((member) => !answered.has(member));
   }
 
   #observe(answers: readonly Answer[], now: Now): void {
@@ -335,8 +335,8 @@ export class WriteTask implements WriteRoundOwner {
   }
 
   /** The entry that this attempt sent last, and the replicas that may hold one of its versions. */
-  #issued() {
-    const { entry, holders } = this.#issue;
+  #sent() {
+    const { entry, holders } = this.#round;
     return { issued: entry, isCompletion: this.#isCompletion, holders };
   }
 
@@ -345,7 +345,7 @@ export class WriteTask implements WriteRoundOwner {
     this.#context.outbox.event({ type: "writeDeduplicated" });
     this.#outcome = outcome;
     this.#isCompletion = true;
-    this.#issue.begin({ ...entry, opAttempt: this.#request.attempt }, entry.version, now);
+    this.#round.begin({ ...entry, opAttempt: this.#request.attempt }, entry.version, now);
   }
 
   // ---- decide
@@ -356,7 +356,8 @@ export class WriteTask implements WriteRoundOwner {
     const { change, key, opClient, opSeq, attempt } = this.#request;
     const decision = decide(change, currentFor(change, held, now.wallMs), now.wallMs);
     if (decision.type !== "write") {
-      if (change.type === "delete" && this.#mayBeElsewhere(held)) this.#markDeleted(held?.version ?? 0, now);
+      if (change.type === "delete" && this.#mayBeElsewhere(held))
+        this.#writeTombstone(held?.version ?? 0, now);
       else this.#keep(decision, held, now);
       return;
     }
@@ -370,7 +371,7 @@ export class WriteTask implements WriteRoundOwner {
     const version = this.#nextVersion(now);
     this.#outcome = decision.outcome;
     const entry = { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt: attempt };
-    this.#issue.begin(entry, needsCurrent(change) ? (held?.version ?? 0) : version - 1, now);
+    this.#round.begin(entry, needsCurrent(change) ? (held?.version ?? 0) : version - 1, now);
   }
 
   /**
@@ -386,7 +387,7 @@ export class WriteTask implements WriteRoundOwner {
 
   /** Nothing is to be written. */
   #keep(decision: Exclude<Decision, { type: "write" }>, held: Entry | undefined, now: Now): void {
-    if (this.#mayComeUp(held, now)) {
+    if (this.#mayResurface(held, now)) {
       this.#isStoredSomewhere = true;
       this.#failMaybe("A replica that does not answer may have stored this write", now);
       return;
@@ -397,7 +398,7 @@ export class WriteTask implements WriteRoundOwner {
       const { code, message } = decision;
       this.#answer({ status: "failed", code, message, applied: "no", elsewhere: false }, now);
     }
-    this.#issue.end(now);
+    this.#round.end(now);
   }
 
   /**
@@ -405,7 +406,7 @@ export class WriteTask implements WriteRoundOwner {
    * Readers could then find a write that was reported as not applied. If that entry dates from well before
    * the call, earlier attempts saw it too and sent nothing.
    */
-  #mayComeUp(held: Entry | undefined, now: Now): boolean {
+  #mayResurface(held: Entry | undefined, now: Now): boolean {
     const { attempt, begunAt, write } = this.#request;
     if (!this.#mayBeLeft || write === "async") return false;
     if (attempt === 1) return true;
@@ -416,7 +417,7 @@ export class WriteTask implements WriteRoundOwner {
   }
 
   /** Writes a tombstone although no value was found. `over` is the version that a clear left, or 0. */
-  #markDeleted(over: number, now: Now): void {
+  #writeTombstone(over: number, now: Now): void {
     const { origin } = this.#context;
     const { key, opClient, opSeq, attempt, notAfter } = this.#request;
     if (isTooLate(notAfter, now)) {
@@ -437,7 +438,7 @@ export class WriteTask implements WriteRoundOwner {
     } as const;
     // An `async` delete has not read the other replicas, so it overwrites any older version.
     const isBlind = this.#request.write === "async";
-    this.#issue.begin(
+    this.#round.begin(
       { opClient, opSeq, opAttempt: attempt, ...tombstone },
       isBlind ? version - 1 : over,
       now,
@@ -464,23 +465,23 @@ export class WriteTask implements WriteRoundOwner {
   }
 
   outdated(now: Now): void {
-    const issue = this.#issue;
-    if (issue.count >= ROUNDS_MAX) {
+    const round = this.#round;
+    if (round.count >= ROUNDS_MAX) {
       this.#failMaybe("Too many concurrent writes of this key", now);
       return;
     }
     this.#context.outbox.event({ type: "writeReissued" });
     // A version from this or an earlier attempt may have been stored, read and overwritten since. Writing it
     // again would undo the later writes.
-    const mustAsk = this.#isCompletion || issue.holders.size > 0 || this.#request.attempt > 1;
+    const mustAsk = this.#isCompletion || round.holders.size > 0 || this.#request.attempt > 1;
     const isContested = (mustAsk && this.#request.write !== "async") || this.#meetsPrepared();
     if (isContested && this.#contested !== undefined) {
-      issue.abandon();
+      round.abandon();
       this.#contested();
       return;
     }
     if (mustAsk || needsCurrent(this.#request.change)) {
-      issue.abandon();
+      round.abandon();
       if (mustAsk) this.#ask(now);
       else this.#readCurrent(now);
       return;
@@ -490,7 +491,7 @@ export class WriteTask implements WriteRoundOwner {
       return;
     }
     const version = this.#nextVersion(now);
-    issue.begin({ ...issue.entry!, version, origin: this.#context.origin }, version - 1, now);
+    round.begin({ ...round.entry!, version, origin: this.#context.origin }, version - 1, now);
   }
 
   /** Whether a transaction has prepared the local copy, so that a higher version would be rejected too. */
@@ -503,11 +504,11 @@ export class WriteTask implements WriteRoundOwner {
 
   #succeed(outcome: Outcome, now: Now): void {
     this.#answer({ status: "ok", outcome }, now);
-    this.#issue.end(now);
+    this.#round.end(now);
   }
 
   #fail(code: ErrorCode, message: string, now: Now): void {
-    const applied = this.#isStoredSomewhere || this.#issue.wasSent ? "maybe" : "no";
+    const applied = this.#isStoredSomewhere || this.#round.wasSent ? "maybe" : "no";
     this.#answer(
       {
         status: "failed",
@@ -518,7 +519,7 @@ export class WriteTask implements WriteRoundOwner {
       },
       now,
     );
-    this.#issue.end(now);
+    this.#round.end(now);
   }
 
   /**

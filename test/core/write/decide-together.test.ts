@@ -6,7 +6,7 @@ import { decideTogether } from "../../../src/core/write/decide-together.ts";
 import { entry, version, WALL_MS } from "../fixture.ts";
 import { setTo } from "../trio.ts";
 
-const AT = { wallMs: WALL_MS, marksDeletes: false, isInvalidated: () => false } as const;
+const AT = { wallMs: WALL_MS, alwaysWritesTombstone: false, isInvalidated: () => false } as const;
 const text = (value: Uint8Array | undefined) => value && new TextDecoder().decode(value);
 const increment: Change = { type: "increment", by: 1, ttlMs: 0 };
 
@@ -88,7 +88,7 @@ describe("decideTogether", () => {
     const changes = requests({ type: "delete" });
 
     const plain = decideTogether(changes, undefined, AT);
-    const marked = decideTogether(changes, undefined, { ...AT, marksDeletes: true });
+    const marked = decideTogether(changes, undefined, { ...AT, alwaysWritesTombstone: true });
 
     expect(plain.content).toBeUndefined();
     expect(marked.content).toMatchObject({ value: undefined });

@@ -17,7 +17,7 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   // As in a cluster of forty: it takes some seconds until everybody was asked.
   "src/core/node/heartbeats.ts": { TURNS_MIN: 1 },
   // Bounds that a test of seconds never meets otherwise.
-  "src/core/coordinator/coordinator.ts": { UNCERTAIN_KEYS_MAX: 4 },
+  "src/core/coordinator/write-router.ts": { UNCERTAIN_KEYS_MAX: 4 },
   "src/core/read/reads.ts": { REPAIRS_MAX: 4 },
   "src/core/repair/hints.ts": { CLEAR_SLOTS_MAX: 16 },
   "src/core/write/direct-writes.ts": { UNCONFIRMED_MAX: 16 },

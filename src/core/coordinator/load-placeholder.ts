@@ -1,0 +1,58 @@
+// Load placeholders, for stampede protection (`loading/load-leases.ts`). A missing key has no version to
+// compare against, so the node stores a placeholder first. The loaded value replaces it by compare-and-set.
+
+import { slotOfKey } from "../../base/hash.ts";
+import type { Now } from "../machine.ts";
+import { loadPlaceholder } from "../metadata.ts";
+import type { RequestContext } from "../quorum/request-context.ts";
+import { SEVERAL_FROM } from "../store/entry.ts";
+import { isSameValue } from "../write/earlier-attempts.ts";
+import type { WriteResult } from "../write/write-task.ts";
+import type { WriteRouter } from "./write-router.ts";
+
+/** Lifetime of a load placeholder. The value of a load that takes longer is not stored. */
+const LOAD_MS_MAX = 600_000;
+
+/**
+ * Stores a placeholder if the key has no value. `then` gets its version; `undefined` if the key has a value
+ * by now, or this node cannot complete a quorum write.
+ */
+export function writeLoadPlaceholder(
+  { requestContext, writes }: { readonly requestContext: RequestContext; readonly writes: WriteRouter },
+  key: string,
+  now: Now,
+  then: (version: number | undefined, now: Now) => void,
+): void {
+  const { store, options, view } = requestContext.context;
+  const isPossible = view.ring !== undefined && requestContext.state.writeObstacle(now) === undefined;
+  if (!isPossible || !requestContext.state.hasLease(now) || requestContext.total >= options.pendingMax) {
+    then(undefined, now);
+    return;
+  }
+  const slot = slotOfKey(key);
+  const { opClient, opSeq } = requestContext.context.nextOperation();
+  const value = loadPlaceholder(opSeq);
+  const expiresAt = Math.ceil(now.wallMs + LOAD_MS_MAX);
+  const change = { type: "put", value, format: 0, expiresAt, condition: "absent", ifVersion: 0 } as const;
+  const operation = { opClient, opSeq: opSeq - SEVERAL_FROM, attempt: 1, begunAt: now.monoMs };
+  const request = {
+    kind: "write",
+    id: 0,
+    key,
+    change,
+    write: "quorum",
+    notAfter: 0,
+    isDecidedHere: true,
+  } as const;
+  const answer = (result: WriteResult, at: Now) => {
+    requestContext.pending--;
+    const held = result.status === "ok" ? store.peek(slot, key) : undefined;
+    const isStored = held !== undefined && isSameValue(held.value, value);
+    then(isStored ? held.version : undefined, at);
+  };
+  const deadlineMs = now.monoMs + options.requestMsMax;
+  writes.run(
+    { request: { ...request, ...operation }, slot, deadlineMs, notAfter: 0, wasSent: false, answer },
+    now,
+  );
+}

@@ -1,0 +1,449 @@
+// Write routing: which node coordinates a write, and which path it takes (docs/replication.md, "Write
+// paths"). A conditional write depends on the current value: delete, touch, increment, or a set with a
+// condition.
+//
+//   path                 used for                                               code in `core/`
+//   1 direct (fast path) first attempt of a small plain set; the client         write/direct-writes.ts
+//                        chooses this path and bypasses the router
+//   2 unconditional      any other first attempt of an unconditional write      write/write-task.ts
+//   3 without Paxos      conditional writes and retries in mode `async`         write/write-task.ts
+//   4 path 3 with        conditional writes and retries in the other modes,     write/write-task.ts
+//     quorums            while a 0.1.0 node is in the ring
+//   5 Paxos, prepare     first attempt of a conditional write at the acting     write/proposer.ts
+//     phase skipped      primary, with up to 3 replicas
+//   6 full Paxos         retries, conflicts and all other conditional writes    write/proposer.ts
+//   7 transaction        a commit: one write of path 5 or 6 for each key, and   transactions/transaction.ts
+//                        one for the decision
+//
+// A write can change paths. Unless it is `async`, an unconditional write uses Paxos if its key has Paxos
+// writes in flight here, or if it meets a newer version after a replica may have stored it. A write of any
+// mode moves to Paxos when a transaction has prepared its key. A rejection on path 5 leads to path 6.
+//
+// Any node accepts any key. A replica coordinates; any other node forwards the write, once, to a reachable
+// replica. The first attempt of a conditional write goes to the slot's acting primary, the first reachable
+// replica. Any replica coordinates a retry, which means that the primary did not answer, and a request with
+// `isDecidedHere`, whose client is avoiding a slow primary. Conditional writes of one key are serialized.
+
+import type { ErrorCode } from "../../base/errors.ts";
+import { slotOfKey } from "../../base/hash.ts";
+import type { MemberId, Slot } from "../../base/ids.ts";
+import { EXACT, PURGES, TRANSACTIONS, TURNS } from "../capabilities.ts";
+import { majorityOf } from "../cluster/cluster-view.ts";
+import { isPinning, pinnedGrowth } from "../eviction/pinned-growth.ts";
+import type { Now } from "../machine.ts";
+import type { WriteRequest } from "../messages/requests.ts";
+import { isTaggedIncrement, type TransactionItem } from "../messages/values.ts";
+import { hasMetadata } from "../metadata.ts";
+import { isFromAhead, isTooLate } from "../quorum/deadlines.ts";
+import type { Forwards } from "../quorum/forwards.ts";
+import type { ReplyTo } from "../quorum/replies.ts";
+import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
+import type { TaskContext } from "../quorum/tasks.ts";
+import { changeBytes, needsCurrent } from "../replica/decide.ts";
+import { isPrepared, isRecordKey } from "../store/entry.ts";
+import { Transaction } from "../transactions/transaction.ts";
+import type { Transactions, TransactionsParts } from "../transactions/transactions.ts";
+import { ChangeQueues } from "../write/change-queues.ts";
+import { mayBeDone } from "../write/proposer.ts";
+import { KeyQueues, type RunningWrite, RunningWrites } from "../write/running-writes.ts";
+import { type WriteResult, WriteTask } from "../write/write-task.ts";
+
+/**
+ * Keys whose last write here may not have reached a majority. Past the bound all keys are treated as such.
+ */
+const UNCERTAIN_KEYS_MAX = 10_000;
+
+/** Retries that may join one in-flight write. Further ones are rejected. */
+const REPEATS_MAX = 64;
+
+/** A write without its reply routing: a client's, or this node's own. */
+export type OwnWrite = Omit<RunningWrite, "replyTo" | "repeats" | "next">;
+
+export interface WriteRouterParts {
+  readonly requestContext: RequestContext;
+  readonly forwards: Forwards;
+  readonly transactions: Transactions;
+  /** Runs the reads and writes that a transaction consists of. */
+  readonly call: TransactionsParts["call"];
+}
+
+/** Validates writes, forwards or starts them, joins their retries, and sends the replies. */
+export class WriteRouter {
+  readonly #context: TaskContext;
+  readonly #requestContext: RequestContext;
+  readonly #forwards: Forwards;
+  readonly #transactions: Transactions;
+  readonly #call: TransactionsParts["call"];
+  /** Per-key queues: `#changes` for Paxos writes, `#queues` for conditional writes without Paxos. */
+  readonly #changes: ChangeQueues;
+  readonly #queues = new KeyQueues();
+  /** In-flight writes by operation ID, so that retries that arrive at the same node can join them. */
+  readonly #running = new RunningWrites();
+  readonly #uncertain = new Set<string>();
+  #isAllUncertain = false;
+  /** When this node adopted its current ring. */
+  #ringSinceMs = Number.NEGATIVE_INFINITY;
+
+  constructor({ requestContext, forwards, transactions, call }: WriteRouterParts) {
+    this.#context = requestContext.context;
+    this.#requestContext = requestContext;
+    this.#forwards = forwards;
+    this.#transactions = transactions;
+    this.#call = call;
+    const isUsualProposer = (slot: Slot) => this.#isActingPrimary(slot);
+    this.#changes = new ChangeQueues({ context: this.#context, isUsualProposer });
+  }
+
+  /**
+   * Validates a write, then coordinates it here or forwards it to a replica.
+   *
+   * @param isForwarded Whether another node forwarded it. It is then never forwarded again.
+   */
+  write(request: WriteRequest, replyTo: ReplyTo, isForwarded: boolean, now: Now): void {
+    const { view } = this.#context;
+    const slot = slotOfKey(request.key);
+    const obstacle = this.#obstacle(request, now) ?? this.#protocolViolation(request, replyTo);
+    if (obstacle !== undefined) {
+      this.#requestContext.replies.fail(replyTo, obstacle.code, obstacle.message, obstacle);
+      return;
+    }
+    if (this.#requestContext.isOverloaded(replyTo)) return;
+    const coordinator = this.#coordinatorFor(request, slot, isForwarded);
+    if (coordinator === undefined) {
+      this.#requestContext.replies.fail(
+        replyTo,
+        "ERR_NO_QUORUM",
+        "No replica of the key can be reached from here",
+        {
+          elsewhere: true,
+        },
+      );
+    } else if (coordinator !== view.self) {
+      this.#forwards.send(request, replyTo, coordinator, now);
+    } else if (!this.#hasQuorum(request, slot)) {
+      this.#context.outbox.event({ type: "noQuorum", write: true });
+      this.#requestContext.replies.fail(
+        replyTo,
+        "ERR_NO_QUORUM",
+        "Too few replicas of the key can be reached",
+        {
+          elsewhere: true,
+        },
+      );
+    } else if (request.write !== "async" && !this.#requestContext.state.hasLease(now)) {
+      this.#context.outbox.event({ type: "noQuorum", write: true });
+      this.#requestContext.replies.fail(replyTo, "ERR_NO_QUORUM", OUT_OF_TOUCH, { elsewhere: true });
+    } else {
+      this.#coordinate(request, slot, replyTo, now);
+    }
+  }
+
+  #obstacle(
+    request: WriteRequest,
+    now: Now,
+  ): { readonly code: ErrorCode; readonly message: string; readonly elsewhere: boolean } | undefined {
+    const obstacle = this.#requestContext.state.writeObstacle(now);
+    if (this.#context.view.ring === undefined) {
+      return { code: "ERR_NO_QUORUM", message: NOT_IN_RING, elsewhere: true };
+    }
+    if (obstacle !== undefined) return { code: "ERR_NO_QUORUM", message: obstacle, elsewhere: true };
+    if (isTooLate(request.notAfter, now) || isFromAhead(request.begunAt, now)) return TOO_LATE;
+    const { change } = request;
+    const size = changeBytes(change);
+    const { valueBytesMax } = this.#requestContext.state;
+    if (size > valueBytesMax) {
+      const what = change.type === "commit" ? "The values of the transaction have" : "The value has";
+      const message = `${what} ${size} bytes, more than the ${valueBytesMax} allowed`;
+      return { code: "ERR_TOO_LARGE", message, elsewhere: false };
+    }
+    if (change.type === "commit") return this.#requestContext.olderMembers("run transactions", TRANSACTIONS);
+    if (change.type === "set" && change.wantsVersion) {
+      const older = this.#requestContext.olderMembers("tell the version of a value", TURNS);
+      if (older !== undefined) return older;
+    }
+    const unpinnable = isPinning(change)
+      ? this.#requestContext.olderMembers("pin entries", PURGES)
+      : undefined;
+    if (unpinnable !== undefined) return unpinnable;
+    if (isTaggedIncrement(change)) return this.#requestContext.olderMembers("tag counters", PURGES);
+    const isValue = change.type === "set" || change.type === "put";
+    const hasOwnMetadata = isValue && hasMetadata(change.format, change.value);
+    return hasOwnMetadata ? this.#requestContext.olderMembers("keep tags and stale values") : undefined;
+  }
+
+  /** Rejects malformed writes: only nodes may prepare values, and a commit must name a transaction record. */
+  #protocolViolation({ change, key }: WriteRequest, { type }: ReplyTo) {
+    const isForged = change.type === "put" && type === "client" && isPrepared(change);
+    const isMisplaced = change.type === "commit" && !isRecordKey(key);
+    return isForged || isMisplaced ? NO_SUCH_WRITE : undefined;
+  }
+
+  /** The member that should coordinate the write; `undefined` when no eligible one is reachable. */
+  #coordinatorFor(request: WriteRequest, slot: Slot, isForwarded: boolean): MemberId | undefined {
+    const { view, slots } = this.#context;
+    const list = view.ring?.preferenceList(slot) ?? [];
+    const isReplica = list.includes(view.self);
+    if (isReplica && (isForwarded || request.attempt > 1 || request.isDecidedHere)) return view.self;
+    if (isForwarded) return undefined;
+    if (isReplica && slots.counts(slot) && !needsCurrent(request.change)) return view.self;
+    const isCandidate = (member: MemberId) =>
+      view.isUsable(member) && view.mayCount(member) && member !== view.self;
+    if (!isReplica) return list.find(isCandidate) ?? list.find((member) => view.isUsable(member));
+    if (!slots.counts(slot)) return list.find(isCandidate) ?? view.self;
+    // The acting primary: the first reachable replica in the preference list.
+    return list.find((member) => member === view.self || isCandidate(member));
+  }
+
+  /**
+   * Whether enough replicas are reachable. Checked before anything is stored, so that a write in a minority
+   * partition fails as certainly not applied. A peer that is still copying slots may already be in sync for
+   * this one; its reply will say.
+   */
+  #hasQuorum(request: WriteRequest, slot: Slot): boolean {
+    const { view, slots } = this.#context;
+    const list = view.ring?.preferenceList(slot) ?? [];
+    const needed =
+      request.write === "all" ? list.length : request.write === "async" ? 1 : majorityOf(list.length);
+    let able = 0;
+    for (const member of list) if (member === view.self ? slots.counts(slot) : view.isUsable(member)) able++;
+    return able >= needed;
+  }
+
+  #coordinate(request: WriteRequest, slot: Slot, replyTo: ReplyTo, now: Now): void {
+    const { opClient, opSeq, notAfter } = request;
+    const known = this.#running.find(opClient, opSeq);
+    if (known !== undefined) {
+      known.repeats ??= [];
+      if (known.repeats.length >= REPEATS_MAX) {
+        this.#requestContext.replies.refuse(replyTo, this.#requestContext.total);
+        return;
+      }
+      known.repeats.push({ request, replyTo });
+      known.notAfter = Math.max(known.notAfter, notAfter);
+      return;
+    }
+    const deadlineMs = now.monoMs + this.#context.options.requestMsMax;
+    const running: RunningWrite = {
+      request,
+      slot,
+      replyTo,
+      notAfter,
+      deadlineMs,
+      repeats: undefined,
+      next: undefined,
+      wasSent: request.begunAt > 0 && request.begunAt < this.#ringSinceMs,
+      answer: (result, at) => this.#answerUnderLease(running, result, at),
+    };
+    this.#running.add(running);
+    this.run(running, now);
+  }
+
+  /** Runs a write on this node, once the quota for pinned entries has admitted it. */
+  run(running: OwnWrite, now: Now): void {
+    const { store, quota } = this.#context;
+    const { request, slot } = running;
+    this.#requestContext.pending++;
+    const bytes = pinnedGrowth(request.key, request.change, () => store.peek(slot, request.key));
+    if (bytes <= 0) {
+      this.#dispatch(running, now);
+      return;
+    }
+    const admitted = (release: () => void, at: Now) => {
+      const { answer } = running;
+      running.answer = (result, later) => {
+        release();
+        answer(result, later);
+      };
+      this.#dispatch(running, at);
+    };
+    quota.add({
+      slot,
+      bytes,
+      admitted,
+      refused: (member, at) => running.answer(pinnedFull(member, running), at),
+    });
+  }
+
+  /** Chooses among a transaction (path 7), Paxos (5, 6) and a write without Paxos (2 to 4). */
+  #dispatch(running: OwnWrite, now: Now): void {
+    const { change, key } = running.request;
+    if (change.type === "commit") this.#commit(running, change.items, now);
+    else if (this.#usesPaxos(running)) this.#changes.add(running);
+    else if (needsCurrent(change)) this.#queues.enter(key, (at) => this.#begin(running, at), now);
+    else this.#begin(running, now);
+  }
+
+  #commit(running: OwnWrite, items: readonly TransactionItem[], now: Now): void {
+    const { request, deadlineMs } = running;
+    const untilMs = Math.min(deadlineMs, request.notAfter || Number.POSITIVE_INFINITY);
+    const plan = { record: request.key, items, isRepeat: request.attempt > 1, untilMs };
+    new Transaction(this.#transactions, this.#call, plan, running.answer).start(now);
+  }
+
+  /**
+   * Whether the write goes through Paxos (`write/proposer.ts`). An unconditional write does if it is a retry,
+   * which may have been applied already, or if Paxos writes of its key are in flight, which it would void.
+   */
+  #usesPaxos(running: OwnWrite): boolean {
+    const { change, key, write } = running.request;
+    if (!this.#context.view.canAll(EXACT)) return false;
+    if (write === "async") return needsCurrent(change) && this.#isHeldPrepared(running);
+    return needsCurrent(change) || this.#changes.has(key) || mayBeDone(this.#context, running);
+  }
+
+  #isHeldPrepared({ slot, request }: OwnWrite): boolean {
+    const held = this.#context.store.head(slot, request.key);
+    return held !== undefined && isPrepared(held);
+  }
+
+  /** Starts the Paxos batches that were queued during a step. */
+  flush(now: Now): void {
+    this.#changes.flush(now);
+  }
+
+  /** Whether Paxos writes of the key are queued or in flight. */
+  isChanging(key: string): boolean {
+    return this.#changes.has(key);
+  }
+
+  /**
+   * Treats all in-flight writes as retries from now on. New replicas do not know which attempts were fenced,
+   * and a client may have completed its write through another node.
+   */
+  ringChanged(now: Now): void {
+    this.#ringSinceMs = now.monoMs;
+    for (const running of this.#running.all()) running.wasSent = true;
+  }
+
+  #begin(running: OwnWrite, now: Now): void {
+    const { request, slot, deadlineMs } = running;
+    // Its deadline may have expired in the queue.
+    if (isTooLate(running.notAfter, now) || now.monoMs >= deadlineMs) {
+      running.answer(TOO_LATE, now);
+      if (needsCurrent(request.change)) this.#queues.leave(request.key, now);
+      return;
+    }
+    const hasPaxos = this.#context.view.canAll(EXACT);
+    const contested = () => {
+      running.wasSent = true;
+      this.#changes.add(running);
+    };
+    const canDecideAlone = this.#canDecideAlone(slot, request.key);
+    const plan = { slot, deadlineMs, canDecideAlone, ...(hasPaxos ? { contested } : {}) };
+    const answer = (result: WriteResult, at: Now) => {
+      running.answer(result, at);
+      this.#noteCertainty(request.key, result);
+      if (needsCurrent(request.change)) this.#queues.leave(request.key, at);
+    };
+    new WriteTask(this.#context, request, plan, answer).start(now);
+  }
+
+  #answerUnderLease(running: RunningWrite, result: WriteResult, now: Now): void {
+    const { write } = running.request;
+    const isOutlived =
+      result.status === "ok" && write !== "async" && !this.#requestContext.state.hasLease(now);
+    this.#answer(running, isOutlived ? LEASE_OUTLIVED : result, now);
+  }
+
+  #answer(running: RunningWrite, result: WriteResult, now: Now): void {
+    this.#requestContext.pending--;
+    this.#running.delete(running);
+    this.#written(running.replyTo, result);
+    const { repeats, slot } = running;
+    if (repeats === undefined) return;
+    // Replicas do not remember an attempt that wrote nothing, and an attempt at another node may have applied
+    // the write since. The client acts on the reply to its latest attempt, so that attempt must run itself,
+    // unless it is a duplicate of the attempt just answered.
+    const latest = repeats.reduce((a, b) => (b.request.attempt > a.request.attempt ? b : a));
+    const isNothingDone =
+      result.status === "ok" ? result.outcome === false : result.applied === "no" && !result.elsewhere;
+    const isOpen = isNothingDone && latest.request.attempt > running.request.attempt;
+    for (const repeat of repeats) if (!isOpen || repeat !== latest) this.#written(repeat.replyTo, result);
+    if (isOpen) this.#coordinate(latest.request, slot, latest.replyTo, now);
+  }
+
+  /**
+   * Whether this node is the slot's acting primary: the first reachable replica, in sync and not catching up.
+   */
+  #isActingPrimary(slot: Slot): boolean {
+    const { view, slots } = this.#context;
+    if (!slots.counts(slot) || this.#requestContext.state.isBehind()) return false;
+    const list = view.ring?.preferenceList(slot) ?? [];
+    return list.find((member) => member === view.self || view.isUsable(member)) === view.self;
+  }
+
+  /**
+   * Whether a conditional write may be decided on the local copy without a quorum read. Not while a majority
+   * may still use the previous ring: a write based on a stale value here would get a newer version than the
+   * writes that they acknowledge.
+   */
+  #canDecideAlone(slot: Slot, key: string): boolean {
+    const { view, slots } = this.#context;
+    const isFirst = view.ring?.ownerOf(slot) === view.self;
+    return (
+      isFirst &&
+      view.isSettled &&
+      slots.isTrusted(slot) &&
+      !this.#requestContext.state.isBehind() &&
+      !this.#isAllUncertain &&
+      !this.#uncertain.has(key)
+    );
+  }
+
+  /** Tracks keys whose last write may not have reached a majority, so that no write is based on it yet. */
+  #noteCertainty(key: string, result: WriteResult): void {
+    if (result.status === "ok") this.#uncertain.delete(key);
+    else if (result.applied === "maybe" && this.#uncertain.size < UNCERTAIN_KEYS_MAX)
+      this.#uncertain.add(key);
+    else if (result.applied === "maybe") this.#isAllUncertain = true;
+  }
+
+  #written(replyTo: ReplyTo, result: WriteResult): void {
+    if (result.status === "ok") {
+      this.#requestContext.replies.send(replyTo, {
+        kind: "written",
+        id: replyTo.id,
+        outcome: result.outcome,
+      });
+      return;
+    }
+    if (result.code === "ERR_NO_QUORUM") this.#context.outbox.event({ type: "noQuorum", write: true });
+    this.#requestContext.replies.fail(replyTo, result.code, result.message, result);
+  }
+}
+
+/** The failure for an exceeded pinned quota. An earlier attempt may have been admitted at another node. */
+function pinnedFull(member: MemberId, { request }: OwnWrite): WriteResult {
+  const message = `Pinned entries fill half of the memory of node ${member}: delete some, or give the nodes more memory`;
+  return {
+    status: "failed",
+    code: "ERR_FULL",
+    message,
+    applied: request.attempt > 1 ? "maybe" : "no",
+    elsewhere: false,
+  };
+}
+
+/** A quorum stored the write, but the lease has expired: its replicas and this node may have been evicted. */
+const LEASE_OUTLIVED = Object.freeze({
+  status: "failed",
+  code: "ERR_TIMEOUT",
+  message: OUT_OF_TOUCH,
+  applied: "maybe",
+  elsewhere: true,
+} as const);
+
+const NO_SUCH_WRITE = Object.freeze({
+  code: "ERR_PROTOCOL",
+  message: "No client of Ringhold writes this",
+  elsewhere: false,
+} as const);
+
+/** The failure for a write whose deadline expired before it started. */
+const TOO_LATE = Object.freeze({
+  status: "failed",
+  code: "ERR_TIMEOUT",
+  message: "The write came to its turn after its caller stopped waiting for it",
+  applied: "no",
+  elsewhere: true,
+} as const);
