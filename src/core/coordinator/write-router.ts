@@ -435,7 +435,7 @@ const LEASE_OUTLIVED = Object.freeze({
 
 const NO_SUCH_WRITE = Object.freeze({
   code: "ERR_PROTOCOL",
-  message: "No client of Ringhold writes this",
+  message: "Malformed write: a Ringhold client never sends this request",
   elsewhere: false,
 } as const);
 
@@ -443,7 +443,7 @@ const NO_SUCH_WRITE = Object.freeze({
 const TOO_LATE = Object.freeze({
   status: "failed",
   code: "ERR_TIMEOUT",
-  message: "The write came to its turn after its caller stopped waiting for it",
+  message: "Write deadline expired while the request was queued",
   applied: "no",
   elsewhere: true,
 } as const);

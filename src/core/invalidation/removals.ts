@@ -23,7 +23,7 @@ export class Removals {
   clear(request: ClearRequest, replyTo: ReplyTo, now: Now): void {
     const tooFew = "Not enough replicas cleared the slots in time";
     if (isFromAhead(request.begunAt, now)) {
-      const message = "The clear came after its caller stopped waiting for it";
+      const message = "Clear deadline may have expired: its start time is ahead of this node's clock";
       this.#requestContext.replies.fail(replyTo, "ERR_TIMEOUT", message, { elsewhere: true });
       return;
     }
@@ -42,7 +42,7 @@ export class Removals {
       this.#requestContext.replies.fail(replyTo, "ERR_UNSUPPORTED", message, { elsewhere: false });
       return;
     }
-    const tooFew = "Not enough nodes heard in time what is invalidated";
+    const tooFew = "Not enough nodes acknowledged the invalidation in time";
     this.#run(replyTo, now, tooFew, (...plan) => new InvalidateTask(this.#context, request, ...plan));
   }
 

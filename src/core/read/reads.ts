@@ -52,7 +52,7 @@ export class Reads {
       this.#requestContext.replies.fail(
         replyTo,
         "ERR_TIMEOUT",
-        "The read came to its turn after its caller stopped waiting for it",
+        "Read deadline expired while the request was queued",
         {
           elsewhere: true,
         },

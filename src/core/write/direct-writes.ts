@@ -58,7 +58,7 @@ export class DirectWrites {
     const { id, entry } = request;
     const { context, state, replies } = this.#requestContext;
     if (isForged(request) || (entry.value?.length ?? 0) > state.valueBytesMax) {
-      const message = "No client of Ringhold writes this";
+      const message = "Malformed write: a Ringhold client never sends this request";
       replies.fail({ type: "client", client, id }, "ERR_PROTOCOL", message, { elsewhere: false });
       return;
     }

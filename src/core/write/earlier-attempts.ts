@@ -67,7 +67,7 @@ export function judgeEarlierAttempts(result: ReadRoundSuccess, facts: AttemptFac
   const knownBy = [...answers, ...result.formers].filter(isKnowing);
   if (newest !== undefined && isOf(newest, request)) {
     if (mustDecideAnew(result, newest, facts, now)) return decideAnew(result, facts, now);
-    if (leftNewerBehind(newest, facts)) return cannotTell("Another attempt of this write was first");
+    if (leftNewerBehind(newest, facts)) return cannotTell("Another attempt of this write was stored first");
     return { type: "complete", entry: newest, outcome: outcomeKnownBy(knownBy, request) };
   }
   const inSyncKnownBy = answers.filter((answer) => isReliableWitness(answer) && isKnowing(answer));
@@ -183,11 +183,11 @@ function decideAnew({ answers, isComplete }: ReadRoundSuccess, facts: AttemptFac
     // The entry may be the leftover of a write that is being retried on replicas that do not know it.
     // Building on the entry would apply that write twice.
     if (!isComplete && !askedAll) return { type: "askAll" };
-    return cannotTell("The write is stored on some replicas, and others hold what may not last");
+    return cannotTell("The write is stored on some replicas, and others hold an unconfirmed version");
   }
   if (decide(request.change, currentFor(request.change, held, now.wallMs), now.wallMs).type === "write")
     return { type: "decideAnew", held };
-  return cannotTell("The write is stored on some replicas, and others hold what forbids it");
+  return cannotTell("The write is stored on some replicas, and others hold a value that rules it out");
 }
 
 /** The replies without this write's own entries. */

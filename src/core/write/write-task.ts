@@ -210,7 +210,7 @@ export class WriteTask implements WriteRoundOwner {
    */
   #haveReadOwn(stored: Entry, now: Now): void {
     if (leftNewerBehind(stored, this.#sent())) {
-      this.#failMaybe("Another issue of this write was first", now);
+      this.#failMaybe("An earlier replication round of this write was stored first", now);
       return;
     }
     const { change, opClient, opSeq } = this.#request;
