@@ -1,5 +1,5 @@
-// Several changes of one key, one after the other, as one version: pure rules over those of
-// `replica/decide.ts`.
+// Applies a batch of changes to one key, in order, and yields a single version. Pure; the rules for each
+// change are in `replica/decide.ts`.
 
 import type { ErrorCode } from "../../base/errors.ts";
 import type { DecidedOperation } from "../messages/replicas.ts";
@@ -8,12 +8,12 @@ import type { Change, Entry, Outcome } from "../messages/values.ts";
 import { type Current, currentFor, type Decision, decide, FOUND_NOTHING } from "../replica/decide.ts";
 import { isKept } from "../store/entry.ts";
 
-/** What a change answers. */
+/** The result of one change. */
 export type ChangeOutcome =
   | { readonly status: "ok"; readonly outcome: Outcome }
   | { readonly status: "refused"; readonly code: ErrorCode; readonly message: string };
 
-/** What is to be stored, without its version and operation. */
+/** The entry to store, without its version and operation ID. */
 export type Content = Pick<Entry, "key" | "expiresAt" | "format" | "value">;
 
 export interface DecidedTogether {
@@ -21,54 +21,55 @@ export interface DecidedTogether {
   readonly outcomes: readonly ChangeOutcome[];
   /** `undefined` when nothing is to be written. */
   readonly content: Content | undefined;
-  /** Those of the changes that write. */
+  /** The operations of the changes that write. */
   readonly operations: readonly DecidedOperation[];
 }
 
-/** What else changes are decided on. */
-export interface Circumstances {
+/** Inputs to the decision besides the current entry. */
+export interface DecisionInputs {
   readonly wallMs: number;
   /**
-   * Whether a delete that finds nothing leaves a tombstone all the same: another replica may hold what it was
-   * to delete.
+   * Whether a delete that finds nothing still writes a tombstone, because another replica may hold the value.
    */
-  readonly marksDeletes: boolean;
-  /** Whether what was loaded is invalidated since the version that it was made from. */
+  readonly alwaysWritesTombstone: boolean;
+  /** Whether the change stores a loaded value that was invalidated after the version its load began from. */
   isInvalidated(change: Change): boolean;
 }
 
 /**
- * @param held What is held under the key, be it a tombstone or expired.
+ * Returns the outcome of each request, and the content to store after the last one.
+ *
+ * @param held The key's current entry, even if it is a tombstone or has expired.
  */
 export function decideTogether(
   requests: readonly WriteRequest[],
   held: Entry | undefined,
-  { wallMs, marksDeletes, isInvalidated }: Circumstances,
+  { wallMs, alwaysWritesTombstone, isInvalidated }: DecisionInputs,
 ): DecidedTogether {
   const outcomes: ChangeOutcome[] = [];
   const operations: DecidedOperation[] = [];
-  let there: Current | undefined = held;
+  let latest: Current | undefined = held;
   let content: Content | undefined;
   for (const request of requests) {
     const { key, change } = request;
-    const current = isInvalidated(change) ? undefined : currentFor(change, there, wallMs);
-    // A load's placeholder, or a stale value, is nothing to a reader; left in place it would let the load
-    // finish.
-    const isMarked =
-      change.type === "delete" && (marksDeletes || (there !== undefined && isKept(there, wallMs)));
-    const decision = markedIf(isMarked, decide(change, current, wallMs));
+    const current = isInvalidated(change) ? undefined : currentFor(change, latest, wallMs);
+    // Readers see a load placeholder or a stale value as a miss. A delete must still replace it, or the load
+    // in flight could store its value.
+    const needsTombstone =
+      change.type === "delete" && (alwaysWritesTombstone || (latest !== undefined && isKept(latest, wallMs)));
+    const decision = tombstoneIf(needsTombstone, decide(change, current, wallMs));
     outcomes.push(outcomeOf(decision));
     if (decision.type !== "write") continue;
     const { value, format, expiresAt } = decision;
     content = { key, value, format, expiresAt };
-    there = { value, format, expiresAt, version: NO_VERSION };
+    latest = { value, format, expiresAt, version: NO_VERSION };
     const { opClient, opSeq, attempt } = request;
     operations.push({ opClient, opSeq, attempt, number: numberOf(decision, content) });
   }
   return { outcomes, content, operations };
 }
 
-/** Nobody can name the version that is being made. */
+/** Stands for the batch's own version, which no `ifVersion` condition can match yet. */
 const NO_VERSION = 0;
 
 function outcomeOf(decision: Decision): ChangeOutcome {
@@ -77,12 +78,12 @@ function outcomeOf(decision: Decision): ChangeOutcome {
   return { status: "refused", code, message };
 }
 
-function markedIf(isMarked: boolean, decision: Decision): Decision {
-  if (!isMarked || decision.type !== "keep") return decision;
+function tombstoneIf(needsTombstone: boolean, decision: Decision): Decision {
+  if (!needsTombstone || decision.type !== "keep") return decision;
   return { type: "write", outcome: false, value: undefined, format: FOUND_NOTHING, expiresAt: 0 };
 }
 
-/** As `rememberedOf` in `decide.ts` says it of an entry of one operation. */
+/** The result to remember for retries, encoded as `rememberedOf` (`decide.ts`) does for a single write. */
 function numberOf({ outcome }: Extract<Decision, { type: "write" }>, { value, format }: Content): number {
   if (value === undefined) return format;
   if (typeof outcome === "number") return outcome;
