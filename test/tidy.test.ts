@@ -11,6 +11,7 @@ import {
   checkPackages,
   checkSources,
   checkTests,
+  findCycles,
   type PackageManifest,
   type Sources,
 } from "./support/tidy-rules.ts";
@@ -43,6 +44,16 @@ describe("The project", () => {
   test("keeps the layering, the determinism and the habits of its sources", () => {
     expect(sources.size).toBeGreaterThan(30);
     expect(checkSources(sources)).toEqual([]);
+  });
+
+  test("has no import cycle", () => {
+    const planted = new Map([
+      ["src/a.ts", 'import { b } from "./b.ts";'],
+      ["src/b.ts", 'import type { A } from "./a.ts";'],
+    ]);
+
+    expect(findCycles(sources)).toEqual([]);
+    expect(findCycles(planted)).toEqual(["src/a.ts -> src/b.ts -> src/a.ts"]);
   });
 
   test("leaves no test out and no type unchecked in its tests", () => {

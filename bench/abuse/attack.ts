@@ -15,7 +15,6 @@
 //
 // Run with `npm run bench:attack`, or `npm run bench:attack -- --only half-open --rounds 3`.
 
-import { dialLink } from "../../src/io/link-dial.ts";
 import { type ChildProcess, execFileSync, fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -30,6 +29,7 @@ import WebSocket from "ws";
 import { cpuMicrosOf } from "../../src/benchmarks/load/cpu.ts";
 import { type Cache, connect } from "../../src/index.ts";
 import { clientIdentity } from "../../src/io/link.ts";
+import { dialLink } from "../../src/io/link-dial.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
 import { type NodeProcess, startNodeProcess } from "../../src/local/node-process.ts";
 import { callAtRate } from "../lib/call-at-rate.ts";

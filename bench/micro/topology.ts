@@ -8,7 +8,6 @@
 //
 // Run with `npm run bench -- topology`, or with the number of members and of clients behind it.
 
-import { dialLink } from "../../src/io/link-dial.ts";
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -25,6 +24,7 @@ import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import { readNow } from "../../src/io/clock.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 import { clientIdentity, type Link } from "../../src/io/link.ts";
+import { dialLink } from "../../src/io/link-dial.ts";
 import { startServer } from "../../src/server/node.ts";
 import { keepTo } from "../lib/cores.ts";
 

@@ -62,7 +62,10 @@ export class SnapshotReader {
   static async open(file: string): Promise<SnapshotReader> {
     const handle = await open(file, "r");
     try {
-      return new SnapshotReader(file, handle, await openFrames(handle));
+      const reader = new SnapshotReader(file, handle, await openFrames(handle));
+      // Without its invalidations no entry of the file can be trusted.
+      await reader.rules();
+      return reader;
     } catch (error) {
       await handle.close();
       throw error;

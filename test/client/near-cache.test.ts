@@ -231,6 +231,26 @@ describe("NearCache", () => {
     expect(near.get("b")?.version).toBe(2);
   });
 
+  test("keeps all keys of an aborted transaction again", () => {
+    let nowMs = 0;
+    const near = new NearCache({ bytesMax: 10_000, staleMs: STALE_MS }, TEST_HASHES.hash32, () => nowMs);
+    const item = {
+      value: undefined,
+      format: 0,
+      expiresAt: 0,
+      condition: "none",
+      ifVersion: 0,
+      isRead: false,
+    } as const;
+    const items = ["a", "b"].map((key) => ({ ...item, key }));
+
+    near.calling({ kind: "write", key: "record", change: { type: "commit", items } }, IGNORED).cancelled?.();
+    nowMs = 1;
+    for (const { key } of items) near.reading(key, "entry", IGNORED).settle(got(2));
+
+    expect(items.map(({ key }) => near.get(key)?.version)).toEqual([2, 2]);
+  });
+
   test("gives each reader a value of its own", () => {
     fc.assert(
       fc.property(fc.anything({ withDate: true, withBigInt: true, withMap: true }), (value) => {

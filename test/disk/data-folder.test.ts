@@ -56,6 +56,24 @@ test("a damaged snapshot is passed over for the one before it, and named", async
   await folder.close();
 });
 
+test("a snapshot whose invalidations are damaged is passed over as well", async () => {
+  const folder = await DataFolder.open(await newFolder(), OWNER);
+  await add(folder, 1);
+  const store = newStore();
+  store.invalidate({ tags: [], prefixes: [["damage here", 20]], taggedVersion: 0 });
+  const file = await folder.add(WALL_MS, async (handle) => {
+    await writeSnapshot(handle, { store, head: HEAD }, { givesWay: () => false });
+  });
+  const bytes = await readFile(file);
+  await writeFile(file, bytes.fill("x", bytes.indexOf("damage here"), bytes.indexOf("damage here") + 1));
+
+  const reader = await folder.newest(OWNER, () => {});
+
+  expect(reader?.entryCount).toBe(1);
+  await reader?.close();
+  await folder.close();
+});
+
 test("when writing fails the old snapshots stay, and nothing else", async () => {
   const path = await newFolder();
   const folder = await DataFolder.open(path, OWNER);

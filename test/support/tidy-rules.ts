@@ -112,6 +112,22 @@ export function checkSources(sources: Sources): string[] {
   return files.flatMap((file) => RULES.flatMap((rule) => rule(file, files)));
 }
 
+/** Import cycles among the files, type imports included, one line each. */
+export function findCycles(sources: Sources): string[] {
+  const importsOf = (path: string): string[] =>
+    relativeImports({ path, ...scanSource(sources.get(path) ?? "") }).map(({ target }) => target);
+  const cycles: string[] = [];
+  const done = new Set<string>();
+  const visit = (path: string, trail: readonly string[]): void => {
+    if (trail.includes(path)) cycles.push([...trail.slice(trail.indexOf(path)), path].join(" -> "));
+    if (trail.includes(path) || done.has(path)) return;
+    for (const target of importsOf(path)) visit(target, [...trail, path]);
+    done.add(path);
+  };
+  for (const path of sources.keys()) visit(path, []);
+  return cycles;
+}
+
 /** Violations in test files. */
 export function checkTests(sources: Sources): string[] {
   const files = [...sources].map(([path, text]) => ({ path, ...scanSource(text) }));

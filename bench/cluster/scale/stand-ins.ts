@@ -5,8 +5,6 @@
 // What they do: answer pings, probes and full syncs; ping the node as often as `core/node/heartbeats.ts`
 // would; probe it, and compare tables with it, as often as it happens to one member of so many.
 
-import { LinkAcceptor } from "../../../src/io/link-acceptor.ts";
-import { dialLink } from "../../../src/io/link-dial.ts";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
@@ -17,7 +15,9 @@ import { MEMBERSHIP_DEFAULTS } from "../../../src/core/options.ts";
 import { computeRingId, ringParameters } from "../../../src/core/ring/ring.ts";
 import { readNow } from "../../../src/io/clock.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
-import { type Link, type LinkHandlers, type LocalIdentity } from "../../../src/io/link.ts";
+import type { Link, LinkHandlers, LocalIdentity } from "../../../src/io/link.ts";
+import { LinkAcceptor } from "../../../src/io/link-acceptor.ts";
+import { dialLink } from "../../../src/io/link-dial.ts";
 
 const REPLICAS = 3;
 const { leaseMs, probeIntervalMs, syncIntervalMs } = MEMBERSHIP_DEFAULTS;

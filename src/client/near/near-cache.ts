@@ -348,6 +348,9 @@ function follow(
       onEnd(result, address);
       waiter.settle(result, address);
     },
-    cancelled: () => onEnd(undefined, undefined),
+    cancelled() {
+      onEnd(undefined, undefined);
+      waiter.cancelled?.();
+    },
   };
 }
