@@ -20,6 +20,29 @@ export interface SharedNodeFlags {
   readonly logLevel: "silent" | "error" | "warn" | "info" | "debug";
 }
 
+/** The flags of `ringhold node` as commander parses them. */
+export interface NodeFlags extends SharedNodeFlags {
+  readonly name?: string;
+  readonly listen?: string;
+  readonly advertise?: string;
+  readonly join?: readonly string[];
+  readonly bootstrap?: boolean;
+  readonly cluster?: string;
+  readonly zone?: string;
+  readonly weight?: number;
+  readonly secretFile?: string;
+  readonly usersFile?: string;
+  readonly tlsCert?: string;
+  readonly tlsKey?: string;
+  readonly tlsCa?: string;
+  readonly redis?: string;
+  readonly redisCluster?: boolean;
+  readonly data?: string;
+  readonly leaveOnStop?: boolean;
+  readonly json?: boolean;
+  readonly ownerPid?: number;
+}
+
 /** Adds the {@link SharedNodeFlags}. */
 export function withSharedNodeFlags(command: Command): Command {
   return command

@@ -4,31 +4,8 @@
 
 import { Command, Option } from "commander";
 import { UsageError } from "../failure.ts";
-import { type SharedNodeFlags, withSharedNodeFlags } from "../node-options.ts";
+import { type NodeFlags, withSharedNodeFlags } from "../node-options.ts";
 import { address, addressList, integer, option, redisAddress } from "../options.ts";
-
-/** The flags as commander parses them. */
-export interface NodeFlags extends SharedNodeFlags {
-  readonly name?: string;
-  readonly listen?: string;
-  readonly advertise?: string;
-  readonly join?: readonly string[];
-  readonly bootstrap?: boolean;
-  readonly cluster?: string;
-  readonly zone?: string;
-  readonly weight?: number;
-  readonly secretFile?: string;
-  readonly usersFile?: string;
-  readonly tlsCert?: string;
-  readonly tlsKey?: string;
-  readonly tlsCa?: string;
-  readonly redis?: string;
-  readonly redisCluster?: boolean;
-  readonly data?: string;
-  readonly leaveOnStop?: boolean;
-  readonly json?: boolean;
-  readonly ownerPid?: number;
-}
 
 /** Builds `ringhold node`, which runs one node in the foreground. */
 export function nodeCommand(): Command {

@@ -9,9 +9,8 @@ import { identifyProcess, processState } from "../../io/os-process.ts";
 import { clearInterval, setInterval, setTimeout } from "../../io/timers.ts";
 import { openServer, type RunningServer } from "../../server/node.ts";
 import type { NodeOptions } from "../../server/options.ts";
-import type { NodeFlags } from "../commands/node.ts";
 import { readFile, readSecrets } from "../connection.ts";
-import { inFlagWords } from "../node-options.ts";
+import { inFlagWords, type NodeFlags } from "../node-options.ts";
 import { printJson, printLine, tell } from "../output/output.ts";
 
 /** Interval at which a node checks that its owner process is alive. */
