@@ -1,0 +1,92 @@
+// Builds a node's core and its store from the node's options. Tests pass their own `CreateCore` instead.
+
+import { randomBytes } from "node:crypto";
+import type { Hashes } from "../base/hash.ts";
+import { Prng } from "../base/prng.ts";
+import type { ClusterView } from "../core/cluster/cluster-view.ts";
+import type { Effect, Input, Machine, Now } from "../core/machine.ts";
+import { NodeCore } from "../core/node-core.ts";
+import { type NodeCoreOptions, resolveNodeCoreOptions } from "../core/options.ts";
+import type { NodeStatus } from "../core/status.ts";
+import { ChangeLog } from "../core/store/change-log.ts";
+import { SegmentStore } from "../core/store/segment-store.ts";
+import { type Store, type StoreWatch, watchBoth } from "../core/store/store.ts";
+import { readNow } from "../io/clock.ts";
+import type { NodeLogger } from "./observability/logger.ts";
+import type { ResolvedNodeOptions } from "./options.ts";
+import { entryMemory } from "./resources/entry-memory.ts";
+import type { Snapshots } from "./snapshots.ts";
+
+/** What the shell needs from a core: {@link NodeCore}, or a test's. */
+export interface NodeMachine extends Machine<Input, Effect> {
+  readonly genesisId: string;
+  readonly isReady: boolean;
+  /** Live: its answers change from step to step. */
+  readonly view: ClusterView;
+  status(now: Now): NodeStatus;
+  /** The cluster's wall time. */
+  wallMs(now: Now): number;
+  /** See {@link NodeCore.getAlone}. */
+  getAlone: NodeCore["getAlone"];
+  /** See {@link NodeCore.safety}. */
+  safety: NodeCore["safety"];
+  /** See {@link NodeCore.giveBack}. */
+  giveBack?(value: Uint8Array): void;
+  /** See {@link NodeCore.lineage}. */
+  readonly lineage?: NodeCore["lineage"];
+  isServing?(now: Now): boolean;
+}
+
+/** Builds the core of a node; for tests. */
+export type CreateCore = (options: NodeCoreOptions, now: Now) => NodeMachine;
+
+/** What a real core is built from. */
+export interface CoreSetup {
+  readonly options: ResolvedNodeOptions;
+  readonly hashes: Hashes;
+  readonly logger: NodeLogger;
+  /** `undefined` when persistence is off. */
+  readonly snapshots: Snapshots | undefined;
+}
+
+/** Returns the core's options. A founder gets a new random cluster ID. */
+export function coreOptions(
+  options: ResolvedNodeOptions,
+  address: string,
+  generation: number,
+): NodeCoreOptions {
+  return resolveNodeCoreOptions({
+    id: options.name,
+    address,
+    generation,
+    zone: options.zone,
+    weight: options.weight,
+    seeds: options.seeds,
+    clusterName: options.cluster,
+    genesisId: options.isFounder ? randomBytes(8).toString("hex") : "",
+    replicas: options.replicas,
+    defaultWrite: options.write,
+    defaultRead: options.read,
+    valueBytesMax: options.valueBytesMax,
+    membership: options.membership,
+    replication: options.replication,
+  });
+}
+
+/** Returns the factory of a real core, which uses the store loaded from a snapshot if there is one. */
+export function realCore(
+  { options: { memoryBytes }, hashes, logger, snapshots }: CoreSetup,
+  watch: StoreWatch,
+  onStore: (store: Store) => void,
+): CreateCore {
+  return (options, now) => {
+    const memory = entryMemory(logger, () => readNow().monoMs);
+    const prng = new Prng(randomBytes(4).readUInt32LE());
+    const changes = new ChangeLog(hashes, prng.uint32() >>> 1);
+    const both = watchBoth(watch, changes);
+    const store = snapshots?.store ?? new SegmentStore({ bytesMax: memoryBytes }, hashes, both, memory);
+    snapshots?.watchWith(both);
+    onStore(store);
+    return new NodeCore(options, { store, hashes, prng, changes, warm: snapshots?.warm }, now);
+  };
+}

@@ -1,0 +1,73 @@
+// Routes client traffic within a node. Requests go to the core, except those for a snapshot. The core's
+// replies go to the client links, the Redis server or the dashboard, according to their client handle.
+
+import type { ClientHandle, Input } from "../../core/machine.ts";
+import type { ClientReply, CommandReply, Failure } from "../../core/messages/replies.ts";
+import { readNow } from "../../io/clock.ts";
+import type { DashboardApi } from "../dashboard/dashboard-api.ts";
+import { DASHBOARD_HANDLE } from "../dashboard/key-lookup.ts";
+import type { Driver, PublishEffect } from "../driver.ts";
+import type { RedisServerHandle } from "../redis/redis-server.ts";
+import { REDIS_HANDLE } from "../redis/server-handle.ts";
+import type { Snapshots } from "../snapshots.ts";
+import { type ClientLinks, failuresOf } from "./client-links.ts";
+
+/** The receivers of requests and replies. */
+export interface ClientRouterPorts {
+  readonly driver: Driver;
+  readonly clients: ClientLinks;
+  readonly dashboard: DashboardApi;
+  /** `undefined` when persistence is off. */
+  readonly snapshots: Snapshots | undefined;
+  /** `undefined` when the Redis server is disabled. */
+  redis(): RedisServerHandle | undefined;
+}
+
+/** Delivers client requests, and the core's replies and topology updates. */
+export class ClientRouter {
+  readonly #ports: ClientRouterPorts;
+
+  constructor(ports: ClientRouterPorts) {
+    this.#ports = ports;
+  }
+
+  /** Handles snapshot requests, and feeds the rest to the core. */
+  feed(input: Input): void {
+    const { snapshots, driver } = this.#ports;
+    const isForDisk = input.kind === "client" && input.request.kind === "snapshot";
+    if (isForDisk && snapshots !== undefined)
+      void this.#writeSnapshot(snapshots, input.client, input.request);
+    else driver.feed(input);
+  }
+
+  /** Carries out a `reply` effect. */
+  reply(client: ClientHandle, message: ClientReply, atMs: number, isPart?: boolean): void {
+    const ports = this.#ports;
+    if (client === DASHBOARD_HANDLE) ports.dashboard.reply(message);
+    else if (client !== REDIS_HANDLE) ports.clients.reply(client, message, atMs, isPart);
+    else if (message.kind === "topology") ports.redis()?.clusterChanged();
+    else if (message.kind !== "overloaded") ports.redis()?.reply(message);
+    else for (const failure of failuresOf(message)) ports.redis()?.reply(failure);
+  }
+
+  /** Carries out a `publish` effect. */
+  publish(effect: PublishEffect): void {
+    this.#ports.clients.publish(effect);
+    this.#ports.redis()?.clusterChanged();
+  }
+
+  async #writeSnapshot(
+    snapshots: Snapshots,
+    client: ClientHandle,
+    { id }: { readonly id: number },
+  ): Promise<void> {
+    const answer = await snapshots.write().then(
+      (): CommandReply => ({ kind: "commanded", id }),
+      (error: Error): Failure => {
+        const { message } = error;
+        return { kind: "failed", id, code: "ERR_UNSUPPORTED", message, applied: "no", elsewhere: false };
+      },
+    );
+    this.#ports.clients.reply(client, answer, readNow().monoMs);
+  }
+}

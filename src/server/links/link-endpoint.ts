@@ -1,0 +1,160 @@
+// Opens a node's authenticated links: dials other nodes, and accepts nodes and clients behind the connection
+// gate. Each handshake uses the current credentials and cluster ID. Open links belong to peer-links.ts and
+// client-links.ts.
+
+import type { Server } from "node:http";
+import type { CacheError } from "../../base/errors.ts";
+import { readNow } from "../../io/clock.ts";
+import type { DialOptions, Link, LinkHandlers, LocalIdentity } from "../../io/link.ts";
+import { LinkAcceptor, type Refusal } from "../../io/link-acceptor.ts";
+import { dialLink } from "../../io/link-dial.ts";
+import { reachedItself } from "../../wire/handshake.ts";
+import { type LinkLimits, resolveLinkLimits } from "../../wire/limits.ts";
+import type { NodeLogger } from "../observability/logger.ts";
+import type { ResolvedNodeOptions } from "../options.ts";
+import type { Credentials } from "../security/credentials.ts";
+import { ConnectionGate } from "./connection-gate.ts";
+
+/** Covers DNS lookup, TCP, TLS and handshake: six round trips of 300 ms. */
+const DIAL_TIMEOUT_MS = 2_000;
+
+/** No-op handlers for a link that is closed as it opens. */
+const NO_HANDLERS: LinkHandlers = Object.freeze({ onMessages: () => {}, onClose: () => {} });
+
+/** What an endpoint is built from. */
+export interface LinkEndpointSetup {
+  readonly options: ResolvedNodeOptions;
+  readonly credentials: Credentials;
+  /** The option's value, capped by the file descriptor limit. */
+  readonly connectionsMax: number;
+  readonly logger: NodeLogger;
+}
+
+/** What an endpoint needs from the rest of the shell. */
+export interface LinkEndpointPorts {
+  readonly identity: Omit<LocalIdentity, "genesisId">;
+  /** The cluster ID; "" while unknown. */
+  genesisId(): string;
+  /** Takes over an incoming link. */
+  accept(link: Link): LinkHandlers;
+  /** A connection was refused, by the gate or in its handshake. */
+  onRefused(code: string): void;
+}
+
+/** Dials and accepts links, and counts refused connections. */
+export class LinkEndpoint {
+  /** Also guards the HTTP routes and the Redis server. */
+  readonly gate: ConnectionGate;
+  readonly #options: ResolvedNodeOptions;
+  readonly #credentials: Credentials;
+  readonly #logger: NodeLogger;
+  readonly #ports: LinkEndpointPorts;
+  readonly #acceptor: LinkAcceptor;
+  readonly #dials = new AbortController();
+  readonly #refusals = new Map<string, number>();
+
+  constructor(setup: LinkEndpointSetup, ports: LinkEndpointPorts) {
+    const { options } = setup;
+    this.#options = options;
+    this.#credentials = setup.credentials;
+    this.#logger = setup.logger;
+    this.#ports = ports;
+    this.gate = new ConnectionGate({
+      connectionsMax: setup.connectionsMax,
+      // Scaled down like `connectionsMax` when file descriptors are scarce.
+      connectionsPerAddressMax: Math.ceil(
+        (options.connectionsPerAddressMax * setup.connectionsMax) / options.connectionsMax,
+      ),
+      nowMs: () => readNow().monoMs,
+      onRefused: (reason) => this.#countRefusal(reason),
+    });
+    this.#acceptor = new LinkAcceptor({
+      identity: () => this.#localIdentity(),
+      secret: () => this.#credentials.secrets,
+      findUser: this.#credentials.findUser,
+      limits: this.#limits(),
+      // Certificates are renewed, not taken away.
+      nodeAuthorities: options.tls === undefined ? undefined : () => this.#credentials.tls!.ca,
+      onLink: this.#whileValid((link) => {
+        this.gate.proved(link.remoteAddress);
+        return ports.accept(link);
+      }),
+      onRefused: (refused) => this.#onRefused(refused),
+    });
+  }
+
+  /** Refused connections since the start, by reason. */
+  get refusals(): ReadonlyMap<string, number> {
+    return this.#refusals;
+  }
+
+  /** Starts to accept the server's connections. */
+  attach(server: Server): void {
+    this.#acceptor.attach(server);
+    this.gate.attach(server);
+  }
+
+  /** Opens a link to another node. */
+  dial({
+    address,
+    path,
+    onLink,
+    ip,
+  }: Pick<DialOptions, "address" | "path" | "onLink" | "ip">): Promise<unknown> {
+    return dialLink({
+      ...{ address, ip, path },
+      identity: this.#localIdentity(),
+      secret: this.#credentials.secrets,
+      tls: this.#credentials.tls,
+      timeoutMs: DIAL_TIMEOUT_MS,
+      signal: this.#dials.signal,
+      limits: this.#limits(),
+      onLink: this.#whileValid(onLink),
+    });
+  }
+
+  /** Whether a dial failed because this node itself answered. */
+  isSelfDial(error: unknown): boolean {
+    const { reason } = (error as CacheError).details ?? {};
+    return reason === reachedItself(this.#ports.identity);
+  }
+
+  /** Aborts the dials in flight, and any later ones. */
+  stopDialling(): void {
+    this.#dials.abort();
+  }
+
+  /** Stops accepting, and closes the accepted links that remain. */
+  close(): void {
+    this.#acceptor.close();
+  }
+
+  #localIdentity(): LocalIdentity {
+    return { ...this.#ports.identity, genesisId: this.#ports.genesisId() };
+  }
+
+  #limits(): LinkLimits {
+    const { valueBytesMax, connectionsMax } = this.#options;
+    return { ...resolveLinkLimits(valueBytesMax), connectionsMax };
+  }
+
+  /** Closes a link whose credentials were revoked during its handshake. */
+  #whileValid(onLink: (link: Link) => LinkHandlers): (link: Link) => LinkHandlers {
+    return (link) => {
+      if (this.#credentials.isValid(link.remote.access)) return onLink(link);
+      link.terminate("its secret was removed meanwhile");
+      return NO_HANDLERS;
+    };
+  }
+
+  #countRefusal(code: string): void {
+    this.#refusals.set(code, (this.#refusals.get(code) ?? 0) + 1);
+    this.#ports.onRefused(code);
+  }
+
+  #onRefused({ path, remoteAddress, code, reason }: Refusal): void {
+    if (code === "ERR_UNAUTHORIZED") this.gate.failed(remoteAddress);
+    this.#countRefusal(code);
+    this.#logger.debug({ path, remoteAddress, code, reason }, "connection refused");
+  }
+}

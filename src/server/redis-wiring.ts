@@ -1,0 +1,68 @@
+// Connects the Redis (RESP) server to a node's core. Only types are imported from the server itself, whose
+// code is loaded only when it is enabled.
+
+import type { Server } from "node:net";
+import type { Address } from "../base/address.ts";
+import type { Now } from "../core/machine.ts";
+import type { Entry, ReadMode } from "../core/messages/values.ts";
+import { NOT_ALONE } from "../core/read/reads.ts";
+import { readNow } from "../io/clock.ts";
+import { queueMicrotask } from "../io/timers.ts";
+import type { NodeMachine } from "./core-factory.ts";
+import type { Driver } from "./driver.ts";
+import type { ResolvedNodeOptions } from "./options.ts";
+import type { RedisServerHandle, RedisServerOptions, RedisServerPorts } from "./redis/redis-server.ts";
+
+/** The Redis listener and the class that serves it, which is loaded only when the Redis server is enabled. */
+export interface ListeningRedisServer {
+  readonly server: Server;
+  readonly address: Address;
+  readonly RedisServer: typeof RedisServerHandle;
+}
+
+/** The parts of the node that the Redis server uses. */
+export interface RedisWiring
+  extends Pick<RedisServerOptions, "credentials" | "gate">,
+    Pick<RedisServerPorts, "status" | "tell" | "hashes" | "metrics" | "logger" | "onDenied"> {
+  readonly core: NodeMachine;
+  readonly driver: Driver;
+}
+
+/** Returns a Redis server that handles the listener's connections. */
+export function newRedisServer(
+  redis: ListeningRedisServer,
+  nodeOptions: ResolvedNodeOptions,
+  { core, driver, credentials, gate, ...ports }: RedisWiring,
+): RedisServerHandle {
+  const { redisCluster, valueBytesMax, memoryBytes, connectionsMax } = nodeOptions;
+  const { read, write, replication } = nodeOptions;
+  const options: RedisServerOptions = {
+    ...{ valueBytesMax, memoryBytes, connectionsMax, read, write, credentials, gate },
+    isCluster: redisCluster,
+    timeoutMs: replication.requestMsMax,
+  };
+  return new redis.RedisServer(redis.server, redis.address, options, {
+    ...ports,
+    feed: (input) => driver.feed(input),
+    getAlone: localReader(core, driver),
+    nowMs: () => readNow().monoMs,
+    wallMs: () => core.wallMs(readNow()),
+    view: core.view,
+  });
+}
+
+/** Returns a function that reads locally, and reads the clock only once per synchronous batch. */
+function localReader(core: NodeMachine, driver: Driver): RedisServerPorts["getAlone"] {
+  // `undefined` between callbacks.
+  let cachedNow: Now | undefined;
+  const clearCachedNow = (): void => {
+    cachedNow = undefined;
+  };
+  return (key: string, read: ReadMode): Entry | undefined | typeof NOT_ALONE => {
+    if (cachedNow === undefined) {
+      cachedNow = driver.look();
+      queueMicrotask(clearCachedNow);
+    }
+    return cachedNow === undefined ? NOT_ALONE : core.getAlone(key, read, cachedNow);
+  };
+}
