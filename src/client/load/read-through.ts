@@ -14,7 +14,8 @@ import { freshUntil, hasMetadata, loadMsOf, standsForNothing } from "../../core/
 import { unlessAborted } from "../../io/shared-signal.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import type { CallReply } from "../client-machine.ts";
-import { type ClientDriver, closedError } from "../driver.ts";
+import { closedError } from "../driver/call-errors.ts";
+import type { ClientDriver } from "../driver.ts";
 import type { Decode } from "../values/values.ts";
 import { SingleWaiter, type Waiter } from "../waiters.ts";
 import { encodeKept, type Origin } from "./encode.ts";

@@ -1,0 +1,112 @@
+// Request batching: consecutive reads of one task enter the core as one input, and increments are coalesced
+// (api/increments.ts). The driver flushes both before any other call starts, which preserves call order.
+
+import type { Now } from "../../core/machine.ts";
+import { readNow } from "../../io/clock.ts";
+import { queueMicrotask } from "../../io/timers.ts";
+import { type IncrementRequest, Increments, type StartCall } from "../api/increments.ts";
+import type { ClientCore } from "../client-core.ts";
+import type { ClientInput, GetOptions } from "../client-machine.ts";
+import { GROUP_READS_MAX } from "../requests/read-group.ts";
+import type { Waiter } from "../waiters.ts";
+import type { PendingCalls } from "./pending-calls.ts";
+import type { Stepper } from "./stepper.ts";
+
+/** Consecutive reads that enter the core as one batch. */
+interface ReadBatch {
+  readonly get: GetOptions;
+  readonly timeoutMs: number;
+  readonly keys: string[];
+  readonly waiters: Waiter[];
+}
+
+/** The input that starts several reads. */
+export type ClientGets = Extract<ClientInput, { kind: "gets" }>;
+
+/** Where flushed batches go. */
+export interface BatchesPorts {
+  readonly stepper: Stepper;
+  readonly calls: PendingCalls;
+  /** Starts the write of coalesced increments. */
+  readonly startWrite: StartCall;
+}
+
+/** Collects the reads and increments of the current task. */
+export class Batches {
+  readonly #core: ClientCore;
+  readonly #stepper: Stepper;
+  readonly #calls: PendingCalls;
+  readonly #increments: Increments;
+  #readBatch: ReadBatch | undefined;
+
+  constructor(core: ClientCore, ports: BatchesPorts) {
+    this.#core = core;
+    this.#stepper = ports.stepper;
+    this.#calls = ports.calls;
+    this.#increments = new Increments(ports.startWrite);
+  }
+
+  /** Adds a read to the open batch, or flushes that batch if it is full or has other options. */
+  addRead(key: string, get: GetOptions, timeoutMs: number, waiter: Waiter): void {
+    const last = this.#readBatch;
+    const isAlike = last !== undefined && last.timeoutMs === timeoutMs && isSameRead(last.get, get);
+    if (isAlike && last.keys.length < GROUP_READS_MAX) {
+      last.keys.push(key);
+      last.waiters.push(waiter);
+      return;
+    }
+    this.flush();
+    this.#readBatch = { get, timeoutMs, keys: [key], waiters: [waiter] };
+    queueMicrotask(this.flush);
+  }
+
+  /** Adds an increment, after flushing any earlier reads. */
+  addIncrement(request: IncrementRequest, timeoutMs: number, caller: Waiter): void {
+    if (this.#readBatch !== undefined) this.flush();
+    this.#increments.add(request, timeoutMs, caller);
+  }
+
+  /** Starts all collected calls. */
+  readonly flush = (): void => {
+    this.#increments.flush();
+    const batch = this.#readBatch;
+    if (batch === undefined) return;
+    this.#readBatch = undefined;
+    const now = readNow();
+    const { get, timeoutMs } = batch;
+    const deadlineMs = now.monoMs + timeoutMs;
+    const { keys, waiters } = this.#core.mayRefuse ? this.#refuseSome(batch, deadlineMs, now) : batch;
+    if (keys.length > 0) this.enterGets({ keys, get, deadlineMs, isPatient: false }, waiters, now);
+  };
+
+  /** Starts one read per waiter now. Returns the first of their consecutive call IDs. */
+  enterGets(gets: Omit<ClientGets, "kind" | "callId">, waiters: readonly Waiter[], now?: Now): number {
+    const callId = this.#calls.nextId;
+    for (const waiter of waiters) this.#calls.enter(waiter);
+    this.#stepper.feed({ kind: "gets", callId, ...gets }, now);
+    return callId;
+  }
+
+  /** Sheds the reads that would be rejected, and returns the others. */
+  #refuseSome(
+    { get, keys, waiters }: ReadBatch,
+    deadlineMs: number,
+    now: Now,
+  ): Pick<ReadBatch, "keys" | "waiters"> {
+    const left = { keys: [] as string[], waiters: [] as Waiter[] };
+    for (const [index, key] of keys.entries()) {
+      const refusal = this.#core.refusalOf({ kind: "get", key, ...get }, deadlineMs, now.monoMs);
+      if (refusal !== undefined) {
+        this.#calls.refuse(waiters[index]!, refusal);
+      } else {
+        left.keys.push(key);
+        left.waiters.push(waiters[index]!);
+      }
+    }
+    return left;
+  }
+}
+
+function isSameRead(a: GetOptions, b: GetOptions): boolean {
+  return a === b || (a.want === b.want && a.read === b.read && a.readFrom === b.readFrom);
+}

@@ -1,0 +1,26 @@
+// Builds and completes the errors with which a client's calls reject.
+
+import { type Applied, CacheError, cacheErrorWithoutStack } from "../../base/errors.ts";
+import { RETRY_AFTER_MS } from "../flow-control/load-shedding.ts";
+
+/**
+ * Callers rely on `retryAfterMs` in every ERR_OVERLOADED. This adds it where it is missing: in rejections by
+ * this client itself, or by a node to which the request was forwarded.
+ */
+export function withRetryAfter(error: CacheError): CacheError {
+  const { code, message, details, cause, applied } = error;
+  if (code !== "ERR_OVERLOADED" || details.retryAfterMs !== undefined) return error;
+  const more = { details: { ...details, retryAfterMs: RETRY_AFTER_MS }, cause };
+  return cacheErrorWithoutStack(code, message, applied === undefined ? more : { ...more, applied });
+}
+
+/** Returns the same error with `applied` set. */
+export function withApplied(error: CacheError, applied: Applied | undefined): CacheError {
+  const { code, message, details } = error;
+  return applied === undefined ? error : new CacheError(code, message, { details, applied });
+}
+
+/** @param applied The error's `applied` field for a write; omitted for a read. */
+export function closedError(applied?: Applied): CacheError {
+  return new CacheError("ERR_CLOSED", "The cache is closed", applied === undefined ? {} : { applied });
+}

@@ -1,0 +1,95 @@
+// A client's first connection to the cluster: waits until the client is ready, runs the background attempt of
+// a lazy client, and reports credentials that were refused from the start.
+
+import type { CacheError } from "../../base/errors.ts";
+import { readNow } from "../../io/clock.ts";
+import { clearTimeout, setTimeout } from "../../io/timers.ts";
+import type { ResolvedClientOptions } from "../api/options.ts";
+import type { ClientCore } from "../client-core.ts";
+import { connectError, hasFailedOnce, isRefusedByAll } from "../connections/connect-errors.ts";
+
+/** What the first connection needs from the stepper. */
+export interface FirstConnectionPorts {
+  /** Feeds a tick to the core, which makes it dial. */
+  tick(): void;
+  /** Whether the client has closed. */
+  isOver(): boolean;
+}
+
+/** Tracks whether a client has connected yet, and why not. */
+export class FirstConnection {
+  readonly #core: ClientCore;
+  readonly #options: ResolvedClientOptions;
+  readonly #ports: FirstConnectionPorts;
+  #attempt: Promise<void> | undefined;
+  #hasWarned = false;
+  #firstRingMs = Number.NEGATIVE_INFINITY;
+  #onChange: (() => void) | undefined;
+
+  constructor(core: ClientCore, options: ResolvedClientOptions, ports: FirstConnectionPorts) {
+    this.#core = core;
+    this.#options = options;
+    this.#ports = ports;
+  }
+
+  /**
+   * Starts connecting. Resolves to `true` once the ring is known and a node accepts calls; to `false` as soon
+   * as every seed has refused permanently, or after `timeoutMs`. The driver keeps trying either way.
+   */
+  async ready(timeoutMs: number): Promise<boolean> {
+    let timer: NodeJS.Timeout | undefined;
+    const isReady = await new Promise<boolean>((resolve) => {
+      timer = setTimeout(() => resolve(false), timeoutMs);
+      this.#onChange = () => {
+        if (this.#core.view.ring !== undefined && this.#core.connected.length > 0) resolve(true);
+        else if (this.#ports.isOver() || isRefusedByAll(this.#core)) resolve(false);
+        else if (this.#options.isLazy && hasFailedOnce(this.#core)) resolve(false);
+      };
+      this.#ports.tick();
+    });
+    clearTimeout(timer);
+    this.#onChange = undefined;
+    return isReady;
+  }
+
+  /** Begins to connect for a lazy client. */
+  connectInBackground(): void {
+    this.#attempt = this.ready(this.#options.connectTimeoutMs).then(() => {
+      this.#attempt = undefined;
+      this.refusal();
+    });
+  }
+
+  /** Resolves when a lazy client's first attempt to connect has ended; `undefined` from then on. */
+  get attempt(): Promise<void> | undefined {
+    return this.#attempt;
+  }
+
+  /**
+   * Returns ERR_UNAUTHORIZED if the nodes have refused this client from the start. The first time it also
+   * emits a process warning, because `getOrSet` falls back to loading and would hide the error.
+   */
+  refusal(): CacheError | undefined {
+    if (this.#firstRingMs >= 0 || !this.#core.failures.some(({ code }) => code === "ERR_UNAUTHORIZED"))
+      return undefined;
+    const error = connectError(this.#core);
+    if (!this.#hasWarned) process.emitWarning(error.message, { type: "RingholdWarning", code: error.code });
+    this.#hasWarned = true;
+    return error;
+  }
+
+  /** When the first ring arrived, on the monotonic clock; minus infinity before. */
+  get firstRingMs(): number {
+    return this.#firstRingMs;
+  }
+
+  /** To be called whenever a ring arrives. */
+  noteRing(): void {
+    if (this.#firstRingMs < 0) this.#firstRingMs = readNow().monoMs;
+  }
+
+  /** Resolves a waiting {@link FirstConnection.ready} if its result is known. Called after each step. */
+  check(): void {
+    this.#onChange?.();
+  }
+}

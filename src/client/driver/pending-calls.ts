@@ -1,0 +1,123 @@
+// The calls in flight, as their callers see them: assigns call IDs, delivers each result to its waiter, and
+// tracks when the client is idle. The core's own state of a call is in requests/call-table.ts.
+
+import { CacheError } from "../../base/errors.ts";
+import { NumberMap } from "../../base/number-map.ts";
+import type { TickScheduler } from "../../io/tick-scheduler.ts";
+import { setImmediate } from "../../io/timers.ts";
+import type { CallResult, Waiter } from "../waiters.ts";
+import { withApplied, withRetryAfter } from "./call-errors.ts";
+import type { FirstConnection } from "./first-connection.ts";
+
+/** The waiters of the calls in flight, by call ID. */
+export class PendingCalls {
+  readonly #scheduler: TickScheduler;
+  readonly #firstConnection: FirstConnection;
+  readonly #isUnref: boolean;
+  readonly #waiters = new NumberMap<Waiter>();
+  #lastCallId = 0;
+  /** The first of the calls that enter the core in this step. */
+  #enteringId = Number.POSITIVE_INFINITY;
+  /** Calls that were rejected at their start, and are settled in the next turn of the event loop. */
+  #refused: { readonly waiter: Waiter; readonly refusal: CacheError }[] = [];
+  /** Multi-part calls in flight: see {@link PendingCalls.hold}. */
+  #held = 0;
+  #onIdle: (() => void) | undefined;
+
+  /** @param isUnref An idle client lets the process exit. */
+  constructor(scheduler: TickScheduler, firstConnection: FirstConnection, isUnref: boolean) {
+    this.#scheduler = scheduler;
+    this.#firstConnection = firstConnection;
+    this.#isUnref = isUnref;
+  }
+
+  /** The ID that the next call gets. IDs are consecutive. */
+  get nextId(): number {
+    return this.#lastCallId + 1;
+  }
+
+  /** Whether no call, single or multi-part, is in flight. */
+  get isIdle(): boolean {
+    return this.#waiters.size === 0 && this.#held === 0;
+  }
+
+  /** Registers a call that is about to enter the core, and returns its ID. */
+  enter(waiter: Waiter): number {
+    const callId = ++this.#lastCallId;
+    this.#waiters.set(callId, waiter);
+    this.#scheduler.keepAlive(true);
+    return callId;
+  }
+
+  /** Returns an ID for a call that does not enter the core. */
+  skipId(): number {
+    return ++this.#lastCallId;
+  }
+
+  /** @param enteringId The first call that enters the core in this step; infinity if none does. */
+  beginStep(enteringId: number): void {
+    this.#enteringId = enteringId;
+  }
+
+  /** Delivers a result. Does nothing for a call that has ended. */
+  settle(callId: number, result: CallResult, address?: string): void {
+    const waiter = this.#waiters.take(callId);
+    if (waiter === undefined) return;
+    if (!(result instanceof CacheError)) waiter.settle(result, address);
+    else if (callId >= this.#enteringId) this.refuse(waiter, this.#explained(result));
+    else waiter.settle(this.#explained(result));
+    this.maybeIdle();
+  }
+
+  /**
+   * Rejects in the next turn of the event loop. Otherwise a caller that retries immediately would starve the
+   * event loop, including the replies that it waits for.
+   */
+  refuse(waiter: Waiter, refusal: CacheError): void {
+    this.#refused.push({ waiter, refusal });
+    if (this.#refused.length === 1) setImmediate(this.#settleRefused);
+  }
+
+  readonly #settleRefused = (): void => {
+    const refused = this.#refused;
+    this.#refused = [];
+    for (const { waiter, refusal } of refused) waiter.settle(refusal);
+  };
+
+  /** Removes calls and notifies their waiters. Returns the IDs of those that were still in flight. */
+  cancel(callIds: readonly number[]): number[] {
+    return callIds.filter((callId) => {
+      const waiter = this.#waiters.take(callId);
+      waiter?.cancelled?.();
+      return waiter !== undefined;
+    });
+  }
+
+  /** Counts a multi-part call as in flight until the returned function is called. */
+  hold(): () => void {
+    this.#held += 1;
+    return () => {
+      this.#held -= 1;
+      this.maybeIdle();
+    };
+  }
+
+  /** Resolves when the last call in flight ends. For one caller, and only while not idle. */
+  untilIdle(): Promise<void> {
+    return new Promise<void>((resolve) => {
+      this.#onIdle = resolve;
+    });
+  }
+
+  /** To be called after calls have ended. */
+  maybeIdle(): void {
+    if (this.#waiters.size > 0) return;
+    if (this.#isUnref) this.#scheduler.keepAlive(false);
+    if (this.#held === 0) this.#onIdle?.();
+  }
+
+  #explained(error: CacheError): CacheError {
+    const refusal = error.code === "ERR_UNREACHABLE" ? this.#firstConnection.refusal() : undefined;
+    return refusal === undefined ? withRetryAfter(error) : withApplied(refusal, error.applied);
+  }
+}
