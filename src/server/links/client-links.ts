@@ -258,10 +258,11 @@ export class ClientLinks {
     const { access, clientId } = link.remote;
     const isForged = (request: ClientRequest): boolean =>
       request.kind === "replicate" && request.entry.opClient !== clientId;
-    const requests = received.some(isForged) ? received.filter((request) => !isForged(request)) : received;
-    if (access.grants === undefined) return requests;
-    return requests.filter((request) => {
-      const reason = objectionTo(request, access);
+    if (access.grants === undefined && !received.some(isForged)) return received;
+    return received.filter((request) => {
+      const reason = isForged(request)
+        ? "A direct write must name its own client"
+        : objectionTo(request, access);
       if (reason === undefined || request.kind === "ping") return true;
       link.send(forbidden(request.id, reason));
       this.#ports.metrics.observe(kindOf(request), "ERR_FORBIDDEN", 0);
