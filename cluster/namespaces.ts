@@ -29,7 +29,6 @@ const NARROW_BYTES = 600;
 const COMMAND_TIMEOUT_MS = 5_000;
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-/** See the top of the file. */
 export class HostNetwork {
   readonly #name: string;
   readonly #prefix: string;

@@ -39,7 +39,7 @@ const CALL_TIMEOUT_MS = 30_000;
 const PATIENCE_MS = 600_000;
 const RETURN_EVERY_MS = 1_000;
 
-/** See the top of the file. @throws {Error} where no hosts can be made */
+/** @throws {Error} where no hosts can be made */
 export async function liveInZones(options: ZonesOptions): Promise<ScenarioResult> {
   const { nodes, zones, rate = 30, keys = 2_000, onProgress = () => {} } = options;
   const obstacle = HostNetwork.obstacle();

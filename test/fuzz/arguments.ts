@@ -55,7 +55,7 @@ export interface ArgumentReport {
 /** Calls that are longer under way than this hang. */
 const PATIENCE_MS = 10_000;
 
-/** See the top of the file. The cache should be one that can spare what it holds. */
+/** The cache should be one that can spare what it holds. */
 export async function fuzzArguments(cache: Cache, seed: number, calls: number): Promise<ArgumentReport> {
   const prng = new Prng(seed);
   const wrong: string[] = [];

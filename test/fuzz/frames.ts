@@ -87,7 +87,6 @@ export function fuzzDecoder(
   return { frames, read };
 }
 
-/** See the top of the file. */
 export async function fuzzFrames(options: FrameFuzz): Promise<FrameReport> {
   const { path, seed, frames } = options;
   const prng = new Prng(seed);

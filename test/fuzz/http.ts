@@ -50,7 +50,6 @@ const PATIENCE_MS = 8_000;
 /** Connections at a time. */
 const CROWD = 32;
 
-/** See the top of the file. */
 export async function fuzzHttp(address: string, seed: number, requests: number): Promise<HttpReport> {
   const prng = new Prng(seed);
   const wrong: string[] = [];

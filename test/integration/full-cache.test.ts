@@ -1,5 +1,6 @@
 // A full cache on whole nodes within this process: what is in use or pinned stays, on every replica.
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { type Cache, connect, type EmbeddedNode, startNode } from "../../src/index.ts";
 import { waitFor } from "../../src/local/wait.ts";
@@ -97,7 +98,15 @@ describe("A full cache", () => {
     await pinned.increment("balance", 10);
     const keys = keysOf("value", 1_500);
 
-    const outcomes = await Promise.all(keys.map((key) => pinned.set(key, FILLER).catch((error) => error)));
+    // Load shedding may reject part of such a burst before the quota is asked.
+    const set = (key: string): Promise<unknown> =>
+      pinned.set(key, FILLER).catch(async (error) => {
+        if (error.code !== "ERR_OVERLOADED") return error;
+        await sleep(error.details.retryAfterMs);
+        return set(key);
+      });
+
+    const outcomes = await Promise.all(keys.map(set));
 
     const stored = keys.filter((_, index) => outcomes[index] === true);
     for (const error of outcomes.filter((outcome) => outcome !== true))

@@ -65,7 +65,7 @@ const EDGES = [
   "x".repeat(1_100),
 ];
 
-/** See the top of the file. @throws {Error} when the door cannot be reached at all */
+/** @throws {Error} when the door cannot be reached at all */
 export async function fuzz({ port, seed, requests, rss }: FuzzOptions): Promise<FuzzReport> {
   const prng = new Prng(seed);
   const startBytes = rss();

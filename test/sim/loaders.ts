@@ -25,7 +25,6 @@ interface Sourced {
   settled: number;
 }
 
-/** See the top of the file. */
 export class Loaders extends Callers {
   readonly #keys: readonly Sourced[];
   readonly #ttlMsMax: number;

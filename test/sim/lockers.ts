@@ -50,7 +50,6 @@ interface Locker {
   isDead: boolean;
 }
 
-/** See the top of the file. */
 export class Lockers extends Callers {
   readonly #protected: readonly Protected[];
   /** What a program measures time with. */

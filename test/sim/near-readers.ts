@@ -133,7 +133,6 @@ interface Written {
   readonly writes: Map<number, Recorded>;
 }
 
-/** See the top of the file. */
 export class NearReaders extends Callers {
   readonly #keys: readonly Written[];
   readonly #readers: readonly ClientProcess[];

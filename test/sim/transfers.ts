@@ -40,7 +40,6 @@ export function drawsTransfers(seed: number): boolean {
   return prngFor(seed, "tellers").chance(0.33);
 }
 
-/** See the top of the file. */
 export class Transfers extends Callers {
   readonly #done: Done[] = [];
   #written = 0;

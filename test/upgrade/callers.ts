@@ -8,7 +8,6 @@ import type { CallerOrders, CallerReport } from "./caller.ts";
 
 const PROGRAM = fileURLToPath(new URL("caller.ts", import.meta.url));
 
-/** See the top of the file. */
 export class Callers {
   readonly #processes = new Map<string, ChildProcess>();
 

@@ -69,7 +69,7 @@ interface Due {
   run(): void;
 }
 
-/** See the top of the file. Node 0 founds the cluster; the others get its address (and node 1's) as seeds. */
+/** Node 0 founds the cluster; the others get its address (and node 1's) as seeds. */
 export class SwimSim {
   nowMs = 0;
   loss: number;
