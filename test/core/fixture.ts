@@ -56,10 +56,21 @@ export function entry(over: Partial<Entry> = {}): Entry {
   };
 }
 
+export interface FixtureOptions {
+  readonly self?: MemberId;
+  readonly replicas?: number;
+  /**
+   * Whether all members support Paxos. False only while a 0.1.0 node is in the ring.
+   *
+   * @default true
+   */
+  readonly hasPaxos?: boolean;
+}
+
 export function makeFixture(
   hashes: Hashes,
   members: readonly string[] = ["a", "b", "c"],
-  { self = SELF, replicas = 3 }: { readonly self?: MemberId; readonly replicas?: number } = {},
+  { self = SELF, replicas = 3, hasPaxos = true }: FixtureOptions = {},
 ) {
   const ringMembers = members.map((id) => ({ id: id as MemberId, weight: 1, zone: "" }));
   const ring = Ring.build(ringMembers, ringParameters(replicas), hashes);
@@ -71,16 +82,16 @@ export function makeFixture(
     isTimeKnown: true,
     /** When all nodes restarted from snapshots. */
     restartedMs: undefined as number | undefined,
-    /** Whether all members can take part in decisions. */
-    isExact: false,
+    /** Whether all members support Paxos, and every other capability except purge logs. */
+    hasPaxos,
     /** Whether all members keep a purge log. */
     hasPurgeLogs: false,
     /** Who has not said that it can take part. */
     lacking: [] as readonly MemberId[],
     newcomers: [] as readonly MemberId[],
     previousRing: undefined as Ring | undefined,
-    /** What the others' monotonic clocks are ahead of this node's; by default it does not know. */
-    peersAheadMs: undefined as number | undefined,
+    /** How far the peers' monotonic clocks are ahead; `undefined` if unknown. Paxos needs to know. */
+    peersAheadMs: (hasPaxos ? 0 : undefined) as number | undefined,
   };
   const view: ClusterView = {
     self,
@@ -99,7 +110,7 @@ export function makeFixture(
     isCondemned: () => false,
     hasLeft: (member) => left.has(member),
     lacking: () => change.lacking,
-    canAll: (capability) => (capability === PURGES ? change.hasPurgeLogs : change.isExact),
+    canAll: (capability) => (capability === PURGES ? change.hasPurgeLogs : change.hasPaxos),
     toPeerMono: (_member, monoMs) => (change.peersAheadMs === undefined ? 0 : monoMs + change.peersAheadMs),
   };
   const store = new SegmentStore({ bytesMax: 64 * 1024 * 1024 }, hashes);

@@ -15,7 +15,7 @@ import type { Change, Entry } from "../../src/core/messages/values.ts";
 import { unpackVersions } from "../../src/core/purge/packed-keys.ts";
 import { SEVERAL_FROM } from "../../src/core/store/entry.ts";
 import { FIRST_TRY } from "../first-try.ts";
-import { at, makeFixture, SELF } from "./fixture.ts";
+import { at, type FixtureOptions, makeFixture, SELF } from "./fixture.ts";
 
 type Fixture = ReturnType<typeof makeFixture>;
 
@@ -49,19 +49,11 @@ export class Trio {
   constructor(
     hashes: Hashes,
     members: readonly string[] = ["a", "b", "c"],
-    options: {
-      readonly replicas?: number;
-      /** Whether replicas agree on what depends on what is there. */
-      readonly isExact?: boolean;
-    } = {},
+    options: Omit<FixtureOptions, "self"> = {},
   ) {
     this.#hashes = hashes;
     for (const id of members) {
       this.nodes.set(id, makeFixture(hashes, members, { ...options, self: id as MemberId }));
-    }
-    for (const { change } of this.nodes.values()) {
-      change.isExact = options.isExact ?? false;
-      if (change.isExact) change.peersAheadMs = 0;
     }
     const { a } = this;
     this.coordinator = new Coordinator(
@@ -156,7 +148,11 @@ export class Trio {
     const members = [...this.nodes.keys()];
     const { ring } = this.a;
     const replicas = ring.preferenceList(slotOfKey("k")).length;
-    this.nodes.set(member, makeFixture(this.#hashes, members, { replicas, self: member as MemberId }));
+    const { hasPaxos } = this.a.change;
+    this.nodes.set(
+      member,
+      makeFixture(this.#hashes, members, { replicas, hasPaxos, self: member as MemberId }),
+    );
     this.coordinator.memberRestarted(member as MemberId, this.now);
     this.deliver();
   }

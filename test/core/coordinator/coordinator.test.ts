@@ -178,7 +178,7 @@ describe("Coordinator.write", () => {
     (_why, elsewhere, message) => {
       const trio = new Trio(hashes);
       trio.a.change.lacking = ["b" as MemberId];
-      trio.a.change.isExact = elsewhere;
+      trio.a.change.hasPaxos = elsewhere;
       const value = withMetadata(bytes("v"), 1, { staleMs: 0, loadMs: 0, tags: [] });
 
       const id = trio.write(trio.keyOf("a"), { ...setTo(""), value, format: 0 } as Change);
@@ -240,6 +240,7 @@ describe("Coordinator.write", () => {
 
   test("is not handed on while nobody can say when it would be too late there", () => {
     const trio = new Trio(hashes, FIVE);
+    trio.a.change.peersAheadMs = undefined;
 
     const id = trio.write(foreignKey(trio), setTo("v"), { notAfter: trio.now.monoMs + 100 });
 
@@ -314,7 +315,7 @@ describe("Coordinator.write", () => {
   });
 
   test("does not tell a repeat that nothing was done because an attempt before it did nothing: one elsewhere may have", () => {
-    const trio = new Trio(hashes, undefined, { isExact: true });
+    const trio = new Trio(hashes);
     const key = trio.keyOf("b", "a", "c");
     const change = setTo("v", { condition: "absent" });
     const operation = { opClient: 7, opSeq: 900, isDecidedHere: true };
@@ -334,7 +335,7 @@ describe("Coordinator.write", () => {
   });
 
   test("does not tell a repeat that its change was refused because an attempt before it was", () => {
-    const trio = new Trio(hashes, undefined, { isExact: true });
+    const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     for (const member of trio.nodes.keys()) trio.put(member, entry({ key, value: bytes("text"), format: 1 }));
     const operation = { opClient: 7, opSeq: 900 };
@@ -353,7 +354,7 @@ describe("Coordinator.write", () => {
   });
 
   test("does not set out on a write again that came twice, after it has answered that it did nothing", () => {
-    const trio = new Trio(hashes, undefined, { isExact: true });
+    const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     const operation = { opClient: 7, opSeq: 900, attempt: 2 };
     trio.held.add("b").add("c");

@@ -17,7 +17,7 @@ const SLOT = slotOfKey(KEY);
 
 /** Member b lacks the key, and its floor is above the version that the holders have. */
 function trioWith(holders: readonly string[], { isPinned = false } = {}) {
-  const trio = new Trio(hashes, undefined, { isExact: true });
+  const trio = new Trio(hashes);
   for (const { change } of trio.nodes.values()) change.hasPurgeLogs = true;
   const content = { format: 1, value: Uint8Array.of(1) } as const;
   const held = entry({ version: version(1), ...(isPinned ? asPinned(content) : content) });

@@ -6,7 +6,7 @@ import type { ReadReplicaReply } from "../../../src/core/messages/replicas.ts";
 import { type Answer, EVERYBODY_MS, newestOf } from "../../../src/core/quorum/read-round.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
-import { entry, version } from "../fixture.ts";
+import { entry, type FixtureOptions, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 
 let hashes: Hashes;
@@ -53,8 +53,8 @@ describe("ReadRound", () => {
     expect(trio.reply(id)?.kind).toBe("got");
   });
 
-  test("hands on as before its process began what began before this node's", () => {
-    const trio = new Trio(hashes);
+  test("without Paxos, hands on as before its process began what began before this node's", () => {
+    const trio = new Trio(hashes, undefined, { hasPaxos: false });
     trio.write("k", setTo("v"), { attempt: 2, begunAt: 1 });
 
     const asked = trio.sent.flatMap(({ message }) => (message.kind === "read" ? [message.begunAt] : []));
@@ -140,8 +140,8 @@ describe("ReadRound", () => {
 
   describe("of an operation, with two newcomers in the slot", () => {
     /** b and c are new since the operation began; d and e lost the slot to them, and a stayed. */
-    function changedRing(): { readonly trio: Trio; readonly key: string } {
-      const trio = new Trio(hashes, ["a", "b", "c", "d", "e"]);
+    function changedRing(options: FixtureOptions = {}): { readonly trio: Trio; readonly key: string } {
+      const trio = new Trio(hashes, ["a", "b", "c", "d", "e"], options);
       const key = trio.keyOf("a", "b", "c");
       trio.run(1_000);
       const members = ["a", "d", "e"].map((id) => ({ id: id as MemberId, weight: 1, zone: "" }));
@@ -195,8 +195,8 @@ describe("ReadRound", () => {
       expect(trio.entryIn("b", key)).toBeUndefined();
     });
 
-    test("hears of it from those who lost the slot", () => {
-      const { trio, key } = changedRing();
+    test("without Paxos, hears of it from those who lost the slot", () => {
+      const { trio, key } = changedRing({ hasPaxos: false });
       trio
         .node("d")
         .operations.record(7, 50, { version: version(1), attempt: 1, number: 0, isCounted: true });
@@ -209,8 +209,8 @@ describe("ReadRound", () => {
       expect(trio.entryIn("a", key)?.version).toBe(version(2));
     });
 
-    test("is asked about by a first attempt as well that was to decide when the ring changed", () => {
-      const trio = new Trio(hashes, ["a", "b", "c", "d", "e"]);
+    test("without Paxos, is asked about by a first attempt as well that was to decide when the ring changed", () => {
+      const trio = new Trio(hashes, ["a", "b", "c", "d", "e"], { hasPaxos: false });
       const key = trio.keyOf("b", "a", "c");
       trio.run(1_000);
       trio.held.add("b").add("c");
@@ -255,8 +255,8 @@ describe("ReadRound", () => {
       expect(trio.reply(id)).toMatchObject({ kind: "failed", applied: "maybe" });
     });
 
-    test("leaves those in peace who lost the slot, once nobody in it is new to the operation", () => {
-      const { trio, key } = changedRing();
+    test("without Paxos, leaves those in peace who lost the slot, once nobody in it is new to the operation", () => {
+      const { trio, key } = changedRing({ hasPaxos: false });
       trio.a.change.peersAheadMs = 0;
 
       trio.write(key, setTo("again"), { ...again, begunAt: 950 });

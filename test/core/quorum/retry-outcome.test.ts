@@ -32,7 +32,7 @@ function write(trio: Trio, member: string, written: Entry, from = NODE): void {
 
 /** @param from Who gave the set its version */
 function lostRace(from = NODE, members = ["a", "b", "c"]): Trio {
-  const trio = new Trio(hashes, members, { isExact: true, replicas: members.length });
+  const trio = new Trio(hashes, members, { replicas: members.length });
   write(trio, "b", LOSER, from);
   trio.lose("c");
   return trio;
@@ -95,7 +95,7 @@ describe("a conditional set that lost its race while the third replica was refil
     ["is undecided when that replica restarted after the call began", 10, -10, MAYBE],
     ["is undecided when the ring settled after the call began", -10, 10, MAYBE],
   ])("%s", (_, adoptedAfterMs, settledAfterMs, expected) => {
-    const trio = new Trio(hashes, ["a", "b", "c"], { isExact: true });
+    const trio = new Trio(hashes);
     trio.run(100);
     const begunAt = trio.now.monoMs - 20;
     write(trio, "b", LOSER);
@@ -105,7 +105,6 @@ describe("a conditional set that lost its race while the third replica was refil
     slots.adopt(ring, view.self, false);
     slots.adoptedMs = begunAt + adoptedAfterMs;
     trio.a.slots.settledMs = begunAt + settledAfterMs;
-    trio.a.change.peersAheadMs = 0;
 
     const id = trio.write("k", setTo("lost", { condition: "absent" }), { ...SET, attempt: 2, begunAt });
     trio.run(2_500);

@@ -4,7 +4,7 @@ import { slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
 import type { Replicate } from "../../../src/core/messages/replicas.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
-import { at, entry, SELF, version } from "../fixture.ts";
+import { at, entry, type FixtureOptions, SELF, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 
 let hashes: Hashes;
@@ -170,11 +170,14 @@ describe("ReadTask", () => {
   });
 
   describe("when the newest version is that of an abandoned attempt", () => {
+    // Each engine has its own way to write the hidden version again.
+    const ENGINES = [{ hasPaxos: true }, { hasPaxos: false }];
+
     /**
      * c holds a dead version of operation 4:2; b and a know that its second attempt completed as version 2.
      */
-    function withDeadVersion(isExact = false): Trio {
-      const trio = new Trio(hashes, undefined, { isExact });
+    function withDeadVersion(options: FixtureOptions = {}): Trio {
+      const trio = new Trio(hashes, undefined, options);
       for (const member of ["a", "b"]) {
         const done = entry({
           opClient: 4,
@@ -199,8 +202,8 @@ describe("ReadTask", () => {
       return trio;
     }
 
-    test("writes what it hides again above it", () => {
-      const trio = withDeadVersion();
+    test.each(ENGINES)("writes what it hides again above it %j", (engine) => {
+      const trio = withDeadVersion(engine);
       trio.lost.add("b");
 
       const id = trio.get("k");
@@ -210,54 +213,60 @@ describe("ReadTask", () => {
       expect(trio.entryIn("c", "k")?.version).toBeGreaterThan(version(9));
     });
 
-    test("takes it for that although the completed version was told again as the first attempt's", () => {
-      const trio = new Trio(hashes);
-      const operation = { opClient: 4, opSeq: 2 } as const;
-      const first = entry({ ...valued("k", "written", 2), ...operation, opAttempt: 1 });
-      const next = valued("k", "acknowledged", 5);
-      for (const member of ["a", "b"]) {
-        const { replica, replicate } = trio.node(member);
-        const completion = { ...first, opAttempt: 3 };
-        replica.replicate(replicate({ entry: completion }), SELF, trio.now);
-        // A hint of a replica that had it from the first attempt.
-        replica.replicate(replicate({ entry: first, purpose: "hint" }), SELF, trio.now);
-        replica.replicate(replicate({ entry: next }), SELF, trio.now);
-      }
-      const { replica, replicate } = trio.node("c");
-      const abandoned = { ...valued("k", "written", 9), ...operation, opAttempt: 2 };
-      expect(replica.replicate(replicate({ entry: abandoned }), SELF, trio.now).status).toBe("stored");
-      trio.lost.add("b");
+    test.each(ENGINES)(
+      "takes it for that although the completed version was told again as the first attempt's %j",
+      (engine) => {
+        const trio = new Trio(hashes, undefined, engine);
+        const operation = { opClient: 4, opSeq: 2 } as const;
+        const first = entry({ ...valued("k", "written", 2), ...operation, opAttempt: 1 });
+        const next = valued("k", "acknowledged", 5);
+        for (const member of ["a", "b"]) {
+          const { replica, replicate } = trio.node(member);
+          const completion = { ...first, opAttempt: 3 };
+          replica.replicate(replicate({ entry: completion }), SELF, trio.now);
+          // A hint of a replica that had it from the first attempt.
+          replica.replicate(replicate({ entry: first, purpose: "hint" }), SELF, trio.now);
+          replica.replicate(replicate({ entry: next }), SELF, trio.now);
+        }
+        const { replica, replicate } = trio.node("c");
+        const abandoned = { ...valued("k", "written", 9), ...operation, opAttempt: 2 };
+        expect(replica.replicate(replicate({ entry: abandoned }), SELF, trio.now).status).toBe("stored");
+        trio.lost.add("b");
 
-      const id = trio.get("k");
-      trio.run(1_000);
+        const id = trio.get("k");
+        trio.run(1_000);
 
-      expect(textOf(trio.reply(id))).toBe("acknowledged");
-    });
+        expect(textOf(trio.reply(id))).toBe("acknowledged");
+      },
+    );
 
-    test("writes what it hides again also when that is what an attempt before it left, completed by a later one", () => {
-      const trio = new Trio(hashes);
-      const operation = { opClient: 4, opSeq: 2 } as const;
-      const first = entry({ ...valued("k", "done", 2), ...operation, opAttempt: 1 });
-      for (const member of ["a", "b"]) {
-        const { replica, replicate } = trio.node(member);
-        replica.replicate(replicate({ entry: first }), SELF, trio.now);
-        const completion = { ...first, opAttempt: 3 };
-        expect(replica.replicate(replicate({ entry: completion }), SELF, trio.now).status).toBe("stored");
-      }
-      const { replica, replicate } = trio.node("c");
-      const abandoned = { ...valued("k", "dead", 9), ...operation, opAttempt: 2 };
-      replica.replicate(replicate({ entry: abandoned }), SELF, trio.now);
-      trio.lost.add("b");
+    test.each(ENGINES)(
+      "writes what it hides again also when that is what an attempt before it left, completed by a later one %j",
+      (engine) => {
+        const trio = new Trio(hashes, undefined, engine);
+        const operation = { opClient: 4, opSeq: 2 } as const;
+        const first = entry({ ...valued("k", "done", 2), ...operation, opAttempt: 1 });
+        for (const member of ["a", "b"]) {
+          const { replica, replicate } = trio.node(member);
+          replica.replicate(replicate({ entry: first }), SELF, trio.now);
+          const completion = { ...first, opAttempt: 3 };
+          expect(replica.replicate(replicate({ entry: completion }), SELF, trio.now).status).toBe("stored");
+        }
+        const { replica, replicate } = trio.node("c");
+        const abandoned = { ...valued("k", "dead", 9), ...operation, opAttempt: 2 };
+        replica.replicate(replicate({ entry: abandoned }), SELF, trio.now);
+        trio.lost.add("b");
 
-      const id = trio.get("k");
-      trio.run(1_000);
+        const id = trio.get("k");
+        trio.run(1_000);
 
-      expect(textOf(trio.reply(id))).toBe("done");
-      expect(trio.entryIn("c", "k")?.version).toBe(trio.entryIn("a", "k")?.version);
-    });
+        expect(textOf(trio.reply(id))).toBe("done");
+        expect(trio.entryIn("c", "k")?.version).toBe(trio.entryIn("a", "k")?.version);
+      },
+    );
 
-    test("never puts what it hides above a write that came in between", () => {
-      const trio = withDeadVersion();
+    test("without Paxos, never puts what it hides above a write that came in between", () => {
+      const trio = withDeadVersion({ hasPaxos: false });
       trio.lost.add("b");
       const { replica } = trio.a;
       const replicate = replica.replicate.bind(replica);
@@ -280,7 +289,7 @@ describe("ReadTask", () => {
     });
 
     test("leaves nothing here above what a majority has gone on to", () => {
-      const trio = withDeadVersion(true);
+      const trio = withDeadVersion();
       trio.lost.add("b");
       let isOver = false;
       trio.isLost = (_to, message) => {
@@ -299,62 +308,71 @@ describe("ReadTask", () => {
       expect(textOf(trio.reply(id))).toBe("acknowledged");
     });
 
-    test("spreads a write that came in between, although a later attempt of that asks who knows it", () => {
-      const trio = withDeadVersion();
-      trio.lost.add("b");
-      const { replica, operations } = trio.a;
-      const replicate = replica.replicate.bind(replica);
-      replica.replicate = (message, from, now) => {
-        const reply = replicate(message, from, now);
-        if (reply.status === "fenced" && message.entry.version === version(9)) {
-          trio.put("c", entry({ ...valued("k", "new", 20), opClient: 5, opSeq: 1, opAttempt: 1 }));
+    test.each(ENGINES)(
+      "spreads a write that came in between, although a later attempt of that asks who knows it %j",
+      (engine) => {
+        const trio = withDeadVersion(engine);
+        trio.lost.add("b");
+        const { replica, operations } = trio.a;
+        const replicate = replica.replicate.bind(replica);
+        replica.replicate = (message, from, now) => {
+          const reply = replicate(message, from, now);
+          if (reply.status === "fenced" && message.entry.version === version(9)) {
+            trio.put("c", entry({ ...valued("k", "new", 20), opClient: 5, opSeq: 1, opAttempt: 1 }));
+            operations.fence(5, 1, 2);
+          }
+          return reply;
+        };
+
+        const id = trio.get("k");
+        trio.run(1_000);
+
+        expect(textOf(trio.reply(id))).toBe("new");
+        expect(trio.entryIn("a", "k")?.version).toBe(version(20));
+      },
+    );
+
+    test.each(ENGINES)(
+      "does not take what it hides for dead as well when a later attempt of that asks who knows it %j",
+      (engine) => {
+        const trio = withDeadVersion(engine);
+        trio.lost.add("b");
+        const acked = entry({ ...valued("k", "acknowledged", 5), opClient: 5, opSeq: 1, opAttempt: 1 });
+        for (const member of ["a", "b"]) {
+          const { replica, replicate } = trio.node(member);
+          replica.replicate(replicate({ entry: acked }), SELF, trio.now);
+        }
+        trio.node("c").operations.fence(5, 1, 2);
+
+        const id = trio.get("k");
+        trio.run(1_000);
+
+        expect(textOf(trio.reply(id))).toBe("acknowledged");
+      },
+    );
+
+    test.each(ENGINES)(
+      "writes what it hides again although a later attempt of that has asked who knows it, and was told %j",
+      (engine) => {
+        const trio = withDeadVersion(engine);
+        trio.lost.add("b");
+        const acked = entry({ ...valued("k", "acknowledged", 5), opClient: 5, opSeq: 1, opAttempt: 1 });
+        for (const member of ["a", "b", "c"]) {
+          const { replica, replicate, operations } = trio.node(member);
+          if (member !== "c") replica.replicate(replicate({ entry: acked }), SELF, trio.now);
           operations.fence(5, 1, 2);
         }
-        return reply;
-      };
 
-      const id = trio.get("k");
-      trio.run(1_000);
+        const id = trio.get("k");
+        trio.run(1_000);
 
-      expect(textOf(trio.reply(id))).toBe("new");
-      expect(trio.entryIn("a", "k")?.version).toBe(version(20));
-    });
+        expect(textOf(trio.reply(id))).toBe("acknowledged");
+        expect(trio.entryIn("c", "k")?.version).toBeGreaterThan(version(9));
+      },
+    );
 
-    test("does not take what it hides for dead as well when a later attempt of that asks who knows it", () => {
-      const trio = withDeadVersion();
-      trio.lost.add("b");
-      const acked = entry({ ...valued("k", "acknowledged", 5), opClient: 5, opSeq: 1, opAttempt: 1 });
-      for (const member of ["a", "b"]) {
-        const { replica, replicate } = trio.node(member);
-        replica.replicate(replicate({ entry: acked }), SELF, trio.now);
-      }
-      trio.node("c").operations.fence(5, 1, 2);
-
-      const id = trio.get("k");
-      trio.run(1_000);
-
-      expect(textOf(trio.reply(id))).toBe("acknowledged");
-    });
-
-    test("writes what it hides again although a later attempt of that has asked who knows it, and was told", () => {
-      const trio = withDeadVersion();
-      trio.lost.add("b");
-      const acked = entry({ ...valued("k", "acknowledged", 5), opClient: 5, opSeq: 1, opAttempt: 1 });
-      for (const member of ["a", "b", "c"]) {
-        const { replica, replicate, operations } = trio.node(member);
-        if (member !== "c") replica.replicate(replicate({ entry: acked }), SELF, trio.now);
-        operations.fence(5, 1, 2);
-      }
-
-      const id = trio.get("k");
-      trio.run(1_000);
-
-      expect(textOf(trio.reply(id))).toBe("acknowledged");
-      expect(trio.entryIn("c", "k")?.version).toBeGreaterThan(version(9));
-    });
-
-    test("does not bring back what was cleared", () => {
-      const trio = withDeadVersion();
+    test.each(ENGINES)("does not bring back what was cleared %j", (engine) => {
+      const trio = withDeadVersion(engine);
       trio.put("b", entry({ key: "k", version: version(3), value: bytes("cleared"), format: 1 }));
       trio.a.store.clear(slotOfKey("k"), version(4));
       trio.isLost = (to, message) => to === "b" && message.kind === "read";

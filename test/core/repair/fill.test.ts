@@ -110,7 +110,7 @@ describe("Fill", () => {
   });
 
   test("asks for no more than what is newer than its snapshot, where the rest is as it was", () => {
-    const { fill, slots, ring, view, change, store, received, node, run, now } = makeFill(
+    const { fill, slots, ring, view, store, received, node, run, now } = makeFill(
       Number.NEGATIVE_INFINITY,
       version(10),
     );
@@ -119,7 +119,6 @@ describe("Fill", () => {
     const { wallMs } = now();
     for (const each of old) store.merge(SLOT, each, wallMs);
     for (const id of ["b", "c"]) for (const each of [...old, news]) node(id).store.merge(SLOT, each, wallMs);
-    change.isExact = true;
     lose({ slots, ring, view });
 
     fill.restart(undefined, now());
@@ -131,7 +130,7 @@ describe("Fill", () => {
   });
 
   test("puts loaded copies together where nobody counts any more, and the newest of each key stays", () => {
-    const { fill, slots, ring, view, change, store, node, run, now } = makeFill(
+    const { fill, slots, ring, view, store, node, run, now } = makeFill(
       Number.NEGATIVE_INFINITY,
       version(10),
     );
@@ -140,7 +139,6 @@ describe("Fill", () => {
     store.merge(SLOT, entry({ key: "{k}own" }), wallMs);
     node("b").store.merge(SLOT, entry({ version: version(5), value: undefined }), wallMs);
     node("c").store.merge(SLOT, entry({ key: "{k}c" }), wallMs);
-    change.isExact = true;
     for (const each of [{ slots, ring, view }, node("b"), node("c")]) lose(each);
 
     fill.restart(undefined, now());

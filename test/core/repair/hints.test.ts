@@ -46,8 +46,7 @@ describe("Hints", () => {
   });
 
   test("tells which operations made a version of several, so that the target knows them when they are repeated", () => {
-    const { hints, usable, outbox, acceptor, store, change } = withHints([]);
-    change.isExact = true;
+    const { hints, usable, outbox, acceptor, store } = withHints([]);
     const operations = [1, 2].map((opSeq) => ({ opClient: 7, opSeq, attempt: 1, number: opSeq }));
     const written = entry({ key: "k", version: version(2), opClient: 9, opSeq: SEVERAL_FROM + 1 });
     const decided = { kind: "decide", id: 1, entry: written, basis: "promised", notAfter: 0 } as const;

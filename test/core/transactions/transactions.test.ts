@@ -19,7 +19,7 @@ beforeAll(async () => {
 });
 
 function makeTrio(): void {
-  trio = new Trio(hashes, ["a", "b", "c"], { isExact: true });
+  trio = new Trio(hashes);
   const isOwn = (key: string) => trio.a.ring.ownerOf(slotOfKey(key)) === "a";
   const first = (names: (index: number) => string) =>
     Array.from({ length: 200 }, (_, index) => names(index)).filter(isOwn);

@@ -42,7 +42,7 @@ function confirm(trio: Trio, upTo: number, lacking: readonly number[] = [], name
 
 describe("DirectWrites.take", () => {
   test("stores the version as the client gave it", () => {
-    const trio = new Trio(hashes, undefined, { isExact: true });
+    const trio = new Trio(hashes);
     const request = directWrite(trio);
 
     expect(take(trio, request)).toMatchObject({ kind: "replicated", status: "stored", counts: true });
@@ -51,14 +51,14 @@ describe("DirectWrites.take", () => {
 
   test.each<[string, (trio: Trio) => void]>([
     ["is out of touch with half of the ring", (trio) => Object.assign(trio, { hasLease: false })],
-    ["has members that do not know this way", (trio) => Object.assign(trio.a.change, { isExact: false })],
+    ["has members that do not know this way", (trio) => Object.assign(trio.a.change, { hasPaxos: false })],
     [
       "has a change of the ring before it",
       (trio) => Object.assign(trio.a.change, { newcomers: ["d" as MemberId] }),
     ],
     ["does not know the time", (trio) => Object.assign(trio.a.change, { isTimeKnown: false })],
   ])("takes nothing while the node %s", (_, disturb) => {
-    const trio = new Trio(hashes, undefined, { isExact: true });
+    const trio = new Trio(hashes);
     const request = directWrite(trio);
     disturb(trio);
 
@@ -67,7 +67,7 @@ describe("DirectWrites.take", () => {
   });
 
   test("doubts its copy after a refusal unless it is the first replica, without which nothing is acknowledged", () => {
-    const trio = new Trio(hashes, undefined, { isExact: true });
+    const trio = new Trio(hashes);
     trio.hasLease = false;
     const [own, other] = [trio.keyOf("a"), trio.keyOf("b")];
 
@@ -79,7 +79,7 @@ describe("DirectWrites.take", () => {
   });
 
   test("leaves a key alone whose changes are being decided here", () => {
-    const trio = new Trio(hashes, undefined, { isExact: true });
+    const trio = new Trio(hashes);
     const request = directWrite(trio);
     trio.held.add("b").add("c");
     trio.write(request.entry.key, { type: "increment", by: 1, ttlMs: 0 });
@@ -98,7 +98,7 @@ describe("DirectWrites.take", () => {
     ["over what it cannot know", {}, { over: 0 }],
     ["that is too large", { value: new Uint8Array(1_000_001) }, {}],
   ])("refuses a write %s", (_, over, more) => {
-    const trio = new Trio(hashes, undefined, { isExact: true });
+    const trio = new Trio(hashes);
     const request = directWrite(trio, over, more);
 
     expect(take(trio, request)).toMatchObject({ kind: "failed", code: "ERR_PROTOCOL", applied: "no" });
@@ -112,14 +112,14 @@ describe("DirectWrites.take", () => {
   ])(
     "leaves what expires by a clock that is a second behind to a coordinator: $status",
     ({ status, ...over }) => {
-      const trio = new Trio(hashes, undefined, { isExact: true });
+      const trio = new Trio(hashes);
 
       expect(take(trio, directWrite(trio, over))).toMatchObject({ kind: "replicated", status });
     },
   );
 
   test("refuses a version that is ahead of the cluster's time, whatever is held", () => {
-    const trio = new Trio(hashes, undefined, { isExact: true });
+    const trio = new Trio(hashes);
     const key = trio.keyOf("a");
     trio.put("a", entry({ key, version: version(3_600_000) }));
 
@@ -129,7 +129,7 @@ describe("DirectWrites.take", () => {
   });
 
   test("is told from a repeat by a coordinator, which completes it under its version", () => {
-    const trio = new Trio(hashes, undefined, { isExact: true });
+    const trio = new Trio(hashes);
     const { entry: stamped } = directWrite(trio);
     take(trio, directWrite(trio));
 
@@ -146,7 +146,7 @@ describe("DirectWrites, for a client that is gone or slow", () => {
   const held = (trio: Trio) => trio.a.hints.targets();
 
   test("keeps nothing for writes that the client has confirmed", () => {
-    const trio = new Trio(hashes, undefined, { isExact: true });
+    const trio = new Trio(hashes);
     for (const opSeq of [1, 2, 3]) take(trio, directWrite(trio, { opSeq, key: trio.keyOf("a") + opSeq }));
 
     confirm(trio, 3);
@@ -156,7 +156,7 @@ describe("DirectWrites, for a client that is gone or slow", () => {
   });
 
   test("keeps nothing for writes that are confirmed after all names have arrived", () => {
-    const trio = new Trio(hashes, undefined, { isExact: true });
+    const trio = new Trio(hashes);
     take(trio, directWrite(trio, { opSeq: 3 }));
 
     confirm(trio, 0, [1, 2]);
@@ -178,7 +178,7 @@ describe("DirectWrites, for a client that is gone or slow", () => {
       },
     ],
   ])("sees to it that the others get what they may lack when %s", (_, end) => {
-    const trio = new Trio(hashes, undefined, { isExact: true });
+    const trio = new Trio(hashes);
     const request = directWrite(trio);
     take(trio, request);
 

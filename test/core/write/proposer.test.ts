@@ -28,7 +28,7 @@ const number = (text: string, n: number, over: Partial<Entry> = {}) =>
   entry({ value: bytes(text), format: 3, version: version(n), ...over });
 
 function exactTrio(members: readonly string[] = ["a", "b", "c"], replicas = 3): Trio {
-  return new Trio(hashes, members, { isExact: true, replicas });
+  return new Trio(hashes, members, { replicas });
 }
 
 function outcomeOf(reply: ClientReply | undefined): unknown {
@@ -350,7 +350,7 @@ describe("a change that depends on what is there", () => {
 
   test("is done the old way while a member of an earlier build is in the ring", () => {
     const trio = exactTrio();
-    trio.a.change.isExact = false;
+    trio.a.change.hasPaxos = false;
     const key = trio.keyOf("a");
 
     const id = trio.write(key, increment);

@@ -26,7 +26,28 @@ function holders(trio: Trio, key: string): string[] {
   return [...trio.nodes.keys()].filter((member) => trio.entryIn(member, key)?.value !== undefined);
 }
 
-describe("WriteTask", () => {
+const operation = { opClient: 7, opSeq: 77 };
+const again = { ...operation, attempt: 2 };
+
+/** A cluster during an upgrade from 0.1.0. */
+const withoutPaxos = () => new Trio(hashes, undefined, { hasPaxos: false });
+
+/** One replica knows the write, and all hold what replaced it; another one cannot tell. */
+function replaced(why: "cannot be asked" | "lost its memory", hasPaxos: boolean): Trio {
+  const trio = new Trio(hashes, undefined, { hasPaxos });
+  const known = { version: version(500), attempt: 1, number: 0, isCounted: true };
+  trio.node("b").operations.record(7, 77, known);
+  for (const member of ["a", "b", "c"]) trio.put(member, entry({ version: version(600) }));
+  const { slots, ring } = trio.node("c");
+  slots.reset();
+  slots.adopt(ring, "c" as MemberId, false);
+  if (why === "cannot be asked") trio.lost.add("c");
+  // c's answer comes before the majority's.
+  trio.held.add("b");
+  return trio;
+}
+
+describe("An unconditional write", () => {
   test.each([
     { write: "async", answering: [], isDone: true },
     { write: "quorum", answering: [], isDone: false },
@@ -109,9 +130,53 @@ describe("WriteTask", () => {
     expect(trio.a.hints.drain("c" as MemberId).isDrained).toBe(false);
   });
 
+  test("does not count what a replica acknowledged before it restarted: it may have filled up from others without", () => {
+    const trio = new Trio(hashes, ["a", "b", "c", "d", "e"], { replicas: 5 });
+    for (const member of ["c", "d", "e"]) trio.held.add(member);
+    const id = trio.write("k", setTo("v"));
+    trio.restart("b");
+
+    trio.release("c");
+    trio.run(100);
+
+    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
+    expect(holders(trio, "k").length).toBeGreaterThanOrEqual(3);
+  });
+
+  test("acknowledges nothing while there is no ring to count replicas of", () => {
+    const trio = new Trio(hashes);
+    trio.lost.add("b").add("c");
+    const id = trio.write("k", setTo("v"), { write: "all" });
+    Object.assign(trio.a.view, { ring: undefined });
+
+    trio.coordinator.ringChanged(trio.now);
+    trio.deliver();
+
+    expect(trio.reply(id)).toBeUndefined();
+  });
+
+  test("starts over under another ring: acknowledgements of the one before do not count", () => {
+    const trio = new Trio(hashes);
+    trio.held.add("b");
+    trio.lost.add("c");
+    const id = trio.write("k", setTo("v"));
+    const message = trio.waiting.find(({ to }) => to === "b")!.message as Replicate;
+    const reply = trio.node("b").replica.replicate(message, SELF, trio.now);
+    const members = trio.a.ring.members.map(({ id }) => ({ id, weight: 2, zone: "" }));
+    Object.assign(trio.a.view, { ring: Ring.build(members, ringParameters(3), hashes) });
+
+    trio.coordinator.ringChanged(trio.now);
+    trio.coordinator.replicated("b" as MemberId, reply, trio.now);
+    trio.deliver();
+
+    expect(trio.reply(id)).toBeUndefined();
+  });
+});
+
+describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPaxos)", ({ hasPaxos }) => {
   describe("when it depends on what is there", () => {
     test("is decided by the first replica alone, without asking", () => {
-      const trio = new Trio(hashes);
+      const trio = new Trio(hashes, undefined, { hasPaxos });
       const key = trio.keyOf("a");
 
       const id = trio.write(key, increment(5));
@@ -120,26 +185,8 @@ describe("WriteTask", () => {
       expect(trio.sent.some(({ message }) => message.kind === "read")).toBe(false);
     });
 
-    test("is decided by what a majority holds while not everybody goes by the ring", () => {
-      const trio = new Trio(hashes);
-      const key = trio.keyOf("a");
-      trio.a.change.isSettled = false;
-      for (const member of ["b", "c"])
-        trio.put(member, entry({ key, format: 3, value: bytes("40"), version: version(900) }));
-
-      const id = trio.write(key, increment(2));
-
-      // What others may have acknowledged under the ring before is not built over.
-      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: 42 });
-      expect(trio.sent[0]?.message.kind).toBe("read");
-      const stored = trio.sent.flatMap(({ message }) =>
-        message.kind === "replicate" ? [new TextDecoder().decode(message.entry.value)] : [],
-      );
-      expect(stored).toEqual(stored.map(() => "42"));
-    });
-
     test("is decided anew when the first replica's copy turns out to be old", () => {
-      const trio = new Trio(hashes);
+      const trio = new Trio(hashes, undefined, { hasPaxos });
       const key = trio.keyOf("a");
       for (const member of ["b", "c"]) {
         trio.put(member, entry({ key, format: 3, value: bytes("40"), version: version(900) }));
@@ -152,34 +199,12 @@ describe("WriteTask", () => {
     });
 
     test.each([
-      ["what was stored, when it is", 0, ["w"]],
-      ["nothing when others held what forbids it", 900, []],
-    ] as const)("tells the next ring's newcomers %s", (_what, heldAt, told) => {
-      const trio = new Trio(hashes, ["a", "b", "c", "d"]);
-      const key = trio.keyOf("a", "b", "c");
-      trio.a.change.newcomers = ["d" as MemberId];
-      const held = entry({ key, format: 1, value: bytes("v"), version: version(heldAt) });
-      if (heldAt > 0) for (const member of ["b", "c"]) trio.put(member, held);
-
-      const id = trio.write(key, setTo("w", { condition: "absent" }));
-      trio.run(100);
-
-      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: told.length > 0 });
-      const rehearsed = trio.sent.flatMap(({ message }) =>
-        message.kind === "replicate" && message.purpose === "rehearsal"
-          ? [new TextDecoder().decode(message.entry.value)]
-          : [],
-      );
-      expect(rehearsed).toEqual(told);
-    });
-
-    test.each([
       ["delete", DELETE, true],
       ["set if absent", setTo("w", { condition: "absent" }), false],
     ] as const)(
       "does not answer %s without a write from a version that only this node holds",
       (what, change, outcome) => {
-        const trio = new Trio(hashes);
+        const trio = new Trio(hashes, undefined, { hasPaxos });
         const key = trio.keyOf("a");
         trio.write(key, setTo("v"));
         trio.run(10);
@@ -199,8 +224,186 @@ describe("WriteTask", () => {
       },
     );
 
+    test("ten thousand increments of one key wait for each other and all count", () => {
+      const trio = new Trio(hashes, undefined, { hasPaxos });
+      const key = trio.keyOf("a");
+      trio.held.add("b").add("c");
+      for (let index = 0; index < 10_000; index++) trio.write(key, increment(1));
+      trio.release("b");
+      trio.release("c");
+      trio.run(100);
+
+      const outcomes = new Set(
+        trio.replies.map((reply) => (reply.kind === "written" ? reply.outcome : reply.kind)),
+      );
+      expect(outcomes.size).toBe(10_000);
+      expect(trio.coordinator.pending).toBe(0);
+    });
+
+    test("a long queue fails by the time a request may take, not after that time for each", () => {
+      const trio = new Trio(hashes, undefined, { hasPaxos });
+      const key = trio.keyOf("a");
+      trio.lost.add("b").add("c");
+      for (let index = 0; index < 20; index++) trio.write(key, increment(1));
+
+      trio.run(2_500);
+
+      expect(trio.replies.filter(({ kind }) => kind === "failed")).toHaveLength(20);
+      expect(trio.coordinator.pending).toBe(0);
+    });
+
+    test("delete of a value that only one replica still holds leaves a tombstone and says that there was none", () => {
+      const trio = new Trio(hashes, undefined, { hasPaxos });
+      const key = trio.keyOf("a");
+      trio.put("c", entry({ key, value: bytes("old"), format: 1 }));
+      trio.held.add("c");
+      const id = trio.write(key, { type: "delete" });
+      trio.run(1_000);
+
+      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: false });
+      expect(trio.entryIn("b", key)).toMatchObject({ value: undefined });
+      trio.release("c");
+      trio.run(3_000);
+      expect(textOf(trio.reply(trio.get(key)))).toBeUndefined();
+    });
+
+    test("delete of what a clear left leaves a tombstone above what another replica may hold", () => {
+      const trio = new Trio(hashes, undefined, { hasPaxos });
+      const key = trio.keyOf("a");
+      trio.node("b").store.clear(slotOfKey(key), version(10));
+      trio.put("c", { ...valued("v", 20), key });
+      trio.held.add("c");
+
+      const id = trio.write(key, DELETE);
+      trio.run(300);
+      trio.release("c");
+
+      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: false });
+      trio.lost.add("b");
+      expect(textOf(trio.reply(trio.get(key)))).toBeUndefined();
+    });
+
+    test("delete of a key that nobody holds leaves nothing behind", () => {
+      const trio = new Trio(hashes, undefined, { hasPaxos });
+      const key = trio.keyOf("a");
+      const id = trio.write(key, { type: "delete" });
+      trio.run(10);
+
+      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: false });
+      for (const member of ["a", "b", "c"]) expect(trio.entryIn(member, key)).toBeUndefined();
+    });
+  });
+
+  describe("when it is a repeated attempt", () => {
+    test("is written when nobody knows it", () => {
+      const trio = new Trio(hashes, undefined, { hasPaxos });
+
+      const id = trio.write("k", setTo("v"), again);
+
+      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
+      expect(holders(trio, "k")).toHaveLength(3);
+    });
+
+    test("shuts out earlier attempts everywhere it asked", () => {
+      const trio = new Trio(hashes, undefined, { hasPaxos });
+      trio.write("k", setTo("v"), again);
+      const early = entry({ ...operation, opAttempt: 1, version: version(1_200) });
+
+      for (const member of ["a", "b", "c"]) {
+        const { replica, replicate } = trio.node(member);
+        expect(replica.replicate(replicate({ entry: early }), SELF, trio.now).status).toBe("fenced");
+      }
+    });
+
+    test("is done when a majority stored it, though it was overwritten since", () => {
+      const trio = new Trio(hashes, undefined, { hasPaxos });
+      for (const member of ["b", "c"]) {
+        trio
+          .node(member)
+          .operations.record(7, 77, { version: version(500), attempt: 1, number: 8, isCounted: true });
+        trio.put(member, entry({ version: version(600) }));
+      }
+
+      const id = trio.write("k", increment(3), again);
+
+      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: 8 });
+      expect(trio.entryIn("b", "k")?.version).toBe(version(600));
+    });
+
+    test.each(["cannot be asked", "lost its memory"] as const)(
+      "is uncertain when it depends on what was there, one replica knows it as overwritten and another %s",
+      (why) => {
+        const trio = replaced(why, hasPaxos);
+
+        const id = trio.write("k", increment(1), again);
+        trio.release("b");
+        trio.run(2_500);
+
+        expect(trio.reply(id)).toMatchObject({ kind: "failed", applied: "maybe" });
+        expect(trio.entryIn("a", "k")?.version).toBe(version(600));
+      },
+    );
+
+    test("joins the attempt that is still under way on the same node", () => {
+      const trio = new Trio(hashes, undefined, { hasPaxos });
+      trio.held.add("b").add("c");
+      const first = trio.write("k", setTo("v"), operation);
+      const second = trio.write("k", setTo("v"), again);
+
+      trio.release("b");
+      trio.release("c");
+
+      expect(trio.reply(first)?.kind).toBe("written");
+      expect(trio.reply(second)?.kind).toBe("written");
+      expect(trio.sent.filter(({ message }) => message.kind === "replicate")).toHaveLength(2);
+    });
+  });
+});
+
+describe("A write without Paxos", () => {
+  describe("when it depends on what is there", () => {
+    test("is decided by what a majority holds while not everybody goes by the ring", () => {
+      const trio = withoutPaxos();
+      const key = trio.keyOf("a");
+      trio.a.change.isSettled = false;
+      for (const member of ["b", "c"])
+        trio.put(member, entry({ key, format: 3, value: bytes("40"), version: version(900) }));
+
+      const id = trio.write(key, increment(2));
+
+      // What others may have acknowledged under the ring before is not built over.
+      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: 42 });
+      expect(trio.sent[0]?.message.kind).toBe("read");
+      const stored = trio.sent.flatMap(({ message }) =>
+        message.kind === "replicate" ? [new TextDecoder().decode(message.entry.value)] : [],
+      );
+      expect(stored).toEqual(stored.map(() => "42"));
+    });
+
+    test.each([
+      ["what was stored, when it is", 0, ["w"]],
+      ["nothing when others held what forbids it", 900, []],
+    ] as const)("tells the next ring's newcomers %s", (_what, heldAt, told) => {
+      const trio = new Trio(hashes, ["a", "b", "c", "d"], { hasPaxos: false });
+      const key = trio.keyOf("a", "b", "c");
+      trio.a.change.newcomers = ["d" as MemberId];
+      const held = entry({ key, format: 1, value: bytes("v"), version: version(heldAt) });
+      if (heldAt > 0) for (const member of ["b", "c"]) trio.put(member, held);
+
+      const id = trio.write(key, setTo("w", { condition: "absent" }));
+      trio.run(100);
+
+      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: told.length > 0 });
+      const rehearsed = trio.sent.flatMap(({ message }) =>
+        message.kind === "replicate" && message.purpose === "rehearsal"
+          ? [new TextDecoder().decode(message.entry.value)]
+          : [],
+      );
+      expect(rehearsed).toEqual(told);
+    });
+
     test("is not answered with no while a replica that is slow may store it", () => {
-      const trio = new Trio(hashes);
+      const trio = withoutPaxos();
       const key = trio.keyOf("a", "b", "c");
       trio.put("b", entry({ key, format: 1, value: bytes("v"), version: version(900) }));
       trio.held.add("c");
@@ -214,7 +417,7 @@ describe("WriteTask", () => {
     });
 
     test("leaves a hint for whoever was silent when it was refused and then found to be known", () => {
-      const trio = new Trio(hashes);
+      const trio = withoutPaxos();
       const key = trio.keyOf("a", "b", "c");
       trio.put("b", entry({ key, format: 1, value: bytes("v"), version: version(900) }));
       trio.lost.add("c");
@@ -232,7 +435,7 @@ describe("WriteTask", () => {
     });
 
     test("leaves no later issue behind that lives when a reader completed an earlier one", () => {
-      const trio = new Trio(hashes);
+      const trio = withoutPaxos();
       const { a, now } = trio;
       const key = trio.keyOf("a");
       const operation = { opClient: 7, opSeq: 50 };
@@ -274,41 +477,13 @@ describe("WriteTask", () => {
       expect(textOf(trio.reply(trio.get(key)))).toBe("next");
     });
 
-    test("ten thousand increments of one key wait for each other and all count", () => {
-      const trio = new Trio(hashes);
-      const key = trio.keyOf("a");
-      trio.held.add("b").add("c");
-      for (let index = 0; index < 10_000; index++) trio.write(key, increment(1));
-      trio.release("b");
-      trio.release("c");
-      trio.run(100);
-
-      const outcomes = new Set(
-        trio.replies.map((reply) => (reply.kind === "written" ? reply.outcome : reply.kind)),
-      );
-      expect(outcomes.size).toBe(10_000);
-      expect(trio.coordinator.pending).toBe(0);
-    });
-
-    test("a long queue fails by the time a request may take, not after that time for each", () => {
-      const trio = new Trio(hashes);
-      const key = trio.keyOf("a");
-      trio.lost.add("b").add("c");
-      for (let index = 0; index < 20; index++) trio.write(key, increment(1));
-
-      trio.run(2_500);
-
-      expect(trio.replies.filter(({ kind }) => kind === "failed")).toHaveLength(20);
-      expect(trio.coordinator.pending).toBe(0);
-    });
-
     test.each([
       ["touch", { type: "touch", ttlMs: 60_000 }, true, "41"],
       ["increment", increment(1), 42, "42"],
     ] as const)(
       "%s is built on a write that another node coordinated at the same time",
       (_what, change, outcome, text) => {
-        const trio = new Trio(hashes);
+        const trio = withoutPaxos();
         const key = trio.keyOf("a");
         trio.write(key, increment(1));
         trio.run(10);
@@ -330,21 +505,6 @@ describe("WriteTask", () => {
       },
     );
 
-    test("delete of a value that only one replica still holds leaves a tombstone and says that there was none", () => {
-      const trio = new Trio(hashes);
-      const key = trio.keyOf("a");
-      trio.put("c", entry({ key, value: bytes("old"), format: 1 }));
-      trio.held.add("c");
-      const id = trio.write(key, { type: "delete" });
-      trio.run(1_000);
-
-      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: false });
-      expect(trio.entryIn("b", key)).toMatchObject({ value: undefined });
-      trio.release("c");
-      trio.run(3_000);
-      expect(textOf(trio.reply(trio.get(key)))).toBeUndefined();
-    });
-
     test.each([
       { write: "quorum", swept: [], silent: [], isMarked: true },
       { write: "async", swept: [], silent: [], isMarked: true },
@@ -355,7 +515,7 @@ describe("WriteTask", () => {
     ] as const)(
       "delete ($write) of what has expired by this node's clock leaves a tombstone while another's may disagree: $swept swept, $silent silent",
       ({ write, swept, silent, isMarked }) => {
-        const trio = new Trio(hashes);
+        const trio = withoutPaxos();
         const key = trio.keyOf("a");
         const expiresAt = trio.now.wallMs - 100;
         const expired = { ...valued("old", 1), key, expiresAt, opClient: 9, opSeq: 1 };
@@ -375,34 +535,8 @@ describe("WriteTask", () => {
       },
     );
 
-    test("delete of what a clear left leaves a tombstone above what another replica may hold", () => {
-      const trio = new Trio(hashes);
-      const key = trio.keyOf("a");
-      trio.node("b").store.clear(slotOfKey(key), version(10));
-      trio.put("c", { ...valued("v", 20), key });
-      trio.held.add("c");
-
-      const id = trio.write(key, DELETE);
-      trio.run(300);
-      trio.release("c");
-
-      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: false });
-      trio.lost.add("b");
-      expect(textOf(trio.reply(trio.get(key)))).toBeUndefined();
-    });
-
-    test("delete of a key that nobody holds leaves nothing behind", () => {
-      const trio = new Trio(hashes);
-      const key = trio.keyOf("a");
-      const id = trio.write(key, { type: "delete" });
-      trio.run(10);
-
-      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: false });
-      for (const member of ["a", "b", "c"]) expect(trio.entryIn(member, key)).toBeUndefined();
-    });
-
     test("increment is not built on what another node's write left on one replica", () => {
-      const trio = new Trio(hashes);
+      const trio = withoutPaxos();
       const key = trio.keyOf("a");
       trio.write(key, increment(1));
       trio.run(10);
@@ -419,7 +553,7 @@ describe("WriteTask", () => {
     });
 
     test("is not put above a newer write when the ring changes under it", () => {
-      const trio = new Trio(hashes);
+      const trio = withoutPaxos();
       const key = trio.keyOf("a");
       trio.write(key, setTo("old"));
       trio.run(10);
@@ -442,31 +576,8 @@ describe("WriteTask", () => {
   });
 
   describe("when it is a repeated attempt", () => {
-    const operation = { opClient: 7, opSeq: 77 };
-    const again = { ...operation, attempt: 2 };
-
-    test("is written when nobody knows it", () => {
-      const trio = new Trio(hashes);
-
-      const id = trio.write("k", setTo("v"), again);
-
-      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
-      expect(holders(trio, "k")).toHaveLength(3);
-    });
-
-    test("shuts out earlier attempts everywhere it asked", () => {
-      const trio = new Trio(hashes);
-      trio.write("k", setTo("v"), again);
-      const early = entry({ ...operation, opAttempt: 1, version: version(1_200) });
-
-      for (const member of ["a", "b", "c"]) {
-        const { replica, replicate } = trio.node(member);
-        expect(replica.replicate(replicate({ entry: early }), SELF, trio.now).status).toBe("fenced");
-      }
-    });
-
     test("completes the first attempt under its own version when that is the newest", () => {
-      const trio = new Trio(hashes);
+      const trio = withoutPaxos();
       const key = trio.keyOf("a", "b");
       const first = entry({ key, ...operation, format: 3, value: bytes("8"), version: version(500) });
       trio.put("b", first);
@@ -483,7 +594,7 @@ describe("WriteTask", () => {
     ] as const)(
       "with nothing to write, while who may have the first attempt is silent, is answered with %s",
       (_what, heldAt, answer) => {
-        const trio = new Trio(hashes);
+        const trio = withoutPaxos();
         const key = trio.keyOf("a", "b", "c");
         const held = entry({ key, format: 1, value: bytes("v"), version: version(heldAt) });
         for (const member of ["a", "b"]) trio.put(member, held);
@@ -502,7 +613,7 @@ describe("WriteTask", () => {
       ["a write that it was decided without, anew on that", "6", [], "7"],
       ["such a write where not everybody can be asked, not at all", "6", ["b"], undefined],
     ] as const)("left on one replica is completed when others hold %s", (_what, held, lost, outcome) => {
-      const trio = new Trio(hashes);
+      const trio = withoutPaxos();
       const key = trio.keyOf("a", "b", "c");
       for (const member of ["a", "b"])
         trio.put(member, entry({ key, format: 3, value: bytes(held), version: version(900) }));
@@ -523,40 +634,10 @@ describe("WriteTask", () => {
       }
     });
 
-    test("is done when a majority stored it, though it was overwritten since", () => {
-      const trio = new Trio(hashes);
-      for (const member of ["b", "c"]) {
-        trio
-          .node(member)
-          .operations.record(7, 77, { version: version(500), attempt: 1, number: 8, isCounted: true });
-        trio.put(member, entry({ version: version(600) }));
-      }
-
-      const id = trio.write("k", increment(3), again);
-
-      expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: 8 });
-      expect(trio.entryIn("b", "k")?.version).toBe(version(600));
-    });
-
-    /** One replica knows the write, and all hold what replaced it; another one cannot tell. */
-    function replaced(why: "cannot be asked" | "lost its memory"): Trio {
-      const trio = new Trio(hashes);
-      const known = { version: version(500), attempt: 1, number: 0, isCounted: true };
-      trio.node("b").operations.record(7, 77, known);
-      for (const member of ["a", "b", "c"]) trio.put(member, entry({ version: version(600) }));
-      const { slots, ring } = trio.node("c");
-      slots.reset();
-      slots.adopt(ring, "c" as MemberId, false);
-      if (why === "cannot be asked") trio.lost.add("c");
-      // c's answer comes before the majority's.
-      trio.held.add("b");
-      return trio;
-    }
-
     test.each(["cannot be asked", "lost its memory"] as const)(
       "is done when one replica knows it as overwritten, although another %s",
       (why) => {
-        const trio = replaced(why);
+        const trio = replaced(why, false);
 
         const id = trio.write("k", setTo("v"), again);
         trio.release("b");
@@ -567,22 +648,8 @@ describe("WriteTask", () => {
       },
     );
 
-    test.each(["cannot be asked", "lost its memory"] as const)(
-      "is uncertain when it depends on what was there, one replica knows it as overwritten and another %s",
-      (why) => {
-        const trio = replaced(why);
-
-        const id = trio.write("k", increment(1), again);
-        trio.release("b");
-        trio.run(2_500);
-
-        expect(trio.reply(id)).toMatchObject({ kind: "failed", applied: "maybe" });
-        expect(trio.entryIn("a", "k")?.version).toBe(version(600));
-      },
-    );
-
     test("is done only when what replaced it is on a majority: one that is left would show what was there before", () => {
-      const trio = new Trio(hashes);
+      const trio = withoutPaxos();
       const known = { version: version(500), attempt: 1, number: 0, isCounted: true };
       trio.node("b").operations.record(7, 77, known);
       trio.put("a", entry({ version: version(400) }));
@@ -597,7 +664,7 @@ describe("WriteTask", () => {
     });
 
     test("issued where nobody knew it stays below what followed the first attempt, though its clock is ahead", () => {
-      const trio = new Trio(hashes);
+      const trio = withoutPaxos();
       const { a, now } = trio;
       const [b, c] = [trio.node("b"), trio.node("c")];
       a.clock.observe(version(now.monoMs + 200), now.wallMs);
@@ -624,61 +691,5 @@ describe("WriteTask", () => {
 
       expect(textOf(trio.reply(trio.get("k")))).toBe("next");
     });
-
-    test("joins the attempt that is still under way on the same node", () => {
-      const trio = new Trio(hashes);
-      trio.held.add("b").add("c");
-      const first = trio.write("k", setTo("v"), operation);
-      const second = trio.write("k", setTo("v"), again);
-
-      trio.release("b");
-      trio.release("c");
-
-      expect(trio.reply(first)?.kind).toBe("written");
-      expect(trio.reply(second)?.kind).toBe("written");
-      expect(trio.sent.filter(({ message }) => message.kind === "replicate")).toHaveLength(2);
-    });
-  });
-
-  test("does not count what a replica acknowledged before it restarted: it may have filled up from others without", () => {
-    const trio = new Trio(hashes, ["a", "b", "c", "d", "e"], { replicas: 5 });
-    for (const member of ["c", "d", "e"]) trio.held.add(member);
-    const id = trio.write("k", setTo("v"));
-    trio.restart("b");
-
-    trio.release("c");
-    trio.run(100);
-
-    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
-    expect(holders(trio, "k").length).toBeGreaterThanOrEqual(3);
-  });
-
-  test("acknowledges nothing while there is no ring to count replicas of", () => {
-    const trio = new Trio(hashes);
-    trio.lost.add("b").add("c");
-    const id = trio.write("k", setTo("v"), { write: "all" });
-    Object.assign(trio.a.view, { ring: undefined });
-
-    trio.coordinator.ringChanged(trio.now);
-    trio.deliver();
-
-    expect(trio.reply(id)).toBeUndefined();
-  });
-
-  test("starts over under another ring: acknowledgements of the one before do not count", () => {
-    const trio = new Trio(hashes);
-    trio.held.add("b");
-    trio.lost.add("c");
-    const id = trio.write("k", setTo("v"));
-    const message = trio.waiting.find(({ to }) => to === "b")!.message as Replicate;
-    const reply = trio.node("b").replica.replicate(message, SELF, trio.now);
-    const members = trio.a.ring.members.map(({ id }) => ({ id, weight: 2, zone: "" }));
-    Object.assign(trio.a.view, { ring: Ring.build(members, ringParameters(3), hashes) });
-
-    trio.coordinator.ringChanged(trio.now);
-    trio.coordinator.replicated("b" as MemberId, reply, trio.now);
-    trio.deliver();
-
-    expect(trio.reply(id)).toBeUndefined();
   });
 });
