@@ -6,8 +6,8 @@ import type { Now } from "../machine.ts";
 import { loadPlaceholder } from "../metadata.ts";
 import type { RequestContext } from "../quorum/request-context.ts";
 import { SEVERAL_FROM } from "../store/entry.ts";
-import { isSameValue } from "../write/earlier-attempts.ts";
-import type { WriteResult } from "../write/write-task.ts";
+import { isSameValue } from "../write/no-paxos/earlier-attempts.ts";
+import type { WriteResult } from "../write/write-result.ts";
 import type { WriteRouter } from "./write-router.ts";
 
 /** Lifetime of a load placeholder. The value of a load that takes longer is not stored. */

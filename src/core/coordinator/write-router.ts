@@ -5,9 +5,9 @@
 //   path                 used for                                               code in `core/`
 //   1 direct (fast path) first attempt of a small plain set; the client         write/direct-writes.ts
 //                        chooses this path and bypasses the router
-//   2 unconditional      any other first attempt of an unconditional write      write/write-task.ts
-//   3 without Paxos      conditional writes and retries in mode `async`         write/write-task.ts
-//   4 path 3 with        conditional writes and retries in the other modes,     write/write-task.ts
+//   2 unconditional      any other first attempt of an unconditional write      write/blind-write.ts
+//   3 without Paxos      conditional writes and retries in mode `async`         write/no-paxos/
+//   4 path 3 with        conditional writes and retries in the other modes,     write/no-paxos/
 //     quorums            while a 0.1.0 node is in the ring
 //   5 Paxos, prepare     first attempt of a conditional write at the acting     write/proposer.ts
 //     phase skipped      primary, with up to 3 replicas
@@ -43,10 +43,14 @@ import { changeBytes, needsCurrent } from "../replica/decide.ts";
 import { isPrepared, isRecordKey } from "../store/entry.ts";
 import { Transaction } from "../transactions/transaction.ts";
 import type { Transactions, TransactionsParts } from "../transactions/transactions.ts";
+import { maybeWriteBlind } from "../write/blind-write.ts";
 import { ChangeQueues } from "../write/change-queues.ts";
+import { KeyQueues } from "../write/no-paxos/key-queues.ts";
+import { NoPaxosWrite } from "../write/no-paxos/no-paxos-write.ts";
 import { mayBeDone } from "../write/proposer.ts";
-import { KeyQueues, type RunningWrite, RunningWrites } from "../write/running-writes.ts";
-import { type WriteResult, WriteTask } from "../write/write-task.ts";
+import { QuorumWrite, type Recheck } from "../write/quorum-write.ts";
+import { type RunningWrite, RunningWrites } from "../write/running-writes.ts";
+import type { WriteResult } from "../write/write-result.ts";
 
 /**
  * Keys whose last write here may not have reached a majority. Past the bound all keys are treated as such.
@@ -315,6 +319,7 @@ export class WriteRouter {
     for (const running of this.#running.all()) running.wasSent = true;
   }
 
+  /** Starts a blind write (path 2) or, if the write must read first, a write without Paxos (3, 4). */
   #begin(running: OwnWrite, now: Now): void {
     const { request, slot, deadlineMs } = running;
     // Its deadline may have expired in the queue.
@@ -328,14 +333,22 @@ export class WriteRouter {
       running.wasSent = true;
       this.#changes.add(running);
     };
-    const canDecideAlone = this.#canDecideAlone(slot, request.key);
-    const plan = { slot, deadlineMs, canDecideAlone, ...(hasPaxos ? { contested } : {}) };
     const answer = (result: WriteResult, at: Now) => {
       running.answer(result, at);
       this.#noteCertainty(request.key, result);
       if (needsCurrent(request.change)) this.#queues.leave(request.key, at);
     };
-    new WriteTask(this.#context, request, plan, answer).start(now);
+    // A blind write gets one only if it is rejected and must read.
+    let noPaxos: NoPaxosWrite | undefined;
+    const recheck = (what: Recheck, at: Now) => {
+      noPaxos ??= new NoPaxosWrite(this.#context, write);
+      noPaxos.recheck(what, at);
+    };
+    const plan = { slot, deadlineMs, contested: hasPaxos ? contested : undefined, recheck };
+    const write: QuorumWrite = new QuorumWrite(this.#context, request, plan, answer);
+    if (maybeWriteBlind(this.#context, write, now)) return;
+    noPaxos = new NoPaxosWrite(this.#context, write);
+    noPaxos.start(this.#canDecideAlone(slot, request.key), now);
   }
 
   #answerUnderLease(running: RunningWrite, result: WriteResult, now: Now): void {

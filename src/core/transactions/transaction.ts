@@ -9,7 +9,7 @@
 import type { Now } from "../machine.ts";
 import type { TransactionItem } from "../messages/values.ts";
 import { prepareChange, type TransactionOutcome } from "../replica/prepared.ts";
-import type { WriteResult } from "../write/write-task.ts";
+import type { WriteResult } from "../write/write-result.ts";
 import type { OwnReply, Transactions, TransactionsParts } from "./transactions.ts";
 
 export interface TransactionPlan {

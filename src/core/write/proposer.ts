@@ -49,7 +49,7 @@ import { NO_OPERATION } from "../replica/operations.ts";
 import { PROMISE_MS } from "../replica/promises.ts";
 import { isOfSeveral, isPrepared } from "../store/entry.ts";
 import { type ChangeOutcome, type DecidedTogether, decideTogether } from "./decide-together.ts";
-import type { WriteResult } from "./write-task.ts";
+import type { WriteResult } from "./write-result.ts";
 
 /** With more replicas than this, the prepare phase is never skipped (2.). */
 const REPLICAS_WITHOUT_PREPARE_MAX = 3;

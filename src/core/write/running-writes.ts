@@ -1,12 +1,11 @@
-// This node's in-flight writes: an index by operation ID, so that retries can join them, and per-key queues
-// that serialize conditional writes outside Paxos.
+// This node's in-flight writes: an index by operation ID, so that retries can join them.
 
 import type { Slot } from "../../base/ids.ts";
 import { NumberMap } from "../../base/number-map.ts";
 import type { Now } from "../machine.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
-import type { WriteResult } from "./write-task.ts";
+import type { WriteResult } from "./write-result.ts";
 
 /** Another attempt of a write that is in flight. */
 export interface Repeat {
@@ -66,48 +65,5 @@ export class RunningWrites {
     let before = first;
     while (before !== undefined && before.next !== running) before = before.next;
     if (before !== undefined) before.next = running.next;
-  }
-}
-
-/** The writes of one key. */
-interface Queue {
-  readonly waiting: ((now: Now) => void)[];
-  isBusy: boolean;
-  isDraining: boolean;
-}
-
-/** Runs the tasks of each key one at a time, in FIFO order. Bounded by the number of tasks. */
-export class KeyQueues {
-  readonly #queues = new Map<string, Queue>();
-
-  /** Calls `begin` once all earlier tasks of the key have left; at once if there are none. */
-  enter(key: string, begin: (now: Now) => void, now: Now): void {
-    let queue = this.#queues.get(key);
-    if (queue === undefined) {
-      queue = { waiting: [], isBusy: false, isDraining: false };
-      this.#queues.set(key, queue);
-    }
-    queue.waiting.push(begin);
-    this.#drain(key, queue, now);
-  }
-
-  /** Ends the key's running task and starts the next. */
-  leave(key: string, now: Now): void {
-    const queue = this.#queues.get(key);
-    if (queue === undefined) return;
-    queue.isBusy = false;
-    this.#drain(key, queue, now);
-  }
-
-  /** A loop, not recursion: a write may finish synchronously, and a queue may be long. */
-  #drain(key: string, queue: Queue, now: Now): void {
-    if (queue.isDraining) return;
-    queue.isDraining = true;
-    while (!queue.isBusy && queue.waiting.length > 0) {
-      queue.isBusy = true;
-      queue.waiting.shift()!(now);
-    }
-    queue.isDraining = false;
-    if (!queue.isBusy) this.#queues.delete(key);
   }
 }

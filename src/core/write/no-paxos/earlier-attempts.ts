@@ -13,14 +13,14 @@
 // 5. Anything else is ambiguous. The coordinator asks all replicas; if that does not help, the write fails
 //    with `applied: "maybe"`.
 
-import { majorityOf } from "../cluster/cluster-view.ts";
-import type { MemberSet } from "../cluster/member-set.ts";
-import type { Now } from "../machine.ts";
-import type { WriteRequest } from "../messages/requests.ts";
-import type { Entry, Outcome } from "../messages/values.ts";
-import { type Answer, newestOf, type ReadRoundResult } from "../quorum/read-round.ts";
-import { currentFor, decide, needsCurrent, outcomeOf, rememberedOf } from "../replica/decide.ts";
-import { compareVersions, isOf } from "../store/entry.ts";
+import { majorityOf } from "../../cluster/cluster-view.ts";
+import type { MemberSet } from "../../cluster/member-set.ts";
+import type { Now } from "../../machine.ts";
+import type { WriteRequest } from "../../messages/requests.ts";
+import type { Entry, Outcome } from "../../messages/values.ts";
+import { type Answer, newestOf, type ReadRoundResult } from "../../quorum/read-round.ts";
+import { currentFor, decide, needsCurrent, outcomeOf, rememberedOf } from "../../replica/decide.ts";
+import { compareVersions, isOf } from "../../store/entry.ts";
 
 /** How the attempt goes on. */
 export type Verdict =

@@ -1,12 +1,15 @@
 import { describe, expect, it } from "vitest";
-import type { MemberId } from "../../../src/base/ids.ts";
-import { MemberSet } from "../../../src/core/cluster/member-set.ts";
-import type { ReadReplicaReply } from "../../../src/core/messages/replicas.ts";
-import type { WriteRequest } from "../../../src/core/messages/requests.ts";
-import type { Change, Entry } from "../../../src/core/messages/values.ts";
-import { type Answer, newestOf } from "../../../src/core/quorum/read-round.ts";
-import { type AttemptFacts, judgeEarlierAttempts } from "../../../src/core/write/earlier-attempts.ts";
-import { at, entry, version } from "../fixture.ts";
+import type { MemberId } from "../../../../src/base/ids.ts";
+import { MemberSet } from "../../../../src/core/cluster/member-set.ts";
+import type { ReadReplicaReply } from "../../../../src/core/messages/replicas.ts";
+import type { WriteRequest } from "../../../../src/core/messages/requests.ts";
+import type { Change, Entry } from "../../../../src/core/messages/values.ts";
+import { type Answer, newestOf } from "../../../../src/core/quorum/read-round.ts";
+import {
+  type AttemptFacts,
+  judgeEarlierAttempts,
+} from "../../../../src/core/write/no-paxos/earlier-attempts.ts";
+import { at, entry, version } from "../../fixture.ts";
 
 const NOW = at(1_000);
 const OWN = { opClient: 7, opSeq: 1, opAttempt: 1 } as const;

@@ -1,0 +1,28 @@
+// Blind write (path 2 in `coordinator/write-router.ts`): the first attempt of an unconditional write gets a
+// version and is replicated without a read. `quorum-write.ts` replicates it and handles rejections.
+
+import type { Now } from "../machine.ts";
+import type { TaskContext } from "../quorum/tasks.ts";
+import { decide, needsCurrent } from "../replica/decide.ts";
+import type { QuorumWrite, Replaced } from "./quorum-write.ts";
+
+const UNREAD: Replaced = Object.freeze({ heldVersion: undefined, isBlind: true });
+
+/** Starts the write if it needs no read, and returns whether it did. */
+export function maybeWriteBlind(context: TaskContext, write: QuorumWrite, now: Now): boolean {
+  const { change, attempt, opClient, opSeq } = write.request;
+  // A first attempt that this node already knows is a duplicate message.
+  if (attempt > 1 || context.replica.knows(opClient, opSeq)) return false;
+  if (needsCurrent(change) || !isInformed(context, write)) return false;
+  write.apply(decide(change, undefined, now.wallMs), UNREAD, now);
+  return true;
+}
+
+/**
+ * Whether this node's versions will be above all acknowledged writes without a read. True for an in-sync
+ * replica: it holds those writes, or learns of them from rejections. A replica that is still copying the
+ * slot must read first, because another such replica may not reject an old version.
+ */
+function isInformed({ slots }: TaskContext, { request, plan }: QuorumWrite): boolean {
+  return request.write === "async" || slots.counts(plan.slot);
+}

@@ -1,0 +1,241 @@
+// A Dynamo-style quorum write: the part that paths 2 to 4 in `coordinator/write-router.ts` share. It assigns
+// a version to a decided write, replicates it until every replica has it or a hint, and reports the result.
+// `blind-write.ts` (path 2) and `no-paxos/no-paxos-write.ts` (paths 3 and 4) decide what to write.
+//
+// If replicas hold a newer version and reject the write, it is sent again with a higher version, unless it is
+// conditional or a replica may have stored it. It then goes back to the plan's `contested` or `recheck`.
+//
+// An acknowledgement means that as many in-sync replicas as the mode requires stored the write, under one
+// ring.
+
+import type { ErrorCode } from "../../base/errors.ts";
+import type { RingId, Slot } from "../../base/ids.ts";
+import type { Now } from "../machine.ts";
+import type { WriteRequest } from "../messages/requests.ts";
+import type { Entry, Outcome } from "../messages/values.ts";
+import { isTooLate } from "../quorum/deadlines.ts";
+import type { TaskContext } from "../quorum/tasks.ts";
+import { WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
+import { type Decision, needsCurrent } from "../replica/decide.ts";
+import { isPrepared } from "../store/entry.ts";
+import type { WriteResult } from "./write-result.ts";
+
+/**
+ * Replication rounds of one write. Each lost to a concurrent write of the key; at the bound the write fails.
+ */
+const ROUNDS_MAX = 16;
+
+/**
+ * What must be read before a rejected write is sent again: whether the replicas know the operation, or only
+ * the current value.
+ */
+export type Recheck = "operation" | "value";
+
+export interface WritePlan {
+  readonly slot: Slot;
+  readonly deadlineMs: number;
+  /**
+   * Hands the write over to Paxos. Called instead of the listener when a newer version intervened, whose
+   * writer may not have seen this write, or when a transaction has prepared the key. `undefined` while a
+   * 0.1.0 node is in the ring.
+   */
+  readonly contested: (() => void) | undefined;
+  /** Continues a rejected write that needs a read first and does not go to Paxos. */
+  readonly recheck: (what: Recheck, now: Now) => void;
+}
+
+/** The replicas' entry that a decision replaces. */
+export interface Replaced {
+  /** Its version; `undefined` if there is none or it was not read. */
+  readonly heldVersion: number | undefined;
+  /** Whether replicas accept the write over any older version, and not only up to `heldVersion`. */
+  readonly isBlind: boolean;
+}
+
+/** Called exactly once; the write may keep replicating to the remaining replicas afterwards. */
+export type WriteListener = (result: WriteResult, now: Now) => void;
+
+/** Replicates one attempt of a write without Paxos, and reports the result to its listener. */
+export class QuorumWrite implements WriteRoundOwner {
+  readonly request: WriteRequest;
+  readonly plan: WritePlan;
+  /** The ring when the attempt started. */
+  readonly startRingId: RingId | undefined;
+  readonly #context: TaskContext;
+  readonly #listener: WriteListener;
+  readonly #round: WriteRound;
+  #outcome: Outcome = true;
+  /** Some replica is known to have stored this write, by an earlier attempt. */
+  #isStoredSomewhere = false;
+  /** Whether the latest round completes an earlier attempt's version. */
+  #isCompletion = false;
+  /** Whether any replica rejected a round because it held a newer version. */
+  #wasOvertaken = false;
+  /** The newest version that any replica was found to hold. New versions go above it. */
+  #newestHeld = 0;
+  #isAnswered = false;
+
+  constructor(context: TaskContext, request: WriteRequest, plan: WritePlan, listener: WriteListener) {
+    const { slot, deadlineMs } = plan;
+    this.request = request;
+    this.plan = plan;
+    this.startRingId = context.view.ring?.id;
+    this.#context = context;
+    this.#listener = listener;
+    this.#round = new WriteRound(context, { slot, deadlineMs, write: request.write }, this);
+  }
+
+  /** The entry that this attempt sent last, and the replicas that may hold one of its versions. */
+  sent() {
+    const { entry, holders } = this.#round;
+    return { issued: entry, isCompletion: this.#isCompletion, holders, wasOvertaken: this.#wasOvertaken };
+  }
+
+  /** Replicates the decision under a new version, or answers at once if it writes nothing. */
+  apply(decision: Decision, { heldVersion, isBlind }: Replaced, now: Now): void {
+    if (decision.type !== "write") {
+      this.#keep(decision, now);
+      return;
+    }
+    const { key, opClient, opSeq, attempt, notAfter } = this.request;
+    if (isTooLate(notAfter, now)) {
+      this.#failTooLate(now);
+      return;
+    }
+    const { origin } = this.#context;
+    const { value, format, expiresAt } = decision;
+    if (heldVersion !== undefined) this.observeHeld(heldVersion, now);
+    const version = this.#nextVersion(now);
+    this.#outcome = decision.outcome;
+    const entry = { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt: attempt };
+    this.#round.begin(entry, isBlind ? version - 1 : (heldVersion ?? 0), now);
+  }
+
+  #keep(decision: Exclude<Decision, { type: "write" }>, now: Now): void {
+    if (decision.type === "keep") {
+      this.#answer({ status: "ok", outcome: decision.outcome }, now);
+    } else {
+      const { code, message } = decision;
+      this.#answer({ status: "failed", code, message, applied: "no", elsewhere: false }, now);
+    }
+    this.#round.end(now);
+  }
+
+  /** Finishes an earlier attempt under its own version. */
+  complete(entry: Entry, outcome: Outcome, now: Now): void {
+    this.#outcome = outcome;
+    this.#isCompletion = true;
+    this.#round.begin({ ...entry, opAttempt: this.request.attempt }, entry.version, now);
+  }
+
+  /** Succeeds with a version that read repair has brought to a majority; the other replicas get hints. */
+  completedByRead(entry: Entry, outcome: Outcome, now: Now): void {
+    this.#outcome = outcome;
+    this.#round.completed(entry, now);
+  }
+
+  /** Notes that a replica holds, or may hold, an earlier attempt. Later failures say `applied: "maybe"`. */
+  noteStored(): void {
+    this.#isStoredSomewhere = true;
+  }
+
+  /** Notes a version that a replica holds, so that new versions go above it. */
+  observeHeld(version: number, now: Now): void {
+    this.#newestHeld = Math.max(this.#newestHeld, version);
+    this.#context.clock.observe(version, now.wallMs);
+  }
+
+  #nextVersion(now: Now): number {
+    return this.#context.clock.next(now.wallMs, this.#newestHeld);
+  }
+
+  acknowledged(now: Now): void {
+    this.#answer({ status: "ok", outcome: this.#outcome }, now);
+  }
+
+  overtaken(heldVersion: number, now: Now): void {
+    this.#wasOvertaken = true;
+    this.observeHeld(heldVersion, now);
+  }
+
+  fenced(now: Now): void {
+    this.failMaybe("Another attempt of this write took over", now);
+  }
+
+  late(now: Now): void {
+    this.failMaybe("Not enough replicas acknowledged the write in time", now);
+  }
+
+  outdated(now: Now): void {
+    const round = this.#round;
+    if (round.count >= ROUNDS_MAX) {
+      this.failMaybe("Too many concurrent writes of this key", now);
+      return;
+    }
+    this.#context.outbox.event({ type: "writeReissued" });
+    // A version from this or an earlier attempt may have been stored, read and overwritten since. Writing it
+    // again would undo the later writes.
+    const mustAsk = this.#isCompletion || round.holders.size > 0 || this.request.attempt > 1;
+    const isContested = (mustAsk && this.request.write !== "async") || this.#meetsPrepared();
+    if (isContested && this.plan.contested !== undefined) {
+      round.abandon();
+      this.plan.contested();
+      return;
+    }
+    if (mustAsk || needsCurrent(this.request.change)) {
+      round.abandon();
+      this.plan.recheck(mustAsk ? "operation" : "value", now);
+      return;
+    }
+    if (isTooLate(this.request.notAfter, now)) {
+      this.#failTooLate(now);
+      return;
+    }
+    const version = this.#nextVersion(now);
+    round.begin({ ...round.entry!, version, origin: this.#context.origin }, version - 1, now);
+  }
+
+  /** Whether a transaction has prepared the local copy, so that a higher version would be rejected too. */
+  #meetsPrepared(): boolean {
+    const held = this.#context.store.head(this.plan.slot, this.request.key);
+    return held !== undefined && isPrepared(held);
+  }
+
+  succeed(outcome: Outcome, now: Now): void {
+    this.#answer({ status: "ok", outcome }, now);
+    this.#round.end(now);
+  }
+
+  fail(code: ErrorCode, message: string, now: Now): void {
+    const applied = this.#isStoredSomewhere || this.#round.wasSent ? "maybe" : "no";
+    this.#answer(
+      {
+        status: "failed",
+        code: applied === "maybe" ? "ERR_TIMEOUT" : code,
+        message,
+        applied,
+        elsewhere: true,
+      },
+      now,
+    );
+    this.#round.end(now);
+  }
+
+  /**
+   * Fails a write whose deadline has passed. The caller has moved on and later writes must not be
+   * overwritten, so this one gets no new version. A version assigned earlier may still be completed.
+   */
+  #failTooLate(now: Now): void {
+    this.fail("ERR_TIMEOUT", "The caller stopped waiting before the write could be decided", now);
+  }
+
+  failMaybe(message: string, now: Now): void {
+    this.fail("ERR_TIMEOUT", message, now);
+  }
+
+  #answer(result: WriteResult, now: Now): void {
+    if (this.#isAnswered) return;
+    this.#isAnswered = true;
+    this.#listener(result, now);
+  }
+}
