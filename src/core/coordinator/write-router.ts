@@ -50,7 +50,7 @@ import { NoPaxosWrite } from "../write/no-paxos/no-paxos-write.ts";
 import { mayBeDone } from "../write/proposer.ts";
 import { QuorumWrite, type Recheck } from "../write/quorum-write.ts";
 import { type RunningWrite, RunningWrites } from "../write/running-writes.ts";
-import type { WriteResult } from "../write/write-result.ts";
+import { failure, type WriteResult } from "../write/write-result.ts";
 
 /**
  * Keys whose last write here may not have reached a majority. Past the bound all keys are treated as such.
@@ -438,13 +438,7 @@ function pinnedFull(member: MemberId, { request }: OwnWrite): WriteResult {
 }
 
 /** A quorum stored the write, but the lease has expired: its replicas and this node may have been evicted. */
-const LEASE_OUTLIVED = Object.freeze({
-  status: "failed",
-  code: "ERR_TIMEOUT",
-  message: OUT_OF_TOUCH,
-  applied: "maybe",
-  elsewhere: true,
-} as const);
+const LEASE_OUTLIVED = Object.freeze(failure("ERR_TIMEOUT", OUT_OF_TOUCH, true));
 
 const NO_SUCH_WRITE = Object.freeze({
   code: "ERR_PROTOCOL",
@@ -453,10 +447,6 @@ const NO_SUCH_WRITE = Object.freeze({
 } as const);
 
 /** The failure for a write whose deadline expired before it started. */
-const TOO_LATE = Object.freeze({
-  status: "failed",
-  code: "ERR_TIMEOUT",
-  message: "Write deadline expired while the request was queued",
-  applied: "no",
-  elsewhere: true,
-} as const);
+const TOO_LATE = Object.freeze(
+  failure("ERR_TIMEOUT", "Write deadline expired while the request was queued", false),
+);

@@ -39,17 +39,16 @@ import {
   PrepareRound,
   type PrepareSuccess,
 } from "../quorum/prepare-round.ts";
-import { EVERYBODY_MS, ReadRound, type ReadRoundResult } from "../quorum/read-round.ts";
 import type { RetryOutcome } from "../quorum/retry-outcome.ts";
 import type { TaskContext } from "../quorum/tasks.ts";
 import { type WriteBasis, WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
 import { ReadTask } from "../read/read-task.ts";
 import { needsCurrent, outcomeOf } from "../replica/decide.ts";
-import { NO_OPERATION } from "../replica/operations.ts";
 import { PROMISE_MS } from "../replica/promises.ts";
 import { isOfSeveral, isPrepared } from "../store/entry.ts";
 import { type ChangeOutcome, type DecidedTogether, decideTogether } from "./decide-together.ts";
-import type { WriteResult } from "./write-result.ts";
+import { type Probed, probeBeforeDelete } from "./delete-probe.ts";
+import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";
 
 /** With more replicas than this, the prepare phase is never skipped (2.). */
 const REPLICAS_WITHOUT_PREPARE_MAX = 3;
@@ -128,7 +127,7 @@ export class Proposer implements WriteRoundOwner {
     const { view } = this.#context;
     const replicas = view.ring?.preferenceList(this.#plan.slot).length ?? 0;
     const maySkipPrepare = this.#plan.isUsualProposer && replicas <= REPLICAS_WITHOUT_PREPARE_MAX;
-    if (now.monoMs >= this.#plan.deadlineMs) this.#failAll("ERR_TIMEOUT", TOO_LATE, now);
+    if (now.monoMs >= this.#plan.deadlineMs) this.#failAll("ERR_TIMEOUT", REASONS.callerGone, now);
     else if (maySkipPrepare && !this.#isRepeat()) this.#decideOnLocalCopy(now);
     else this.#prepare(now);
   }
@@ -167,7 +166,8 @@ export class Proposer implements WriteRoundOwner {
     const late = this.#changes.filter(({ notAfter }) => isTooLate(notAfter, now));
     if (late.length > 0) {
       this.#changes = this.#changes.filter((change) => !late.includes(change));
-      for (const change of late) change.answer(this.#failure("ERR_TIMEOUT", TOO_LATE), now);
+      for (const change of late)
+        change.answer(failure("ERR_TIMEOUT", REASONS.callerGone, this.#mayBeStored), now);
     }
     if (this.#changes.length === 0) {
       this.#finish([], now);
@@ -206,11 +206,11 @@ export class Proposer implements WriteRoundOwner {
   #confirm(now: Now): void {
     const { key, slot, deadlineMs } = this.#plan;
     if (this.#changes.some(({ request }) => request.change.type === "delete")) {
-      this.#probeBeforeDelete(now);
+      probeBeforeDelete(this.#context, this.#plan, (probed, at) => this.#probed(probed, at), now);
       return;
     }
     new ReadTask(this.#context, { key, slot, mode: "quorum", deadlineMs }, (result, at) => {
-      if (result.status === "noQuorum") this.#failAll("ERR_NO_QUORUM", NO_MAJORITY, at);
+      if (result.status === "noQuorum") this.#failAll("ERR_NO_QUORUM", REASONS.noMajority, at);
       else this.#answerOrPrepare(result.entry, at);
     }).start(now);
   }
@@ -222,22 +222,10 @@ export class Proposer implements WriteRoundOwner {
     else this.#prepare(now);
   }
 
-  /**
-   * Asks all replicas before a delete of a missing key. It needs no tombstone only if no replica has an
-   * entry: the majority may have evicted the newest value, while another replica missed it and holds the
-   * previous one.
-   */
-  #probeBeforeDelete(now: Now): void {
-    const { key, slot, deadlineMs } = this.#plan;
-    const request = { key, slot, mode: "quorum", ...NO_OPERATION, deadlineMs, wantsAll: true } as const;
-    const heard = (result: ReadRoundResult, at: Now) => {
-      const hasAllReplies = result.status === "ok" && result.isComplete;
-      const isNothing = hasAllReplies && result.answers.every(({ reply }) => reply.entry === undefined);
-      this.#alwaysWritesTombstone = !isNothing;
-      if (isNothing) this.#answerOrPrepare(undefined, at);
-      else this.#prepare(at);
-    };
-    new ReadRound(this.#context, { patienceMs: EVERYBODY_MS, ...request }, heard).start(now);
+  #probed(probed: Probed, now: Now): void {
+    this.#alwaysWritesTombstone = probed !== "nothing";
+    if (probed === "nothing") this.#answerOrPrepare(undefined, now);
+    else this.#prepare(now);
   }
 
   // ---- with a prepare phase
@@ -269,7 +257,7 @@ export class Proposer implements WriteRoundOwner {
 
   #prepareDone(promised: PrepareResult, now: Now): void {
     if (promised.status === "noQuorum") {
-      this.#failAll("ERR_NO_QUORUM", NO_MAJORITY, now);
+      this.#failAll("ERR_NO_QUORUM", REASONS.noMajority, now);
       return;
     }
     if (this.#batchOperation === undefined) this.#settleFound(promised.retryOutcomes, now);
@@ -288,7 +276,7 @@ export class Proposer implements WriteRoundOwner {
       const half = this.#changes.length >> 1;
       this.#finish([this.#changes.slice(0, half), this.#changes.slice(half)], now);
     } else if (this.#isFenced) {
-      this.#failAll("ERR_TIMEOUT", "Another attempt of this write took over", now);
+      this.#failAll("ERR_TIMEOUT", REASONS.takenOver, now);
     } else {
       this.#decideAfterPrepare(promised, now);
     }
@@ -455,7 +443,7 @@ export class Proposer implements WriteRoundOwner {
 
   #prepareInTime(now: Now): void {
     if (now.monoMs < this.#plan.deadlineMs) this.#prepare(now);
-    else this.#failAll("ERR_TIMEOUT", "Not enough replicas acknowledged the write in time", now);
+    else this.#failAll("ERR_TIMEOUT", REASONS.notAcknowledged, now);
   }
 
   // ---- answers
@@ -474,19 +462,8 @@ export class Proposer implements WriteRoundOwner {
   #failAll(code: ErrorCode, message: string, now: Now): void {
     const changes = this.#changes;
     this.#changes = [];
-    for (const change of changes) change.answer(this.#failure(code, message), now);
+    for (const change of changes) change.answer(failure(code, message, this.#mayBeStored), now);
     this.#finish([], now);
-  }
-
-  #failure(code: ErrorCode, message: string): WriteResult {
-    const applied = this.#mayBeStored ? "maybe" : "no";
-    return {
-      status: "failed",
-      code: applied === "maybe" ? "ERR_TIMEOUT" : code,
-      message,
-      applied,
-      elsewhere: true,
-    };
   }
 
   #finish(again: Groups, now: Now): void {
@@ -514,19 +491,11 @@ export function mayBeDone(
   return wasSent || attempt > 1 || replica.knows(opClient, opSeq);
 }
 
-const TOO_LATE = "The caller stopped waiting before the write could be decided";
-const CANNOT_TELL: WriteResult = Object.freeze({
-  status: "failed",
-  code: "ERR_TIMEOUT",
-  message: "Some replicas know this write and the others cannot be asked",
-  applied: "maybe",
-  elsewhere: true,
-});
-const NO_MAJORITY = "No majority of the key's replicas can be reached";
+const CANNOT_TELL = Object.freeze(
+  failure("ERR_TIMEOUT", "Some replicas know this write and the others cannot be asked", true),
+);
 const NO_WRITER = Object.freeze({ opClient: 0, opSeq: 0, opAttempt: 0 });
 
 function resultOf(outcome: ChangeOutcome): WriteResult {
-  if (outcome.status === "ok") return outcome;
-  const { code, message } = outcome;
-  return { status: "failed", code, message, applied: "no", elsewhere: false };
+  return outcome.status === "ok" ? outcome : refusal(outcome);
 }

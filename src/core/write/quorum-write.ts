@@ -18,7 +18,7 @@ import type { TaskContext } from "../quorum/tasks.ts";
 import { WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
 import { type Decision, needsCurrent } from "../replica/decide.ts";
 import { isPrepared } from "../store/entry.ts";
-import type { WriteResult } from "./write-result.ts";
+import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";
 
 /**
  * Replication rounds of one write. Each lost to a concurrent write of the key; at the bound the write fails.
@@ -112,12 +112,8 @@ export class QuorumWrite implements WriteRoundOwner {
   }
 
   #keep(decision: Exclude<Decision, { type: "write" }>, now: Now): void {
-    if (decision.type === "keep") {
-      this.#answer({ status: "ok", outcome: decision.outcome }, now);
-    } else {
-      const { code, message } = decision;
-      this.#answer({ status: "failed", code, message, applied: "no", elsewhere: false }, now);
-    }
+    if (decision.type === "keep") this.#answer({ status: "ok", outcome: decision.outcome }, now);
+    else this.#answer(refusal(decision), now);
     this.#round.end(now);
   }
 
@@ -159,11 +155,11 @@ export class QuorumWrite implements WriteRoundOwner {
   }
 
   fenced(now: Now): void {
-    this.failMaybe("Another attempt of this write took over", now);
+    this.failMaybe(REASONS.takenOver, now);
   }
 
   late(now: Now): void {
-    this.failMaybe("Not enough replicas acknowledged the write in time", now);
+    this.failMaybe(REASONS.notAcknowledged, now);
   }
 
   outdated(now: Now): void {
@@ -207,17 +203,7 @@ export class QuorumWrite implements WriteRoundOwner {
   }
 
   fail(code: ErrorCode, message: string, now: Now): void {
-    const applied = this.#isStoredSomewhere || this.#round.wasSent ? "maybe" : "no";
-    this.#answer(
-      {
-        status: "failed",
-        code: applied === "maybe" ? "ERR_TIMEOUT" : code,
-        message,
-        applied,
-        elsewhere: true,
-      },
-      now,
-    );
+    this.#answer(failure(code, message, this.#isStoredSomewhere || this.#round.wasSent), now);
     this.#round.end(now);
   }
 
@@ -226,7 +212,7 @@ export class QuorumWrite implements WriteRoundOwner {
    * overwritten, so this one gets no new version. A version assigned earlier may still be completed.
    */
   #failTooLate(now: Now): void {
-    this.fail("ERR_TIMEOUT", "The caller stopped waiting before the write could be decided", now);
+    this.fail("ERR_TIMEOUT", REASONS.callerGone, now);
   }
 
   failMaybe(message: string, now: Now): void {

@@ -1,4 +1,4 @@
-// The result of a coordinated write, on every write path.
+// The result of a coordinated write, on every write path, and the failures that both write engines report.
 
 import type { ErrorCode } from "../../base/errors.ts";
 import type { Outcome } from "../messages/values.ts";
@@ -13,3 +13,30 @@ export type WriteResult =
       readonly applied: "no" | "maybe";
       readonly elsewhere: boolean;
     };
+
+type WriteFailure = Extract<WriteResult, { status: "failed" }>;
+
+/** Failure messages. */
+export const REASONS = Object.freeze({
+  noMajority: "No majority of the key's replicas can be reached",
+  notAcknowledged: "Not enough replicas acknowledged the write in time",
+  takenOver: "Another attempt of this write took over",
+  callerGone: "The caller stopped waiting before the write could be decided",
+});
+
+/** A failure that may be retried at another node. If a replica may hold the write, it is a timeout. */
+export function failure(code: ErrorCode, message: string, mayBeStored: boolean): WriteFailure {
+  const applied = mayBeStored ? "maybe" : "no";
+  return { status: "failed", code: mayBeStored ? "ERR_TIMEOUT" : code, message, applied, elsewhere: true };
+}
+
+/** The failure of a change that is invalid for the current value, so a retry would not help. */
+export function refusal({
+  code,
+  message,
+}: {
+  readonly code: ErrorCode;
+  readonly message: string;
+}): WriteResult {
+  return { status: "failed", code, message, applied: "no", elsewhere: false };
+}

@@ -25,9 +25,10 @@ import {
   outcomeOf,
   rememberedOf,
 } from "../../replica/decide.ts";
-import { NO_OPERATION } from "../../replica/operations.ts";
 import { compareVersions, isLive, isOf, isPrepared } from "../../store/entry.ts";
+import { type Probed, probeBeforeDelete } from "../delete-probe.ts";
 import type { QuorumWrite, Recheck } from "../quorum-write.ts";
+import { REASONS } from "../write-result.ts";
 import { judgeEarlierAttempts, leftNewerBehind } from "./earlier-attempts.ts";
 
 /** A delete's decision when it found no value but another replica may hold one. */
@@ -103,30 +104,17 @@ export class NoPaxosWrite {
   }
 
   /**
-   * Asks all replicas before a delete. A delete of a missing key needs no tombstone only if no replica has an
-   * entry: the majority may have evicted the newest value, while another replica missed it and holds the
-   * previous one. A delete of an expired key needs none only if no replica still holds the value, which may
-   * be live by another node's clock.
+   * Asks all replicas before a delete. A delete of an expired key needs no tombstone only if no replica still
+   * holds the value, which may be live by another node's clock.
    */
   #probeBeforeDelete(now: Now): void {
-    const { key } = this.#request;
-    const request = {
-      key,
-      slot: this.#slot,
-      mode: "quorum",
-      ...NO_OPERATION,
-      deadlineMs: this.#deadlineMs,
-      wantsAll: true,
-      patienceMs: EVERYBODY_MS,
-    } as const;
-    const heard = (result: ReadRoundResult, at: Now) => {
-      const hasAllReplies = result.status === "ok" && result.isComplete;
-      const entries = hasAllReplies ? result.answers.map(({ reply }) => reply.entry) : [];
-      this.#isNoValueHeld = hasAllReplies && entries.every((entry) => entry?.value === undefined);
-      if (hasAllReplies && entries.every((entry) => entry === undefined)) this.#write.succeed(false, at);
+    const heard = (probed: Probed, at: Now) => {
+      this.#isNoValueHeld = probed !== "maybeValue";
+      if (probed === "nothing") this.#write.succeed(false, at);
       else this.#readNewest(at);
     };
-    new ReadRound(this.#context, request, heard).start(now);
+    const target = { key: this.#request.key, slot: this.#slot, deadlineMs: this.#deadlineMs };
+    probeBeforeDelete(this.#context, target, heard, now);
   }
 
   #readNewest(now: Now): void {
@@ -138,7 +126,7 @@ export class NoPaxosWrite {
   #haveRead(result: ReadResult, now: Now): void {
     const { contested } = this.#write.plan;
     if (result.status === "noQuorum") {
-      this.#write.fail("ERR_NO_QUORUM", "No majority of the key's replicas can be reached", now);
+      this.#write.fail("ERR_NO_QUORUM", REASONS.noMajority, now);
     } else if (result.entry !== undefined && isPrepared(result.entry) && contested !== undefined) {
       contested();
     } else if (result.entry !== undefined && isOf(result.entry, this.#request)) {
@@ -190,7 +178,7 @@ export class NoPaxosWrite {
 
   #asked(result: ReadRoundResult, askedAll: boolean, now: Now): void {
     if (result.status !== "ok") {
-      this.#write.fail("ERR_NO_QUORUM", "No majority of the key's replicas can be reached", now);
+      this.#write.fail("ERR_NO_QUORUM", REASONS.noMajority, now);
       return;
     }
     const { ring } = this.#context.view;

@@ -1,0 +1,30 @@
+// Delete probe: asks all replicas before a delete of a key that seems to be missing. The delete needs no
+// tombstone only if no replica has an entry: the majority may have evicted the newest value, while another
+// replica missed it and holds the previous one.
+
+import type { Slot } from "../../base/ids.ts";
+import type { Now } from "../machine.ts";
+import { EVERYBODY_MS, ReadRound, type ReadRoundResult } from "../quorum/read-round.ts";
+import type { TaskContext } from "../quorum/tasks.ts";
+import { NO_OPERATION } from "../replica/operations.ts";
+
+/** What the replicas hold. `maybeValue`: one has a value, even an expired one, or did not reply. */
+export type Probed = "nothing" | "tombstones" | "maybeValue";
+
+/** Reads the key from all replicas, and calls `listener` once. */
+export function probeBeforeDelete(
+  context: TaskContext,
+  { key, slot, deadlineMs }: { readonly key: string; readonly slot: Slot; readonly deadlineMs: number },
+  listener: (probed: Probed, now: Now) => void,
+  now: Now,
+): void {
+  const request = { key, slot, mode: "quorum", ...NO_OPERATION, deadlineMs, wantsAll: true } as const;
+  const heard = (result: ReadRoundResult, at: Now) => listener(probedOf(result), at);
+  new ReadRound(context, { patienceMs: EVERYBODY_MS, ...request }, heard).start(now);
+}
+
+function probedOf(result: ReadRoundResult): Probed {
+  if (result.status !== "ok" || !result.isComplete) return "maybeValue";
+  if (result.answers.every(({ reply }) => reply.entry === undefined)) return "nothing";
+  return result.answers.every(({ reply }) => reply.entry?.value === undefined) ? "tombstones" : "maybeValue";
+}
