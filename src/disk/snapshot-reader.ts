@@ -42,15 +42,17 @@ export interface Loaded {
   readonly slotsDamaged: number;
 }
 
-/** An open snapshot whose head and end frames are valid. */
+/** An open snapshot whose head, invalidations and end frame are valid. */
 export class SnapshotReader {
   readonly file: string;
   readonly head: SnapshotHead;
   readonly #handle: FileHandle;
   readonly #frames: FrameReader;
   readonly #end: SnapshotEnd;
+  readonly #rules: readonly InvalidationRules[];
 
-  private constructor(file: string, handle: FileHandle, parts: Opened) {
+  private constructor(file: string, handle: FileHandle, parts: Opened, rules: readonly InvalidationRules[]) {
+    this.#rules = rules;
     this.file = file;
     this.#handle = handle;
     this.head = parts.head;
@@ -62,10 +64,8 @@ export class SnapshotReader {
   static async open(file: string): Promise<SnapshotReader> {
     const handle = await open(file, "r");
     try {
-      const reader = new SnapshotReader(file, handle, await openFrames(handle));
-      // Without its invalidations no entry of the file can be trusted.
-      await reader.rules();
-      return reader;
+      const opened = await openFrames(handle);
+      return new SnapshotReader(file, handle, opened, await readRules(handle, opened.end));
     } catch (error) {
       await handle.close();
       throw error;
@@ -82,7 +82,7 @@ export class SnapshotReader {
    * has been checked against the cluster's.
    */
   async load(store: Store): Promise<Loaded> {
-    const rules = await this.rules();
+    const rules = this.#rules;
     for (const each of rules) store.invalidate(each);
     const loader = new SlotLoader(store, { writtenMs: this.head.wallMs, loadedMs: readNow().wallMs });
     for await (const piece of this.pieces()) loader.take(piece);
@@ -100,18 +100,6 @@ export class SnapshotReader {
 
   #isAtEnd(): boolean {
     return this.#frames.at >= this.#end.rulesAt;
-  }
-
-  /** What was invalidated when the snapshot was written. */
-  async rules(): Promise<readonly InvalidationRules[]> {
-    const rules: InvalidationRules[] = [];
-    const frames = new FrameReader(this.#handle, this.#end.rulesAt);
-    for (let frame = await frames.next(); frame.header.kind !== FRAME.end; frame = await frames.next()) {
-      if (frame.header.kind !== FRAME.rules) continue;
-      demand(frame.isIntact, "is damaged");
-      rules.push(parseRules(readJson(frame.payload)));
-    }
-    return rules;
   }
 
   /** Yields slot pieces in file order, and stops where the file becomes unreadable. */
@@ -270,4 +258,16 @@ function wholeFrames(bytes: Buffer): number {
     at += FRAME_HEADER_BYTES + paddedLength(length);
   }
   return at;
+}
+
+/** What was invalidated when the snapshot was written. Without it no entry of the file can be trusted. */
+async function readRules(handle: FileHandle, end: SnapshotEnd): Promise<readonly InvalidationRules[]> {
+  const rules: InvalidationRules[] = [];
+  const frames = new FrameReader(handle, end.rulesAt);
+  for (let frame = await frames.next(); frame.header.kind !== FRAME.end; frame = await frames.next()) {
+    if (frame.header.kind !== FRAME.rules) continue;
+    demand(frame.isIntact, "is damaged");
+    rules.push(parseRules(readJson(frame.payload)));
+  }
+  return rules;
 }

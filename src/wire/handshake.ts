@@ -45,9 +45,8 @@ import {
   TRANSACTIONS,
   TURNS,
 } from "../core/capabilities.ts";
-import { isPinning } from "../core/eviction/pinned-growth.ts";
+import { capabilityOfChange } from "../core/change-capability.ts";
 import type { Message, Path } from "../core/messages/message.ts";
-import { isTaggedIncrement } from "../core/messages/values.ts";
 import { HASH_VERSION, ringParameters } from "../core/ring/ring.ts";
 import { packValue, unpackValue } from "./codec.ts";
 import {
@@ -197,9 +196,8 @@ export function capabilityFor(message: Message): string | undefined {
       const { request } = message;
       if (request.kind !== "write") return undefined;
       const { change } = request;
-      if (isPinning(change) || isTaggedIncrement(change)) return PURGES;
-      if (change.type === "commit") return TRANSACTIONS;
-      if (change.type === "set" && change.wantsVersion) return TURNS;
+      const needed = capabilityOfChange(change);
+      if (needed !== undefined) return needed;
       const isRedisOnly =
         change.type === "put" || (change.type === "increment" && change.integersOnly === true);
       return isRedisOnly ? REDIS_SERVER : undefined;

@@ -246,11 +246,6 @@ export function checkDuration(name: string, ttl: unknown): number {
   throw invalidArgument(name, `${expected}${hint}`, ttl);
 }
 
-/** {@link checkTtl}, with 0 (no expiry on the wire) for `undefined`. */
-export function checkOptionalTtl(ttl: unknown): number {
-  return ttl === undefined ? 0 : checkTtl(ttl);
-}
-
 /** {@link checkOptions} for calls with a ttl: a bare duration stands for `{ ttl }`. */
 export function checkTtlOptions<T extends CallOptions & { readonly ttl?: Ttl | undefined }>(
   options: unknown,

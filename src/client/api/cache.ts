@@ -219,15 +219,15 @@ export class Cache {
   readonly #keep: KeepPlan;
   readonly #source: ReadThrough;
   readonly #shared: Shared;
-  /** The encoded tags for counters that this cache creates. */
-  readonly #counterMetadata: Uint8Array | undefined;
+  /** The tags of the counters that it creates. Encoded at the first increment, so that views stay cheap. */
+  #counterMetadata: Uint8Array | undefined;
 
   /** Use {@link connect}, or {@link Cache.view}. */
   constructor(driver: ClientDriver, view?: View) {
     this.#driver = driver;
     this.#prefix = view?.prefix ?? "";
     this.#keep = view?.keep ?? driver.options.keep;
-    this.#counterMetadata = counterMetadata(this.#keep, driver.hashes);
+
     this.#shared = view?.shared ?? {
       source: new ReadThrough(driver),
       locks: new Locks(driver),
@@ -926,6 +926,7 @@ export class Cache {
 
   #incrementChange(by: number, { ttl, pinned }: IncrementOptions): Extract<Change, { type: "increment" }> {
     const keep = resolveKeep({ ttl, pinned }, this.#keep);
+    this.#counterMetadata ??= counterMetadata(this.#keep, this.#driver.hashes);
     const terms = this.#counterMetadata;
     const change = { type: "increment", by, ttlMs: keep.ttlMs, ...(terms && { terms }) } as const;
     return keep.isPinned ? { ...change, isPinned: true } : change;

@@ -8,19 +8,11 @@ import type { Alarmed } from "../../base/alarms.ts";
 import { type Applied, CacheError, cacheErrorWithoutStack } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
-import {
-  FOLLOW,
-  INVALIDATE_UP_TO,
-  LOADS,
-  LOCK_QUEUES,
-  PURGES,
-  TRANSACTIONS,
-  TURNS,
-} from "../../core/capabilities.ts";
-import { isPinning } from "../../core/eviction/pinned-growth.ts";
+import { FOLLOW, INVALIDATE_UP_TO, LOADS, LOCK_QUEUES, PURGES } from "../../core/capabilities.ts";
+import { capabilityOfChange } from "../../core/change-capability.ts";
 import type { ClientReply, Failure } from "../../core/messages/replies.ts";
 import type { ClientRequest } from "../../core/messages/requests.ts";
-import { isTaggedIncrement, type ReadMode, type ReadScope } from "../../core/messages/values.ts";
+import type { ReadMode, ReadScope } from "../../core/messages/values.ts";
 import { hasMetadata } from "../../core/metadata.ts";
 import type { CallRequest, GetOptions } from "../client-machine.ts";
 import type { NodeLink } from "../connections/node-link.ts";
@@ -270,9 +262,8 @@ export function capabilityOf(request: CallRequest): string | undefined {
       return INVALIDATE_UP_TO;
     case "write": {
       const { change } = request;
-      if (isPinning(change) || isTaggedIncrement(change)) return PURGES;
-      if (change.type === "commit") return TRANSACTIONS;
-      if (change.type === "set" && change.wantsVersion) return TURNS;
+      const needed = capabilityOfChange(change);
+      if (needed !== undefined) return needed;
       const isValue = change.type === "set" || change.type === "put";
       return isValue && hasMetadata(change.format, change.value) ? LOADS : undefined;
     }

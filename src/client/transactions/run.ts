@@ -45,13 +45,13 @@ export async function runTransaction<T>(
     for (let runs = 1; ; runs++) {
       signal?.throwIfAborted();
       const { items, outcome } = await runOnce(ports, run);
-      const keys = items.map(({ key }) => key);
+
       // A new transaction that committed now would force the one at the head of the queue to rerun.
       const mustQueue =
         turn === undefined && items.some(({ key, isRead }) => !isRead && ports.queues.has(key));
       if (outcome !== undefined && !mustQueue && (await finish(ports, items))) return outcome.result;
       if (runs === RUNS_MAX) throw conflictError(runs);
-      if (turn === undefined) turn = await takeTurn(ports.queues, keys, signal);
+      if (turn === undefined) turn = await takeTurn(ports.queues, items, signal);
       else await sleep(Math.random() * Math.min(PAUSE_MS_MAX, PAUSE_MS * 2 ** (runs - 1)), signal);
     }
   } finally {
@@ -64,8 +64,12 @@ function conflictError(runs: number): CacheError {
   return new CacheError("ERR_CONFLICT", message, { details: { runs }, applied: "no" });
 }
 
-async function takeTurn(queues: KeyQueues, keys: readonly string[], signal?: AbortSignal): Promise<Ticket> {
-  const ticket = queues.join(keys);
+async function takeTurn(
+  queues: KeyQueues,
+  items: readonly TransactionItem[],
+  signal?: AbortSignal,
+): Promise<Ticket> {
+  const ticket = queues.join(items.map(({ key }) => key));
   try {
     await unlessAborted(ticket.turn, signal);
   } catch (reason) {

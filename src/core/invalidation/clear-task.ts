@@ -17,6 +17,7 @@ import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { majorityOf, toPeerBegunAt } from "../cluster/cluster-view.ts";
 import type { Now } from "../machine.ts";
 import type { ClearReplica, ClearReplicaReply } from "../messages/replicas.ts";
+import type { ClearReply } from "../messages/replies.ts";
 import type { ClearRequest } from "../messages/requests.ts";
 import { isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
 import { ASK_AGAIN_MS, EVERYBODY_MS } from "../quorum/read-round.ts";
@@ -63,6 +64,11 @@ export class ClearTask implements Task {
     this.#request = request;
     this.#deadlineMs = deadlineMs;
     this.#done = done;
+  }
+
+  /** The answer to the request, once the task has succeeded. */
+  reply(): ClearReply {
+    return { kind: "cleared", id: this.#request.id };
   }
 
   start(now: Now): void {

@@ -75,11 +75,7 @@ export class Removals {
     this.#requestContext.pending++;
     const task = taskFor(now.monoMs + options.requestMsMax, (isDone, at) => {
       this.#requestContext.pending--;
-      if (isDone && state.hasLease(at))
-        replies.send(
-          replyTo,
-          task instanceof InvalidateTask ? task.reply() : { kind: "cleared", id: replyTo.id },
-        );
+      if (isDone && state.hasLease(at)) replies.send(replyTo, task.reply());
       else replies.fail(replyTo, "ERR_TIMEOUT", tooFew, { elsewhere: true, applied: "maybe" });
     });
     task.start(now);
