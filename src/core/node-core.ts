@@ -216,7 +216,8 @@ export class NodeCore implements Machine<Input, Effect> {
       repair: (key, at) => this.#coordinator.reads.repair(key, at),
     });
     const promises = new Promises();
-    const origin = Math.min(ORIGIN_MAX, hashes.hash32(options.id));
+    const originOf = (member: MemberId) => Math.min(ORIGIN_MAX, hashes.hash32(member));
+    const origin = originOf(options.id);
     const copies = { ...shared, operations, promises, transactions, clockSkewMsMax, onStored };
     const replica = new Replica(copies);
     const acceptor = new Acceptor(copies, replica);
@@ -264,6 +265,7 @@ export class NodeCore implements Machine<Input, Effect> {
     const coordinator = new Coordinator(
       {
         ...{ ...shared, replica, acceptor, transactions, hints, quota, options: replication, origin },
+        originOf,
         nextOperation: operationNames(origin, options.generation),
       },
       {

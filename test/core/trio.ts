@@ -57,7 +57,12 @@ export class Trio {
     }
     const { a } = this;
     this.coordinator = new Coordinator(
-      { ...a, origin: 1, nextOperation: () => ({ opClient: 1, opSeq: SEVERAL_FROM + ++this.#lastSeq }) },
+      {
+        ...a,
+        origin: 1,
+        originOf: (member) => (member === SELF ? 1 : member.charCodeAt(0)),
+        nextOperation: () => ({ opClient: 1, opSeq: SEVERAL_FROM + ++this.#lastSeq }),
+      },
       {
         isBehind: () => this.isBehind,
         writeObstacle: () => undefined,

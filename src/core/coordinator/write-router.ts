@@ -22,13 +22,16 @@
 // Any node accepts any key. A replica coordinates; any other node forwards the write, once, to a reachable
 // replica. The first attempt of a conditional write goes to the slot's acting primary, the first reachable
 // replica. Any replica coordinates a retry, which means that the primary did not answer, and a request with
-// `isDecidedHere`, whose client is avoiding a slow primary. Conditional writes of one key are serialized.
+// `isDecidedHere`, whose client is avoiding a slow primary. But a hot key has one coordinator: a replica
+// forwards every write to an earlier replica that has just written the key. Conditional writes of one key are
+// serialized.
 
 import type { ErrorCode } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { EXACT, PURGES, TRANSACTIONS, TURNS } from "../capabilities.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
+import { wallMsOf } from "../cluster/hybrid-clock.ts";
 import { isPinning, pinnedGrowth } from "../eviction/pinned-growth.ts";
 import type { Now } from "../machine.ts";
 import type { WriteRequest } from "../messages/requests.ts";
@@ -44,8 +47,7 @@ import { isPrepared, isRecordKey } from "../store/entry.ts";
 import { Transaction } from "../transactions/transaction.ts";
 import type { Transactions, TransactionsParts } from "../transactions/transactions.ts";
 import { maybeWriteBlind } from "../write/blind-write.ts";
-import { ChangeQueues } from "../write/change-queues.ts";
-import { KeyQueues } from "../write/no-paxos/key-queues.ts";
+import { KeyQueues } from "../write/key-queues.ts";
 import { NoPaxosWrite } from "../write/no-paxos/no-paxos-write.ts";
 import { mayBeDone } from "../write/proposer.ts";
 import { QuorumWrite, type Recheck } from "../write/quorum-write.ts";
@@ -56,6 +58,12 @@ import { failure, type WriteResult } from "../write/write-result.ts";
  * Keys whose last write here may not have reached a majority. Past the bound all keys are treated as such.
  */
 const UNCERTAIN_KEYS_MAX = 10_000;
+
+/**
+ * A replica that wrote a key this recently is still its coordinator. Below a client's shortest attempt
+ * timeout, so that the retry of a write to a paused replica is not sent back to it.
+ */
+const ACTIVE_WRITER_MS = 100;
 
 /** Retries that may join one in-flight write. Further ones are rejected. */
 const REPEATS_MAX = 64;
@@ -78,9 +86,7 @@ export class WriteRouter {
   readonly #forwards: Forwards;
   readonly #transactions: Transactions;
   readonly #call: TransactionsParts["call"];
-  /** Per-key queues: `#changes` for Paxos writes, `#queues` for conditional writes without Paxos. */
-  readonly #changes: ChangeQueues;
-  readonly #queues = new KeyQueues();
+  readonly #queues: KeyQueues;
   /** In-flight writes by operation ID, so that retries that arrive at the same node can join them. */
   readonly #running = new RunningWrites();
   readonly #uncertain = new Set<string>();
@@ -94,8 +100,7 @@ export class WriteRouter {
     this.#forwards = forwards;
     this.#transactions = transactions;
     this.#call = call;
-    const isUsualProposer = (slot: Slot) => this.#isActingPrimary(slot);
-    this.#changes = new ChangeQueues({ context: this.#context, isUsualProposer });
+    this.#queues = new KeyQueues(this.#context, (slot) => this.#isActingPrimary(slot));
   }
 
   /**
@@ -112,7 +117,7 @@ export class WriteRouter {
       return;
     }
     if (this.#requestContext.isOverloaded(replyTo)) return;
-    const coordinator = this.#coordinatorFor(request, slot, isForwarded);
+    const coordinator = this.#coordinatorFor(request, slot, isForwarded, now);
     if (coordinator === undefined) {
       this.#requestContext.replies.fail(
         replyTo,
@@ -183,10 +188,12 @@ export class WriteRouter {
   }
 
   /** The member that should coordinate the write; `undefined` when no eligible one is reachable. */
-  #coordinatorFor(request: WriteRequest, slot: Slot, isForwarded: boolean): MemberId | undefined {
+  #coordinatorFor(request: WriteRequest, slot: Slot, isForwarded: boolean, now: Now): MemberId | undefined {
     const { view, slots } = this.#context;
     const list = view.ring?.preferenceList(slot) ?? [];
     const isReplica = list.includes(view.self);
+    const writer = isReplica && !isForwarded ? this.#activeWriter(request, slot, now) : undefined;
+    if (writer !== undefined) return writer;
     if (isReplica && (isForwarded || request.attempt > 1 || request.isDecidedHere)) return view.self;
     if (isForwarded) return undefined;
     if (isReplica && slots.counts(slot) && !needsCurrent(request.change)) return view.self;
@@ -196,6 +203,21 @@ export class WriteRouter {
     if (!slots.counts(slot)) return list.find(isCandidate) ?? view.self;
     // The acting primary: the first reachable replica in the preference list.
     return list.find((member) => member === view.self || isCandidate(member));
+  }
+
+  /**
+   * A replica before this node in the preference list that has just written the key. It is evidently working,
+   * and a second coordinator would only duel with it.
+   */
+  #activeWriter({ key, write }: WriteRequest, slot: Slot, now: Now): MemberId | undefined {
+    const { view, store, originOf } = this.#context;
+    const list = view.ring?.preferenceList(slot) ?? [];
+    if (write === "async" || list[0] === view.self) return undefined;
+    const held = store.head(slot, key);
+    if (held === undefined || Math.abs(now.wallMs - wallMsOf(held.version)) > ACTIVE_WRITER_MS)
+      return undefined;
+    const earlier = list.slice(0, list.indexOf(view.self));
+    return earlier.find((member) => originOf(member) === held.origin && view.isUsable(member));
   }
 
   /**
@@ -270,11 +292,11 @@ export class WriteRouter {
 
   /** Chooses among a transaction (path 7), Paxos (5, 6) and a write without Paxos (2 to 4). */
   #dispatch(running: OwnWrite, now: Now): void {
-    const { change, key } = running.request;
+    const { change, key, write } = running.request;
     if (change.type === "commit") this.#commit(running, change.items, now);
-    else if (this.#usesPaxos(running)) this.#changes.add(running);
-    else if (needsCurrent(change)) this.#queues.enter(key, (at) => this.#begin(running, at), now);
-    else this.#begin(running, now);
+    else if (this.#usesPaxos(running)) this.#queues.add(key, running);
+    else if (needsCurrent(change)) this.#queues.add(key, (done, at) => this.#begin(running, done, at));
+    else this.#begin(running, write === "quorum" ? this.#queues.holdForBlindWrite(key) : undefined, now);
   }
 
   #commit(running: OwnWrite, items: readonly TransactionItem[], now: Now): void {
@@ -292,7 +314,7 @@ export class WriteRouter {
     const { change, key, write } = running.request;
     if (!this.#context.view.canAll(EXACT)) return false;
     if (write === "async") return needsCurrent(change) && this.#isHeldPrepared(running);
-    return needsCurrent(change) || this.#changes.has(key) || mayBeDone(this.#context, running);
+    return needsCurrent(change) || this.#queues.has(key) || mayBeDone(this.#context, running);
   }
 
   #isHeldPrepared({ slot, request }: OwnWrite): boolean {
@@ -302,12 +324,12 @@ export class WriteRouter {
 
   /** Starts the Paxos batches that were queued during a step. */
   flush(now: Now): void {
-    this.#changes.flush(now);
+    this.#queues.flush(now);
   }
 
   /** Whether Paxos writes of the key are queued or in flight. */
   isChanging(key: string): boolean {
-    return this.#changes.has(key);
+    return this.#queues.has(key);
   }
 
   /**
@@ -320,23 +342,24 @@ export class WriteRouter {
   }
 
   /** Starts a blind write (path 2) or, if the write must read first, a write without Paxos (3, 4). */
-  #begin(running: OwnWrite, now: Now): void {
+  #begin(running: OwnWrite, done: (() => void) | undefined, now: Now): void {
     const { request, slot, deadlineMs } = running;
     // Its deadline may have expired in the queue.
     if (isTooLate(running.notAfter, now) || now.monoMs >= deadlineMs) {
       running.answer(TOO_LATE, now);
-      if (needsCurrent(request.change)) this.#queues.leave(request.key, now);
+      done?.();
       return;
     }
     const hasPaxos = this.#context.view.canAll(EXACT);
     const contested = () => {
       running.wasSent = true;
-      this.#changes.add(running);
+      this.#queues.add(request.key, running);
+      done?.();
     };
     const answer = (result: WriteResult, at: Now) => {
       running.answer(result, at);
       this.#noteCertainty(request.key, result);
-      if (needsCurrent(request.change)) this.#queues.leave(request.key, at);
+      done?.();
     };
     // A blind write gets one only if it is rejected and must read.
     let noPaxos: NoPaxosWrite | undefined;

@@ -20,7 +20,7 @@ import type { ClearReplica, ClearReplicaReply } from "../messages/replicas.ts";
 import type { ClearReply } from "../messages/replies.ts";
 import type { ClearRequest } from "../messages/requests.ts";
 import { isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
-import { ASK_AGAIN_MS, EVERYBODY_MS } from "../quorum/read-round.ts";
+import { ASK_AGAIN_MS, LAST_REPLICA_WAIT_MS } from "../quorum/read-round.ts";
 import type { Registration, Task, TaskContext } from "../quorum/tasks.ts";
 import { FIRST_REPLICA_MS } from "../quorum/write-round.ts";
 
@@ -197,7 +197,7 @@ export class ClearTask implements Task {
   /** A retry waits briefly for all replicas: the slowest may be the one that knows the earlier version. */
   #waitsForAll(now: Now): boolean {
     const isRepeat = this.#version === 0 && this.#request.attempt > 1;
-    return isRepeat && this.#waiting.size > 0 && now.monoMs < this.#sentMs + EVERYBODY_MS;
+    return isRepeat && this.#waiting.size > 0 && now.monoMs < this.#sentMs + LAST_REPLICA_WAIT_MS;
   }
 
   /** As with writes, waits briefly for each slot's first replica, because it may answer reads alone. */

@@ -29,23 +29,25 @@ import {
   ReadRound,
   type ReadRoundRequest,
   type ReadRoundResult,
+  type ReadRoundSuccess,
 } from "./read-round.ts";
 import type { Registration, Task, TaskContext } from "./tasks.ts";
 
-type ReadRoundSuccess = Extract<ReadRoundResult, { status: "ok" }>;
-
 export interface CheckedReadPlan {
   readonly request: ReadRoundRequest;
-  /** Dead versions, which the read ignores. */
+
   readonly dead: DeadVersions;
   /** Whether the replicas that lack the value are asked even when a majority holds it. */
   readonly isRepair: boolean;
 }
 
-/** @param needsNewVersion Whether the value has to be stored again above a floor to reach the replicas */
+/**
+ * @param needsNewVersion A replica's purge floor rejects the value, so read repair must give it a new
+ * version.
+ */
 export type CheckedReadListener = (result: ReadRoundResult, needsNewVersion: boolean, now: Now) => void;
 
-/** The value in question, and what the replicas that lack it have answered. */
+/** A value that some replicas hold and others lack, and the causes that the latter have reported. */
 interface Dispute {
   readonly result: ReadRoundSuccess;
   readonly entry: Entry;
@@ -54,7 +56,6 @@ interface Dispute {
   readonly causes: Set<AbsenceCause>;
 }
 
-/** Runs until the listener is called, exactly once. */
 export class CheckedRead implements Task {
   registration: Registration | undefined;
   readonly #context: TaskContext;

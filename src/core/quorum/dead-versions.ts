@@ -4,7 +4,6 @@
 import type { Entry } from "../messages/values.ts";
 import { type Answer, newestOf } from "./read-round.ts";
 
-/** By version. */
 export type DeadVersions = ReadonlyMap<number, Entry>;
 
 /** The newest entry that is neither dead nor cleared. */

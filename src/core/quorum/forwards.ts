@@ -12,7 +12,7 @@ export interface ForwardsParts {
   readonly outbox: Outbox;
   readonly replies: Replies;
   readonly nextId: () => number;
-  /** How long an answer is waited for. */
+
   readonly requestMsMax: number;
 }
 
@@ -25,7 +25,7 @@ interface Pending {
 /** The forwarded requests in flight. The coordinator's limit on requests in flight bounds them. */
 export class Forwards {
   readonly #parts: ForwardsParts;
-  /** By message id. Insertion order is age order. */
+  /** Forwarded requests by message ID, oldest first. */
   readonly #pending = new Map<number, Pending>();
 
   constructor(parts: ForwardsParts) {

@@ -23,7 +23,13 @@ import { PROMISE_MS } from "../replica/promises.ts";
 import { isKept, isSameVersion } from "../store/entry.ts";
 import { CheckedRead } from "./checked-read.ts";
 import { attemptAbove, type DeadVersions, newestAlive } from "./dead-versions.ts";
-import { type Answer, EVERYBODY_MS, type ReadRoundResult } from "./read-round.ts";
+import {
+  type Answer,
+  holdersOf,
+  LAST_REPLICA_WAIT_MS,
+  type ReadRoundResult,
+  type ReadRoundSuccess,
+} from "./read-round.ts";
 import { isReplaced, type RetryOutcome, retryOutcomeOf } from "./retry-outcome.ts";
 import type { Registration, Task, TaskContext } from "./tasks.ts";
 import { WriteRound, type WriteRoundOwner } from "./write-round.ts";
@@ -39,10 +45,16 @@ const PAUSE_TRIES_MAX = 8;
 /** Retried operations whose outcome the round looks up. Their earlier attempts are fenced. */
 export interface Asked {
   readonly operations: readonly RepeatedOperation[];
-  /** When the first of them began, in this node's monotonic clock. */
+  /** When the oldest of the operations began, by this node's monotonic clock. */
   readonly begunAt: number;
-  /** Whether the first is an unconditional write, whose only result is success. */
+  /** Whether the first operation is an unconditional write, whose only result is success. */
   readonly isPlain: boolean;
+}
+
+/** How often a proposer was preempted, and how long its last round took. */
+export interface Contention {
+  readonly tries: number;
+  readonly roundMs: number;
 }
 
 export interface PreparePlan {
@@ -50,20 +62,15 @@ export interface PreparePlan {
   readonly slot: Slot;
   readonly deadlineMs: number;
   readonly asked: Asked | undefined;
-  /**
-   * Dead versions that a replica still holds. The entry that they hide is written back above them.
-   *
-   * @default none
-   */
+  /** Whether other writes wait for this round. If so, it does not wait for replicas to recall retries. */
+  readonly hasWaiters?: () => boolean;
+  /** Versions to ignore (`dead-versions.ts`). The entry that they hide is written back above them. */
   readonly dead?: DeadVersions;
   /**
-   * Whether a value that a majority holds is stored again for a replica whose floor refuses it.
-   * @default false
+   * For read repair: writes the value back under a new version if a replica's purge floor rejects the old.
    */
   readonly isRepair?: boolean;
 }
-
-type ReadRoundSuccess = Extract<ReadRoundResult, { status: "ok" }>;
 
 export type PrepareResult =
   | {
@@ -74,9 +81,9 @@ export type PrepareResult =
       readonly operations: readonly DecidedOperation[];
       /** The ballot that a majority promised, still unused; 0 if the write-back used it. */
       readonly version: number;
-      /** Until then the version may be stored. */
+      /** When the promises for the ballot expire. */
       readonly untilMs: number;
-      /** One for each operation that was asked about. */
+      /** For each retried operation in the plan, whether it was applied before. */
       readonly retryOutcomes: readonly RetryOutcome[];
     }
   | { readonly status: "noQuorum" };
@@ -84,20 +91,12 @@ export type PrepareResult =
 export type PrepareSuccess = Extract<PrepareResult, { status: "ok" }>;
 
 /**
- * Finds a key's current entry and reserves a version for a write that depends on it:
+ * Finds a key's current entry and reserves a ballot for a write that depends on it. Calls `done` exactly
+ * once, by the deadline. All ring members must have the capability `EXACT`.
  *
- * ```ts
- * const plan = { key, slot, deadlineMs, asked: undefined };
- * new PrepareRound(context, plan, 0, (result, now) => { ... }).start(now);
- * ```
- *
- * `done` is called exactly once, by the deadline. With `ok` it receives the entry that a majority holds
- * (possibly a tombstone or expired; `undefined` for none) and a `version`. The caller may store one write
- * under that version until `untilMs`, or none: by a `WriteRound` with the basis `promised`, {@link baseOf}
- * the entry, and a deadline of at most `untilMs`. If that round is outdated or late, start a new prepare
- * round and ask about the operation (`asked`), because it may have been stored. Version 0 means that the
- * write-back used the ballot: start again. All ring members must have the capability `EXACT`
- * (`ClusterView.canAll`).
+ * The caller may store one write under the ballot, by a `WriteRound` with the basis `promised` and a deadline
+ * of at most `untilMs`. If that round is rejected or late, the write may still have been stored: the caller
+ * must run a new prepare round that asks about the operation.
  */
 export class PrepareRound implements Task, WriteRoundOwner {
   registration: Registration | undefined;
@@ -108,21 +107,21 @@ export class PrepareRound implements Task, WriteRoundOwner {
   #newest: number;
   #tries = 0;
   #version = 0;
-  /** Until when the promises for it may be used. */
+  /** When the promises for the ballot `#version` expire. */
   #untilMs = 0;
   /** The entry being written back, and the result to report afterwards. */
   #again:
     | (Pick<PrepareSuccess, "operations" | "retryOutcomes"> & Record<"entry" | "newest", Entry>)
     | undefined;
-  /** The write-back in flight. */
+
   #writeBack: WriteRound | undefined;
-  /** Grows when replicas refuse a write-back because they know that its version is dead. */
+  /** Versions to ignore: those of the plan, and those whose write-back a replica rejected as superseded. */
   readonly #dead: Map<number, Entry>;
   /** A replica's floor refuses the newest value under its current version. */
   #needsNewVersion = false;
   #isOver = false;
 
-  /** @param above The version is to be newer than this. */
+  /** @param above The ballot will be higher than this version. */
   constructor(
     context: TaskContext,
     plan: PreparePlan,
@@ -138,6 +137,15 @@ export class PrepareRound implements Task, WriteRoundOwner {
 
   start(now: Now): void {
     this.#promise(now, false);
+  }
+
+  /**
+   * Starts after a backoff, for a proposer whose accept phase was preempted. Without the pause, two proposers
+   * cancel each other's accept phase with their next prepare phase for ever.
+   */
+  startAfterBackoff({ tries, roundMs }: Contention, now: Now): void {
+    this.#tries = tries;
+    this.#backOff(roundMs, now);
   }
 
   /** @param wantsAll Whether to wait longer for all replicas, because a majority was inconclusive. */
@@ -157,8 +165,8 @@ export class PrepareRound implements Task, WriteRoundOwner {
       begunAt: asked?.begunAt ?? 0,
       deadlineMs,
       promise: { version: this.#version, origin, others },
-      ...(asked === undefined ? {} : { wantsAll: true }),
-      ...(asked === undefined || wantsAll ? {} : { patienceMs: EVERYBODY_MS }),
+      ...(asked === undefined ? {} : { wantsAll: true, givesWay: this.#plan.hasWaiters }),
+      ...(asked === undefined || wantsAll ? {} : { othersWaitMs: LAST_REPLICA_WAIT_MS }),
     } as const;
     const plan = { request, dead: this.#dead, isRepair: this.#plan.isRepair === true };
     new CheckedRead(this.#context, plan, (result, needsNewVersion, at) => {
@@ -183,13 +191,14 @@ export class PrepareRound implements Task, WriteRoundOwner {
   #consider(result: ReadRoundSuccess, askedAll: boolean, now: Now): void {
     const { answers, isComplete } = result;
     const newest = this.#dead.size === 0 ? result.newest : newestAlive(answers, this.#dead);
-    const { ring, previousRing } = this.#context.view;
+    const { view } = this.#context;
+    const { ring, previousRing } = view;
     const list = ring?.preferenceList(this.#plan.slot) ?? [];
     const previousList = previousRing?.preferenceList(this.#plan.slot) ?? [];
     const replicas = list.length;
     const holders = newest === undefined ? [] : holdersOf(newest, answers);
     const isHeld = holders.length >= majorityOf(replicas);
-    const isUnchecked = !this.#context.view.canAll(PURGES);
+    const isUnchecked = !view.canAll(PURGES);
     const isForgotten = isUnchecked && newest !== undefined && !isHeld && mayBeForgotten(newest, answers);
     const isFirstLacking = answers.some(
       (answer) => answer.member === list[0] && answer.reply.counts && !holders.includes(answer),
@@ -204,7 +213,8 @@ export class PrepareRound implements Task, WriteRoundOwner {
     const isDivided = isForgotten || retryOutcomes.includes("cannotTell");
     const open =
       asked?.isPlain === true && retryOutcomes[0] === "cannotTell" ? asked.operations[0] : undefined;
-    if (isDivided && !isComplete && !askedAll) this.#promise(now, true);
+    const isAnyToAsk = !isComplete && list.filter((member) => view.isUsable(member)).length > answers.length;
+    if (isDivided && isAnyToAsk && !askedAll) this.#promise(now, true);
     else if (newest === undefined || isForgotten)
       this.#agreed({ entry: undefined, operations: [], retryOutcomes }, now);
     else if (open !== undefined && isReplaced(newest, answers, replicas))
@@ -241,7 +251,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
   }
 
   acknowledged(now: Now): void {
-    const { entry, operations, retryOutcomes } = this.#again!; // set before anything was issued
+    const { entry, operations, retryOutcomes } = this.#again!; // set before the write-back began
     this.#writeBack = undefined;
     this.#finish({ status: "ok", entry, operations, retryOutcomes, version: 0, untilMs: 0 }, now);
   }
@@ -257,7 +267,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
 
   /** The written-back version is dead: its operation completed under another version. */
   fenced(now: Now): void {
-    const { entry, newest } = this.#again!; // as above
+    const { entry, newest } = this.#again!; // set before the write-back began
     for (const dead of [newest, entry]) this.#dead.set(dead.version, dead);
     this.outdated(now);
   }
@@ -273,7 +283,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
 
   /**
    * Retries at once the first time, because this node's clock may just be behind. Later retries back off with
-   * jitter, so that one of the duelling proposers wins.
+   * jitter, so that one of two duelling proposers wins.
    */
   #tryAgain(now: Now): void {
     if (now.monoMs >= this.#plan.deadlineMs) {
@@ -281,12 +291,15 @@ export class PrepareRound implements Task, WriteRoundOwner {
     } else if (this.#tries === 1) {
       this.#promise(now, false);
     } else {
-      const lastMs = now.monoMs - (this.#untilMs - PROMISE_MS);
-      const longestMs = (PAUSE_MS + lastMs) * Math.min(this.#tries, PAUSE_TRIES_MAX);
-      const share = mix32(this.#context.origin ^ this.#version) / 0x1_0000_0000;
-      this.#context.register(this);
-      this.#context.wake(this, Math.min(this.#plan.deadlineMs, now.monoMs + share * longestMs));
+      this.#backOff(now.monoMs - (this.#untilMs - PROMISE_MS), now);
     }
+  }
+
+  #backOff(roundMs: number, now: Now): void {
+    const longestMs = (PAUSE_MS + roundMs) * Math.min(this.#tries, PAUSE_TRIES_MAX);
+    const share = mix32(this.#context.origin ^ this.#newest) / 0x1_0000_0000;
+    this.#context.register(this);
+    this.#context.wake(this, Math.min(this.#plan.deadlineMs, now.monoMs + share * longestMs));
   }
 
   timer(now: Now): void {
@@ -315,13 +328,6 @@ export function baseOf(
 ): Pick<Decide, "baseVersion" | "baseOrigin" | "hadValue"> {
   if (held === undefined) return { baseVersion: 0, baseOrigin: 0, hadValue: false };
   return { baseVersion: held.version, baseOrigin: held.origin, hadValue: isKept(held, wallMs) };
-}
-
-/** The in-sync replicas that hold exactly this version. */
-function holdersOf(entry: Entry, answers: readonly Answer[]): readonly Answer[] {
-  return answers.filter(
-    ({ reply }) => reply.counts && reply.entry !== undefined && isSameVersion(reply.entry, entry),
-  );
 }
 
 /**

@@ -27,7 +27,7 @@ import { majorityOf, toPeerBegunAt } from "../cluster/cluster-view.ts";
 import type { Now } from "../machine.ts";
 import type { PromiseReply, PromiseRequest, ReadReplicaReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
-import { compareVersions, type EntryVersion, isTombstone } from "../store/entry.ts";
+import { compareVersions, type EntryVersion, isSameVersion, isTombstone } from "../store/entry.ts";
 import type { Registration, Task, TaskContext } from "./tasks.ts";
 
 /**
@@ -41,7 +41,7 @@ const ASK_AGAIN_DOUBLINGS_MAX = 3;
  * Longest wait for the last replica when a majority is not enough. Well within the time that a caller gives
  * one attempt.
  */
-export const EVERYBODY_MS = 20;
+export const LAST_REPLICA_WAIT_MS = 20;
 
 /** The backoff before the next round, after `rounds` rounds. */
 export function askAgainMs(rounds: number): number {
@@ -52,7 +52,7 @@ export interface ReadRoundRequest {
   readonly key: string;
   readonly slot: Slot;
   readonly mode: "quorum" | "degraded";
-  /** 0: do not ask about an operation. */
+  /** The ID and attempt number of a retried write that the replicas should look up; 0 for none. */
   readonly opClient: number;
   readonly opSeq: number;
   readonly attempt: number;
@@ -64,12 +64,16 @@ export interface ReadRoundRequest {
   /** Whether to wait for the other replicas too, within the replica timeout, once a majority has answered. */
   readonly wantsAll?: boolean;
   /** Milliseconds for which the other replicas are waited for. @default the replica timeout */
-  readonly patienceMs?: number;
-  /** The version that they are to promise. @default none */
+  readonly othersWaitMs?: number;
+  /**
+   * Whether to fail when a majority has answered but too few of them can recall the operation. Otherwise the
+   * round waits for further replicas until its deadline.
+   */
+  readonly givesWay?: (() => boolean) | undefined;
+  /** The Paxos ballot that the replicas are asked to promise. @default none */
   readonly promise?: EntryVersion & Pick<PromiseRequest, "others">;
 }
 
-/** One replica's answer. */
 export interface Answer {
   readonly member: MemberId;
   readonly reply: ReadReplicaReply | PromiseReply;
@@ -93,7 +97,9 @@ export type ReadRoundResult =
   | { readonly status: "outbid"; readonly version: number }
   | { readonly status: "noQuorum" };
 
-/** Runs until `done` is called, exactly once. */
+export type ReadRoundSuccess = Extract<ReadRoundResult, { status: "ok" }>;
+
+/** One quorum read of a key. Calls `done` exactly once, by the deadline. */
 export class ReadRound implements Task {
   registration: Registration | undefined;
   readonly #context: TaskContext;
@@ -108,13 +114,12 @@ export class ReadRound implements Task {
   #previousList: readonly MemberId[] = [];
   #id = 0;
   #settleMs = 0;
-  #everybodyMs = 0;
+  #lastReplicaUntilMs = 0;
   #askedMs = Number.NEGATIVE_INFINITY;
-  /** Rounds of asking after the first. */
+  /** How often the requests were repeated; drives the exponential backoff. */
   #rounds = 0;
   /**
-   * This node answered itself while it may have missed writes. That answer is not enough alone, and is asked
-   * for again.
+   * The local replica answered while it may have missed writes, so its answer is not enough and is renewed.
    */
   #isOwnOutdated = false;
   #isOver = false;
@@ -130,8 +135,8 @@ export class ReadRound implements Task {
   }
 
   start(now: Now): void {
-    this.#everybodyMs = now.monoMs + EVERYBODY_MS;
-    this.#settleMs = now.monoMs + (this.#request.patienceMs ?? this.#context.options.replicaTimeoutMs);
+    this.#lastReplicaUntilMs = now.monoMs + LAST_REPLICA_WAIT_MS;
+    this.#settleMs = now.monoMs + (this.#request.othersWaitMs ?? this.#context.options.replicaTimeoutMs);
     this.ringChanged(now);
   }
 
@@ -209,7 +214,7 @@ export class ReadRound implements Task {
     }
   }
 
-  /** This node's own answer comes at once. */
+  /** Sends the read or promise request to a member. The local replica answers synchronously. */
   #askMember(member: MemberId, ringId: RingId, now: Now): void {
     const { view, outbox, replica, acceptor } = this.#context;
     const { key, opClient, opSeq, attempt, promise } = this.#request;
@@ -232,14 +237,16 @@ export class ReadRound implements Task {
     }
   }
 
-  /** How many of the answers count towards a majority. New replicas need a previous-ring majority. */
+  /**
+   * Counts the answers for the quorum. New replicas count only once a previous-ring majority has answered.
+   */
   #countOf(counting: readonly Answer[]): number {
-    const vouching = counting.filter(({ reply }) => !reply.isNewcomer);
-    if (vouching.length === counting.length) return counting.length;
-    const stayed = vouching.filter(({ member }) => this.#previousList.includes(member)).length;
+    const established = counting.filter(({ reply }) => !reply.isNewcomer);
+    if (established.length === counting.length) return counting.length;
+    const stayed = established.filter(({ member }) => this.#previousList.includes(member)).length;
     const formers = this.#formers().filter(({ reply }) => reply.counts && !reply.isNewcomer).length;
     const isClosed = stayed + formers >= majorityOf(this.#previousList.length);
-    return isClosed ? counting.length : vouching.length;
+    return isClosed ? counting.length : established.length;
   }
 
   #formers(): readonly Answer[] {
@@ -258,7 +265,7 @@ export class ReadRound implements Task {
       ({ member, reply }) => reply.counts && !this.#request.except?.has(member),
     );
     const counted = this.#countOf(counting);
-    const untilMs = this.#patientUntilMs(answers);
+    const untilMs = this.#waitForOthersUntilMs(answers);
     if (this.#list.length > 0 && this.#isEnough(counted, counting.length, untilMs, now)) {
       this.#finish(
         {
@@ -272,10 +279,15 @@ export class ReadRound implements Task {
       );
       return;
     }
-    const mayStillDo = counted + this.#waiting.size >= majorityOf(this.#list.length);
+    const mayReachQuorum = counted + this.#waiting.size >= majorityOf(this.#list.length);
+    const isUnrecallable = !mayReachQuorum && answers.length >= majorityOf(this.#list.length);
+    if (isUnrecallable && this.#request.givesWay?.() === true) {
+      this.#finish({ status: "noQuorum" }, now);
+      return;
+    }
     const isSettling = now.monoMs < untilMs && counted >= majorityOf(this.#list.length);
     const silentMs = isSettling ? Math.min(untilMs, this.#silentAtMs()) : this.#silentAtMs();
-    const nextMs = mayStillDo ? silentMs : now.monoMs + askAgainMs(this.#rounds);
+    const nextMs = mayReachQuorum ? silentMs : now.monoMs + askAgainMs(this.#rounds);
     this.#context.wake(this, Math.min(Math.max(nextMs, now.monoMs + 1), this.#request.deadlineMs));
   }
 
@@ -297,11 +309,11 @@ export class ReadRound implements Task {
   }
 
   /** The moment until which the last replicas are waited for although a majority has answered. */
-  #patientUntilMs(answers: readonly Answer[]): number {
+  #waitForOthersUntilMs(answers: readonly Answer[]): number {
     if (this.#request.wantsAll === true) return this.#settleMs;
     const isAnyWithout = answers.some(({ reply }) => reply.entry === undefined);
     const isDivided = this.#request.mode === "degraded" && isAnyWithout && newestOf(answers) !== undefined;
-    return isDivided ? this.#everybodyMs : Number.NEGATIVE_INFINITY;
+    return isDivided ? this.#lastReplicaUntilMs : Number.NEGATIVE_INFINITY;
   }
 
   #isEnough(counted: number, answered: number, untilMs: number, now: Now): boolean {
@@ -362,4 +374,11 @@ export function newestOf(answers: readonly Answer[]): Entry | undefined {
     if (order > 0 || (order === 0 && isTombstone(entry))) newest = entry;
   }
   return newest !== undefined && newest.version > cleared ? newest : undefined;
+}
+
+/** The answers of the in-sync replicas that hold exactly this version. */
+export function holdersOf(entry: Entry, answers: readonly Answer[]): readonly Answer[] {
+  return answers.filter(
+    ({ reply }) => reply.counts && reply.entry !== undefined && isSameVersion(reply.entry, entry),
+  );
 }

@@ -11,7 +11,6 @@ import type { ClientReply } from "../messages/replies.ts";
 /** How long a client is asked to wait after its request was shed. */
 const RETRY_AFTER_MS = 100;
 
-/** Where an answer goes. */
 export type ReplyTo =
   | { readonly type: "client"; readonly client: ClientHandle; readonly id: number }
   | { readonly type: "peer"; readonly member: MemberId; readonly forwardId: number; readonly id: number }

@@ -7,7 +7,7 @@ import type { Forwards } from "./forwards.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
 import type { TaskContext } from "./tasks.ts";
 
-/** What this node may do, beside the tasks' context. */
+/** The checks that decide whether this node may serve a request now. */
 export interface Permissions {
   /** Whether this node may have missed writes. */
   isBehind(): boolean;
@@ -31,7 +31,7 @@ export class RequestContext {
   readonly state: Permissions;
   readonly replies: Replies;
   readonly #forwards: Forwards;
-  /** Requests that this node works on. */
+  /** Requests in flight that this node coordinates itself. */
   pending = 0;
 
   constructor(context: TaskContext, state: Permissions, replies: Replies, forwards: Forwards) {

@@ -16,8 +16,8 @@ import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
 import type { DecidedOperation, RepeatedOperation } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import { rememberedOfAny } from "../replica/acceptor.ts";
-import { isSameVersion } from "../store/entry.ts";
-import type { Answer, ReadRoundResult } from "./read-round.ts";
+import { isOf, isSameVersion } from "../store/entry.ts";
+import type { Answer, ReadRoundSuccess } from "./read-round.ts";
 
 /**
  * The results that replicas recorded for an applied operation; `undefined` if it was not applied and no
@@ -25,19 +25,19 @@ import type { Answer, ReadRoundResult } from "./read-round.ts";
  */
 export type RetryOutcome = readonly number[] | undefined | "cannotTell";
 
-type ReadRoundSuccess = Extract<ReadRoundResult, { status: "ok" }>;
+type OperationId = Pick<Entry, "opClient" | "opSeq">;
 
 export interface RetryContext {
-  /** The operations that produced the newest version. */
+  /** The operations that produced the newest version, if it came from a batch. */
   readonly operations: readonly DecidedOperation[];
   readonly replicas: number;
-  /** The replicas under the previous ring. */
+  /** The key's preference list under the previous ring. */
   readonly previousList: readonly MemberId[];
   /** The operation began after the current ring had settled. */
   readonly isOfThisRing: boolean;
 }
 
-/** @param index Of the operation among those that were asked about */
+/** @param index The operation's position in the promise request. */
 export function retryOutcomeOf(
   asked: RepeatedOperation,
   index: number,
@@ -45,24 +45,22 @@ export function retryOutcomeOf(
   { operations, replicas, previousList, isOfThisRing }: RetryContext,
 ): RetryOutcome {
   const { answers, newest, formers } = index === 0 ? result : aboutOther(result, index - 1);
-  const isAsked = (each: { readonly opClient: number; readonly opSeq: number } | undefined) =>
-    each?.opClient === asked.opClient && each.opSeq === asked.opSeq;
-  const isKnowing = ({ reply }: Answer) => reply.known !== undefined || isAsked(reply.entry);
-  const remembered = rememberedIn([...answers, ...formers].filter(isKnowing), isAsked);
-  const inNewest = operations.find(isAsked);
-  if (isAsked(newest) || inNewest !== undefined) return [inNewest?.number ?? 0, ...remembered];
-  const vouching = answers.filter(({ reply }) => reply.counts);
+  const isKnowing = (answer: Answer) => knowsOperation(answer, asked);
+  const remembered = recordedResults([...answers, ...formers], asked);
+  const inNewest = operations.find((each) => isOf(each, asked));
+  if (isOf(newest, asked) || inNewest !== undefined) return [inNewest?.number ?? 0, ...remembered];
+  const inSync = answers.filter(({ reply }) => reply.counts);
   const isDoneBy = (majority: number, among: readonly Answer[]) => {
-    const versions = among.filter(isKnowing).map(({ reply }) => versionOf(reply, isAsked));
+    const versions = among.filter(isKnowing).map(({ reply }) => versionOf(reply, asked));
     return versions.some((version) => versions.filter((other) => other === version).length >= majority);
   };
-  const before = [...vouching, ...formers].filter(
+  const before = [...inSync, ...formers].filter(
     ({ member, reply }) => reply.counts && previousList.includes(member),
   );
   const isDoneBefore = formers.length > 0 && isDoneBy(majorityOf(previousList.length), before);
-  if (isDoneBefore || isDoneBy(majorityOf(replicas), vouching)) return remembered;
-  if (remembered.length === 0 && vouching.length >= sourcesNeeded(replicas)) return undefined;
-  const unknowing = vouching.filter((answer) => !isKnowing(answer) && !answer.reply.isNewcomer).length;
+  if (isDoneBefore || isDoneBy(majorityOf(replicas), inSync)) return remembered;
+  if (remembered.length === 0 && inSync.length >= sourcesNeeded(replicas)) return undefined;
+  const unknowing = inSync.filter((answer) => !isKnowing(answer) && !answer.reply.isNewcomer).length;
   const refilling = answers.filter(
     ({ member, reply }) =>
       !reply.counts && reply.isNewcomer && (isOfThisRing || previousList.includes(member)),
@@ -103,27 +101,27 @@ function aboutOther(result: ReadRoundSuccess, index: number): ReadRoundSuccess {
   return { ...result, answers, formers: [] };
 }
 
-/** The version under which the replica knows the operation. */
-function versionOf(
-  { entry, known }: Answer["reply"],
-  isAsked: (entry: Entry | undefined) => boolean,
-): number {
-  return entry !== undefined && isAsked(entry) ? entry.version : (known?.version ?? 0);
+/** Whether the replica has stored the operation, even if it was overwritten since. */
+export function knowsOperation({ reply }: Answer, operation: OperationId): boolean {
+  return reply.known !== undefined || isOf(reply.entry, operation);
 }
 
 /**
- * The results recorded under the operation's newest version. An earlier attempt may have left a different
- * number on some replica.
+ * The results that the replicas recorded under the operation's newest version. An earlier attempt may have
+ * left a different result on some replica.
  */
-function rememberedIn(
-  answers: readonly Answer[],
-  isAsked: (entry: Entry | undefined) => boolean,
-): readonly number[] {
-  const remembered = answers.map(({ reply: { entry, known } }) =>
-    entry !== undefined && isAsked(entry)
-      ? { version: entry.version, number: rememberedOfAny(entry) || Number(known?.outcome ?? 0) }
-      : { version: known?.version ?? 0, number: Number(known?.outcome ?? 0) },
-  );
-  const newest = Math.max(...remembered.map(({ version }) => version));
-  return remembered.filter(({ version }) => version === newest).map(({ number }) => number);
+export function recordedResults(answers: readonly Answer[], operation: OperationId): readonly number[] {
+  const replies = answers.filter((answer) => knowsOperation(answer, operation)).map(({ reply }) => reply);
+  const newest = Math.max(...replies.map((reply) => versionOf(reply, operation)));
+  return replies
+    .filter((reply) => versionOf(reply, operation) === newest)
+    .map(({ entry, known }) => {
+      const inEntry = entry !== undefined && isOf(entry, operation) ? rememberedOfAny(entry) : 0;
+      return inEntry || Number(known?.outcome ?? 0);
+    });
+}
+
+/** The version under which the replica stored the operation. */
+function versionOf({ entry, known }: Answer["reply"], operation: OperationId): number {
+  return entry !== undefined && isOf(entry, operation) ? entry.version : (known?.version ?? 0);
 }

@@ -43,7 +43,6 @@ export interface Task {
   absenceReplied?(from: MemberId, reply: AbsenceReply, now: Now): void;
 }
 
-/** What tasks work with. */
 export interface TaskContext {
   readonly view: ClusterView;
   readonly store: Store;
@@ -57,8 +56,10 @@ export interface TaskContext {
   readonly quota: PinnedQuota;
   readonly outbox: Outbox;
   readonly options: ReplicationOptions;
-  /** For {@link Entry.origin}. */
+  /** This node's tie-breaker in the versions that it writes: a hash of its ID. */
   readonly origin: number;
+
+  originOf(member: MemberId): number;
   /** Returns a new operation ID for a version that stands for a batch of operations. */
   nextOperation(): { readonly opClient: number; readonly opSeq: number };
   /** Whether this node may have missed writes. */
@@ -71,11 +72,10 @@ export interface TaskContext {
   register(task: Task): number;
   /** Calls {@link Task.timer} at (or soon after) `atMs`; a later call replaces an earlier one. */
   wake(task: Task, atMs: number): void;
-  /** The task has ended: no more calls. */
+  /** Unregisters the task, which then gets no further replies or timer calls. */
   forget(task: Task): void;
 }
 
-/** A task's message id and alarm. */
 export interface Registration extends Alarmed {
   id: number;
   readonly task: Task;
@@ -109,7 +109,6 @@ export class Tasks {
     return id;
   }
 
-  /** Does nothing for a task that is not registered. */
   wake(task: Task, atMs: number): void {
     const { registration } = task;
     if (registration !== undefined && registration.alarmMs !== atMs) this.#alarms.set(registration, atMs);

@@ -46,7 +46,6 @@ export interface WriteRoundOwner {
  */
 export type WriteBasis = number | Omit<Decide, "kind" | "id" | "ringId" | "entry" | "notAfter">;
 
-/** The parameters that all rounds of a write share. */
 export interface WriteRoundPlan {
   readonly slot: Slot;
   readonly write: WriteMode;
@@ -68,7 +67,7 @@ export class WriteRound implements Task {
   #sentMs = 0;
   /** How often the current version was resent. */
   #sendRounds = 0;
-  /** Replicas that stored it and are in sync; that stored it and are not in sync; that have not answered. */
+
   readonly #storedInSync = new MemberSet();
   readonly #storedWarming = new MemberSet();
   readonly #waiting = new MemberSet();
@@ -95,12 +94,10 @@ export class WriteRound implements Task {
     return this.#entry;
   }
 
-  /** How many rounds were started. */
   get count(): number {
     return this.#count;
   }
 
-  /** Members that may hold a version of this write. */
   get holders(): MemberSet {
     return this.#mayHold;
   }
@@ -158,7 +155,7 @@ export class WriteRound implements Task {
     this.#isRefused = false;
   }
 
-  /** Nothing more is sent: members that are not known to have the version get a hint. */
+  /** Ends the write, and stores a hint for each replica that has not acknowledged it. */
   end(now: Now): void {
     if (this.#isOver) return;
     this.#isOver = true;
@@ -249,7 +246,7 @@ export class WriteRound implements Task {
     };
   }
 
-  #isChange(): boolean {
+  #isPaxos(): boolean {
     return typeof this.#basis !== "number";
   }
 
@@ -266,7 +263,7 @@ export class WriteRound implements Task {
       case "newer":
         this.#isRefused = true;
         this.#owner.overtaken(reply.heldVersion, now);
-        // It would have said `stored` if it had ever held this version, but it may hold an earlier round's.
+        // The replica never held this version, or it would reply `stored`. It may hold an earlier round's.
         if (this.#count === 1) this.#mayHold.delete(from);
         // The caller has its answer, but the replica holds a version that the others may lack.
         if (this.#isAcknowledged) this.#repair(now);
@@ -309,11 +306,12 @@ export class WriteRound implements Task {
       this.end(now);
       return;
     }
-    // A quorum that accepts proves that nothing newer was acknowledged before. So a new round starts only
-    // when too few replicas can still accept.
+    // A new round starts only when too few replicas can still accept this one: a quorum that accepts proves
+    // that nothing newer was acknowledged before.
     const own = this.#isOwnDue ? 1 : 0;
-    const reachable =
-      own + this.#storedInSync.size + this.#storedWarming.size + this.#waiting.size + this.#again.size;
+    // A Paxos write does not wait for a replica that is refilling: that takes longer than a prepare phase.
+    const stragglers = this.#isPaxos() ? 0 : this.#storedWarming.size + this.#again.size;
+    const reachable = own + this.#storedInSync.size + this.#waiting.size + stragglers;
     if (!this.#isAcknowledged && this.#isRefused && reachable < this.#needed()) {
       this.#owner.outdated(now);
       return;
@@ -332,9 +330,8 @@ export class WriteRound implements Task {
   }
 
   /**
-   * Reads of mode `one` are answered by the first replica alone. Where another one coordinates although the
-   * first can be reached (its caller could not), the first gets a moment to store the write before it is
-   * acknowledged.
+   * Whether to delay the acknowledgement briefly for the first replica, when another node coordinates. The
+   * first replica answers reads of mode `one` alone, so it should hold every acknowledged write.
    */
   #waitsForFirst(now: Now): boolean {
     const first = this.#list[0];
@@ -420,7 +417,7 @@ export class WriteRound implements Task {
   ringChanged(now: Now): void {
     if (this.#entry === undefined || this.#isOver) return;
     if (this.#isAcknowledged) this.end(now);
-    else if (this.#isChange()) this.#owner.outdated(now);
+    else if (this.#isPaxos()) this.#owner.outdated(now);
     else this.begin(this.#entry, this.#basis, now);
   }
 
@@ -433,7 +430,7 @@ export class WriteRound implements Task {
     const { view, outbox } = this.#context;
     for (const member of view.newcomers(this.#plan.slot)) {
       if (member === view.self || !view.isUsable(member)) continue;
-      const entry = this.#entry!; // it was issued, or completed
+      const entry = this.#entry!; // set by `begin` or `completed`
       const message = { id: this.#id, ringId: this.#ringId ?? ("" as RingId), entry, notAfter: 0 } as const;
       outbox.peer(member, { kind: "replicate", purpose: "rehearsal", over: entry.version - 1, ...message });
     }

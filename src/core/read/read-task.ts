@@ -39,7 +39,7 @@ export interface ReadRequest {
   readonly mode: "quorum" | "degraded";
   readonly deadlineMs: number;
   /** How long to wait for the remaining replicas after a majority has replied. @default none */
-  readonly patienceMs?: number;
+  readonly othersWaitMs?: number;
 }
 
 /** `entry` is `undefined` for a missing key. It may also be a tombstone, or expired. */
@@ -78,7 +78,7 @@ export class ReadTask implements Task {
   start(now: Now): void {
     this.#rounds++;
     this.#waiting.clear();
-    const { key, slot, mode, deadlineMs, patienceMs } = this.#request;
+    const { key, slot, mode, deadlineMs, othersWaitMs } = this.#request;
     const except = this.#refusing;
     const request = {
       key,
@@ -87,9 +87,9 @@ export class ReadTask implements Task {
       deadlineMs,
       ...NO_OPERATION,
       except,
-      ...(patienceMs === undefined ? {} : { wantsAll: true, patienceMs }),
+      ...(othersWaitMs === undefined ? {} : { wantsAll: true, othersWaitMs }),
     } as const;
-    const plan = { request, dead: this.#dead, isRepair: patienceMs !== undefined };
+    const plan = { request, dead: this.#dead, isRepair: othersWaitMs !== undefined };
     new CheckedRead(this.#context, plan, (result, needsNewVersion, at) => {
       if (needsNewVersion && mode === "quorum") this.#prepare(at);
       else this.#readDone(result, at);
@@ -220,7 +220,7 @@ export class ReadTask implements Task {
       slot,
       deadlineMs,
       asked: undefined,
-      isRepair: this.#request.patienceMs !== undefined,
+      isRepair: this.#request.othersWaitMs !== undefined,
       ...dead,
     };
     const above = Math.max(this.#newest?.version ?? 0, ...this.#dead.keys());

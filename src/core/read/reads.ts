@@ -294,7 +294,7 @@ export class Reads {
       slot: slotOfKey(key),
       mode: "quorum",
       deadlineMs,
-      patienceMs: REPAIR_PATIENCE_MS,
+      othersWaitMs: REPAIR_PATIENCE_MS,
     } as const;
     new ReadTask(this.#context, request, then).start(now);
   }

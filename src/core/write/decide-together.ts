@@ -8,7 +8,6 @@ import type { Change, Entry, Outcome } from "../messages/values.ts";
 import { type Current, currentFor, type Decision, decide, FOUND_NOTHING } from "../replica/decide.ts";
 import { isKept } from "../store/entry.ts";
 
-/** The result of one change. */
 export type ChangeOutcome =
   | { readonly status: "ok"; readonly outcome: Outcome }
   | { readonly status: "refused"; readonly code: ErrorCode; readonly message: string };
@@ -17,15 +16,16 @@ export type ChangeOutcome =
 export type Content = Pick<Entry, "key" | "expiresAt" | "format" | "value">;
 
 export interface DecidedTogether {
-  /** One for each change, in their order. */
+  /** The result of each request, in request order. */
   readonly outcomes: readonly ChangeOutcome[];
   /** `undefined` when nothing is to be written. */
   readonly content: Content | undefined;
-  /** The operations of the changes that write. */
+  /**
+   * The operation IDs of the requests that changed the value, which replicas record to deduplicate retries.
+   */
   readonly operations: readonly DecidedOperation[];
 }
 
-/** Inputs to the decision besides the current entry. */
 export interface DecisionInputs {
   readonly wallMs: number;
   /**

@@ -4,7 +4,7 @@
 
 import type { Slot } from "../../base/ids.ts";
 import type { Now } from "../machine.ts";
-import { EVERYBODY_MS, ReadRound, type ReadRoundResult } from "../quorum/read-round.ts";
+import { LAST_REPLICA_WAIT_MS, ReadRound, type ReadRoundResult } from "../quorum/read-round.ts";
 import type { TaskContext } from "../quorum/tasks.ts";
 import { NO_OPERATION } from "../replica/operations.ts";
 
@@ -20,7 +20,7 @@ export function probeBeforeDelete(
 ): void {
   const request = { key, slot, mode: "quorum", ...NO_OPERATION, deadlineMs, wantsAll: true } as const;
   const heard = (result: ReadRoundResult, at: Now) => listener(probedOf(result), at);
-  new ReadRound(context, { patienceMs: EVERYBODY_MS, ...request }, heard).start(now);
+  new ReadRound(context, { othersWaitMs: LAST_REPLICA_WAIT_MS, ...request }, heard).start(now);
 }
 
 function probedOf(result: ReadRoundResult): Probed {

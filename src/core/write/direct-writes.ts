@@ -31,7 +31,7 @@ import { NO_MEMBER } from "../replica/replica.ts";
 import { isOfSeveral, isPrepared } from "../store/entry.ts";
 import { Unconfirmed } from "./unconfirmed.ts";
 
-/** Clients confirm several times a second, so an older write is not going to be confirmed. */
+/** A direct write that its client has not confirmed by then becomes hints. Clients confirm far sooner. */
 const CONFIRMED_MS_MAX = 1_000;
 /** Unconfirmed writes of one client. Past the bound the oldest is turned into hints at once. */
 const UNCONFIRMED_MAX = 16_384;
@@ -156,7 +156,7 @@ export function originOfClient(clientId: number): number {
   return Math.min(ORIGIN_MAX, mix32((clientId >>> 0) ^ mix32(high)));
 }
 
-/** Invariant 1. */
+/** Whether a direct write has fields that no Ringhold client would send (invariant 1). */
 function isForged({ entry, purpose, over }: Replicate): boolean {
   const isOwn = entry.opClient > 0 && entry.opAttempt === 1 && !isOfSeveral(entry);
   const isPlain = entry.value !== undefined && !isPrepared(entry);

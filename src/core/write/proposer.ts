@@ -35,6 +35,7 @@ import { isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
 import {
   type Asked,
   baseOf,
+  type Contention,
   type PrepareResult,
   PrepareRound,
   type PrepareSuccess,
@@ -50,20 +51,20 @@ import { type ChangeOutcome, type DecidedTogether, decideTogether } from "./deci
 import { type Probed, probeBeforeDelete } from "./delete-probe.ts";
 import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";
 
-/** With more replicas than this, the prepare phase is never skipped (2.). */
+/** With more replicas than this, the Paxos prepare phase is never skipped (rule 2 above). */
 const REPLICAS_WITHOUT_PREPARE_MAX = 3;
 
 type Outcomes = ReadonlyMap<Change, ChangeOutcome>;
 type Groups = readonly (readonly Change[])[];
 
-/** A change that waits for its answer. */
+/** A client's write request, queued for a Paxos batch. */
 export interface Change {
   readonly request: WriteRequest;
-  /** Whether some replica may hold it already. */
+  /** Whether a replica may have stored this write already, by another write path or under another ring. */
   readonly wasSent: boolean;
   /** The caller's deadline, after which the change gets no new version; 0 for none. */
   readonly notAfter: number;
-  /** Called once. */
+
   answer(result: WriteResult, now: Now): void;
 }
 
@@ -77,6 +78,8 @@ export interface ProposerPlan {
    * would keep rejecting each other's writes.
    */
   readonly isUsualProposer: boolean;
+  /** Whether other writes of the key are queued behind this batch. */
+  hasWaiters(): boolean;
 }
 
 /** Runs Paxos for one batch of changes to a key, and answers each change once. */
@@ -89,7 +92,7 @@ export class Proposer implements WriteRoundOwner {
   readonly #done: (again: Groups, now: Now) => void;
   /** The latest replication round, until a quorum has acknowledged it. */
   #round: WriteRound | undefined;
-  /** What the changes answer once the version that was sent last is stored. */
+  /** The result for each change, to be sent once a majority has stored the latest proposal. */
   #outcomes: Outcomes = new Map();
   /** The outcomes of each version sent for {@link #batchOperation}. Index + 1 is its attempt number. */
   readonly #sent: Outcomes[] = [];
@@ -103,6 +106,9 @@ export class Proposer implements WriteRoundOwner {
   #newest = 0;
   /** When the promises for the current ballot expire. */
   #untilMs = 0;
+  /** When the latest accept phase began, and how many accept phases were rejected. */
+  #sentMs = 0;
+  #rejections = 0;
   #alwaysWritesTombstone = false;
   /** A later attempt of one of the changes has fenced this batch. */
   #isFenced = false;
@@ -132,14 +138,10 @@ export class Proposer implements WriteRoundOwner {
     else this.#prepare(now);
   }
 
-  /**
-   * Whether the changes may have been applied already. Such changes are never batched with first attempts.
-   */
+  /** Whether the changes may have been applied already. Retries are never batched with first attempts. */
   #isRepeat(): boolean {
     return this.#changes.some((change) => mayBeDone(this.#context, change));
   }
-
-  // ---- without a prepare phase
 
   #decideOnLocalCopy(now: Now): void {
     const { key, slot } = this.#plan;
@@ -163,16 +165,7 @@ export class Proposer implements WriteRoundOwner {
    * none is left, or a transaction has prepared the key.
    */
   #decide(held: Entry | undefined, now: Now): DecidedTogether | undefined {
-    const late = this.#changes.filter(({ notAfter }) => isTooLate(notAfter, now));
-    if (late.length > 0) {
-      this.#changes = this.#changes.filter((change) => !late.includes(change));
-      for (const change of late)
-        change.answer(failure("ERR_TIMEOUT", REASONS.callerGone, this.#mayBeStored), now);
-    }
-    if (this.#changes.length === 0) {
-      this.#finish([], now);
-      return undefined;
-    }
+    if (!this.#failExpired(now)) return undefined;
     if (held !== undefined && isPrepared(held)) {
       this.#waitForTransaction(held, now);
       return undefined;
@@ -189,6 +182,18 @@ export class Proposer implements WriteRoundOwner {
     });
   }
 
+  /** Fails the changes whose callers have stopped waiting. Returns whether any change is left. */
+  #failExpired(now: Now): boolean {
+    const expired = this.#changes.filter(({ notAfter }) => isTooLate(notAfter, now));
+    if (expired.length > 0) this.#changes = this.#changes.filter((change) => !expired.includes(change));
+    for (const change of expired) {
+      const mayBeStored = this.#mayBeStored || mayBeDone(this.#context, change);
+      change.answer(failure("ERR_TIMEOUT", REASONS.callerGone, mayBeStored), now);
+    }
+    if (this.#changes.length === 0) this.#finish([], now);
+    return this.#changes.length > 0;
+  }
+
   /**
    * Waits for the transaction that prepared the key. Another transaction gets a conflict, to avoid deadlock.
    */
@@ -202,7 +207,7 @@ export class Proposer implements WriteRoundOwner {
     this.#context.transactions.whenSettled(held, this.#plan.deadlineMs, settled, now);
   }
 
-  /** The local copy says that there is nothing to write: a quorum read must confirm that (5.). */
+  /** The local copy says that there is nothing to write: a quorum read must confirm that (rule 5). */
   #confirm(now: Now): void {
     const { key, slot, deadlineMs } = this.#plan;
     if (this.#changes.some(({ request }) => request.change.type === "delete")) {
@@ -228,16 +233,18 @@ export class Proposer implements WriteRoundOwner {
     else this.#prepare(now);
   }
 
-  // ---- with a prepare phase
-
-  #prepare(now: Now): void {
-    const { key, slot, deadlineMs } = this.#plan;
+  #prepare(now: Now, contention?: Contention): void {
+    if (!this.#failExpired(now)) return;
+    const { key, slot, deadlineMs, hasWaiters } = this.#plan;
     const asked = this.#asked(now);
-    new PrepareRound(this.#context, { key, slot, deadlineMs, asked }, this.#newest, (promised, at) => {
+    const plan = { key, slot, deadlineMs, asked, hasWaiters };
+    const round = new PrepareRound(this.#context, plan, this.#newest, (promised, at) => {
       // A ring change during the prepare phase turned the changes into retries (`WriteRouter.ringChanged`).
       if (promised.status === "ok" && asked === undefined && this.#isRepeat()) this.#prepareInTime(at);
       else this.#prepareDone(promised, at);
-    }).start(now);
+    });
+    if (contention === undefined) round.start(now);
+    else round.startAfterBackoff(contention, now);
   }
 
   /** The operations that the prepare phase must ask about: the batch's own, or those of retried changes. */
@@ -341,7 +348,7 @@ export class Proposer implements WriteRoundOwner {
 
   /**
    * With nothing to write, stores the current entry again under the new ballot, to supersede any version that
-   * an earlier try left behind (5.).
+   * an earlier try left behind (rule 5).
    */
   #seal({ entry, operations, version }: PrepareSuccess, decided: DecidedTogether, now: Now): void {
     const { key } = this.#plan;
@@ -350,8 +357,6 @@ export class Proposer implements WriteRoundOwner {
     const writeBasis = { basis: "again", ...baseOf(entry, now), operations } as const;
     this.#send({ ...sealed, version, origin }, this.#outcomesOf(decided), writeBasis, now);
   }
-
-  // ---- storing
 
   #nextVersion(now: Now): number {
     return this.#context.clock.next(now.wallMs, this.#newest);
@@ -411,6 +416,7 @@ export class Proposer implements WriteRoundOwner {
     const { slot, write } = this.#plan;
     const deadlineMs = Math.min(this.#plan.deadlineMs, this.#untilMs);
     this.#outcomes = outcomes;
+    this.#sentMs = now.monoMs;
     this.#round = new WriteRound(this.#context, { slot, deadlineMs, write }, this);
     this.#round.begin(entry, writeBasis, now);
   }
@@ -425,9 +431,15 @@ export class Proposer implements WriteRoundOwner {
   }
 
   outdated(now: Now): void {
-    this.#context.outbox.event({ type: "writeReissued" });
+    const { outbox, acceptor } = this.#context;
+    outbox.event({ type: "writeReissued" });
     this.#round?.abandon();
-    this.#prepareInTime(now);
+    // A first rejection usually means a stale local copy. A higher promise means that proposers are duelling.
+    const isPreempted =
+      acceptor.promisedOf(this.#plan.slot, this.#plan.key) > (this.#round?.entry?.version ?? 0);
+    const isFirst = this.#rejections++ === 0 && !isPreempted;
+    const contention = { tries: 1 + this.#rejections, roundMs: now.monoMs - this.#sentMs };
+    this.#prepareInTime(now, isFirst ? undefined : contention);
   }
 
   fenced(now: Now): void {
@@ -441,12 +453,10 @@ export class Proposer implements WriteRoundOwner {
     this.#prepareInTime(now);
   }
 
-  #prepareInTime(now: Now): void {
-    if (now.monoMs < this.#plan.deadlineMs) this.#prepare(now);
+  #prepareInTime(now: Now, contention?: Contention): void {
+    if (now.monoMs < this.#plan.deadlineMs) this.#prepare(now, contention);
     else this.#failAll("ERR_TIMEOUT", REASONS.notAcknowledged, now);
   }
-
-  // ---- answers
 
   #answerAll(outcomes: Outcomes, now: Now): void {
     const changes = this.#changes;
@@ -492,7 +502,11 @@ export function mayBeDone(
 }
 
 const CANNOT_TELL = Object.freeze(
-  failure("ERR_TIMEOUT", "Some replicas know this write and the others cannot be asked", true),
+  failure(
+    "ERR_TIMEOUT",
+    "The write may have been applied: only a replica that is unavailable could tell",
+    true,
+  ),
 );
 const NO_WRITER = Object.freeze({ opClient: 0, opSeq: 0, opAttempt: 0 });
 

@@ -20,9 +20,7 @@ import { type Decision, needsCurrent } from "../replica/decide.ts";
 import { isPrepared } from "../store/entry.ts";
 import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";
 
-/**
- * Replication rounds of one write. Each lost to a concurrent write of the key; at the bound the write fails.
- */
+/** How often a write may lose to concurrent writes of its key before it fails. */
 const ROUNDS_MAX = 16;
 
 /**
@@ -44,9 +42,9 @@ export interface WritePlan {
   readonly recheck: (what: Recheck, now: Now) => void;
 }
 
-/** The replicas' entry that a decision replaces. */
+/** The entry that a write replaces on the replicas. */
 export interface Replaced {
-  /** Its version; `undefined` if there is none or it was not read. */
+  /** `undefined` if the key has no entry, or the entry was not read. */
   readonly heldVersion: number | undefined;
   /** Whether replicas accept the write over any older version, and not only up to `heldVersion`. */
   readonly isBlind: boolean;
@@ -88,7 +86,7 @@ export class QuorumWrite implements WriteRoundOwner {
   /** The entry that this attempt sent last, and the replicas that may hold one of its versions. */
   sent() {
     const { entry, holders } = this.#round;
-    return { issued: entry, isCompletion: this.#isCompletion, holders, wasOvertaken: this.#wasOvertaken };
+    return { sent: entry, isCompletion: this.#isCompletion, holders, wasOvertaken: this.#wasOvertaken };
   }
 
   /** Replicates the decision under a new version, or answers at once if it writes nothing. */

@@ -19,14 +19,14 @@ export interface RunningWrite {
   readonly slot: Slot;
   readonly deadlineMs: number;
   readonly replyTo: ReplyTo;
-  /** Whether some replica may hold it already. */
+  /** Whether a replica may have stored this write already, by another write path or under another ring. */
   wasSent: boolean;
-  /** Called once. */
+
   answer: (result: WriteResult, now: Now) => void;
   /** Retries that joined this write, and the latest deadline among its attempts. */
   repeats: Repeat[] | undefined;
   notAfter: number;
-  /** The next write with this sequence number, of another client. */
+  /** Hash chain: another client's write with the same sequence number. */
   next: RunningWrite | undefined;
 }
 

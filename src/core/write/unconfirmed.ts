@@ -22,7 +22,6 @@ export class Unconfirmed {
     return this.#seqs[this.#head]!;
   }
 
-  /** When the oldest write arrived. */
   get firstMs(): number {
     return this.#timesMs[this.#head]!;
   }

@@ -16,12 +16,11 @@ export type WriteResult =
 
 type WriteFailure = Extract<WriteResult, { status: "failed" }>;
 
-/** Failure messages. */
 export const REASONS = Object.freeze({
   noMajority: "No majority of the key's replicas can be reached",
   notAcknowledged: "Not enough replicas acknowledged the write in time",
   takenOver: "Another attempt of this write took over",
-  callerGone: "The caller stopped waiting before the write could be decided",
+  callerGone: "The write's deadline expired before it could be applied",
 });
 
 /** A failure that may be retried at another node. If a replica may hold the write, it is a timeout. */

@@ -3,7 +3,7 @@ import type { Hashes } from "../../../src/base/hash.ts";
 import { slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { ReadReplicaReply } from "../../../src/core/messages/replicas.ts";
-import { type Answer, EVERYBODY_MS, newestOf } from "../../../src/core/quorum/read-round.ts";
+import { type Answer, LAST_REPLICA_WAIT_MS, newestOf } from "../../../src/core/quorum/read-round.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { entry, type FixtureOptions, version } from "../fixture.ts";
@@ -78,7 +78,7 @@ describe("ReadRound", () => {
     trio.held.clear();
     trio.lost.add("c");
     const later = trio.get(key, "one");
-    trio.run(EVERYBODY_MS);
+    trio.run(LAST_REPLICA_WAIT_MS);
     expect(textOf(trio.reply(later))).toBe("old");
   });
 

@@ -5,6 +5,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
 import { slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
+import { stampOf } from "../../../src/core/cluster/hybrid-clock.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
 import { withMetadata } from "../../../src/core/metadata.ts";
@@ -535,5 +536,64 @@ describe("a replica that has promised a version", () => {
 
     expect(trio.reply(id)).toMatchObject({ found: true, value: bytes("4") });
     expect(trio.entryIn("a", key)!.version).toBeGreaterThan(version(1_200));
+  });
+});
+
+describe("a hot key", () => {
+  test("a preempted proposer pauses before its next prepare phase", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    trio.held.add("b").add("c");
+    const id = trio.write(key, increment);
+    for (const member of ["a", "b", "c"]) promised(trio, member, key, 100);
+    trio.release("b");
+    trio.release("c");
+    expect(rounds(trio)).toEqual(["decide"]);
+
+    trio.run(50);
+
+    expect(outcomeOf(trio.reply(id))).toBe(1);
+  });
+
+  test("a change waits for the blind write before it, and then needs no prepare phase", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    trio.held.add("b").add("c");
+    const ids = [trio.write(key, setTo("v")), trio.write(key, { type: "delete" })];
+    expect(rounds(trio)).toEqual(["replicate"]);
+
+    trio.release("b");
+
+    expect(ids.map((id) => outcomeOf(trio.reply(id)))).toEqual([true, true]);
+    expect(rounds(trio)).toEqual(["replicate", "decide"]);
+  });
+
+  test.each([
+    [50, ["forward"]],
+    [150, ["promise", "decide"]],
+  ])("a retry %i ms after the primary wrote the key leads to %j", (ageMs, expected) => {
+    const trio = exactTrio();
+    const key = trio.keyOf("b", "a");
+    const held = number("1", 0, { key, version: stampOf(trio.now.wallMs), origin: "b".charCodeAt(0) });
+    for (const member of ["a", "b", "c"]) trio.put(member, held);
+    trio.run(ageMs);
+
+    trio.write(key, increment, { attempt: 2 });
+
+    expect(rounds(trio)).toEqual(expected);
+  });
+
+  test("a retry that too few replicas can recall does not block the writes behind it", () => {
+    const trio = exactTrio();
+    const key = trio.keyOf("a");
+    trio.lose("c");
+    trio.node("b").slots.countAnew(slotOfKey(key), trio.now.monoMs);
+    const retry = trio.write(key, increment, { attempt: 2, begunAt: trio.now.monoMs - 100 });
+    const next = trio.write(key, increment);
+
+    trio.run(100);
+
+    expect(trio.reply(retry)).toMatchObject({ kind: "failed", elsewhere: true });
+    expect(outcomeOf(trio.reply(next))).toBe(1);
   });
 });

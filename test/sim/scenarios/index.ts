@@ -9,6 +9,7 @@ import { deaths } from "./deaths.ts";
 import { eviction } from "./eviction.ts";
 import { formation } from "./formation.ts";
 import { gray } from "./gray.ts";
+import { hotKeys } from "./hot-keys.ts";
 import { joinAndLeave, twin } from "./membership.ts";
 import { overlap } from "./overlap.ts";
 import { evictedPair, longCut, oneWay, partition } from "./partitions.ts";
@@ -35,6 +36,7 @@ export const SCENARIOS: readonly Scenario[] = [
   behind,
   overlap,
   heldLocks,
+  hotKeys,
   rollingCrash,
   fullRestart,
   warm,

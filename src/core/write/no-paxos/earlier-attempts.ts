@@ -18,16 +18,17 @@ import type { MemberSet } from "../../cluster/member-set.ts";
 import type { Now } from "../../machine.ts";
 import type { WriteRequest } from "../../messages/requests.ts";
 import type { Entry, Outcome } from "../../messages/values.ts";
-import { type Answer, newestOf, type ReadRoundResult } from "../../quorum/read-round.ts";
-import { currentFor, decide, needsCurrent, outcomeOf, rememberedOf } from "../../replica/decide.ts";
+import { type Answer, holdersOf, newestOf, type ReadRoundSuccess } from "../../quorum/read-round.ts";
+import { knowsOperation, recordedResults } from "../../quorum/retry-outcome.ts";
+import { currentFor, decide, needsCurrent, outcomeOf } from "../../replica/decide.ts";
 import { compareVersions, isOf } from "../../store/entry.ts";
 
-/** How the attempt goes on. */
+/** What the coordinator does next with a retried write. */
 export type Verdict =
   /** The write is stored under `entry`, which some replicas lack. */
   | { readonly type: "complete"; readonly entry: Entry; readonly outcome: Outcome }
   | { readonly type: "done"; readonly outcome: Outcome }
-  /** Also done, once the entry that replaced the write is on a majority. */
+  /** The write was applied and then overwritten. It succeeds once a majority holds the entry `by`. */
   | { readonly type: "replaced"; readonly by: Entry; readonly outcome: Outcome }
   /** Some replica has stored the write: the coordinator must also hear the replicas that have not replied. */
   | { readonly type: "askAll" }
@@ -37,44 +38,41 @@ export type Verdict =
   /** The write has not taken effect. `newest` is the newest entry among the replies. */
   | { readonly type: "unknown"; readonly newest: Entry | undefined };
 
-/** The state of the current attempt. */
 export interface AttemptFacts {
   readonly request: WriteRequest;
-  /** Replicas of the key. */
+
   readonly replicas: number;
   /** Whether the ring is the one that the attempt began under. */
   readonly isSameRing: boolean;
   /** Whether the coordinator has already asked all replicas and waited for them. */
   readonly askedAll: boolean;
-  /**
-   * The entry that this attempt sent last, whether it completes an earlier attempt, and the replicas that may
-   * hold any version that this attempt sent.
-   */
-  readonly issued: Entry | undefined;
+  /** The entry that this attempt sent to the replicas last. */
+  readonly sent: Entry | undefined;
+  /** Whether `sent` completes the version of an earlier attempt. */
   readonly isCompletion: boolean;
+  /** The replicas that may hold a version that this attempt sent. */
   readonly holders: MemberSet;
   /** The entry that the last decision was based on, and whether some replica held a newer one. */
   readonly base: Entry | undefined;
   readonly wasOvertaken: boolean;
 }
 
-type ReadRoundSuccess = Extract<ReadRoundResult, { status: "ok" }>;
-
 export function judgeEarlierAttempts(result: ReadRoundSuccess, facts: AttemptFacts, now: Now): Verdict {
   const { request, askedAll } = facts;
   const { newest, answers, isComplete } = result;
-  const isKnowing = ({ reply }: Answer) => reply.known !== undefined || isOf(reply.entry, request);
+  const isKnowing = (answer: Answer) => knowsOperation(answer, request);
   const knownBy = [...answers, ...result.formers].filter(isKnowing);
+  const outcome = () => outcomeOf(request.change, recordedResults(knownBy, request));
   if (newest !== undefined && isOf(newest, request)) {
     if (mustDecideAnew(result, newest, facts, now)) return decideAnew(result, facts, now);
     if (leftNewerBehind(newest, facts)) return cannotTell("Another attempt of this write was stored first");
-    return { type: "complete", entry: newest, outcome: outcomeKnownBy(knownBy, request) };
+    return { type: "complete", entry: newest, outcome: outcome() };
   }
   const inSyncKnownBy = answers.filter((answer) => isReliableWitness(answer) && isKnowing(answer));
   const enough = request.write === "async" ? 1 : majorityOf(facts.replicas);
-  if (inSyncKnownBy.length >= enough) return { type: "done", outcome: outcomeKnownBy(knownBy, request) };
+  if (inSyncKnownBy.length >= enough) return { type: "done", outcome: outcome() };
   if (newest !== undefined && wasReplaced(inSyncKnownBy, newest, facts))
-    return { type: "replaced", by: newest, outcome: outcomeKnownBy(knownBy, request) };
+    return { type: "replaced", by: newest, outcome: outcome() };
   const deniedBy = answers.filter((answer) => isReliableWitness(answer) && !isKnowing(answer));
   if (!dependsOnValue(request) && deniedBy.length >= enough) return { type: "unknown", newest };
   if (knownBy.length > 0 && !isComplete && !askedAll) return { type: "askAll" };
@@ -91,9 +89,9 @@ export function judgeEarlierAttempts(result: ReadRoundSuccess, facts: AttemptFac
  */
 export function leftNewerBehind(
   stored: Entry,
-  { issued, isCompletion, holders }: Pick<AttemptFacts, "issued" | "isCompletion" | "holders">,
+  { sent, isCompletion, holders }: Pick<AttemptFacts, "sent" | "isCompletion" | "holders">,
 ): boolean {
-  return issued !== undefined && !isCompletion && holders.size > 0 && issued.version > stored.version;
+  return sent !== undefined && !isCompletion && holders.size > 0 && sent.version > stored.version;
 }
 
 /** Whether the current value affects what is written, or whether anything is. A delete removes any value. */
@@ -140,15 +138,6 @@ function isCertain({ isComplete }: ReadRoundSuccess, { request, isSameRing }: At
   return isComplete && request.attempt === 1 && isSameRing;
 }
 
-/** The write's outcome, as remembered by the replicas that know it. */
-function outcomeKnownBy(answers: readonly Answer[], request: WriteRequest): Outcome {
-  const remembered = answers.map(({ reply }) => {
-    const own = reply.entry !== undefined && isOf(reply.entry, request) ? rememberedOf(reply.entry) : 0;
-    return own !== 0 ? own : Number(reply.known?.outcome ?? 0);
-  });
-  return outcomeOf(request.change, remembered);
-}
-
 /**
  * Whether the newest version is this write's, but other replicas hold a write that it did not see. That write
  * may be acknowledged, and completing this one would undo it. The current attempt knows this from rejections.
@@ -179,7 +168,7 @@ function decideAnew({ answers, isComplete }: ReadRoundSuccess, facts: AttemptFac
   const other = newestOf(ofOthers(answers, request));
   const isBaseNewest = base !== undefined && (other === undefined || compareVersions(base, other) > 0);
   const held = isBaseNewest ? base : other;
-  if (!isBaseNewest && other !== undefined && holdersOf(other, answers) < majorityOf(replicas)) {
+  if (!isBaseNewest && other !== undefined && holdersOf(other, answers).length < majorityOf(replicas)) {
     // The entry may be the leftover of a write that is being retried on replicas that do not know it.
     // Building on the entry would apply that write twice.
     if (!isComplete && !askedAll) return { type: "askAll" };
@@ -195,13 +184,6 @@ function ofOthers(answers: readonly Answer[], request: WriteRequest): readonly A
   return answers.map((answer) =>
     isOf(answer.reply.entry, request) ? { ...answer, reply: { ...answer.reply, entry: undefined } } : answer,
   );
-}
-
-/** How many in-sync replicas hold exactly this version. */
-function holdersOf(entry: Entry, answers: readonly Answer[]): number {
-  return answers.filter(
-    ({ reply }) => reply.counts && reply.entry !== undefined && compareVersions(reply.entry, entry) === 0,
-  ).length;
 }
 
 export function isSameValue(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {

@@ -14,7 +14,12 @@ import type { Now } from "../../machine.ts";
 import type { WriteRequest } from "../../messages/requests.ts";
 import type { Entry, Outcome } from "../../messages/values.ts";
 import { knownBegunAt } from "../../quorum/deadlines.ts";
-import { type Answer, EVERYBODY_MS, ReadRound, type ReadRoundResult } from "../../quorum/read-round.ts";
+import {
+  type Answer,
+  LAST_REPLICA_WAIT_MS,
+  ReadRound,
+  type ReadRoundResult,
+} from "../../quorum/read-round.ts";
 import type { TaskContext } from "../../quorum/tasks.ts";
 import { isNothing, type ReadResult, ReadTask } from "../../read/read-task.ts";
 import {
@@ -171,7 +176,7 @@ export class NoPaxosWrite {
       begunAt: knownBegunAt(begunAt, now),
       deadlineMs: this.#deadlineMs,
       wantsAll: true,
-      ...(wantsAll ? {} : { patienceMs: EVERYBODY_MS }),
+      ...(wantsAll ? {} : { othersWaitMs: LAST_REPLICA_WAIT_MS }),
     } as const;
     new ReadRound(this.#context, request, (result, at) => this.#asked(result, wantsAll, at)).start(now);
   }

@@ -62,7 +62,7 @@ function judge(answers: readonly Answer[], over: Partial<AttemptFacts> = {}) {
     replicas: 3,
     isSameRing: true,
     askedAll: false,
-    issued: undefined,
+    sent: undefined,
     isCompletion: false,
     holders: new MemberSet(),
     base: undefined,
@@ -156,7 +156,7 @@ describe("judgeEarlierAttempts", () => {
     holders.add("c" as MemberId);
 
     const verdict = judge([answer("a", { entry: own(5) }), answer("b", { entry: own(5) })], {
-      issued: own(9),
+      sent: own(9),
       holders,
     });
 

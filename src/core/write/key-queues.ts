@@ -1,0 +1,138 @@
+// Per-key write queues of a coordinator. While one Paxos batch is in flight, later changes queue up and form
+// the next batch, so each waits for two round trips at most, however many clients change the key. A
+// conditional write without Paxos takes its turn in the same queue, alone.
+
+import type { Slot } from "../../base/ids.ts";
+import type { Now } from "../machine.ts";
+import type { TaskContext } from "../quorum/tasks.ts";
+import { type Change, isPreparing, mayBeDone, Proposer } from "./proposer.ts";
+
+/** The wire format allows no more changes in a batch (`DECIDED_OPERATIONS_MAX`). The rest form the next. */
+const BATCH_CHANGES_MAX = 1_024;
+
+export interface QueuedChange extends Change {
+  readonly slot: Slot;
+  readonly deadlineMs: number;
+}
+
+/** Starts a write without Paxos, which calls `done` when it no longer needs the key. */
+type SoloWrite = (done: () => void, now: Now) => void;
+
+interface Queue {
+  waiting: (QueuedChange | SoloWrite)[];
+  /** Batches that a proposer handed back. They run before `waiting`, one at a time. */
+  readonly again: (readonly QueuedChange[])[];
+  isBusy: boolean;
+}
+
+/** Runs one batch or solo write at a time for each key. Bounded by the requests in flight. */
+export class KeyQueues {
+  readonly #context: TaskContext;
+  readonly #isUsualProposer: (slot: Slot) => boolean;
+  readonly #queues = new Map<string, Queue>();
+  readonly #blindWriteCounts = new Map<string, number>();
+  /** Keys whose next batch may be ready to start. */
+  #due = new Set<string>();
+
+  /** @param isUsualProposer Whether this node may skip the prepare phase for the slot. */
+  constructor(context: TaskContext, isUsualProposer: (slot: Slot) => boolean) {
+    this.#context = context;
+    this.#isUsualProposer = isUsualProposer;
+  }
+
+  /** Whether writes of the key are queued, or have left the queue and are in flight. */
+  has(key: string): boolean {
+    return this.#queues.size > 0 && this.#queues.has(key);
+  }
+
+  /** Queues the write. It starts no earlier than the next {@link flush}. */
+  add(key: string, write: QueuedChange | SoloWrite): void {
+    const queue = this.#queues.get(key);
+    if (queue === undefined) this.#queues.set(key, { waiting: [write], again: [], isBusy: false });
+    else queue.waiting.push(write);
+    this.#due.add(key);
+  }
+
+  /**
+   * Holds the key's queue back until the returned function is called. A batch that overtook a blind write
+   * would make this node reject that write after a peer has stored it, and its outcome could become unknown.
+   */
+  holdForBlindWrite(key: string): () => void {
+    const counts = this.#blindWriteCounts;
+    counts.set(key, (counts.get(key) ?? 0) + 1);
+    return () => {
+      const count = counts.get(key)! - 1; // counted above
+      if (count > 0) counts.set(key, count);
+      else counts.delete(key);
+      if (this.has(key)) this.#due.add(key);
+    };
+  }
+
+  /** Starts the ready batches. Called at the end of a step, so that the changes of one frame are batched. */
+  flush(now: Now): void {
+    while (this.#due.size > 0) {
+      const due = this.#due;
+      this.#due = new Set();
+      for (const key of due) this.#startNext(key, now);
+    }
+  }
+
+  #startNext(key: string, now: Now): void {
+    const queue = this.#queues.get(key);
+    if (queue === undefined || queue.isBusy || this.#blindWriteCounts.has(key)) return;
+    const next = queue.again.shift() ?? this.#takeNext(queue);
+    if (next === undefined) {
+      this.#queues.delete(key);
+      return;
+    }
+    queue.isBusy = true;
+    const done = () => {
+      queue.isBusy = false;
+      this.#due.add(key);
+    };
+    if (typeof next === "function") next(done, now);
+    else this.#propose(next, queue, done).start(now);
+  }
+
+  #propose(changes: readonly QueuedChange[], queue: Queue, done: () => void): Proposer {
+    const { slot, request } = changes[0]!; // batches are never empty
+    const plan = {
+      key: request.key,
+      slot,
+      write: request.write,
+      deadlineMs: changes.reduce((latest, change) => Math.max(latest, change.deadlineMs), 0),
+      isUsualProposer: this.#isUsualProposer(slot),
+      hasWaiters: () => queue.waiting.length > 0,
+    };
+    return new Proposer(this.#context, plan, changes, (again) => {
+      queue.again.push(...again.map((group) => changes.filter((change) => group.includes(change))));
+      done();
+    });
+  }
+
+  /**
+   * Takes the next batch: changes of one write mode, either all retries or all first attempts. Retries and
+   * first attempts may pass each other. In strict order they would alternate, each with a prepare phase of
+   * its own, and the queue of a busy key would grow faster than it drains.
+   */
+  #takeNext(queue: Queue): readonly QueuedChange[] | SoloWrite | undefined {
+    const { waiting } = queue;
+    const [first] = waiting;
+    // A transaction's prepare runs alone: the changes after it depend on the transaction's outcome.
+    if (first === undefined || typeof first === "function" || isPreparing(first)) {
+      waiting.shift();
+      return typeof first === "object" ? [first] : first;
+    }
+    const isRetry = mayBeDone(this.#context, first);
+    const taken: QueuedChange[] = [];
+    const passed: QueuedChange[] = [];
+    for (const next of waiting) {
+      if (typeof next === "function" || isPreparing(next) || next.request.write !== first.request.write)
+        break;
+      (mayBeDone(this.#context, next) === isRetry ? taken : passed).push(next);
+      if (taken.length === BATCH_CHANGES_MAX) break;
+    }
+    queue.waiting = [...passed, ...waiting.slice(taken.length + passed.length)];
+    return taken;
+  }
+}
