@@ -4,46 +4,46 @@
 // every ring member has the capability, and goes off again if an earlier build returns. `ClusterView.lacking`
 // names the members that block it.
 
-/** Load leases, entry metadata, and invalidation rules. */
+/** The node supports load leases (stampede protection), entry metadata and invalidation by tag. */
 export const LOADS = "loads";
 
 /** Linearizable conditional writes by Paxos (`write/proposer.ts`). */
 export const EXACT = "exact";
 
-/** Values that are prepared for a transaction (`transactions/transactions.ts`). */
+/** The node supports multi-key transactions (`transactions/transactions.ts`). */
 export const TRANSACTIONS = "transactions";
 
-/** Answers pulls of data loaded from a snapshot (`repair/warming.ts`). */
+/** The node lets other replicas copy the data that it loaded from a snapshot (`repair/warming.ts`). */
 export const SNAPSHOTS = "snapshots";
 
-/** A client may ask what has changed since it read (`store/change-log.ts`). */
+/** A client may poll the node for changed keys, to invalidate its near cache (`store/change-log.ts`). */
 export const FOLLOW = "follow";
 
 /** Nodes tell each other which build they run. */
 export const ABOUT = "about";
 
-/** Notifies lock waiters (`locks/legacy-lock-waiters.ts`), and returns the version of a `set`. */
+/** The node notifies lock waiters (`locks/legacy-lock-waiters.ts`) and returns the version of a `set`. */
 export const TURNS = "turns";
 
 /** Fast path: clients send plain writes directly to all replicas (`write/direct-writes.ts`). */
 export const DIRECT = "direct";
 
-/** Accepts the list of members that left or were evicted long ago (`membership/departed.ts`). */
+/** The node accepts the list of members that left or were evicted long ago (`membership/departed.ts`). */
 export const DEPARTED = "departed";
 
 /** A client accepts incremental topology updates (`topology-updates.ts`). */
 export const TOPOLOGY_NEWS = "topology-news";
 
-/** Purge notices, use reports, pinned entries and tagged counters (`purge/`, `eviction/`). */
+/** The node supports eviction and key-use notices between replicas, pinned entries and tagged counters. */
 export const PURGES = "purges";
 
-/** Tells another node whether it is in sync (`node/safety-check.ts`). */
+/** The node tells peers whether its replicas are in sync, for /safez (`node/safety-check.ts`). */
 export const SAFETY = "safety";
 
-/** Keeps wait queues for locks (`locks/lock-queues.ts`). */
+/** The node keeps wait queues for distributed locks (`locks/lock-queues.ts`). */
 export const LOCK_QUEUES = "lock-queues";
 
-/** Invalidates up to a version that the client names, so that a retry is idempotent. */
+/** The node invalidates up to a version that the client names, which makes a retry idempotent. */
 export const INVALIDATE_UP_TO = "invalidate-up-to";
 
 /** The capabilities that stay off until every ring member has them. */

@@ -1,6 +1,5 @@
-// Everything worth logging, counting or telling. The core emits these; the server folds each one into a log
-// line, a counter and the listeners of embedded nodes: one list, three uses. Values of entries and secrets
-// never appear here.
+// The events that the core emits. The server turns each event into a log line, a metric and a call to the
+// listeners of an embedded node. Events never contain cached values or secrets.
 
 import type { MemberId, RingId } from "../base/ids.ts";
 import type { Liveness, RingState } from "./messages/members.ts";
@@ -16,16 +15,16 @@ export type NodeEvent =
     }
   | { readonly type: "memberRingState"; readonly member: MemberId; readonly ringState: RingState }
   | { readonly type: "memberAddress"; readonly member: MemberId; readonly address: string }
-  /** A member has another weight or zone in the ring. */
+  /** A member's weight or zone in the ring changed. */
   | {
       readonly type: "memberPlace";
       readonly member: MemberId;
       readonly zone: string;
       readonly weight: number;
     }
-  /** Others suspected this node, and it refuted. */
+  /** Other members suspected this node, and it refuted the suspicion (SWIM). */
   | { readonly type: "refuted"; readonly incarnation: number }
-  /** Two live processes use one id. A human must act. */
+  /** Two live processes use the same member id. An operator must stop or rename one of them. */
   | { readonly type: "duplicateId"; readonly member: MemberId; readonly address: string }
   | { readonly type: "stalled"; readonly ms: number }
   /** The wall clock jumped forward by `ms`: it was set, or this machine was suspended. */
@@ -43,7 +42,7 @@ export type NodeEvent =
   | { readonly type: "fillStarted"; readonly slots: number }
   | { readonly type: "fillFinished"; readonly slots: number; readonly entries: number; readonly ms: number }
   | { readonly type: "settled"; readonly ringId: RingId }
-  /** Slots are in sync again although fewer sources than required could be copied. */
+  /** Slots were marked in sync although fewer replicas than required were available to copy from. */
   | { readonly type: "filledFromFew"; readonly slots: number }
   | { readonly type: "hintStored"; readonly target: MemberId }
   | { readonly type: "hintsReplayed"; readonly target: MemberId; readonly count: number }
@@ -62,13 +61,13 @@ export type NodeEvent =
   | { readonly type: "versionRefused"; readonly member: MemberId; readonly aheadMs: number }
   /** Load shedding started or stopped. */
   | { readonly type: "overload"; readonly isOverloaded: boolean; readonly waitedMs: number }
-  /** A member sent what no correct member can; it was refused. At most one a second for each member. */
+  /** A member sent a message that no correct node can send. Emitted at most once a second per member. */
   | {
       readonly type: "forged";
       readonly member: MemberId;
       readonly what: "version" | "record" | "members" | "owner";
     }
-  /** The member is ignored for `ms`. */
+  /** This node ignores the member for `ms` because it repeatedly sent invalid messages. */
   | { readonly type: "quarantined"; readonly member: MemberId; readonly ms: number }
   | { readonly type: "evicting"; readonly member: MemberId }
   | { readonly type: "leaving" }

@@ -23,15 +23,15 @@ import type { PeerMessage } from "./messages/message.ts";
 import type { ClientReply, Topology, TopologyNews } from "./messages/replies.ts";
 import type { ClientRequest } from "./messages/requests.ts";
 
-/** Both clocks, read once per step. */
+/** The monotonic clock and the wall clock, read once per step of the state machine. */
 export interface Now {
-  /** Milliseconds of a clock that only goes forward; may have fractions. */
+  /** Monotonic time in milliseconds; may have fractions. */
   readonly monoMs: number;
-  /** Milliseconds since 1970 of this process's wall clock; it may be wrong. */
+  /** This process's wall clock, in Unix milliseconds. It may be wrong or jump. */
   readonly wallMs: number;
 }
 
-/** What can happen to a node. */
+/** An event from outside that the driver feeds to a node's state machine. */
 export type Input =
   | { readonly kind: "tick" }
   | { readonly kind: "stall"; readonly ms: number }
@@ -42,22 +42,22 @@ export type Input =
       readonly fromAddress: string;
       readonly message: GossipMessage;
     }
-  /** `to`: the member to forward the request to, when the client picks one; only for forwardable kinds. */
+  /** A client request. `to` is the member to forward the request to, if the client chose one. */
   | {
       readonly kind: "client";
       readonly client: ClientHandle;
       readonly request: ClientRequest;
       readonly to?: MemberId;
-      /** Milliseconds that it waited before this step, as far as the driver can see. @default 0 */
+      /** The request's queueing delay in milliseconds, as measured by the driver. @default 0 */
       readonly waitedMs?: number;
     }
-  /** What one frame held, in order: one step does for all of it. */
+  /** All messages of one network frame, in order, handled in a single step. */
   | { readonly kind: "peerBatch"; readonly from: MemberId; readonly messages: readonly PeerMessage[] }
   | {
       readonly kind: "clientBatch";
       readonly client: ClientHandle;
       readonly requests: readonly ClientRequest[];
-      /** As above. */
+      /** The frame's queueing delay in milliseconds, as measured by the driver. @default 0 */
       readonly waitedMs?: number;
     }
   | { readonly kind: "clientOpened"; readonly client: ClientHandle }
@@ -75,41 +75,37 @@ export type Input =
       /** The capabilities that both sides of an open link share. @default all of this build */
       readonly capabilities?: readonly string[] | "all";
     }
-  /** The result of a `look` (a discovery round): exactly one, within seconds, with one item per address. */
+  /** The result of a seed discovery round (`look` effect): arrives once, with one item per address. */
   | { readonly kind: "looked"; readonly sights: readonly Sight[] }
-  /** Another node called this one, which knows no cluster yet. */
+  /** Another node dialled this node, which has not joined a cluster yet. */
   | { readonly kind: "called"; readonly by: Introduction }
-  /**
-   * The cluster ID of the member whose table is the first to arrive; ignored when this node knows a cluster.
-   */
+  /** The cluster ID of the first member to send its table. Ignored if this node has joined a cluster. */
   | { readonly kind: "genesis"; readonly genesisId: string }
   | { readonly kind: "leave" }
-  /**
-   * The process is exiting with all requests answered. This is the last input; its sends must still go out.
-   */
+  /** The last input before the process exits. The driver must still deliver the resulting sends. */
   | { readonly kind: "farewell" }
-  /** Asks the members whether they are in sync: `NodeCore.safety` tells the outcome. */
+  /** Asks all members whether their replicas are in sync. `NodeCore.safety` returns the outcome. */
   | { readonly kind: "checkSafety" };
 
 /** A node's identity from the handshake, in either direction. */
 export interface Introduction {
   readonly id: MemberId;
   readonly generation: number;
-  /** `host:port` that it wants to be reached at. */
+  /** The node's advertised `host:port`. */
   readonly address: string;
-  /** "" when it knows no cluster. */
+  /** The node's cluster ID; "" if the node has not joined a cluster. */
   readonly genesisId: string;
-  /** Whether it founds a cluster where there is none (membership/formation.ts). Earlier builds do not. */
+  /** Whether the node can bootstrap a new cluster (membership/formation.ts). Older builds cannot. */
   readonly founds: boolean;
-  /** Whether it loaded a snapshot, which gives it priority as founder. @default false */
+  /** Whether the node loaded a snapshot, which gives it priority to bootstrap a cluster. @default false */
   readonly isWarm?: boolean;
 }
 
-/** What a discovery round found at one address. */
+/** The nodes that a seed discovery round found at one address. */
 export interface Sight {
-  /** As the effect has it: `host:port`. A name may stand for several nodes. */
+  /** The dialled `host:port`. A DNS name may resolve to several nodes. */
   readonly at: string;
-  /** The nodes that answered, except this one. */
+  /** The nodes that answered at the address, excluding this node. */
   readonly met: readonly Introduction[];
   /** Whether the address also resolves to this node. @default false */
   readonly hasSelf?: boolean;
@@ -117,12 +113,12 @@ export interface Sight {
   readonly isWhole: boolean;
 }
 
-/** Names one client connection of this node, unique as long as the process lives. */
+/** Identifies one client connection to this node. Unique for the life of the process. */
 export type ClientHandle = number;
 
-/** What a node wants done. */
+/** An action that the state machine asks its driver to perform. */
 export type Effect =
-  /** To a member at its address. Dropped, not queued for ever, when it cannot be sent. */
+  /** Sends a message to a member. The driver drops a message that it cannot deliver. */
   | {
       readonly kind: "send";
       readonly to: MemberId;
@@ -137,29 +133,26 @@ export type Effect =
       readonly path: "gossip";
       readonly message: GossipMessage;
     }
-  /**
-   * A discovery round: dial these addresses, and open links to members of this node's cluster. The `looked`
-   * input reports the result.
-   */
+  /** Starts a seed discovery round that dials these addresses. The `looked` input reports the result. */
   | { readonly kind: "look"; readonly at: readonly string[] }
-  /** `isPart`: the client has asked others as well, and this answer is not to be counted as one more. */
+  /** Replies to a client. `isPart`: another node counts this call in its metrics, so this one does not. */
   | {
       readonly kind: "reply";
       readonly client: ClientHandle;
       readonly message: ClientReply;
       readonly isPart?: boolean;
     }
-  /** To every connected client: `news`, or the whole `topology` if the client does not support updates. */
+  /** Sends every client the incremental update `news`, or the whole `topology` if it is an older client. */
   | { readonly kind: "publish"; readonly topology: Topology; readonly news: Topology | TopologyNews }
   /** The connection to this member is silent: close it at once and dial again. */
   | { readonly kind: "redial"; readonly member: MemberId; readonly path: "peer" | "gossip" }
   /** This node has abandoned its cluster: close all links to nodes, and drop the messages queued for them. */
   | { readonly kind: "unlink" }
   | { readonly kind: "event"; readonly event: NodeEvent }
-  /** This node has left the ring and handed everything over: the process may end. */
+  /** This node has left the ring and handed over all its data, so the process may exit. */
   | { readonly kind: "released" };
 
-/** A deterministic state machine. See the rules at the top. */
+/** A deterministic state machine without I/O. The header of this file lists the rules for its driver. */
 export interface Machine<I, E> {
   /** Consumes one input; returns the effects in order. Never throws for bad input, only for bugs. */
   step(input: I, now: Now): readonly E[];

@@ -8,7 +8,6 @@ import type { Prng } from "../base/prng.ts";
 
 const ID_MAX = 0xffff_ffff;
 
-/** Issues message ids; 0 is never one. */
 export class MessageIds {
   #last: number;
 
@@ -16,7 +15,7 @@ export class MessageIds {
     this.#last = prng.uint32();
   }
 
-  /** From 1 to 2^32 - 1. */
+  /** Returns the next id, from 1 to 2^32 - 1. The id 0 is never used. */
   next(): number {
     this.#last = this.#last >= ID_MAX ? 1 : this.#last + 1;
     return this.#last;

@@ -25,46 +25,44 @@ const TYPE = 0x54;
 const LAYOUT = 1;
 const SINCE_AT = 21;
 const HASHES_AT = 29;
-/** Tags of one value: the header stays smaller than a segment of the store. */
+/** The most tags per value. The limit keeps the metadata header smaller than a store segment. */
 export const TAGS_MAX = 64;
 /** This many leading bytes of a value hold all its metadata except the tag texts. */
 export const METADATA_BYTES_MAX = HASHES_AT + 4 * TAGS_MAX;
-/** Bytes of a tag in UTF-8. */
+/** The longest tag, in UTF-8 bytes. */
 export const TAG_BYTES_MAX = 255;
 
-/** Negative caching: the source has no value. Only clients that could load the key see this entry. */
+/** Header flag for negative caching: the data source has no value. Only loading clients see the entry. */
 const NOTHING = 128;
-/** A load placeholder: a client is loading the value. */
+/** Header flag for a load placeholder: a client is loading the value from the data source. */
 const LOADING = 64;
-/** Never evicted: a client relies on the entry (a lock, for example), and it is small. */
+/** Header flag for a small entry that must not be evicted to free memory, such as a lock. */
 const BOUND = 32;
-/** A caller pinned it: it is bound, and is admitted only while there is room for pinned entries. */
+/** Header flag for an entry that a caller pinned: never evicted, and admitted only within a quota. */
 const PINNED = 16;
 
-/** A value as it is stored. */
 interface Encoded {
   readonly format: ValueFormat;
   readonly value: Uint8Array;
 }
 
-/** The fields of the metadata header. */
 export interface Metadata {
-  /** How long the value may still be served after it was fresh, in ms; 0 for not at all. */
+  /** The stale-while-revalidate period in ms; 0 if the value is never served stale. */
   readonly staleMs: number;
-  /** How long it took to load, in ms; 0 for unknown. */
+  /** How long loading the value from the data source took, in ms; 0 if unknown. */
   readonly loadMs: number;
-  /** At most {@link TAGS_MAX}: the hash by which nodes know the tag, and its UTF-8. */
+  /** At most {@link TAGS_MAX} invalidation tags, each with its hash and its UTF-8 text. */
   readonly tags: readonly { readonly hash: number; readonly text: Uint8Array }[];
   /**
-   * For a loaded value: the version that it was to replace. The value dates from the start of its load, so
-   * any later invalidation covers it. @default 0
+   * For a value from a `getOrSet` loader: the key's version when the load began. Any invalidation after that
+   * version also applies to the value. @default 0
    */
   readonly since?: number;
   /** Whether this is a negative cache entry. @default false */
   readonly isNothing?: boolean;
-  /** Whether the value is never evicted. @default false */
+  /** Whether the value is exempt from eviction, as locks and pinned values are. @default false */
   readonly isBound?: boolean;
-  /** Whether a caller pinned the value. Implies `isBound`. @default false */
+  /** Whether a caller pinned the value, which also exempts it from eviction. @default false */
   readonly isPinned?: boolean;
 }
 
@@ -97,10 +95,9 @@ export function withMetadata(value: Uint8Array, format: ValueFormat, metadata: M
 }
 
 /**
- * The placeholder stored under an absent key while it is loaded. Readers see no value. Any write or delete
- * replaces it, which shows that the load is out of date.
- *
- * @param name Distinguishes it from other placeholders.
+ * Returns the placeholder that is stored under an absent key while a client loads the value. Readers see a
+ * miss. Any write or delete replaces the placeholder, which marks the load as outdated. `name` makes the
+ * placeholder unique.
  */
 export function loadPlaceholder(name: number): Uint8Array {
   const bytes = new Uint8Array(8);
@@ -115,22 +112,21 @@ export function loadPlaceholder(name: number): Uint8Array {
   return placeholder;
 }
 
-/** Whether the entry is a load placeholder. */
 export function isLoadPlaceholder({ format, value }: Pick<Entry, "format" | "value">): boolean {
   return hasMetadata(format, value) && (value[7]! & LOADING) !== 0;
 }
 
-/** Whether the entry is never evicted. */
+/** Whether the entry's metadata exempts it from eviction, as for locks and pinned values. */
 export function isBound({ format, value }: Pick<Entry, "format" | "value">): boolean {
   return hasMetadata(format, value) && (value[7]! & BOUND) !== 0;
 }
 
-/** Whether a caller pinned the entry. Locks are bound, but not pinned. */
+/** Whether a caller pinned the entry. A lock is also exempt from eviction, but is not pinned. */
 export function isPinned({ format, value }: Pick<Entry, "format" | "value">): boolean {
   return hasMetadata(format, value) && (value[7]! & PINNED) !== 0;
 }
 
-/** Whether the packed value may be bound: a cheap test that is never wrong when it says no. */
+/** Cheap test for the no-eviction flag in a value's raw bytes: false positives only, no false negatives. */
 export function mayBeBound(view: DataView, valueAt: number, valueBytes: number): boolean {
   return (
     valueBytes >= HASHES_AT &&
@@ -139,7 +135,7 @@ export function mayBeBound(view: DataView, valueAt: number, valueBytes: number):
   );
 }
 
-/** The same value, pinned. */
+/** Returns a copy of the value with the pinned flag set in its metadata header. */
 export function asPinned({ format, value }: Encoded): Encoded {
   const bytes = hasMetadata(format, value)
     ? Uint8Array.from(value)
@@ -148,7 +144,6 @@ export function asPinned({ format, value }: Encoded): Encoded {
   return { format: VALUE_FORMAT.msgpack, value: bytes };
 }
 
-/** Whether the value has a metadata header. */
 export function hasMetadata(format: ValueFormat, value: Uint8Array | undefined): value is Uint8Array {
   return (
     format === VALUE_FORMAT.msgpack &&
@@ -174,13 +169,13 @@ export function loadMsOf(value: Uint8Array): number {
   return uint32(value, 14);
 }
 
-/** The version that the entry's data dates from: the one at the start of its load, or else its own. */
+/** The version that invalidations compare with: the key's version when the load began, else the entry's. */
 export function madeAt({ format, value, version }: Pick<Entry, "format" | "value" | "version">): number {
   const since = hasMetadata(format, value) ? sinceOf(value) : 0;
   return since > 0 ? since : version;
 }
 
-/** Whether the value was loaded to replace a certain version. */
+/** Whether the value came from a `getOrSet` loader and records the version at which its load began. */
 export function isLoaded({ format, value }: Pick<Entry, "format" | "value">): boolean {
   return hasMetadata(format, value) && sinceOf(value) > 0;
 }
@@ -228,8 +223,8 @@ export function withoutMetadata<Kept extends Pick<Entry, "format"> & { value: Ui
 }
 
 /**
- * The entry as a node without metadata support holds it: a negative cache entry becomes a tombstone. Such a
- * node is never a member while invalidations exist.
+ * Converts an entry to the form that a node without metadata support stores: a negative cache entry becomes a
+ * tombstone. Such a node is never a member while invalidation rules exist.
  */
 export function asHeldWithoutMetadata(entry: Entry): Entry {
   if (!hasMetadata(entry.format, entry.value)) return entry;
@@ -238,7 +233,7 @@ export function asHeldWithoutMetadata(entry: Entry): Entry {
   return { ...bareValue(entry), expiresAt: freshUntil(entry) };
 }
 
-/** The next value with the previous value's metadata, if that had any. */
+/** Returns the value `next` with the metadata header of `before`, if `before` has one. */
 export function withMetadataOf(before: Pick<Entry, "format" | "value">, next: Encoded): Encoded {
   if (!hasMetadata(before.format, before.value)) return next;
   const headBytes = uint16(before.value, 19);
@@ -250,7 +245,7 @@ export function withMetadataOf(before: Pick<Entry, "format" | "value">, next: En
   return { format: VALUE_FORMAT.msgpack, value };
 }
 
-/** The instant from which the entry is not fresh any more, cluster wall time; 0 for never. */
+/** When the entry turns stale, in cluster wall time (Unix ms); 0 for never. */
 export function freshUntil({
   expiresAt,
   format,

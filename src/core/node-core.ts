@@ -66,36 +66,29 @@ import type { Store } from "./store/store.ts";
 import { Transactions } from "./transactions/transactions.ts";
 import type { WarmStart } from "./warm-start.ts";
 
-/** Upkeep that needs no precise instant runs this often. */
+/** Interval of periodic background work that needs no precise timing. */
 const HOUSEKEEPING_MS = 50;
-/** Entries that one sweep turns into tombstones or drops: about a millisecond of work. */
+/** The most expired entries and old tombstones that one sweep handles: about a millisecond of work. */
 const SWEEP_BUDGET = 500;
-/** The smaller budget while clients are being served. */
+/** The smaller budget of an expiry sweep while the node is serving client requests. */
 const SWEEP_BUDGET_SERVING = 100;
-/**
- * The next sweep when one left work behind: fifty thousand expired entries a second at most, half a
- * millisecond each time.
- */
+/** Delay after an unfinished expiry sweep: limits expiry to 50,000 entries a second, in 0.5 ms steps. */
 const SWEEP_AGAIN_MS = 10;
 
-/**
- * Allowance for replication delay and clock skew: a write older than a snapshot by more than this is usually
- * in it.
- */
+/** Allowance for replication delay and clock skew: a snapshot usually has all writes older than this. */
 const LATE_WRITES_MS = 5_000;
 
-/** What the core is given beside its options. */
 export interface NodeCorePorts {
   readonly store: Store;
   readonly hashes: Hashes;
   readonly prng: Prng;
-  /** For a node with snapshots: the snapshot's state besides the entries, which are already in the store. */
+  /** The state loaded from a snapshot, apart from its entries, which are already in the store. */
   readonly warm?: WarmStart | undefined;
-  /** The store's change log. Without it clients cannot follow changes. */
+  /** The log of changed keys that clients poll to invalidate their near caches. */
   readonly changes?: ChangeLog;
 }
 
-/** The state machine of one node. Driven by the rules of `machine.ts`. */
+/** The deterministic state machine of one node. `machine.ts` has the contract with its driver. */
 export class NodeCore implements Machine<Input, Effect> {
   readonly #options: NodeCoreOptions;
   readonly #store: Store;
@@ -132,11 +125,10 @@ export class NodeCore implements Machine<Input, Effect> {
   readonly #safety: SafetyCheck;
   #housekeepingMs: number;
   #sweepMs: number;
-  /** By how much the clock has leapt since the last step. */
+  /** How far the wall clock has jumped forward since the last step. */
   #leapMs = 0;
   #underReplicated = { key: "", count: SLOT_COUNT };
 
-  /** @param options As returned by `resolveNodeCoreOptions`. */
   constructor(options: NodeCoreOptions, ports: NodeCorePorts, now: Now) {
     const { replication } = options;
     const { store, hashes, prng, warm } = ports;
@@ -338,17 +330,14 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#bootstrap.id;
   }
 
-  /**
-   * Whether this node is `active`: it is in the ring, and has brought all its slots into sync since it
-   * entered.
-   */
+  /** Whether this node is in the ring and has copied all its slots since it joined (state `active`). */
   get isReady(): boolean {
     return this.#cluster.own.ringState === "active";
   }
 
   /**
-   * The cluster ID and ring members for a snapshot. `undefined` until all slots of this node are in sync,
-   * because a new snapshot would be worse than the last.
+   * The cluster ID and ring members to record in a snapshot. `undefined` until all slots of this node are in
+   * sync, because a snapshot taken earlier would be worse than the previous one.
    */
   get lineage(): Pick<WarmStart, "genesisId" | "members"> | undefined {
     const { ring, membership } = this.#cluster;
@@ -367,7 +356,6 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#clients.isServing(realNow);
   }
 
-  /** The cluster as this node sees it now: a live view. */
   get view(): ClusterView {
     return this.#cluster;
   }
@@ -382,12 +370,12 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#leapMs > 0 ? NOT_ALONE : this.#coordinator.reads.getAlone(key, read, now);
   }
 
-  /** Returns the value buffer of a `got` reply to the store, once it is sent and has no other reference. */
+  /** Returns the value buffer of a sent `got` reply to the store's pool. No other reference may remain. */
   giveBack(value: Uint8Array): void {
     this.#store.giveBack?.(value);
   }
 
-  /** The cluster's wall time, in ms since 1970: what entries expire by. */
+  /** The cluster's wall time in Unix ms, which decides when entries expire. */
   wallMs(realNow: Now): number {
     return this.#time.at(realNow).wallMs;
   }
@@ -398,7 +386,7 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#coordinator.flush(now);
     this.#cluster.refresh(now);
     this.#bootstrap.review(now);
-    // The lifecycle's other inputs can wait for the next tick.
+    // After a data-path input, the ring lifecycle runs only if its own inputs changed.
     if (isUpkeep(input) || this.#ringLifecycle.hasProgressed) this.#ringLifecycle.advance(now);
     return this.#outbox.take();
   }
@@ -413,7 +401,7 @@ export class NodeCore implements Machine<Input, Effect> {
     );
   }
 
-  /** A snapshot for people and tools. Cheap unless something changed since the last one. */
+  /** Returns the node's status, as served at /status. Cheap unless the membership or the ring changed. */
   status(now: Now): NodeStatus {
     const cluster = this.#cluster;
     const records = cluster.membership.records();
@@ -446,8 +434,8 @@ export class NodeCore implements Machine<Input, Effect> {
   }
 
   /**
-   * Whether any one node may be lost, by what the members have said since the input `checkSafety` at
-   * `askedMs`. `undefined` until they have, for `SAFETY_TIMEOUT_MS` at most.
+   * Whether the cluster can lose any one node, judging by the replies to the `checkSafety` input at
+   * `askedMs`. `undefined` while replies are outstanding, for at most `SAFETY_TIMEOUT_MS`.
    */
   safety(askedMs: number, now: Now): SafetyVerdict | undefined {
     return this.#safety.verdict(this.status(now), askedMs, now);
@@ -474,9 +462,7 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#underReplicated.count;
   }
 
-  /**
-   * The cluster's time. After a leap the lease and the clock measurements are void until peers answer again.
-   */
+  /** Returns cluster time. A forward clock jump revokes the lease and the skew measurements. */
   #timeAt(realNow: Now): Now {
     const now = this.#time.at(realNow);
     if (this.#leapMs === 0) return now;
@@ -563,7 +549,7 @@ export class NodeCore implements Machine<Input, Effect> {
   }
 
   #sweep(now: Now): void {
-    // What was loaded from a snapshot must not expire by a clock that was not compared with the others'.
+    // Entries loaded from a snapshot must not expire before this node has checked its clock skew.
     const isAlone = this.#loaded.isKept && this.#cluster.ring === undefined;
     if (isAlone || !this.#clockWatch.isTimeKnown(now)) {
       this.#sweepMs = now.monoMs + HOUSEKEEPING_MS;
@@ -600,7 +586,6 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#clients.publishIfStale();
   }
 
-  /** What a change of the cluster means for the other parts. */
   #listener(): ClusterListener {
     return {
       recordsChanged: () => this.#clients.topologyChanged(),
@@ -659,16 +644,13 @@ export class NodeCore implements Machine<Input, Effect> {
     }
   }
 
-  /** A member without a purge log would never stop being asked: it compares when its hints say so. */
+  /** Asks a replica to run anti-entropy on a slot. Not for older builds, which would be asked endlessly. */
   #askToCompare(member: MemberId, slot: Slot, now: Now): void {
     const isReplica = this.#cluster.ring?.isReplica(slot, member) === true;
     if (isReplica && this.#cluster.canAll(PURGES)) this.#hints.addSlot(member, slot, now);
   }
 
-  /**
-   * Flags slots shared with the member for anti-entropy: it may have acknowledged writes that this node
-   * lacks.
-   */
+  /** Flags slots shared with the member for anti-entropy: it may have writes that this node lacks. */
   #flagShared(member: MemberId): void {
     const { ring } = this.#cluster;
     if (ring !== undefined) this.#slots.flagShared(ring, member);
@@ -681,9 +663,8 @@ function isUpkeep({ kind }: Input): boolean {
 }
 
 /**
- * Generates operation ids for versions that batch several operations, in a range that no client reaches.
- * Another generation of this node gets different ids, unless it started within a millisecond or this one uses
- * a thousand per millisecond.
+ * Generates operation ids for batched writes, in a range that no client reaches. A restarted node gets
+ * different ids, unless it restarted within a millisecond or had used over 1,000 ids per millisecond.
  */
 function operationNames(origin: number, generation: number): TaskContext["nextOperation"] {
   let opSeq = SEVERAL_FROM + 1_000 * (generation % 2 ** 42);

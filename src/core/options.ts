@@ -8,27 +8,25 @@ import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "./messag
 
 /** Timing and limits of failure detection (see `membership/membership.ts` for the formulas). */
 export interface MembershipOptions {
-  /**
-   * Milliseconds between probes. @default 500. Lower finds deaths sooner and accuses slow members more often.
-   */
+  /** Milliseconds between probes. Lower detects failures sooner, with more false alarms. @default 500 */
   readonly probeIntervalMs: number;
-  /** Milliseconds for a direct answer; less than the interval. @default 200 */
+  /** Milliseconds to wait for the ack of a direct probe; less than `probeIntervalMs`. @default 200 */
   readonly probeTimeoutMs: number;
-  /** Members asked to probe indirectly. @default 3 */
+  /** How many members are asked for an indirect probe (SWIM ping-req). @default 3 */
   readonly indirectProbes: number;
-  /** Shortest suspicion is mult x probe interval. @default 4 */
+  /** The shortest suspicion timeout, as a multiple of `probeIntervalMs`. @default 4 */
   readonly suspicionMult: number;
   /** The longest suspicion timeout, as a multiple of the shortest. @default 6 */
   readonly suspicionMaxMult: number;
-  /** Local health runs from 0 to this less one; it stretches the probe interval. @default 8 */
+  /** Exclusive limit of Lifeguard's local health score, which stretches the probe interval. @default 8 */
   readonly awarenessMax: number;
   /** Milliseconds between gossip rounds. @default 100 */
   readonly gossipIntervalMs: number;
-  /** Members told per round. @default 3 */
+  /** How many members receive each gossip round. @default 3 */
   readonly gossipNodes: number;
   /**
-   * Each update is sent mult x ceil(log10(n + 1)) times. With 4, one in 3,000 members misses each update of a
-   * ring of 90; a change of such a ring has 270. @default 6
+   * Each update is gossiped `retransmitMult` x ceil(log10(n + 1)) times. With 4, in a ring of 90 members, one
+   * delivery in 3,000 fails, and one ring change has 270 updates. @default 6
    */
   readonly retransmitMult: number;
   /** Milliseconds between full syncs with a random member, longer above 32 members. @default 15000 */
@@ -43,56 +41,55 @@ export interface MembershipOptions {
    * heartbeats also cause rejections. @default 5000, or half of `deadGraceMs` where that is less
    */
   readonly leaseMs: number;
-  /** Milliseconds between two batches of evictions. @default 30000 */
+  /** The shortest time between two batches of member evictions, in milliseconds. @default 30000 */
   readonly evictionSpacingMs: number;
 }
 
-/** Everything a {@link NodeCore} is configured with; nothing optional is left. */
+/** The configuration of a {@link NodeCore}, with all defaults filled in. */
 export interface NodeCoreOptions {
   readonly id: MemberId;
-  /** `host:port` that others reach this node at. */
+  /** The `host:port` that this node advertises to other nodes and clients. */
   readonly address: string;
   readonly zone: string;
-  /** Integer 1 to 64. @default 1 */
+  /** This node's relative share of the slots: an integer from 1 to 64. @default 1 */
   readonly weight: number;
-  /** Greater than at any earlier start of the same id: milliseconds since 1970 at start. */
+  /** The boot number: the start time in Unix ms, greater than at any earlier start with the same id. */
   readonly generation: number;
-  /** Addresses of other nodes. Empty: this node founds a cluster. */
+  /** Addresses of nodes to join. With no seeds, this node bootstraps a new cluster. */
   readonly seeds: readonly string[];
   readonly clusterName: string;
-  /** A founder's new random cluster ID; "" when it is to be learnt from a seed. */
+  /** A new random cluster ID if this node bootstraps the cluster; "" if it learns the ID from a seed. */
   readonly genesisId: string;
   /** Copies of each key, 1 to 7; the same on all nodes. @default 3 */
   readonly replicas: number;
   readonly defaultWrite: WriteMode;
   readonly defaultRead: ReadMode;
-  /** @default 8 MiB */
+  /** The largest value that the node accepts. @default 8 MiB */
   readonly valueBytesMax: number;
   readonly membership: MembershipOptions;
   readonly replication: ReplicationOptions;
 }
 
-/** Timing and limits of replication. */
 export interface ReplicationOptions {
-  /** A replica that has not answered by then gets a hint; the write goes on without it. @default 150 ms */
+  /** How long a write waits for a replica before it stores a hint for that replica. @default 150 ms */
   readonly replicaTimeoutMs: number;
-  /** Longest time a node works for one request; its sender tries elsewhere long before. @default 2000 ms */
+  /** The longest time that a node works on one request. Senders fail over much sooner. @default 2000 ms */
   readonly requestMsMax: number;
-  /** Requests in flight on this node; more are refused with ERR_OVERLOADED. @default 50000 */
+  /** The most requests in flight on this node; more are refused with ERR_OVERLOADED. @default 50000 */
   readonly pendingMax: number;
-  /** Remote clocks further ahead than this are refused. @default 500 ms */
+  /** Versions from a clock that is further ahead than this are refused. @default 500 ms */
   readonly clockSkewMsMax: number;
-  /** @default 200000 hints for one target; past it the slot is marked for a sync instead */
+  /** The most hints kept for one replica. Beyond it, anti-entropy repairs the slot. @default 200000 */
   readonly hintsPerTargetMax: number;
-  /** @default 64 MiB for one target, four times that for the node */
+  /** The most hint bytes for one replica; four times as much in total. @default 64 MiB */
   readonly hintBytesPerTargetMax: number;
-  /** @default 10 minutes; older hints turn into a sync of their slot */
+  /** How long a hint is kept. After that, anti-entropy repairs its slot. @default 10 minutes */
   readonly hintWindowMs: number;
-  /** Unacknowledged hints on their way to one target. @default 64 */
+  /** The most unacknowledged hints in flight to one replica. @default 64 */
   readonly hintsInFlightMax: number;
-  /** Operations remembered to recognise a retry. @default 250000; past it the oldest are forgotten */
+  /** The most operation ids kept to deduplicate retries; the oldest are dropped. @default 250000 */
   readonly operationsMax: number;
-  /** Silence on a peer link after which it is dropped, in heartbeats of 250 ms. @default 2 */
+  /** How many 250 ms heartbeats a peer may miss before its connection is dropped. @default 2 */
   readonly missedHeartbeatsMax: number;
 }
 
@@ -113,7 +110,7 @@ export const MEMBERSHIP_DEFAULTS: MembershipOptions = Object.freeze({
   evictionSpacingMs: 30_000,
 });
 
-/** The simulator has its own. */
+/** A named constant so that the simulator can substitute a smaller limit. */
 const OPERATIONS_MAX = 250_000;
 
 export const REPLICATION_DEFAULTS: ReplicationOptions = Object.freeze({
@@ -129,7 +126,7 @@ export const REPLICATION_DEFAULTS: ReplicationOptions = Object.freeze({
   missedHeartbeatsMax: 2,
 });
 
-/** What {@link resolveNodeCoreOptions} takes: identity is required, the rest has defaults. */
+/** The input of {@link resolveNodeCoreOptions}: the node's identity is required, the rest has defaults. */
 export interface NodeCoreInput
   extends Partial<Omit<NodeCoreOptions, "id" | "address" | "generation" | "membership" | "replication">>,
     Pick<NodeCoreOptions, "address" | "generation"> {

@@ -18,20 +18,17 @@ export interface MemberStatus {
   readonly weight: number;
   readonly liveness: Liveness;
   readonly ringState: RingState;
-  /** Whether this node's data link to it works now; true for itself. */
+  /** Whether this node's data connection to the member works now; true for this node itself. */
   readonly isReachable: boolean;
-  /** Whether all its slots are filled for the current ring. */
+  /** Whether the member has copied all slots that the current ring assigns to it. */
   readonly isSettled: boolean;
-  /** Slots it owns, and slots it keeps a copy of (owned ones included). */
+  /** The slots whose first replica is this member. `slotsReplicated` counts all slots that it stores. */
   readonly slotsOwned: number;
   readonly slotsReplicated: number;
-  /** Owned slots over all slots, 0 to 1; and what its weight entitles it to. */
+  /** The fraction of all slots that the member owns, 0 to 1. `shareIdeal` is its fair share by weight. */
   readonly share: number;
   readonly shareIdeal: number;
-  /**
-   * The build that the member reported. Missing for the first release and unreachable members. Set by the
-   * shell.
-   */
+  /** The member's build, added by the server. Missing if it is unreachable or runs the first release. */
   readonly build?: string;
 }
 
@@ -43,49 +40,47 @@ export interface NodeStatus {
   readonly ringId: RingId | "";
   readonly replicas: number;
   readonly uptimeMs: number;
-  /** In the ring and answering. */
+  /** Whether this node is in the ring and serves requests. */
   readonly isReady: boolean;
-  /** Every slot has all its copies as this node sees it: losing any one node now loses nothing. */
+  /** Whether every slot has all its replicas in this node's view, so that losing one node loses no data. */
   readonly isSafe: boolean;
-  /** One line for people: `SAFE: ...` or what is under-replicated. */
+  /** A one-line summary for operators: `SAFE: ...`, or the reason why data is under-replicated. */
   readonly verdict: string;
   readonly members: readonly MemberStatus[];
   /** The ring change in progress. */
   readonly change: ChangeStatus;
   /** Data copied to this node since it started, for ring changes, restarts and anti-entropy. */
   readonly copied: Readonly<CopyCounts>;
-  /** Slots of this node that are still being filled. */
+  /** How many of this node's slots are still being copied from other replicas. */
   readonly slotsWarming: number;
-  /**
-   * By cluster-wide capability: the members that must be upgraded to enable it. Missing in the first build.
-   */
+  /** For each cluster-wide capability, the members that need an upgrade. Missing in the first release. */
   readonly lacking?: Readonly<Record<string, readonly MemberId[]>>;
-  /** Slots of which some copy is missing, as this node sees it. */
+  /** How many slots lack an in-sync replica, in this node's view. */
   readonly slotsUnderReplicated: number;
   readonly hints: { readonly count: number; readonly bytes: number };
   readonly pending: number;
   readonly clockSkewMs: number;
   readonly store: StoreStats;
-  /** Client calls in the last seconds. Set by the shell; missing in the first build. */
+  /** Client calls in the last few seconds, added by the server. Missing in the first release. */
   readonly traffic?: TrafficStatus;
-  /** Only for a node that requires a secret. Set by the shell. */
+  /** Added by the server, only if the node requires a secret for authentication. */
   readonly secrets?: SecretsStatus;
-  /** Only for a node with a data folder. Set by the shell; missing in earlier builds. */
+  /** Added by the server, only if the node has a data folder. Missing in older builds. */
   readonly snapshots?: SnapshotsStatus;
 }
 
-/** How writing snapshots has gone since the node started. */
+/** Counts of snapshots written and failed since the node started. */
 export interface SnapshotsStatus {
   readonly writtenTotal: number;
   readonly failuresTotal: number;
-  /** Why the last attempt failed, or that the folder was lost; missing while all is well. */
+  /** Why the last snapshot failed, or that the data folder is gone. Missing if there is no problem. */
   readonly problem?: string;
 }
 
 /** Recent client traffic. A figure without samples is missing. */
 export interface TrafficStatus {
   readonly callsPerSecond: number;
-  /** Reads that found a value, of all reads, 0 to 1. */
+  /** The fraction of reads that found a value, 0 to 1. */
   readonly hitRatio?: number;
   readonly p50Ms?: number;
   readonly p99Ms?: number;
@@ -94,13 +89,12 @@ export interface TrafficStatus {
 /** The accepted secrets, by fingerprint, and the members whose secrets differ from the majority's. */
 export interface SecretsStatus {
   readonly inUse: string;
-  /** The one in use first. */
+  /** Fingerprints of all accepted secrets, starting with the secret in use. */
   readonly accepted: readonly string[];
-  /** In the order of ids. */
+  /** The members whose secrets differ from the majority's, sorted by id. */
   readonly behind: readonly { readonly member: MemberId; readonly difference: string }[];
 }
 
-/** What a status is made from. */
 export interface StatusInput {
   readonly options: NodeCoreOptions;
   readonly genesisId: string;
@@ -114,14 +108,13 @@ export interface StatusInput {
   readonly slots: SlotStates;
   readonly slotsUnderReplicated: number;
   readonly hints: { readonly count: number; readonly bytes: number };
-  /** Whether this node holds all that it should, and keeps no hints. */
+  /** Whether all replicas on this node are in sync and no hints await handoff. */
   readonly isInSync: boolean;
   readonly pending: number;
   readonly clockSkewMs: number;
   readonly store: StoreStats;
 }
 
-/** Makes the status. */
 export function nodeStatus(input: StatusInput): NodeStatus {
   const { options, ring, records, slots } = input;
   const self = records.find(({ id }) => id === options.id);
@@ -185,10 +178,7 @@ function memberStatus(record: MemberRecord, { ring, options, isReachable }: Stat
   };
 }
 
-/**
- * Slots of which some replica is dead, or has not filled its slots for this ring. Costs a walk over the
- * slots.
- */
+/** Counts the slots with a replica that is not alive or is still copying data. Scans all slots. */
 export function countUnderReplicated(
   ring: Ring | undefined,
   { records, slots, self }: { records: readonly MemberRecord[]; slots: SlotStates; self: MemberId },
@@ -199,7 +189,7 @@ export function countUnderReplicated(
     if (ring.has(id) && id !== self && (liveness !== "alive" || settledRingId !== ring.id)) lacking.add(id);
   }
   if (lacking.size === 0) return slots.warmingCount;
-  // Rings share one list object among slots.
+  // Slots with equal preference lists share one array, so the result can be cached per array.
   const isLackingByList = new Map<readonly MemberId[], boolean>();
   let count = 0;
   for (let index = 0; index < SLOT_COUNT; index++) {

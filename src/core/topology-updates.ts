@@ -8,12 +8,12 @@ import type { MemberId } from "../base/ids.ts";
 import type { Liveness } from "./messages/members.ts";
 import type { Topology, TopologyMember, TopologyNews } from "./messages/replies.ts";
 
-/** When a larger share of members has changed, the whole topology is sent: it is hardly longer. */
+/** If a larger share of the members changed, the whole topology is sent, as an update would save little. */
 const CHANGED_SHARE_MAX = 0.5;
 
 /**
- * The message for clients that know `before`: an update, or the whole topology if an update would not be
- * shorter; `undefined` when nothing changed.
+ * Returns the message for clients that know `before`: an incremental update, the whole topology if most
+ * members changed, or `undefined` if nothing changed.
  */
 export function updateOf(before: Topology, topology: Topology): TopologyNews | Topology | undefined {
   const { ringId, members } = topology;
@@ -32,9 +32,7 @@ export function updateOf(before: Topology, topology: Topology): TopologyNews | T
   return { kind: "topologyNews", ringId, members: changed, gone, suspect, dead };
 }
 
-/**
- * The members after the update, in the order of `before`, new ones last; `before` itself if nothing changed.
- */
+/** Applies a topology update, appending new members. Returns `before` itself if nothing changed. */
 export function withUpdate(
   before: readonly TopologyMember[],
   update: TopologyNews,

@@ -15,14 +15,14 @@ export interface FormerMember {
 
 /** The cluster ID, ring, invalidations and open transactions recorded in a snapshot. */
 export interface WarmStart {
-  /** Of the cluster that the entries are from; "" when there are none, because the snapshot is lost. */
+  /** The ID of the cluster that the entries come from; "" if no snapshot could be loaded. */
   readonly genesisId: string;
-  /** When writing the snapshot began, in the cluster's time; 0 without one. */
+  /** When writing the snapshot began, in cluster wall time; 0 if there is no snapshot. */
   readonly wallMs: number;
-  /** The ring of that time. */
+  /** The ring members at the time of the snapshot. */
   readonly members: readonly FormerMember[];
-  /** What was invalidated by then. */
+  /** The tag and prefix invalidation rules at the time of the snapshot. */
   readonly rules: readonly InvalidationRules[];
-  /** Keys that were prepared for transactions that had not ended. @default none */
+  /** Keys that held a prepared value of an unfinished transaction. @default none */
   readonly preparedKeys?: readonly string[];
 }

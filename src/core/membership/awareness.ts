@@ -4,7 +4,7 @@
 // accuses less often.
 // Source: Lifeguard (Dadgar, Phillips, Currey 2017), section 3; memberlist awareness.go.
 
-/** A counter from 0 (healthy) to `scoresMax` - 1. */
+/** Lifeguard's local health score: a counter from 0 (healthy) to `scoresMax` - 1. */
 export class Awareness {
   readonly #scoresMax: number;
   #score = 0;
@@ -13,17 +13,15 @@ export class Awareness {
     this.#scoresMax = scoresMax;
   }
 
-  /** 0 while this node is healthy. */
   get score(): number {
     return this.#score;
   }
 
-  /** Moves the score by `delta`, held within its range. */
   apply(delta: number): void {
     this.#score = Math.min(this.#scoresMax - 1, Math.max(0, this.#score + delta));
   }
 
-  /** `intervalMs` stretched by the score. */
+  /** Multiplies the interval by the health score plus one. */
   scale(intervalMs: number): number {
     return intervalMs * (this.#score + 1);
   }

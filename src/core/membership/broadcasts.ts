@@ -10,10 +10,10 @@
 import type { MemberId } from "../../base/ids.ts";
 import type { Update } from "../messages/members.ts";
 
-/** Updates on one message. More wait for the next one. */
+/** The most updates piggybacked on one message. The rest wait for the next message. */
 export const UPDATES_PER_MESSAGE_MAX = 32;
 
-/** How often each update is sent in a cluster of `members`. */
+/** How many times each update is gossiped in a cluster of this many members. */
 export function transmitsMax(members: number, retransmitMult: number): number {
   return retransmitMult * Math.ceil(Math.log10(members + 1));
 }
@@ -23,9 +23,9 @@ interface Item {
   transmits: number;
 }
 
-/** The queue. Never holds more updates than there are members. */
+/** SWIM's queue of updates to gossip. Holds at most one update per member. */
 export class Broadcasts {
-  /** The newest last. */
+  /** The queued updates in insertion order, newest last. */
   readonly #items = new Map<MemberId, Item>();
 
   get size(): number {
@@ -36,7 +36,7 @@ export class Broadcasts {
     return this.#items.has(member);
   }
 
-  /** Queues an update in place of an older one of the same member. */
+  /** Queues an update, replacing any older update about the same member. */
   put(update: Update): void {
     this.#items.delete(update.record.id);
     this.#items.set(update.record.id, { update, transmits: 0 });
@@ -46,7 +46,7 @@ export class Broadcasts {
     this.#items.delete(member);
   }
 
-  /** At most `count` updates for one message that are not about `except`; counts them as sent. */
+  /** Takes up to `count` updates that are not about `except`. An update is dropped after `limit` sends. */
   take(count: number, limit: number, except: MemberId | "" = ""): Update[] {
     if (this.#items.size === 0) return [];
     const taken: Update[] = [];
@@ -61,8 +61,8 @@ export class Broadcasts {
   }
 
   /**
-   * Invariant 2. A bucket sort by transmit count, which is small: a comparison sort would dominate the cost
-   * of a message when a large cluster starts.
+   * Orders the updates least-sent first (invariant 2). Uses a bucket sort, because a comparison sort would
+   * dominate the cost of a message when a large cluster starts.
    */
   #inOrder(): readonly Item[] {
     const bySent: Item[][] = [];

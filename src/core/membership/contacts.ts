@@ -21,11 +21,11 @@ const ALONE_MS_MIN = 250;
 const ALONE_MS_MAX = 15_000;
 /** The longest pause between discovery rounds for missing seeds; the shortest is `healIntervalMs`. */
 const MISSING_MS_MAX = 60_000;
-/** The pause, as a share of the time spent without success. */
+/** The pause between discovery rounds, as a fraction of the time spent without success. */
 const PAUSE_SHARE = 1 / 8;
-/** How long a caller is remembered. A node that still has no cluster dials again sooner than this. */
+/** How long to remember a node that dialled this node. A node without a cluster redials sooner. */
 const CALLER_MS = 30_000;
-/** Past this the oldest callers are forgotten; they keep dialling this node. */
+/** The most dialling nodes remembered. The oldest are dropped, which is safe because they dial again. */
 const CALLERS_MAX = 64;
 /** The first `waitingForSeeds` event comes after this long; the interval then doubles up to the maximum. */
 const WAITING_MS_MIN = 2_000;
@@ -43,10 +43,10 @@ export class Contacts {
   readonly #healIntervalMs: number;
   readonly #prng: Prng;
   readonly #callers = new Map<MemberId, Caller>();
-  /** By address: the members that the last round met there, if all of them answered. */
+  /** By address: the members that the last discovery round found there, if all of them answered. */
   readonly #membersBySeed = new Map<string, readonly MemberId[]>();
   #isLooking = false;
-  /** Whether the next round follows the current one without a pause. */
+  /** Whether the next discovery round follows the current round without a pause. */
   #isHurried = false;
   #lookAtMs: number;
   /** When the backoff was last reset. */
@@ -69,24 +69,24 @@ export class Contacts {
     this.#healAtMs = nowMs + config.healIntervalMs * prng.float();
   }
 
-  /** When the next round is due, if there is an address to dial; `Infinity` while a round is in flight. */
+  /** When the next discovery round is due; `Infinity` while a round is in flight. */
   get lookDeadlineMs(): number {
     return this.#isLooking ? Number.POSITIVE_INFINITY : this.#lookAtMs;
   }
 
-  /** When a node without a cluster has something to do. */
+  /** When a node without a cluster must next dial its seeds or emit `waitingForSeeds`. */
   get aloneDeadlineMs(): number {
     return this.seeds.length === 0
       ? Number.POSITIVE_INFINITY
       : Math.min(this.lookDeadlineMs, this.#waitingAtMs);
   }
 
-  /** When a dead member is to be tried next, given that there is one. */
+  /** When the next attempt to reach a dead member is due, if any member is dead. */
   get healDeadlineMs(): number {
     return this.#healAtMs;
   }
 
-  /** The addresses to dial while this node has no cluster: seeds and recent callers. */
+  /** The addresses to dial while this node has no cluster: the seeds, and nodes that dialled it recently. */
   discoveryAddresses(nowMs: number): readonly string[] {
     const met = new Set(this.seeds.flatMap((seed) => this.#membersBySeed.get(seed) ?? []));
     const callers = [...this.#callers.values()]
@@ -102,14 +102,14 @@ export class Contacts {
     );
   }
 
-  /** Starts a round if one is due, and returns whether it did. It is in flight until {@link looked}. */
+  /** Starts a discovery round if one is due, and returns whether it did. {@link looked} ends the round. */
   beginsLook(nowMs: number): boolean {
     if (nowMs < this.lookDeadlineMs) return false;
     this.#isLooking = true;
     return true;
   }
 
-  /** Ends a round and schedules the next. `isAlone`: this node still has no cluster. */
+  /** Ends a discovery round and schedules the next. `isAlone`: this node still has no cluster. */
   looked(sights: readonly Sight[], isAlone: boolean, nowMs: number): void {
     for (const { at, met, isWhole } of sights) {
       const ids = met.map(({ id }) => id);
@@ -124,16 +124,13 @@ export class Contacts {
     this.#isHurried = false;
   }
 
-  /** Schedules the next round as early as possible. */
+  /** Schedules the next discovery round as early as possible. */
   hurry(nowMs: number): void {
     this.#lookAtMs = Math.min(this.#lookAtMs, nowMs);
     this.#isHurried = this.#isLooking;
   }
 
-  /**
-   * Records a node that dialled this one while it had no cluster. The caller is dialled back, at once if it
-   * is new or its generation or cluster ID has changed.
-   */
+  /** Remembers a node that dialled this node, to dial it back: at once if the node is new or has changed. */
   called(by: Introduction, nowMs: number): void {
     const known = this.#callers.get(by.id)?.by;
     const isChanged = known?.generation !== by.generation || known.genesisId !== by.genesisId;
@@ -144,9 +141,7 @@ export class Contacts {
     if (isChanged) this.hurry(nowMs);
   }
 
-  /**
-   * The seeds to name in a `waitingForSeeds` event, if one is due: those that did not answer, or else all.
-   */
+  /** The seeds for a `waitingForSeeds` event, if one is due: the silent seeds, or all if none is silent. */
   waitingFor(nowMs: number): readonly string[] | undefined {
     if (nowMs < this.#waitingAtMs || this.seeds.length === 0) return undefined;
     this.#waitingMs = Math.min(WAITING_MS_MAX, this.#waitingMs * 2);
@@ -170,7 +165,7 @@ export class Contacts {
     this.#healAtMs = Math.max(this.#healAtMs, nowMs);
   }
 
-  /** One of the dead, picked at random, when it is time; `dead` in the order of ids. */
+  /** Picks a random dead member to reconnect to, if an attempt is due. `dead` must be sorted by id. */
   healDue(dead: readonly MemberId[], nowMs: number): MemberId | undefined {
     if (nowMs < this.#healAtMs) return undefined;
     this.#healAtMs = nowMs + this.#healIntervalMs;

@@ -7,17 +7,15 @@ import type { MemberId } from "../../base/ids.ts";
 import type { DepartedBoot, MemberRecord } from "../messages/members.ts";
 import { absentRecord } from "./record.ts";
 
-/** Past this the oldest tombstones are dropped. As many as fit in one message. */
+/** The most tombstones of departed members: as many as fit in one message. The oldest are dropped. */
 export const DEPARTED_MAX = 8_192;
-/**
- * How long a tombstone is kept: the longest that a node may be away and return with its old ring. 24 hours.
- */
+/** A member's tombstone is kept for 24 hours, the longest absence after which it may safely return. */
 const REMEMBERED_MS = 86_400_000;
 
 interface Boot {
   readonly address: string;
   readonly generation: number;
-  /** Monotonic. */
+  /** When the member left the ring, in monotonic time. */
   readonly outSinceMs: number;
 }
 
@@ -49,7 +47,7 @@ export class DepartedMembers {
       if (nowMs - outSinceMs >= REMEMBERED_MS) this.#boots.delete(id);
   }
 
-  /** All tombstones, in their wire form. */
+  /** Returns all member tombstones in their wire form. */
   tell(nowMs: number): readonly DepartedBoot[] {
     return [...this.#boots].map(([id, { address, generation, outSinceMs }]) => {
       return { id, address, generation, outForMs: Math.max(0, Math.floor(nowMs - outSinceMs)) };
@@ -57,7 +55,7 @@ export class DepartedMembers {
   }
 }
 
-/** The least record that marks the generation as out of the ring. */
+/** Builds a minimal member record that marks this generation as evicted from the ring. */
 export function outRecord(boot: Pick<MemberRecord, "id" | "address" | "generation">): MemberRecord {
   return absentRecord({ ...boot, zone: "", weight: 1 }, "evicted");
 }

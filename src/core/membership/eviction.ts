@@ -33,49 +33,46 @@
 import type { MemberId } from "../../base/ids.ts";
 import type { MembershipOptions } from "../options.ts";
 
-/** Distinct members that must hold a member dead. */
+/** How many members must consider a member dead before it is evicted. */
 const WITNESSES_NEEDED = 3;
-/** After this each next in line may evict as well. */
+/** If the node responsible for an eviction has not acted after this long, the next by id may act. */
 const TAKEOVER_MS = 10_000;
-/** Longest a batch waits for others that may join it. */
+/** The longest time that an eviction waits so that other failing members can join the same batch. */
 const BATCH_WAIT_MS = 5_000;
-/** Over this time at most a third of the weight is evicted. */
+/** The window of the rate limit: at most a third of the ring's weight is evicted within it. */
 const BOUND_WINDOW_MS = 600_000;
 /** Bound on each list of remembered evictions, arrivals and newcomers; past it the oldest are dropped. */
 const CHANGES_MAX = 4_096;
 
-/** A member of the ring, as the evictor sees it. */
 export interface Candidate {
   readonly id: MemberId;
   readonly weight: number;
   readonly zone: string;
   readonly liveness: "alive" | "suspect" | "dead";
   readonly isActive: boolean;
-  /** Whether all slots that the present ring gives it are filled. */
+  /** Whether the member has copied all slots that the current ring assigns to it. */
   readonly isSettled: boolean;
-  /** How long this node has seen it dead; 0 while it is not. */
+  /** How long this node has considered the member dead; 0 if the member is not dead. */
   readonly deadForMs: number;
-  /** Its process has certainly ended: it announced its shutdown, or another process has its address. */
+  /** Whether the member's process has certainly ended: it announced shutdown, or its address was reused. */
   readonly isGone: boolean;
-  /** Others that hold it dead. */
+  /** The other members that also consider this member dead. */
   readonly witnesses: ReadonlySet<MemberId>;
 }
 
-/** What to do now. */
 export interface EvictionDecision {
-  /** To be evicted, in one batch. */
+  /** The members to evict now, in one batch. */
   readonly evict: readonly MemberId[];
-  /** Live members to ask, because they have not yet confirmed a candidate's death. */
+  /** Live members to ask for a full sync, because they have not yet confirmed a candidate's death. */
   readonly ask: readonly MemberId[];
 }
 
-/** Weight that left the ring, or came into it. */
+/** Member weight that was added to or removed from the ring, and when. */
 interface WeightChange {
   readonly atMs: number;
   readonly weight: number;
 }
 
-/** A member that was evicted. */
 interface Eviction extends WeightChange {
   readonly zone: string;
 }
@@ -86,18 +83,17 @@ const NOTHING: EvictionDecision = Object.freeze({ evict: Object.freeze([]), ask:
 export class EvictionGuard {
   readonly #options: MembershipOptions;
   readonly #self: MemberId;
-  /** N - W: replicas of a slot that may be lost. */
+  /** N - W: how many replicas of a slot can be lost without losing an acknowledged write. */
   readonly #spareCopies: number;
   /** Evictions by any node that count towards the rate limit, oldest first. */
   #evictions: Eviction[] = [];
   /** Weight that was added to the ring, oldest first. */
   #arrivals: WeightChange[] = [];
-  /** Entry times of newcomers that have not yet replaced a member, oldest first. */
+  /** When new members entered the ring, oldest first, for those that have not replaced a dead member. */
   #newcomersMs: number[] = [];
-  /** Since when conditions 1 to 3 have held without a break. */
+  /** Since when eviction rules 1 to 3 (grace period, witnesses, majority) have held continuously. */
   #eligibleSinceMs: number | undefined;
 
-  /** @param replicas copies of each key */
   constructor(self: MemberId, options: MembershipOptions, replicas: number) {
     this.#self = self;
     this.#options = options;
@@ -105,8 +101,8 @@ export class EvictionGuard {
   }
 
   /**
-   * Records an eviction by any node. It does not count towards the rate limit if a newcomer replaced the
-   * member: in the same ring change or, for a member that is gone, earlier.
+   * Records an eviction by any node for the rate limit. It is exempt if a new member replaced the evicted
+   * member: in the same ring change or, if the old process has certainly ended, earlier.
    */
   note({ weight, zone }: Pick<Candidate, "weight" | "zone">, nowMs: number, isGone = false): void {
     this.#eligibleSinceMs = undefined;
@@ -120,7 +116,7 @@ export class EvictionGuard {
     remember(this.#arrivals, { atMs: nowMs, weight });
   }
 
-  /** A member that waited to join has entered the ring. */
+  /** Records that a joining member entered the ring, where it may replace a dead member. */
   noteNewcomer(nowMs: number): void {
     remember(this.#newcomersMs, nowMs);
   }
@@ -131,9 +127,8 @@ export class EvictionGuard {
   }
 
   /**
-   * Decides on the members of the ring (all of them, this node included, in the order of ids).
-   *
-   * @param joining the number of live members waiting to enter the ring
+   * Decides which members to evict. `ring` has all ring members, including this node, sorted by id. `joining`
+   * is the number of live members waiting to enter the ring.
    */
   decide(ring: readonly Candidate[], nowMs: number, joining = 0): EvictionDecision {
     const alive = ring.filter(({ liveness }) => liveness === "alive");
@@ -174,7 +169,7 @@ export class EvictionGuard {
     );
     const uncertain = dead.filter(({ isGone }) => !isGone);
     const isLong = ({ deadForMs }: Candidate) => deadForMs >= this.#options.leaseMs;
-    // A member that is filling its slots may be waiting for members that are gone, and would wait forever.
+    // A member that is copying slots may be waiting for sources that have shut down, and would wait forever.
     const areAllGone = uncertain.length === 0 && dead.every(isLong);
     const mayGo =
       (areOthersInSync || areAllGone) && uncertain.every(isLong) && uncertain.length <= this.#spareCopies;
@@ -208,7 +203,7 @@ export class EvictionGuard {
     return last !== undefined && nowMs - last.atMs < this.#options.evictionSpacingMs;
   }
 
-  /** As many as the rate limit allows, the longest dead first. */
+  /** Selects as many eligible members as the eviction rate limit allows, the longest dead first. */
   #withinBound(
     eligible: readonly Candidate[],
     ring: readonly Candidate[],

@@ -1,5 +1,5 @@
-// Evicts members from the ring, when the rules of eviction.ts allow it or an operator asks. Where ring
-// changes use pre-copy, a member is first marked `condemned`, and is evicted as part of that ring change.
+// Evicts members from the ring, when the rules of eviction.ts allow it or an operator asks. A dead member is
+// normally first marked `condemned`, and is evicted once the others have pre-copied its slots.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
@@ -12,12 +12,11 @@ import type { View } from "./view.ts";
 
 /** Interval between eviction checks. */
 const CHECK_MS = 1_000;
-/** Past this a condemned member is evicted anyway: some node cannot finish its pre-copy. */
+/** After this long a `condemned` member is evicted even if some node cannot finish copying its slots. */
 const CONDEMNED_MS_MAX = 300_000;
-/** Live members asked for a full sync in one check, to collect witnesses. */
+/** The most live members asked for a full sync per eviction check, to confirm a death. */
 const ASKS_MAX = 3;
 
-/** What the evictor works with. */
 export interface EvictorParts {
   readonly options: MembershipOptions;
   readonly table: MemberTable;
@@ -25,7 +24,7 @@ export interface EvictorParts {
   readonly view: View;
   readonly guard: EvictionGuard;
   readonly prng: Prng;
-  /** See `MembershipConfig`. */
+  /** Whether a dead member is first marked `condemned`, so that its slots are copied before the eviction. */
   readonly condemns: boolean;
   isReachable(member: MemberId): boolean;
   ringId(): RingId | "";
@@ -63,8 +62,8 @@ export class Evictor {
   }
 
   /**
-   * Only ring members check: once a member has been dead for the grace period, or sooner if nodes wait to
-   * join.
+   * When the next eviction check is due: after a dead member's grace period, or sooner if nodes are waiting
+   * to join. Only ring members check.
    */
   deadlineMs(): number {
     const { options, table } = this.#parts;

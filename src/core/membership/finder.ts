@@ -6,7 +6,6 @@ import type { Contacts } from "./contacts.ts";
 import type { MemberTable } from "./member-table.ts";
 import type { Messenger, Step } from "./messenger.ts";
 
-/** What the finder works with. */
 export interface FinderParts {
   readonly table: MemberTable;
   readonly messenger: Messenger;

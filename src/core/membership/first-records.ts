@@ -1,19 +1,18 @@
-// The initial records of the member table: this node's own, and those of the former members that a founder
-// expects to return.
+// The initial records of the member table: this node's own and, after a full cluster restart, those of the
+// members listed in the snapshot.
 
 import type { MemberRecord } from "../messages/members.ts";
 import type { FormerMember } from "../warm-start.ts";
 import { absentRecord } from "./record.ts";
 import { placeAfterRestart } from "./view.ts";
 
-/** The members that a new table starts with. */
 export interface Beginning {
   readonly self: FormerMember;
   readonly startsInRing: boolean;
   readonly formerMembers?: readonly FormerMember[];
 }
 
-/** This node's own record as it starts. */
+/** Builds this node's own member record at startup. */
 export function initialRecord({ self, startsInRing, formerMembers = [] }: Beginning): MemberRecord {
   const own = { ...formerRecord(self), liveness: "alive", ringState: "joining" } as const;
   if (!startsInRing) return own;
@@ -23,7 +22,7 @@ export function initialRecord({ self, startsInRing, formerMembers = [] }: Beginn
   return { ...own, ...place, ringState: hasOthers ? "warming" : "active" };
 }
 
-/** The record of a ring member that has not returned yet. */
+/** Builds the record of a member from the snapshot that has not restarted yet: in the ring, but dead. */
 export function formerRecord(member: FormerMember): MemberRecord {
   return absentRecord(member, "active");
 }

@@ -37,30 +37,28 @@ const UNLISTED_SETTLE_MS = 20_000;
 /** What this node does after a discovery round. */
 export type Verdict = "found" | "look again" | "wait";
 
-/** Decides whether this node founds the cluster. Used only until the node knows one. */
+/** Decides whether this node bootstraps a new cluster. Used only until the node has joined one. */
 export class Formation {
   readonly #self: Place;
   readonly #isSingleName: boolean;
-  /** The processes that the last round met; `undefined` if that round broke rule 1, 2 or 5. */
+  /** The processes that the last discovery round found; `undefined` if that round broke rule 1, 2 or 5. */
   #met: string | undefined;
   #sinceMs = 0;
-  /** Whether rule 5 was broken since the last round ended. */
+  /** Whether a higher-ranked node or a cluster member dialled this node since the last round (rule 5). */
   #isVoid = false;
 
-  /** @param isWarm Whether this node has loaded copies from a snapshot. */
+  /** @param isWarm Whether this node loaded data from a snapshot. */
   constructor(self: MemberId, seeds: readonly string[], isWarm = false) {
     this.#self = { id: self, isWarm };
     this.#isSingleName = seeds.length === 1 && mayStandForMany(seeds[0]!);
   }
 
-  /** Another node called this one. */
+  /** Handles an incoming dial. A higher-ranked node or a cluster member voids the round (rule 5). */
   called(by: Introduction): void {
     if (by.genesisId !== "" || (by.founds && isBefore(by, this.#self))) this.#isVoid = true;
   }
 
-  /**
-   * Evaluates a finished round. `sights`: the other nodes found at each address, callers' addresses included.
-   */
+  /** Evaluates a finished discovery round, given the other nodes that it found at each address. */
   looked(sights: readonly Sight[], nowMs: number): Verdict {
     const isVoid = this.#isVoid;
     this.#isVoid = false;
@@ -88,7 +86,7 @@ export class Formation {
   }
 }
 
-/** The fields that rank candidates for founder. */
+/** The fields that rank the candidates for bootstrapping the cluster. */
 type Place = Pick<Introduction, "id" | "isWarm">;
 
 function isBefore(one: Place, other: Place): boolean {

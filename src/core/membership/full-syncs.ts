@@ -7,10 +7,9 @@ import type { Laggards } from "./laggards.ts";
 import type { MemberTable } from "./member-table.ts";
 import type { Correspondent, Messenger, Step } from "./messenger.ts";
 
-/** Shortest time between full syncs with senders that are not in the table. */
+/** The shortest time between two full syncs with senders that are not in the member table. */
 const UNKNOWN_SPACING_MS = 100;
 
-/** What full syncs are made with. */
 export interface FullSyncsParts {
   readonly options: MembershipOptions;
   readonly table: MemberTable;
@@ -19,7 +18,7 @@ export interface FullSyncsParts {
   readonly prng: Prng;
 }
 
-/** Requests the full syncs that are due. */
+/** Starts the full syncs (SWIM push/pull) that are due. */
 export class FullSyncs {
   readonly #parts: FullSyncsParts;
   #atMs: number;
@@ -49,14 +48,12 @@ export class FullSyncs {
     return Math.min(usualMs, laggards.deadlineMs());
   }
 
-  /** The next one is due now. */
+  /** Makes the next periodic full sync due now. */
   hurry(nowMs: number): void {
     this.#atMs = nowMs;
   }
 
-  /**
-   * Requests a full sync with an unknown sender, or with any sender until this node has a whole table.
-   */
+  /** Requests a full sync with an unknown sender, or with any sender while this node has no member table. */
   syncWithUnknown(sender: Correspondent, step: Step): void {
     if (step.now.monoMs < this.#unknownAtMs) return;
     this.#unknownAtMs = step.now.monoMs + UNKNOWN_SPACING_MS;

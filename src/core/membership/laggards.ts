@@ -10,12 +10,12 @@ import type { Prng } from "../../base/prng.ts";
 import { isInRing } from "../messages/members.ts";
 import type { Member, MemberTable } from "./member-table.ts";
 
-/** A ring change usually reaches all members within a second. */
+/** Delay before the first extra full sync: a ring change usually reaches all members within a second. */
 const GRACE_MS = 2_000;
-/** Share of the usual time between full syncs. */
+/** The interval between extra full syncs, as a fraction of the normal interval. */
 const INTERVAL_SHARE = 1 / 8;
 
-/** Picks members for extra full syncs, among those that have not settled on this node's ring. */
+/** Picks members for extra full syncs, among those that do not report being in sync with this ring. */
 export class Laggards {
   readonly #table: MemberTable;
   readonly #ringId: () => RingId | "";
@@ -26,7 +26,7 @@ export class Laggards {
   #knownRingId: RingId | "" = "";
   #askAtMs: number;
 
-  /** @param ringId the present ring; "" for none */
+  /** @param ringId Returns the current ring's id, or "" if there is no ring. */
   constructor(table: MemberTable, ringId: () => RingId | "", prng: Prng, nowMs: number) {
     this.#table = table;
     this.#ringId = ringId;
@@ -35,7 +35,7 @@ export class Laggards {
     this.#askAtMs = nowMs;
   }
 
-  /** `Infinity` while all live ring members have settled. */
+  /** When the next extra full sync is due; `Infinity` while no live ring member lags. */
   deadlineMs(): number {
     return this.#members().length > 0 ? this.#askAtMs : Number.POSITIVE_INFINITY;
   }

@@ -9,7 +9,7 @@ import { DepartedMembers } from "./departed.ts";
 import { isOut, isSameLiveness } from "./record.ts";
 import type { Suspicion } from "./suspicion.ts";
 
-/** Members in one view. Records of further members are ignored (and counted) until some are forgotten. */
+/** The most members in the table. Records of further members are counted and ignored. */
 export const MEMBERS_MAX = 4_096;
 
 /**
@@ -19,38 +19,38 @@ export const MEMBERS_MAX = 4_096;
  */
 const OUT_MS = 900_000;
 
-/** Witnesses remembered for one member's death; more than any rule asks for. */
+/** The most members remembered as confirming one member's death; more than any eviction rule needs. */
 const WITNESSES_MAX = 16;
 
 /** One member as this node sees it. Times are monotonic milliseconds, `-Infinity` for never. */
 export interface Member {
   record: MemberRecord;
-  /** When (generation, incarnation, liveness) last changed here. Stalls of this node move it forward. */
+  /** When this node saw the generation, incarnation or liveness change. Local stalls move it forward. */
   livenessSinceMs: number;
-  /** Since when it is `left` or `evicted` here. */
+  /** When this node learned that the member left or was evicted. */
   outSinceMs: number;
-  /** When it last spoke to this node itself. */
+  /** When this node last received a message directly from the member. */
   heardMs: number;
-  /** The member that accused it, "" while alive. Gossiped with the record. */
+  /** The member that reported this member as suspect or dead; "" while alive. Gossiped with the record. */
   accuser: MemberId | "";
   suspicion: Suspicion | undefined;
-  /** Members that said it is dead in its present incarnation. At most 16. */
+  /** The members that reported this member dead in its current incarnation. At most 16. */
   readonly witnesses: Set<MemberId>;
-  /** For rate limits: the last full sync request, redial, accusation sent to it, and urgent probe. */
+  /** These four times rate-limit full syncs, redials, accusations and urgent probes to the member. */
   syncedMs: number;
   redialledMs: number;
   toldMs: number;
   urgentMs: number;
 }
 
-/** Notes that `witness` holds the member dead. Ignored past 16: no rule asks for more. */
+/** Records that `witness` considers the member dead. Witnesses beyond 16 are ignored. */
 export function addWitness(member: Member, witness: MemberId): void {
   if (witness !== member.record.id && member.witnesses.size < WITNESSES_MAX) member.witnesses.add(witness);
 }
 
 /**
- * Whether a member that died before entering the ring is about to be forgotten. Its record is no longer sent
- * then, or two nodes would keep restoring it to each other.
+ * Whether a member that died before entering the ring will soon be dropped from the table. Full syncs then
+ * omit its record, or two nodes would keep restoring the record to each other.
  */
 export function isFading({ record, livenessSinceMs }: Member, nowMs: number): boolean {
   return neverCame(record) && nowMs - livenessSinceMs >= OUT_MS / 2;
@@ -60,14 +60,14 @@ function neverCame({ ringState, liveness }: MemberRecord): boolean {
   return ringState === "joining" && liveness === "dead";
 }
 
-/** The view. */
+/** This node's table of all known members, including itself. */
 export class MemberTable {
   readonly #selfId: MemberId;
   readonly #members = new Map<MemberId, Member>();
-  /** Tombstones of members that were out for so long that the table dropped them. */
+  /** Tombstones of members that left or were evicted so long ago that the table dropped them. */
   readonly departed = new DepartedMembers();
   #version = 0;
-  /** Members that are `left` or `evicted`. */
+  /** How many members are `left` or `evicted`. */
   #outCount = 0;
   /** Sorted by id on insertion, never re-sorted: the members of a large cluster all arrive at once. */
   readonly #all: Member[] = [];
@@ -80,7 +80,7 @@ export class MemberTable {
     this.put(self, nowMs);
   }
 
-  /** +1 whenever any record changed. */
+  /** Increases whenever any member record changes. */
   get version(): number {
     return this.#version;
   }
@@ -90,8 +90,8 @@ export class MemberTable {
   }
 
   /**
-   * Whether a dead member's process has ended for certain: it said so itself, or a later one has its address.
-   * Others may merely be cut off.
+   * Whether a dead member's process has certainly ended: it announced its shutdown, or a newer process has
+   * its address. Other dead members may only be partitioned.
    */
   isGone({ record, accuser }: Member): boolean {
     if (record.liveness !== "dead") return false;
@@ -132,10 +132,7 @@ export class MemberTable {
     return member;
   }
 
-  /**
-   * Drops members that have long been out, or that died long ago without entering the ring. Returns their
-   * ids.
-   */
+  /** Drops members that left, were evicted, or died while joining, long ago. Returns their ids. */
   sweep(nowMs: number): readonly MemberId[] {
     this.departed.forgetOld(nowMs);
     const forgotten: MemberId[] = [];
@@ -173,12 +170,12 @@ export class MemberTable {
     this.#records = undefined;
   }
 
-  /** All members, including this node and those that are out: a live view. */
+  /** All members sorted by id, including this node and those that left or were evicted. Not a copy. */
   all(): readonly Member[] {
     return this.#all;
   }
 
-  /** Their records, same order. The same array until something changes. */
+  /** All member records sorted by id. Returns the same frozen array until a record changes. */
   records(): readonly MemberRecord[] {
     this.#records ??= Object.freeze(this.#all.map((member) => member.record));
     return this.#records;
@@ -194,17 +191,15 @@ export class MemberTable {
     return this.#derived().livePeers;
   }
 
-  /** Peers that are suspect. */
   suspects(): readonly Member[] {
     return this.#derived().suspects;
   }
 
-  /** Peers that are dead. */
   deadPeers(): readonly Member[] {
     return this.#derived().deadPeers;
   }
 
-  /** The n of the formulas: all members that are not out, dead or not. */
+  /** The number of members that have not left or been evicted, including dead ones. */
   get clusterSize(): number {
     return this.#members.size - this.#outCount;
   }

@@ -49,7 +49,7 @@ import { type Sender, View } from "./view.ts";
 
 /** How often the table is swept for members to drop. */
 const SWEEP_MS = 60_000;
-/** Shortest time between two notices to a member that it is out. */
+/** The shortest time between two notices that tell a member that it has left or was evicted. */
 const OUTCAST_SPACING_MS = 1_000;
 
 /** A node's identity and settings at startup. */
@@ -57,44 +57,41 @@ export interface MembershipConfig {
   readonly self: Pick<MemberRecord, "id" | "address" | "zone" | "weight" | "generation">;
   /** Addresses of nodes to join; this node's own may be among them. */
   readonly seeds: readonly string[];
-  /** A founder starts `active`, others `joining`. */
+  /** Whether this node bootstraps the cluster, and so starts as `active` instead of `joining`. */
   readonly startsInRing: boolean;
-  /** For a founder: the previous cluster's ring, this node included. They are expected back. @default none */
+  /** After a full cluster restart: the ring members in the snapshot, with this node. @default none */
   readonly formerMembers?: readonly FormerMember[];
-  /** This node's generations up to this one are known to be out of the ring. @default 0 for none */
+  /** The last generation of this node that is known to have left or been evicted. @default 0 for none */
   readonly outGeneration?: number;
   readonly options: MembershipOptions;
-  /** Copies of each key. Plays no part in detecting failures. */
+  /** The replication factor. Only the eviction rules use it, not failure detection. */
   readonly replicas: number;
-  /**
-   * Whether a member's data link answers now. Decides nothing but whether this node may evict others.
-   * @default always
-   */
+  /** Whether a member's data connection answers now. Used only by the eviction rules. @default always */
   isReachable?(member: MemberId): boolean;
-  /** Whether members are first condemned, and evicted later by {@link Membership.enact}. @default false */
+  /** Whether dead members are marked `condemned`, to be evicted by a later ring change. @default false */
   readonly condemns?: boolean;
-  /** The current ring. A member that has settled on it has all its slots. @default "" */
+  /** Returns the current ring's id, to tell which members are in sync with that ring. @default "" */
   ringId?(): RingId | "";
 }
 
-/** What a node may change about its own place in the ring. */
+/** The ring fields that a node may change in its own member record. */
 export type SelfPatch = Partial<Pick<MemberRecord, "ringState" | "settledRingId" | "preparedRingId">>;
 
-/** A change that another node (the arbiter) makes to a member's record. */
+/** A change to a member's record, made by the node that commits a ring change. */
 export interface MemberChange {
   readonly id: MemberId;
   readonly ringState: RingState;
-  /** Its new zone and weight. @default unchanged */
+  /** The member's new zone and weight. @default unchanged */
   readonly place?: Place;
 }
 
-/** Counts of records that were refused (generation or numbers out of range) or ignored for lack of room. */
+/** Counts of received member records that were refused (numbers out of range) or ignored (table full). */
 export interface MembershipCounters {
   readonly recordsRefused: number;
   readonly recordsIgnored: number;
-  /** Among the refused: records that no correct member can hold. */
+  /** How many of the refused records no correct member can have sent. */
   readonly recordsForged: number;
-  /** Among the ignored: new members above the rate limit. */
+  /** How many of the ignored records were new members above the rate limit. */
   readonly membersExcess: number;
 }
 
@@ -113,7 +110,7 @@ export class Membership {
   readonly #evictor: Evictor;
   readonly #syncs: FullSyncs;
   #sweepAtMs: number;
-  /** Cached; `undefined` after any input. */
+  /** Caches {@link deadline}; `undefined` after any input. */
   #deadlineMs: number | undefined;
   /** Caches {@link isOver} by table version. */
   #over = { version: -1, isOver: false };
@@ -152,7 +149,6 @@ export class Membership {
     this.#sweepAtMs = nowMs + SWEEP_MS;
   }
 
-  /** This node's own record. */
   get self(): MemberRecord {
     return this.#table.self;
   }
@@ -161,23 +157,17 @@ export class Membership {
     return this.#table.get(id)?.record;
   }
 
-  /**
-   * All known members by id, this node and those that left or were evicted included. The same frozen array
-   * until something changes.
-   */
+  /** All member records sorted by id, with left and evicted ones. The same frozen array until a change. */
   records(): readonly MemberRecord[] {
     return this.#table.records();
   }
 
-  /** +1 whenever any record changed. */
+  /** Increases whenever any member record changes. */
   get viewVersion(): number {
     return this.#table.version;
   }
 
-  /**
-   * Whether this node has received a whole table since it started. Until then its view is partial, at times
-   * only its own earlier record, and no ring may be built from it.
-   */
+  /** Whether this node has received a complete member table. Until then no ring may be built. */
   get hasTable(): boolean {
     return this.#messenger.isAnnounced;
   }
@@ -201,7 +191,6 @@ export class Membership {
       .map(({ record }) => record.address);
   }
 
-  /** The local health score: 0 is healthy, see {@link Awareness}. */
   get healthScore(): number {
     return this.#awareness.score;
   }
@@ -211,13 +200,13 @@ export class Membership {
     return { recordsRefused, recordsIgnored, recordsForged, membersExcess };
   }
 
-  /** Whether the member's process has ended for certain. See {@link MemberTable.isGone}. */
+  /** Whether the member's process has certainly ended, as opposed to being partitioned. */
   isGone(id: MemberId): boolean {
     const member = this.#table.get(id);
     return member !== undefined && this.#table.isGone(member);
   }
 
-  /** Takes one message of another member; `fromAddress` is where it is reached. */
+  /** Handles a gossip message from another member. `fromAddress` is the sender's advertised address. */
   handle(from: MemberId, fromAddress: string, message: MembershipMessage, now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
     if (from === this.self.id) {
@@ -236,7 +225,7 @@ export class Membership {
     if (isUnknown && message.kind !== "sync") this.#syncs.syncWithUnknown(sender, step);
   }
 
-  /** Does what is due. */
+  /** Runs the probes, full syncs, discovery rounds, evictions and gossip rounds that are due. */
   tick(now: Now, out: Effect[]): void {
     const isMember = !isOut(this.self.ringState);
     const stallMs = isMember ? this.#probing.excuseLateness(now.monoMs) : 0;
@@ -264,16 +253,15 @@ export class Membership {
       member.suspicion?.shift(ms);
       member.livenessSinceMs = Math.min(nowMs, member.livenessSinceMs + ms);
     }
-    // After a long stall the view is stale, and this node may be held dead: sync now.
+    // After a long stall the member table is stale and peers may consider this node dead: sync now.
     if (ms >= this.#options.probeIntervalMs) this.#syncs.hurry(nowMs);
     this.#awareness.apply(1);
     out.push({ kind: "event", event: { type: "stalled", ms } });
   }
 
   /**
-   * A link to the member opened or closed. This is only a hint: a lost link triggers an urgent probe, and a
-   * new link to a suspect or dead member a full sync. `address` is used for a member that is not in the
-   * table.
+   * Handles a connection that opened or closed. A lost connection triggers an urgent probe, and a new one to
+   * a suspect or dead member a full sync. `address` is used if the member is not in the table.
    */
   link(id: MemberId, isUp: boolean, now: Now, out: Effect[], address = ""): void {
     const step = this.#begin(now, out);
@@ -287,15 +275,13 @@ export class Membership {
       if (liveness !== "alive") this.#messenger.askSync(member, step);
       return;
     }
-    // Both paths break together, and each failed dial reports again: one urgent probe is enough.
+    // The data and gossip connections break together, and each failed dial reports again: probe only once.
     if (liveness === "dead" || now.monoMs - member.urgentMs < this.#options.probeIntervalMs) return;
     member.urgentMs = now.monoMs;
     this.#probing.probeUrgently(id, step);
   }
 
-  /**
-   * Ends a discovery round: each cluster member that was met and is not live in the table gets a full sync.
-   */
+  /** Ends a discovery round, and starts a full sync with each discovered member not known to be live. */
   looked(sights: readonly Sight[], now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
     this.#finder.looked();
@@ -306,7 +292,7 @@ export class Membership {
     this.#contacts.looked(sights, !this.hasTable, now.monoMs);
   }
 
-  /** Records a node that dialled this one while it had no cluster. */
+  /** Records a node that dialled this node before this node had joined a cluster. */
   called(by: Introduction, now: Now): void {
     this.#deadlineMs = undefined;
     this.#contacts.called(by, now.monoMs);
@@ -318,16 +304,13 @@ export class Membership {
     this.#contacts.hurry(now.monoMs);
   }
 
-  /** Monotonic time of the next tick; `Infinity` for none. May lie in the past: then it is due now. */
+  /** Monotonic time of the next tick; `Infinity` for none. A time in the past means now. */
   deadline(): number {
     this.#deadlineMs ??= this.#computeDeadlineMs();
     return this.#deadlineMs;
   }
 
-  /**
-   * Changes this node's ring state. Sent at once to up to 32 live peers, else by gossip. Does nothing once
-   * this node is out.
-   */
+  /** Changes and gossips this node's ring state. Does nothing once this node has left or was evicted. */
   setSelf(patch: SelfPatch, now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
     const { self } = this;
@@ -340,8 +323,8 @@ export class Membership {
   }
 
   /**
-   * Requests another zone or weight for this node; `undefined` keeps the value. A joining member gets it at
-   * once, a ring member after the others have pre-copied. Does nothing once this node is out.
+   * Requests a new zone or weight for this node; `undefined` keeps the value. A joining node changes at once,
+   * a ring member after the data has been pre-copied. Does nothing after leaving or eviction.
    */
   wish(
     { zone, weight }: { readonly zone: string | undefined; readonly weight: number | undefined },
@@ -368,7 +351,7 @@ export class Membership {
     if (!isOut(this.self.ringState)) this.#messenger.farewell(step);
   }
 
-  /** Asks a member for a full sync, at most once per 20 ms and member. Nothing for unknown members. */
+  /** Asks a member for a full sync, at most once per 20 ms per member. Ignores unknown members. */
   syncWith(id: MemberId, now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
     const member = this.#table.get(id);
@@ -376,8 +359,8 @@ export class Membership {
   }
 
   /**
-   * Commits a ring change. All updates go out together, so that every member moves straight from one ring to
-   * the next. Members that are unknown or already out are skipped.
+   * Commits a ring change. All updates are gossiped together, so that every member moves straight from one
+   * ring to the next. Skips members that are unknown, have left or were evicted.
    */
   enact(changes: readonly MemberChange[], now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
@@ -393,10 +376,7 @@ export class Membership {
     this.#messenger.tellAll(updates, step);
   }
 
-  /**
-   * Evicts a member on an operator's command, bypassing the eviction rules. Returns false for unknown
-   * members, this node, and members already out.
-   */
+  /** Evicts a member, bypassing the eviction rules. False for this node and unknown or departed members. */
   evict(id: MemberId, now: Now, out: Effect[]): boolean {
     const step = this.#begin(now, out);
     const member = this.#table.get(id);
@@ -409,8 +389,6 @@ export class Membership {
     this.#deadlineMs = undefined;
     return { now, out };
   }
-
-  // ---- messages
 
   #receive(sender: Sender, message: MembershipMessage, step: Step): void {
     if ("updates" in message) this.#view.learnUpdates(sender, message.updates, step);
@@ -430,7 +408,7 @@ export class Membership {
         return;
       case "sync":
         this.#view.learnSync(sender, message, step);
-        // A sender that includes its own record has a whole table, so this node now has one too.
+        // A sender that includes its own record has a complete member table, so this node now has one too.
         if (message.records.some(({ id }) => id === sender.id)) this.#messenger.announce(step);
         this.#messenger.answerSync(sender, message, step);
         return;
@@ -439,13 +417,13 @@ export class Membership {
     }
   }
 
-  /** Tells a sender that is held dead that it must refute. Acks, probes and syncs already carry that. */
+  /** Tells a sender that this node considers it dead, so that it refutes. Other replies already say so. */
   #answerDead(sender: Sender, step: Step): void {
     const member = this.#table.get(sender.id);
     if (member?.record.liveness === "dead") this.#messenger.accuse(member, sender.address, step);
   }
 
-  /** A member that is out is ignored (invariant 2), but is told that it is out. */
+  /** Tells a member that it has left or was evicted, and otherwise ignores its message (invariant 2). */
   #answerOutcast(member: Member, sender: Sender, message: MembershipMessage, step: Step): void {
     if (message.kind !== "sync") this.#messenger.accuse(member, sender.address, step, OUTCAST_SPACING_MS);
     else this.#messenger.answerSync(sender, message, step);
@@ -456,8 +434,6 @@ export class Membership {
     this.#sweepAtMs = nowMs + SWEEP_MS;
     for (const id of this.#table.sweep(nowMs)) this.#messenger.forget(id);
   }
-
-  // ---- deadlines
 
   #computeDeadlineMs(): number {
     const sweepMs = this.#table.size > 1 ? this.#sweepAtMs : Number.POSITIVE_INFINITY;

@@ -9,23 +9,21 @@ import type { MembershipOptions } from "../options.ts";
 import { Broadcasts, transmitsMax, UPDATES_PER_MESSAGE_MAX } from "./broadcasts.ts";
 import { isFading, type Member, type MemberTable } from "./member-table.ts";
 
-/**
- * Up to this many live peers, urgent updates go to all at once. Beyond, gossip is cheaper and nearly as fast.
- */
+/** With at most this many live peers, urgent updates go directly to all. Above it, gossip is cheaper. */
 const TELL_ALL_MAX = 32;
 /** Dead members still get gossip for this long: if they are alive, they learn that they must refute. */
 const GOSSIP_TO_DEAD_MS = 30_000;
-/** Shortest time between full syncs asked of one member. */
+/** The shortest time between two full sync requests to one member. */
 const SYNC_SPACING_MS = 20;
 /** Shortest time between two redials of one member. */
 const REDIAL_SPACING_MS = 1_000;
-/** Shortest time between two accusations sent to one member. */
+/** The shortest time between two messages that tell one member that it is suspect or dead. */
 const TELL_SPACING_MS = 200;
 
 /** The gossip messages that membership speaks. */
 export type MembershipMessage = GossipMessage;
 
-/** One input being handled: the clocks, and where effects go. */
+/** The context for handling one input: the current time, and the list that collects effects. */
 export interface Step {
   readonly now: Now;
   readonly out: Effect[];
@@ -62,7 +60,7 @@ export class Messenger {
     this.#gossipAtMs = nowMs;
   }
 
-  /** Whether this node's own record may be gossiped. */
+  /** Whether this node gossips its own record. It starts once it has a complete member table. */
   get isAnnounced(): boolean {
     return this.#isAnnounced;
   }
@@ -78,7 +76,7 @@ export class Messenger {
     step.out.push({ kind: "send", to: to.id, address: to.address, path: "gossip", message });
   }
 
-  /** To a member at the address of its record. Nothing for unknown ones. */
+  /** Sends a message to the address in the member's record. Ignores unknown members. */
   sendTo(id: MemberId, message: MembershipMessage, step: Step): void {
     const member = this.#table.get(id);
     if (member !== undefined) this.send(member.record, message, step);
@@ -95,13 +93,13 @@ export class Messenger {
     return [updateOf(member), ...queued];
   }
 
-  /** Queues an update for the next messages. This node's own record is skipped until it is announced. */
+  /** Queues an update for gossip. Skips this node's own record until {@link announce} was called. */
   spread(update: Update): void {
     if (update.record.id === this.#table.self.id && !this.#isAnnounced) return;
     this.#broadcasts.put(update);
   }
 
-  /** Queues this node's own record unless it is queued already. Used when a peer holds an older one. */
+  /** Queues this node's own record unless it is already queued, for a peer that holds an older record. */
   remind(): void {
     const { self } = this.#table;
     if (!this.#broadcasts.has(self.id)) this.spread({ record: self, accuser: "" });
@@ -132,7 +130,7 @@ export class Messenger {
       this.send(record, { kind: "gossip", updates }, step);
   }
 
-  /** Sends a member at `address` the accusation against it, at most every `spacingMs`. */
+  /** Tells a member that it is suspect, dead or evicted, at most once per `spacingMs`. */
   accuse(member: Member, address: string, step: Step, spacingMs = TELL_SPACING_MS): void {
     if (step.now.monoMs - member.toldMs < spacingMs) return;
     member.toldMs = step.now.monoMs;
@@ -156,8 +154,8 @@ export class Messenger {
   }
 
   /**
-   * Answers a full sync that wants a reply. A sender that omits its own record has just started, and also
-   * gets the departed members.
+   * Answers a full sync. A sender that omits its own record has just started, so it also receives the
+   * tombstones of departed members.
    */
   answerSync(to: Correspondent, { wantsReply, records }: Sync, step: Step): void {
     if (!wantsReply) return;
@@ -168,7 +166,7 @@ export class Messenger {
     this.sendSync(to, false, step);
   }
 
-  /** Sends the table. */
+  /** Sends the whole member table as a full sync. */
   sendSync(to: Correspondent, wantsReply: boolean, step: Step): void {
     const records: MemberRecord[] = [];
     for (const member of this.#table.all()) {
@@ -202,7 +200,7 @@ export class Messenger {
     }
   }
 
-  /** Time of the next round; `Infinity` without updates or targets. */
+  /** When the next gossip round is due; `Infinity` without updates or targets. */
   deadlineMs(): number {
     const canTell = this.#broadcasts.size > 0 && this.#gossipTargets(this.#gossipAtMs).length > 0;
     return canTell ? this.#gossipAtMs : Number.POSITIVE_INFINITY;
@@ -215,7 +213,6 @@ export class Messenger {
   }
 }
 
-/** A member's record as a gossip update. */
 export function updateOf(member: Member): Update {
   return { record: member.record, accuser: member.accuser };
 }

@@ -18,25 +18,20 @@ import { compareIds, type MemberId } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { MembershipOptions } from "../options.ts";
 
-/**
- * Indirect probes done for others at once. Further requests are ignored: to the asker that is a missed nack.
- */
+/** The most concurrent indirect probes for other members. Further requests get no ack or nack. */
 export const RELAYS_MAX = 1_024;
 
-/**
- * Part of the timeout after which a helper says that it got no answer, so that the nack arrives before the
- * verdict.
- */
+/** The fraction of the probe timeout after which an indirect prober sends its nack, to arrive in time. */
 const NACK_SHARE = 0.8;
 
-/** Length of an urgent probe in timeouts: the helpers' nacks (at 0.8) and their way back fit in. */
+/** The length of an urgent probe, in probe timeouts: enough for nacks sent at 0.8 to arrive. */
 const URGENT_TIMEOUTS = 1.25;
 
-/** What the prober wants done. */
+/** A message to send, or the outcome of a probe, that the prober returns to its caller. */
 export type ProbeAction =
   | { readonly do: "probe"; readonly target: MemberId; readonly seq: number }
   | { readonly do: "request"; readonly helper: MemberId; readonly target: MemberId; readonly seq: number }
-  /** Answers a request of another member. */
+  /** Answers another member's request for an indirect probe. */
   | {
       readonly do: "ack" | "nack";
       readonly to: MemberId;
@@ -49,18 +44,18 @@ export type ProbeAction =
       readonly outcome: "answered" | "silent";
       /** When the probe was sent. */
       readonly sinceMs: number;
-      /** What the outcome says of this node's own health. */
+      /** The change to this node's local health score (Lifeguard). */
       readonly awarenessDelta: number;
     };
 
-/** The members available as targets and helpers. Lists are in the order of ids. */
+/** The members available for direct and indirect probes. Lists are sorted by id. */
 export interface ProbeView {
   isProbeable(member: MemberId): boolean;
   /** All members to probe: alive or suspect. */
   readonly targets: readonly MemberId[];
   /** Alive members, which may be asked for indirect probes. */
   readonly helpers: readonly MemberId[];
-  /** The local health score. */
+  /** This node's local health score (Lifeguard); 0 is healthy. */
   readonly score: number;
 }
 
@@ -69,7 +64,7 @@ interface RunningProbe {
   readonly target: MemberId;
   readonly sinceMs: number;
   readonly isUrgent: boolean;
-  /** When helpers are asked; `Infinity` once they have been. */
+  /** When to request indirect probes; `Infinity` once they have been requested. */
   indirectMs: number;
   verdictMs: number;
   isPostponed: boolean;
@@ -91,7 +86,7 @@ interface Relay {
 export class Prober {
   readonly #options: MembershipOptions;
   readonly #prng: Prng;
-  /** The rest of this round, next one last. */
+  /** The members still to probe in this round-robin pass. The next target is the last element. */
   #round: MemberId[] = [];
   #nextMs: number;
   /** Starts at a random number, so that a restarted process does not mistake an old ack for its own. */
@@ -117,17 +112,14 @@ export class Prober {
     return deadlineMs;
   }
 
-  /** A member can be probed from now on: it gets a random place in the rest of the round. */
+  /** Adds a probe target at a random position in the rest of the round-robin pass. */
   add(member: MemberId, nowMs: number): void {
     this.#wake(nowMs);
     if (this.#round.includes(member)) return;
     this.#round.splice(this.#prng.below(this.#round.length + 1), 0, member);
   }
 
-  /**
-   * Makes the member the next one to be probed: it was accused, and a second opinion (or its answer) is
-   * wanted soon.
-   */
+  /** Makes a suspected member the next probe target, so that the suspicion is confirmed or refuted soon. */
   prefer(member: MemberId, nowMs: number): void {
     this.#wake(nowMs);
     const index = this.#round.indexOf(member);
@@ -135,7 +127,7 @@ export class Prober {
     this.#round.push(member);
   }
 
-  /** Cancels the probes of a member that is dead or out, without a verdict. */
+  /** Cancels, without an outcome, the probes of a member that is dead, has left or was evicted. */
   drop(member: MemberId): void {
     for (const probe of this.#probes.values()) {
       if (probe.target === member) this.#probes.delete(probe.seq);
@@ -153,7 +145,7 @@ export class Prober {
     this.#askDue(view, nowMs, out);
   }
 
-  /** Another member asks for an indirect probe. Does nothing past {@link RELAYS_MAX}. */
+  /** Starts an indirect probe for another member. Does nothing beyond {@link RELAYS_MAX}. */
   relay(
     request: {
       readonly asker: MemberId;
@@ -185,7 +177,7 @@ export class Prober {
     this.#finish(probe, "answered", out);
   }
 
-  /** A helper says that it got no answer either. */
+  /** Handles a nack: a member that was asked for an indirect probe got no answer from the target either. */
   onNack(from: MemberId, seq: number, view: ProbeView, out: ProbeAction[]): void {
     const probe = this.#probes.get(seq);
     if (probe === undefined || !probe.helpers.has(from)) return;
@@ -194,7 +186,7 @@ export class Prober {
     if (probe.isUrgent && isUnanimous && view.score === 0) this.#finish(probe, "silent", out);
   }
 
-  /** Does what is due. */
+  /** Sends the nacks and indirect probe requests that are due, and ends probes that have timed out. */
   tick(view: ProbeView, nowMs: number, out: ProbeAction[]): void {
     for (const relay of this.#relays.values()) if (relay.nackMs <= nowMs) this.#nack(relay, out);
     this.#askDue(view, nowMs, out);
@@ -203,10 +195,7 @@ export class Prober {
     }
   }
 
-  /**
-   * Starts the next probe of the round if it is due. Separate from {@link tick}: verdicts change the score
-   * first.
-   */
+  /** Starts the next probe if due. Call it after {@link tick}, whose outcomes change the health score. */
   tickRound(view: ProbeView, nowMs: number, out: ProbeAction[]): void {
     if (nowMs < this.#nextMs) return;
     const intervalMs = this.#options.probeIntervalMs * (view.score + 1);
@@ -228,7 +217,7 @@ export class Prober {
     for (const relay of this.#relays.values()) relay.nackMs += ms;
   }
 
-  /** Postpones due verdicts to `untilMs`, each at most once. */
+  /** Extends each probe that has timed out to `untilMs`, at most once per probe. */
   postponeDue(nowMs: number, untilMs: number): void {
     for (const probe of this.#probes.values()) {
       if (probe.isPostponed || probe.verdictMs > nowMs) continue;
@@ -285,7 +274,7 @@ export class Prober {
     out.push({ do: "nack", to: relay.asker, address: relay.address, seq: relay.askerSeq });
   }
 
-  /** The next member of the round that can be probed and is not being probed already. */
+  /** The next member in round-robin order that can be probed and has no probe in flight. */
   #nextTarget(view: ProbeView): MemberId | undefined {
     for (let wraps = 0; wraps < 2; ) {
       const target = this.#round.pop();

@@ -11,16 +11,12 @@ import type { ProbeAction, Prober, ProbeView } from "./prober.ts";
 import { isOut } from "./record.ts";
 import type { View } from "./view.ts";
 
-/**
- * A tick that is later than this and than half a probe timeout postpones its verdicts once, by the grace:
- * answers may be waiting unread.
- */
+/** A tick later than this, and than half a probe timeout, extends timeouts once: acks may be unread. */
 const LATE_MS_MIN = 50;
 const LATE_GRACE_MS = 20;
 /** A tick later than this is a stall that the driver did not report. */
 const STALL_MS_MIN = 1_000;
 
-/** What probing works with. */
 export interface ProbingParts {
   readonly options: MembershipOptions;
   readonly table: MemberTable;
@@ -40,7 +36,7 @@ export class Probing {
     this.#members = probeView(parts.table, parts.awareness);
   }
 
-  /** Probes in flight first, then suspicions, then the next probe: each changes what the next one sees. */
+  /** Handles probes in flight, then suspicion timeouts, then the next probe: each affects the following. */
   tick(step: Step): void {
     const { prober, view } = this.#parts;
     const nowMs = step.now.monoMs;
@@ -49,7 +45,7 @@ export class Probing {
     this.#run(step, (actions) => prober.tickRound(this.#members, nowMs, actions));
   }
 
-  /** When a probe or a suspicion has something due. */
+  /** When the next probe action or suspicion timeout is due. */
   deadlineMs(): number {
     const { prober, table } = this.#parts;
     let deadlineMs = prober.deadlineMs(table.livePeers().length > 0);
@@ -59,7 +55,7 @@ export class Probing {
     return deadlineMs;
   }
 
-  /** A link to the member broke: it is probed at once. */
+  /** Probes a member at once, because the connection to it broke. */
   probeUrgently(id: MemberId, step: Step): void {
     this.#run(step, (actions) =>
       this.#parts.prober.probeUrgently(id, this.#members, step.now.monoMs, actions),
@@ -94,10 +90,7 @@ export class Probing {
     });
   }
 
-  /**
-   * Postpones verdicts on a late tick, because their answers may be queued behind it. Returns the delay if it
-   * amounts to a stall, and 0 otherwise.
-   */
+  /** Extends timeouts after a late tick, since acks may be unread. Returns the delay of a stall, or 0. */
   excuseLateness(nowMs: number): number {
     const { options, prober, table } = this.#parts;
     const lateMs = nowMs - this.deadlineMs();
@@ -111,7 +104,7 @@ export class Probing {
     return 0;
   }
 
-  /** Runs a part of the prober and carries out what it asks for. */
+  /** Calls the prober through `run`, and performs the actions that it returns. */
   #run(step: Step, run: (actions: ProbeAction[]) => void): void {
     const actions: ProbeAction[] = [];
     run(actions);

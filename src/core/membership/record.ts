@@ -23,15 +23,10 @@ import {
 } from "../messages/members.ts";
 import type { FormerMember } from "../warm-start.ts";
 
-/**
- * A boot number further ahead of our wall clock than this is refused: it could never be replaced. 24 hours.
- */
+/** A generation more than 24 hours ahead of the local clock is refused: no restart could supersede it. */
 export const GENERATION_AHEAD_MS_MAX = 86_400_000;
 
-/**
- * Incarnations and sequence numbers above this are refused: an honest member never gets there, and could not
- * go beyond.
- */
+/** Higher incarnations and sequence numbers are refused: a correct member never counts this far. */
 export const SEQUENCE_MAX = 2 ** 31;
 
 const LIVENESS_RANK: Readonly<Record<Liveness, number>> = { alive: 0, suspect: 1, dead: 2 };
@@ -45,7 +40,7 @@ const RING_RANK: Readonly<Record<RingState, number>> = {
   evicted: 6,
 };
 
-/** Whether the state is final: this generation of the member is out of the ring for good. */
+/** Whether the member has left or was evicted, which is final for its current generation. */
 export function isOut(state: RingState): boolean {
   return state === "left" || state === "evicted";
 }
@@ -61,10 +56,7 @@ export function absentRecord(
   return { id, address, ...place, ...life, ...ring };
 }
 
-/**
- * The least record that is at or above both. Returns `known` itself when `incoming` adds nothing. Both are of
- * one id.
- */
+/** Merges two records of one member (least upper bound). Returns `known` if `incoming` adds nothing. */
 export function mergeRecords(known: MemberRecord, incoming: MemberRecord): MemberRecord {
   if (known.generation !== incoming.generation) {
     return known.generation > incoming.generation ? known : incoming;
@@ -92,14 +84,12 @@ export function mergeRecords(known: MemberRecord, incoming: MemberRecord): Membe
   };
 }
 
-/** Order of the liveness parts of two records of one generation: negative, 0 or positive. */
+/** Compares two records of one generation by incarnation, then by alive < suspect < dead. */
 export function compareLiveness(a: MemberRecord, b: MemberRecord): number {
   return a.incarnation - b.incarnation || LIVENESS_RANK[a.liveness] - LIVENESS_RANK[b.liveness];
 }
 
-/**
- * Order of the ring parts of two records of one generation. The ids come last only to make the order total.
- */
+/** Compares the ring fields of two records of one generation. The ring ids only break ties. */
 export function compareRing(a: MemberRecord, b: MemberRecord): number {
   return (
     phaseOf(a.ringState) - phaseOf(b.ringState) ||
@@ -110,12 +100,12 @@ export function compareRing(a: MemberRecord, b: MemberRecord): number {
   );
 }
 
-/** 0 before the ring, 1 in it, 2 out of it: no generation of a member goes back. */
+/** 0 while joining, 1 in the ring, 2 after leaving or eviction. Never decreases within a generation. */
 function phaseOf(state: RingState): number {
   return isOut(state) ? 2 : Number(isInRing(state));
 }
 
-/** `undefined` sorts first. Zone and weight come last only to make the order total. */
+/** Compares zone and weight assignments by `seq`, with `undefined` first. Other fields only break ties. */
 function comparePlace(a: Place | undefined, b: Place | undefined): number {
   if (a === undefined || b === undefined) return Number(a !== undefined) - Number(b !== undefined);
   return a.seq - b.seq || compareIds(a.zone, b.zone) || a.weight - b.weight;
@@ -130,10 +120,7 @@ export function isSameLiveness(a: MemberRecord, b: MemberRecord): boolean {
   return a.generation === b.generation && a.incarnation === b.incarnation && a.liveness === b.liveness;
 }
 
-/**
- * An incarnation or sequence number further ahead than this of the known one is refused: each increment is
- * gossiped separately.
- */
+/** The largest accepted jump of an incarnation or sequence number. Each increment is normally gossiped. */
 const STEPS_MAX = 1_000;
 
 /**

@@ -14,15 +14,15 @@
 import type { MemberId } from "../../base/ids.ts";
 import type { MembershipOptions } from "../options.ts";
 
-/** The three numbers of the formula. */
+/** The parameters of Lifeguard's suspicion timeout formula. */
 export interface SuspicionTimes {
   readonly minMs: number;
   readonly maxMs: number;
-  /** K: accusers after the first that shorten the time. */
+  /** K: how many accusers after the first shorten the suspicion timeout. */
   readonly confirmationsMax: number;
 }
 
-/** The times that go with a cluster of `members` (this node and the suspect included). */
+/** The suspicion timeout parameters for this many members, including this node and the suspect. */
 export function suspicionTimes(members: number, options: MembershipOptions): SuspicionTimes {
   const minMs = options.suspicionMult * options.probeIntervalMs;
   const wanted = Math.max(0, options.suspicionMult - 2);
@@ -30,14 +30,14 @@ export function suspicionTimes(members: number, options: MembershipOptions): Sus
   return { minMs, maxMs: minMs * options.suspicionMaxMult, confirmationsMax };
 }
 
-/** The formula: how long a suspicion lasts that `confirmations` further members share. */
+/** The suspicion timeout, given how many members besides the first accuser confirmed the suspicion. */
 export function suspicionTimeoutMs(times: SuspicionTimes, confirmations: number): number {
   if (times.confirmationsMax === 0) return times.minMs;
   const share = Math.log(confirmations + 1) / Math.log(times.confirmationsMax + 1);
   return Math.max(times.minMs, times.maxMs - (times.maxMs - times.minMs) * share);
 }
 
-/** One running suspicion. Remembers at most K + 1 accusers. */
+/** The timer for one suspected member. Remembers at most K + 1 accusers. */
 export class Suspicion {
   readonly #times: SuspicionTimes;
   readonly #accusers: Set<MemberId>;
@@ -51,7 +51,7 @@ export class Suspicion {
     this.#startMs = nowMs;
   }
 
-  /** Monotonic instant at which the suspect is dead unless it refuted. */
+  /** When the suspect is declared dead unless it refutes, in monotonic time. */
   get deadlineMs(): number {
     const timeoutMs = suspicionTimeoutMs(this.#times, this.#accusers.size - 1);
     return Math.max(this.#startMs + timeoutMs, this.#notBeforeMs);
@@ -62,15 +62,11 @@ export class Suspicion {
     return this.#accusers;
   }
 
-  /**
-   * Adds an accuser. Returns false for a repeat, or when K others already agree: the update then need not be
-   * gossiped further.
-   */
+  /** Adds an accuser. Returns false, so that gossip can stop, for a repeat or after K confirmations. */
   confirm(accuser: MemberId, nowMs: number): boolean {
     if (this.#accusers.has(accuser) || this.#accusers.size > this.#times.confirmationsMax) return false;
     this.#accusers.add(accuser);
-    // The shorter time may be over already: it ends now, not in the past, or it would look as if this node
-    // were late.
+    // The shortened timeout may already have passed. End it now, since a past deadline looks like a stall.
     this.#notBeforeMs = Math.max(this.#notBeforeMs, nowMs);
     return true;
   }

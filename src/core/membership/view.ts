@@ -35,20 +35,18 @@ import type { Prober } from "./prober.ts";
 import { compareRing, isLeap, isOut, isPlausible, isSameLiveness, mergeRecords } from "./record.ts";
 import { Suspicion, suspicionTimes } from "./suspicion.ts";
 
-/** Shortest time between two alarms about another process with this node's id. */
+/** The shortest time between two `duplicateId` events about another process with this node's id. */
 const DUPLICATE_SPACING_MS = 10_000;
 
 /** Rate limit on new members, enough for a whole cluster that starts at once. Further ones are ignored. */
 const NEW_MEMBERS_MAX = 1_024;
 const NEW_MEMBERS_WINDOW_MS = 10_000;
 
-/** A member that sent us something. */
 export interface Sender {
   readonly id: MemberId;
   readonly address: string;
 }
 
-/** A received record and its source. */
 interface ReceivedRecord {
   readonly record: MemberRecord;
   readonly accuser: MemberId;
@@ -56,7 +54,6 @@ interface ReceivedRecord {
   readonly isSync: boolean;
 }
 
-/** The parts that a change of the view affects. */
 interface ViewParts {
   readonly options: MembershipOptions;
   readonly table: MemberTable;
@@ -65,7 +62,7 @@ interface ViewParts {
   readonly awareness: Awareness;
   readonly contacts: Contacts;
   readonly guard: EvictionGuard;
-  /** This node's generations up to this one are known to be out of the ring; 0 for none. */
+  /** The last generation of this node that is known to have left or been evicted; 0 for none. */
   readonly outGeneration: number;
 }
 
@@ -73,7 +70,7 @@ interface ViewParts {
 export class View {
   readonly #parts: ViewParts;
   #duplicateAtMs = Number.NEGATIVE_INFINITY;
-  /** {@link ViewParts.outGeneration}, raised by what gossip has shown since. */
+  /** The last generation of this node that is known, from startup or gossip, to be out of the ring. */
   #outGeneration: number;
   #recordsRefused = 0;
   #recordsIgnored = 0;
@@ -120,21 +117,18 @@ export class View {
     this.#correct(sender, records, step);
   }
 
-  /** Takes another member's table. Records past 4,096 are ignored: an honest table has no more. */
+  /** Merges the member table of a full sync. Ignores records past 4,096: no valid table has more. */
   learnSync(sender: Sender, sync: Sync, step: Step): void {
     this.#recordsIgnored += Math.max(0, sync.records.length - MEMBERS_MAX);
     const records = sync.records.slice(0, MEMBERS_MAX);
     for (const record of records) {
       this.#learn({ record, accuser: sender.id, from: sender.id, isSync: true }, step);
     }
-    // A reply would carry the corrections anyway.
+    // If the sender wants a reply, that reply carries the corrections.
     if (!sync.wantsReply) this.#correct(sender, records, step);
   }
 
-  /**
-   * Stores tombstones of members that departed before this node started, or merges them if they are in the
-   * table.
-   */
+  /** Stores received tombstones of departed members, or merges them if the members are in the table. */
   learnDeparted(sender: Sender, boots: readonly DepartedBoot[], step: Step): void {
     const { table } = this.#parts;
     for (const boot of boots) {
@@ -147,8 +141,8 @@ export class View {
   }
 
   /**
-   * Stores and gossips a record that is new or above the one held. This node's own is sent to all peers at
-   * once, unless the caller does that.
+   * Stores and gossips a new or newer member record. This node's own record is sent to all peers at once,
+   * unless the caller sends it.
    */
   change(record: MemberRecord, accuser: MemberId | "", step: Step, isToldByCaller = false): void {
     const { table, messenger, guard, contacts } = this.#parts;
@@ -195,10 +189,7 @@ export class View {
     }
   }
 
-  /**
-   * Reports another live process with this node's id. Raising the generation would only make the two
-   * alternate.
-   */
+  /** Reports another live process with this node's id. A new generation would make the two alternate. */
   reportDuplicate(address: string, step: Step): void {
     if (step.now.monoMs < this.#duplicateAtMs + DUPLICATE_SPACING_MS) return;
     this.#duplicateAtMs = step.now.monoMs;
@@ -234,10 +225,7 @@ export class View {
     this.#countAccusation(received, step);
   }
 
-  /**
-   * Applies the size and rate limits for a new member. The rate limit is off until this node is announced,
-   * because it first receives a whole table.
-   */
+  /** Checks the table's size and rate limits. No rate limit applies to the first table after startup. */
   #hasRoomForNewMember(nowMs: number): boolean {
     const { table, messenger } = this.#parts;
     if (table.size >= MEMBERS_MAX) return false;
@@ -268,10 +256,7 @@ export class View {
     this.#parts.messenger.spread({ record: member.record, accuser });
   }
 
-  /**
-   * Corrects a sender that holds an older generation of a member, or missed that it is out. At most one
-   * message.
-   */
+  /** Sends newer records, in one message, to a sender that missed a restart, a leave or an eviction. */
   #correct(sender: Sender, received: readonly MemberRecord[], step: Step): void {
     const { table, messenger } = this.#parts;
     const updates: Update[] = [];
@@ -283,7 +268,7 @@ export class View {
     if (updates.length > 0) messenger.send(sender, { kind: "gossip", updates }, step);
   }
 
-  /** Others may know this node from before its restart, suspect it, or have evicted it. */
+  /** Handles a record about this node: from before its restart, or with a suspicion or an eviction. */
   #learnOfSelf(received: MemberRecord, step: Step): void {
     const { self } = this.#parts.table;
     if (isOut(self.ringState)) return;
@@ -316,9 +301,7 @@ export class View {
     }
   }
 
-  /**
-   * A higher generation at this node's own address was an earlier process with a fast clock: move past it.
-   */
+  /** Raises this node's generation above that of an earlier process at its address whose clock was fast. */
   #outrank(received: MemberRecord, step: Step): void {
     this.change({ ...this.#parts.table.self, generation: received.generation + 1 }, "", step);
     this.#learnOfEarlierSelf(received, step);
@@ -328,7 +311,7 @@ export class View {
     const { table, messenger } = this.#parts;
     const { self } = table;
     if (isOut(received.ringState)) this.#outGeneration = Math.max(this.#outGeneration, received.generation);
-    // An in-ring record may be stale: it waited in a queue while the member was evicted and told so.
+    // A record that shows this node in the ring may have been delayed until after the node's eviction.
     const isStale = received.generation <= this.#outGeneration;
     if (self.ringState !== "joining" || !isInRing(received.ringState) || isStale) {
       messenger.remind();
@@ -374,8 +357,8 @@ export class View {
 }
 
 /**
- * The zone and weight of a ring member after a restart. It keeps its old ones, and requests those it was
- * started with. Where those are defaults (no zone, weight 1), it keeps its last request or its old value.
+ * The zone and weight of a restarted ring member. It keeps its old values and requests those it was started
+ * with. Default values (no zone, weight 1) leave its last request or its old value in force.
  */
 export function placeAfterRestart(
   self: MemberRecord,
@@ -392,20 +375,18 @@ export function placeAfterRestart(
   return { zone, weight, wanted: isContent ? undefined : wanted };
 }
 
-/** The member's weight in the ring; 0 while it is not in it. */
+/** The member's weight in the ring; 0 if the member is not in the ring. */
 function weightInRing(record: MemberRecord | undefined): number {
   return record !== undefined && isInRing(record.ringState) ? record.weight : 0;
 }
 
-/**
- * Whether the sender needs `known`: `received` is of an older generation, or misses that the member is out.
- */
+/** Whether `received` is of an older generation than `known`, or misses a leave or an eviction. */
 function isOutdated(received: MemberRecord, known: MemberRecord): boolean {
   if (received.generation !== known.generation) return received.generation < known.generation;
   return isOut(known.ringState) && !isOut(received.ringState);
 }
 
-/** Invariant 3. Members that are out are not suspected of anything any more. */
+/** Downgrades `dead` from a full sync to `suspect` (invariant 3), unless the member is out of the ring. */
 function softened(record: MemberRecord, known: MemberRecord | undefined): MemberRecord {
   const isFinal = isOut(record.ringState) || (known !== undefined && isOut(known.ringState));
   return record.liveness === "dead" && !isFinal ? { ...record, liveness: "suspect" } : record;

@@ -11,9 +11,7 @@ export interface Forward {
   readonly request: ForwardedRequest;
 }
 
-/**
- * The requests that can be forwarded: single-key requests, and slot queries that only replicas can answer.
- */
+/** The requests that can be forwarded: single-key requests, and slot queries that need a replica. */
 export type ForwardedRequest = GetRequest | WriteRequest | ScanRequest | CountRequest;
 
 export interface Forwarded {

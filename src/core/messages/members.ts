@@ -18,45 +18,40 @@ export interface Place {
   readonly weight: number;
 }
 
-/** What is known of one member. Records form a join-semilattice; `membership/record.ts` has the order. */
+/** The gossiped state of one member. `membership/record.ts` defines how two records merge. */
 export interface MemberRecord {
   readonly id: MemberId;
-  /** `host:port` others reach it at. Not part of the ring. */
+  /** The member's advertised `host:port`. It does not affect slot placement. */
   readonly address: string;
-  /** The zone in the ring. For a running member it changes through a ring change, with pre-copy. */
+  /** The member's failure domain. Changing it on a running member triggers rebalancing. */
   readonly zone: string;
-  /** Integer from 1 to 64: share of the ring against the others. */
+  /** The member's relative share of the slots: an integer from 1 to 64. */
   readonly weight: number;
-  /** The `seq` of the request that zone and weight come from; 0 for those at startup. */
+  /** The `seq` of the request that set the current zone and weight; 0 for the values at startup. */
   readonly placeSeq: number;
-  /** The member's last requested place; `undefined` for none. Only the member itself writes it. */
+  /** The zone and weight that the member last requested, if any. Only the member itself writes it. */
   readonly wanted: Place | undefined;
-  /**
-   * Boot number: greater at every start of the node. Milliseconds since 1970, at least one more than before.
-   */
+  /** The boot number: the start time in Unix ms, and greater than at any earlier start of the node. */
   readonly generation: number;
-  /** Raised by the member itself only, to refute what others say of it. */
+  /** SWIM incarnation number. Only the member itself raises it, to refute a suspicion. */
   readonly incarnation: number;
   readonly liveness: Liveness;
   /**
-   * Raised by the member itself with every change of the fields below. Others write at the same number: the
-   * entry into the ring, the end of leaving, `condemned`, `evicted`.
+   * Orders changes to the ring fields below; only the member raises it. Other nodes keep the number when they
+   * admit the member to the ring, complete its leave, or mark it `condemned` or `evicted`.
    */
   readonly ringSeq: number;
   readonly ringState: RingState;
-  /** The last ring for which all slots of this member are filled and in sync; "" for none. */
+  /** The last ring for which this member has copied all its slots and is in sync; "" for none. */
   readonly settledRingId: RingId | "";
   /** The planned ring for which this member has pre-copied its new slots; "" for none. */
   readonly preparedRingId: RingId | "";
 }
 
-/**
- * A record on its way, with the member that first accused it (for suspicions: Lifeguard counts distinct
- * accusers).
- */
+/** A gossiped member record with its original accuser, because Lifeguard counts distinct accusers. */
 export interface Update {
   readonly record: MemberRecord;
-  /** "" unless the record says `suspect` or `dead`. */
+  /** The member that raised the suspicion; "" unless the record says `suspect` or `dead`. */
   readonly accuser: MemberId | "";
 }
 
@@ -74,7 +69,7 @@ export interface ProbeAck {
   readonly updates: readonly Update[];
 }
 
-/** "Please probe `target` for me": answered with an ack, or a nack at 80 % of the timeout (Lifeguard). */
+/** SWIM ping-req: asks to probe `target`. Answered with an ack, or a nack at 80 % of the timeout. */
 export interface ProbeRequest {
   readonly kind: "probeRequest";
   readonly seq: number;
@@ -87,31 +82,29 @@ export interface ProbeNack {
   readonly seq: number;
 }
 
-/** Broadcasts between probes. */
+/** Membership updates sent on their own, instead of piggybacked on a probe. */
 export interface Gossip {
   readonly kind: "gossip";
   readonly updates: readonly Update[];
 }
 
-/** Full sync (push/pull): the sender's whole table; `wantsReply` asks for the other's. */
+/** Full sync (push/pull): the sender's whole member table. `wantsReply` asks for the receiver's table. */
 export interface Sync {
   readonly kind: "sync";
   readonly wantsReply: boolean;
   readonly records: readonly MemberRecord[];
 }
 
-/** A member's generation that is out of the ring for good, as are all earlier ones. */
+/** A member's tombstone: this generation, and every earlier one, has permanently left the ring. */
 export interface DepartedBoot {
   readonly id: MemberId;
   readonly address: string;
   readonly generation: number;
-  /** Milliseconds since then. */
+  /** Milliseconds since the member left or was evicted. */
   readonly outForMs: number;
 }
 
-/**
- * The members that left or were evicted long ago, for a node that has just started. Capability `departed`.
- */
+/** The members that left or were evicted long ago, sent to a starting node. Capability `departed`. */
 export interface Departed {
   readonly kind: "departed";
   readonly boots: readonly DepartedBoot[];
@@ -135,7 +128,7 @@ export function isInRing(state: RingState): boolean {
   return state === "warming" || state === "active" || state === "leaving" || state === "condemned";
 }
 
-/** A kind that is left out here does not compile. */
+/** Typed as a record so that the compiler reports a missing gossip message kind. */
 const IS_GOSSIP: Readonly<Record<GossipMessage["kind"], true>> = {
   probe: true,
   ack: true,
@@ -147,7 +140,7 @@ const IS_GOSSIP: Readonly<Record<GossipMessage["kind"], true>> = {
 };
 const GOSSIP_KINDS: ReadonlySet<string> = new Set(Object.keys(IS_GOSSIP));
 
-/** Whether a message is for the membership. It may come on either path between nodes. */
+/** Whether a message belongs to the membership protocol. It may arrive on a data or gossip connection. */
 export function isGossip(message: { readonly kind: string }): message is GossipMessage {
   return GOSSIP_KINDS.has(message.kind);
 }

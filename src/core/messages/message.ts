@@ -1,6 +1,6 @@
-// Every message of the system, tagged by `kind`: what clients and nodes, and nodes among themselves, say to
-// each other. Messages are plain data. The wire layer turns them into bytes and back, and checks every
-// field's type and range on the way in, so that the core may rely on their types.
+// The union of all protocol messages, between clients and nodes and among nodes, tagged by `kind`. Messages
+// are plain data. The wire layer encodes them, and validates every field when decoding, so the core may rely
+// on their types.
 
 import type { Forward, Forwarded } from "./forwards.ts";
 import type { GossipMessage } from "./members.ts";
@@ -30,10 +30,7 @@ import type {
 import type { ClientReply, Pong } from "./replies.ts";
 import type { ClientRequest, Ping } from "./requests.ts";
 
-/**
- * Which of a node's WebSocket endpoints carries a message: callers and nodes; data between nodes; membership,
- * apart from data so that a bulk transfer cannot look like a death.
- */
+/** A node's WebSocket endpoints. Gossip has its own, so that a bulk transfer cannot delay probes. */
 export type Path = "client" | "peer" | "gossip";
 
 export type PeerMessage =

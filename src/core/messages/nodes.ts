@@ -1,53 +1,50 @@
-// Messages about nodes themselves. The shell handles all but the safety messages; they never reach the core.
+// Messages about the nodes themselves: secrets, builds, dashboard reports and /safez checks. Only the /safez
+// messages reach the core; the server layer handles the rest.
 
 import type { RingId } from "../../base/ids.ts";
 
-/**
- * Fingerprints of the secrets that the sender accepts, the one in use first. Sent once per connection, and
- * when they change.
- */
+/** Announces which secrets the sender accepts. Sent once per connection, and whenever they change. */
 export interface Secrets {
   readonly kind: "secrets";
-  /** At most 4. */
+  /** Fingerprints of at most 4 secrets, starting with the secret in use. */
   readonly fingerprints: readonly string[];
 }
 
-/** Which build the sender runs. Said once per connection; the first release says nothing. */
+/** Announces which build the sender runs. Sent once per connection, except by the first release. */
 export interface About {
   readonly kind: "about";
-  /** As in `0.2.0+3f2a1c9`: the release, and the commit that it was made from. */
+  /** The release and its Git commit, as in `0.2.0+3f2a1c9`. */
   readonly build: string;
 }
 
 /** Requests the receiver's report for the dashboard. */
 export interface AskReport {
   readonly kind: "askReport";
-  /** Only events after this instant of the receiver's clock. */
+  /** The report includes only events after this time on the receiver's clock. */
   readonly sinceMs: number;
 }
 
-/** The answer, as text that `dashboard/report.ts` knows. */
+/** A node's report for the dashboard, in the format of `dashboard/report.ts`. */
 export interface Report {
   readonly kind: "report";
-  /** JSON in UTF-8. */
+  /** The report as UTF-8 JSON. */
   readonly text: Uint8Array;
 }
 
-/** Dashboard messages, handled by the shell. */
 export type ReportMessage = AskReport | Report;
 
 /** Asks whether the receiver is in sync, for /safez (`node/safety-check.ts`). */
 export interface SafetyQuery {
   readonly kind: "safetyQuery";
-  /** In the sender's monotonic clock. */
+  /** When the query was sent, in the sender's monotonic clock. */
   readonly sentMs: number;
 }
 
 export interface SafetyReply {
   readonly kind: "safetyReply";
-  /** Of the query. */
+  /** The `sentMs` of the query that this reply answers. */
   readonly sentMs: number;
   readonly ringId: RingId | "";
-  /** The sender has no slot to copy or to compare, and no hint for another member. */
+  /** Whether the sender has no slot left to copy or repair, and no hint for another member. */
   readonly isInSync: boolean;
 }

@@ -1,24 +1,23 @@
-// Messages that keep the replicas of a key in agreement on eviction: what was purged, what was used, and how
-// much room is left for pinned entries. Sent only to nodes with the capability `purges`.
+// Messages that keep the replicas of a key in agreement on eviction: which entries were purged (evicted, or
+// their tombstones dropped), which were read, and how much room is left for pinned entries. Sent only to
+// nodes with the capability `purges`.
 
 import type { MemberId } from "../../base/ids.ts";
 
 /** The sender has evicted these versions, or dropped their tombstones. */
 export interface Purged {
   readonly kind: "purged";
-  /**
-   * 0 for the order of a quorum read to remove a stale value: it is not answered, and covers pinned entries.
-   */
+  /** 0 when a quorum read orders a stale value removed: that applies even if pinned, and has no reply. */
   readonly id: number;
-  /** As `purge/packed-keys.ts` packs them. */
+  /** The evicted versions, encoded by `purge/packed-keys.ts`. */
   readonly versions: Uint8Array;
 }
 
-/** Confirms a {@link Purged}: the sender holds nothing older under these keys, but for the disputed ones. */
+/** Acknowledges a {@link Purged}: the sender has no older version of these keys, except the `disputed`. */
 export interface PurgeAck {
   readonly kind: "purgeAck";
   readonly id: number;
-  /** Indexes into the versions. */
+  /** Indexes into {@link Purged.versions} of the keys for which the sender still holds a value. */
   readonly disputed: readonly number[];
 }
 
@@ -32,7 +31,7 @@ export interface AbsenceQuery {
   readonly isUnevictable: boolean;
   /** In-sync replicas that hold the version. */
   readonly holders: readonly MemberId[];
-  /** When the holders were asked, in the receiver's monotonic clock; 0 for unknown. */
+  /** When the `holders` were read, in the receiver's monotonic clock; 0 if unknown. */
   readonly askedAt: number;
 }
 
@@ -54,21 +53,21 @@ export interface AbsenceReply {
   readonly cause: AbsenceCause;
 }
 
-/** Callers have read these keys at the sender. Not answered. */
+/** Reports keys that clients read at the sender, so that other replicas do not evict them. No reply. */
 export interface Used {
   readonly kind: "used";
-  /** As `purge/packed-keys.ts` packs them. */
+  /** The keys' slots and hashes, encoded by `purge/packed-keys.ts`. */
   readonly keys: Uint8Array;
 }
 
-/** The sender will evict these keys unless it hears of a use. Not answered. */
+/** Warns that the sender will evict these keys unless another replica reports a read. No reply. */
 export interface Idle extends Omit<Used, "kind"> {
   readonly kind: "idle";
 }
 
 export type KeyUse = Used | Idle;
 
-/** Bytes that the sender can still admit for pinned entries. Not answered. */
+/** Reports how many more bytes of pinned entries the sender can accept. No reply. */
 export interface PinnedRoom {
   readonly kind: "pinnedRoom";
   readonly bytes: number;

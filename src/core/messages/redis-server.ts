@@ -1,4 +1,4 @@
-// Messages between the Redis (RESP) servers of different nodes. The shell handles them, not the core.
+// Messages between the Redis (RESP) servers of different nodes. They never reach the core state machine.
 
 import type { Slot } from "../../base/ids.ts";
 
@@ -8,10 +8,7 @@ export interface DoorAddress {
   readonly address: string;
 }
 
-/**
- * A message that a Redis client published at the sender, for the subscribers at the receiver. Not repeated
- * when it is lost.
- */
+/** Relays a Redis pub/sub message to the subscribers on the receiving node. Delivered at most once. */
 export interface Publish {
   readonly kind: "publish";
   readonly channel: Uint8Array;
@@ -27,39 +24,38 @@ export interface Listeners {
    * `patterns`: subscribed patterns.
    */
   readonly of: "names" | "channels" | "patterns";
-  /** At most 10,000. */
+  /** At most 10,000 channel names, or one pattern, depending on `of`. */
   readonly names: readonly Uint8Array[];
 }
 
-/** Answer to {@link Listeners}. */
+/** A node's pub/sub subscriptions, in answer to {@link Listeners}. */
 export interface Listening {
   readonly kind: "listening";
   readonly id: number;
-  /** At most 10,000. */
+  /** At most 10,000 channels or patterns, with their subscriber counts. */
   readonly items: readonly ListenedTo[];
-  /** False when there are more of them. */
+  /** False if `items` was truncated. */
   readonly isWhole: boolean;
 }
 
-/** A channel or a pattern, and how many connections of a node listen to it. */
+/** A pub/sub channel or pattern, and how many of a node's connections subscribe to it. */
 export interface ListenedTo {
   readonly name: Uint8Array;
   readonly count: number;
 }
 
 /**
- * Subscribes to all changes in these slots, for Redis client-side caching. It adds to earlier requests of the
- * same `round`; a later round starts afresh, and 0 unsubscribes. Without slots it only checks the
- * subscription.
+ * Subscribes to changes in these slots, for Redis client-side caching. Requests of one `round` add up; a
+ * later round replaces them, and round 0 unsubscribes. Without slots it only checks the subscription.
  */
 export interface Watch {
   readonly kind: "watch";
   readonly id: number;
-  /** Greater with each start, also across restarts of the sender. */
+  /** The subscription's epoch. Increases with each new subscription, even across restarts of the sender. */
   readonly round: number;
-  /** Every slot, whatever `slots` says. */
+  /** Whether to watch every slot and ignore `slots`. */
   readonly isAll: boolean;
-  /** At most 1,024, strictly ascending. */
+  /** The slots to watch: at most 1,024, strictly ascending. */
   readonly slots: readonly Slot[];
 }
 
@@ -68,22 +64,19 @@ export interface Watching {
   readonly kind: "watching";
   readonly id: number;
   readonly round: number;
-  /**
-   * The `seq` of the last {@link Changed} to this member. Each round starts at a random number, so that a
-   * lost subscription is detected.
-   */
+  /** The `seq` of the last {@link Changed} sent. Starts at random in each round, to reveal a lost round. */
   readonly seq: number;
 }
 
-/** What has changed in the slots that the receiver watches, since the message before. */
+/** Reports the keys that changed in the receiver's watched slots since the previous such message. */
 export interface Changed {
   readonly kind: "changed";
   readonly round: number;
-  /** One more than in the message before: a gap means that one was lost. */
+  /** Increases by one per message, so a gap reveals a lost message. */
   readonly seq: number;
   /** Whole slots were cleared, or too many keys changed to list: all earlier reads are invalid. */
   readonly isCleared: boolean;
-  /** At most 1,000. */
+  /** At most 1,000 changed keys. */
   readonly items: readonly ChangedKey[];
 }
 
@@ -91,7 +84,7 @@ export interface Changed {
 export interface ChangedKey {
   readonly key: string;
   readonly version: number;
-  /** The operation that wrote it, as in {@link Entry}. */
+  /** With `opSeq`, identifies the client operation that wrote this version. */
   readonly opClient: number;
   readonly opSeq: number;
 }

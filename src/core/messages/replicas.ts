@@ -10,13 +10,10 @@ import type { Entry, Outcome } from "./values.ts";
 export interface ReadReplica {
   readonly kind: "read";
   readonly id: number;
-  /**
-   * The sender's ring, or the previous one to ask a former replica of the slot whether it knows the
-   * operation.
-   */
+  /** The sender's ring, or the previous ring when asking a former replica about a retried operation. */
   readonly ringId: RingId;
   readonly key: string;
-  /** When above 0: asks whether the operation is known, and fences all its attempts below `attempt`. */
+  /** If above 0: asks whether this operation was applied, and fences its attempts below `attempt`. */
   readonly opClient: number;
   readonly opSeq: number;
   readonly attempt: number;
@@ -38,19 +35,17 @@ export interface ReadReplicaReply {
    */
   readonly counts: boolean;
   /**
-   * With `counts`: a ring change gave this replica the slot after the operation began, so it cannot know the
-   * operation. That proves something only if a majority of the previous ring's replicas do not know it
-   * either.
-   *
-   * Without `counts`: it has been refilling since before the operation began, so it was in no majority for
+   * If `counts` is true: a ring change gave this replica the slot after the operation began, so not knowing
+   * the operation proves something only if a majority of the previous replicas do not know it either. If
+   * false: the replica has been copying the slot since before the operation began, so it was in no quorum for
    * it.
    */
   readonly isNewcomer: boolean;
-  /** The held entry, be it a tombstone or expired; `undefined` when nothing is held. */
+  /** The replica's entry, which may be a tombstone or expired; `undefined` if it has none. */
   readonly entry: Entry | undefined;
-  /** Everything of the slot up to this version is known to be deleted; 0 for none. */
+  /** The version up to which `clear` has removed the slot's entries; 0 for none. */
   readonly clearedVersion: number;
-  /** The asked operation, when this replica stored it: its version, and the number if it was an increment. */
+  /** The version and outcome of the operation that the request named, if this replica applied it. */
   readonly known: { readonly version: number; readonly outcome: Outcome } | undefined;
 }
 
@@ -65,12 +60,9 @@ export interface Replicate {
   readonly ringId: RingId;
   readonly purpose: "client" | "repair" | "hint" | "rehearsal";
   readonly entry: Entry;
-  /**
-   * Refused when the replica holds a version above this. At most `entry.version - 1`, or `entry.version` when
-   * it is the same write again.
-   */
+  /** The replica refuses if it holds a higher version. Below `entry.version`, or equal for a repeat. */
   readonly over: number;
-  /** In the receiver's monotonic clock, 0 for none: refused later. */
+  /** The deadline in the receiver's monotonic clock, after which the write is refused; 0 for none. */
   readonly notAfter: number;
 }
 
@@ -107,7 +99,7 @@ export interface PromiseRequest extends Omit<ReadReplica, "kind"> {
   /** The ballot: the version that the write will be stored as. */
   readonly version: number;
   readonly origin: number;
-  /** Further retried operations to look up like the first; none began before `begunAt`. */
+  /** Further retried operations for the replica to look up. None began before `begunAt`. */
   readonly others: readonly RepeatedOperation[];
 }
 
@@ -118,35 +110,30 @@ export interface RepeatedOperation {
   readonly attempt: number;
 }
 
-/** What a replica remembers of an operation; version 0 for nothing. */
+/** A replica's deduplication record of an operation; version 0 if it has no record. */
 export interface RememberedOperation {
   readonly version: number;
   readonly number: number;
 }
 
-/** Paxos promise. Other fields as in {@link ReadReplicaReply}. */
+/** Paxos promise: the reply to a prepare. The inherited fields are as in {@link ReadReplicaReply}. */
 export interface PromiseReply extends Omit<ReadReplicaReply, "kind"> {
   readonly kind: "promised";
   /** The version, held or promised, that made the replica refuse the ballot; 0 when it promised. */
   readonly refusedBy: number;
-  /** When no entry is held: one may have been purged, up to this version. */
+  /** If the replica has no entry: the highest version that it may have evicted from the key's slot. */
   readonly floor: number;
-  /** The operations that made the held entry, when they were several. */
+  /** The operations that were batched into the replica's entry, if there were several. */
   readonly operations: readonly DecidedOperation[];
-  /** One for each of the request's `others`. Empty if the replica has not been in sync since they began. */
+  /** One record per operation in the request's `others`. Empty unless in sync ever since they began. */
   readonly others: readonly RememberedOperation[];
-  /** The held entry came from an unconditional write. */
+  /** Whether the replica's entry came from an unconditional write. */
   readonly isPlain: boolean;
-  /**
-   * This replica was in sync when it stored `known`, whose version a node assigned above all that it held.
-   */
+  /** Whether this replica was in sync when it stored `known`, at a version above all that it held. */
   readonly wasAboveHeld: boolean;
 }
 
-/**
- * One of the operations batched into a version, and the outcome for its retries (`rememberedOf` in
- * decide.ts).
- */
+/** One of the client operations batched into a version, with the outcome to return to its retries. */
 export interface DecidedOperation {
   readonly opClient: number;
   readonly opSeq: number;
@@ -169,14 +156,11 @@ export interface Decide {
   readonly ringId: RingId;
   readonly entry: Entry;
   readonly basis: "held" | "promised" | "again";
-  /**
-   * The version that it was decided on, 0 for none; and whether that was a value, and no tombstone or
-   * expired.
-   */
+  /** The version that the write was computed from, 0 for none. `hadValue`: that version was a live value. */
   readonly baseVersion: number;
   readonly baseOrigin: number;
   readonly hadValue: boolean;
-  /** The operations in this version. For an entry of a single operation: at most one that it replaced. */
+  /** The operations batched into this version. Without batching: at most one operation that it replaced. */
   readonly operations: readonly DecidedOperation[];
   readonly notAfter: number;
 }
@@ -184,7 +168,7 @@ export interface Decide {
 /** Ends a transaction: commits or aborts its prepared values under these keys. Not answered. */
 export interface Settle {
   readonly kind: "settle";
-  /** The key of its record. */
+  /** The key of the transaction's record, which stores whether it committed. */
   readonly record: string;
   readonly isCommitted: boolean;
   readonly keys: readonly string[];
@@ -203,7 +187,7 @@ export interface ClearReplica {
   readonly opClient: number;
   readonly opSeq: number;
   readonly attempt: number;
-  /** As in {@link ReadReplica}. */
+  /** When the operation began, in the receiver's monotonic clock; 0 without an operation. */
   readonly begunAt: number;
 }
 
@@ -212,13 +196,11 @@ export interface ClearReplicaReply {
   readonly id: number;
   /** `fenced`: a later attempt of the same operation took over. */
   readonly status: "ok" | "ring" | "fenced";
-  /**
-   * Per slot of the request: whether this replica is in sync, and can vouch that it never saw the operation.
-   */
+  /** For each requested slot: whether this replica is in sync and would have seen an earlier attempt. */
   readonly counts: readonly boolean[];
-  /** At or above the versions of all that the slots held before. */
+  /** An upper bound on the versions that the slots held before this request. */
   readonly newest: number;
-  /** The version under which the operation cleared something here; 0 for none. */
+  /** The version at which an earlier attempt of the operation cleared slots here; 0 for none. */
   readonly known: number;
 }
 
@@ -228,38 +210,32 @@ export interface Pull {
   readonly id: number;
   /** The ring for which the slots are wanted: the sender's current ring, or the one it would like to join. */
   readonly ringId: RingId;
-  /** A pre-copy before the ring changes: the source answers under whatever ring it has. */
+  /** Whether this is a pre-copy before a ring change. The source then answers regardless of its ring. */
   readonly isRehearsal: boolean;
-  /** At most 1,024, strictly ascending. */
+  /** The slots to copy: at most 1,024, strictly ascending. */
   readonly slots: readonly Slot[];
-  /** Of the asker's copy of each slot; same order. */
+  /** The digest of the sender's copy of each slot, in the order of `slots`. */
   readonly digests: readonly SlotDigest[];
-  /** Within the first slot: only keys greater than this; "" for all. */
+  /** Resumes the first slot after this key; "" starts at the beginning. */
   readonly after: string;
 }
 
 /**
- * A {@link Pull} of data that the receiver loaded from a snapshot, in sync or not. When no in-sync replica is
- * left, the newest loaded copies are used.
+ * A {@link Pull} of the data that the receiver loaded from its snapshot, even if it is not in sync. Used when
+ * no in-sync replica is left.
  */
 export interface PullLoaded extends Omit<Pull, "kind" | "isRehearsal"> {
   readonly kind: "pullLoaded";
 }
 
-/**
- * A {@link Pull} of entries newer than the sender's snapshot. A full pull follows, and finds most slots
- * equal.
- */
+/** A {@link Pull} of the entries newer than the sender's snapshot, which makes the next full pull cheap. */
 export interface PullNewer extends Omit<Pull, "kind" | "isRehearsal"> {
   readonly kind: "pullNewer";
-  /** Only entries above this version. */
+  /** The source sends only entries above this version. */
   readonly since: number;
 }
 
-/**
- * Sum modulo 2^53 of the hashes of (key, version, origin) over a slot's entries and tombstones, and how many
- * there are.
- */
+/** A slot's digest for anti-entropy: the sum mod 2^53 of its (key, version, origin) hashes, and a count. */
 export interface SlotDigest {
   readonly sum: number;
   readonly count: number;
@@ -269,35 +245,28 @@ export interface PullReply {
   readonly kind: "pulled";
   readonly id: number;
   readonly status: "ok" | "ring";
-  /**
-   * Entries and tombstones, in the order of the slots asked for; at most 128 KiB or 128 (always at least
-   * one).
-   */
+  /** Values and tombstones in slot order: at most 128 entries or 128 KiB, unless one entry is larger. */
   readonly entries: readonly Entry[];
-  /** How many of the slots asked for are done, from the first. */
+  /** How many of the requested slots, from the first, are now completely sent. */
   readonly slotsDone: number;
-  /**
-   * For each done slot: its floor and cleared version, and whether the source was entitled to answer for it.
-   */
+  /** The version floor of each finished slot. `entitled`: whether the source is a valid replica to copy. */
   readonly floors: readonly number[];
   readonly cleared: readonly number[];
   readonly entitled: readonly boolean[];
   /**
-   * For each done slot: whether the digests were equal, so that no entry had to move. If the source is not
-   * entitled to answer for the slot: whether it soon will be, because a ring change gave it the slot and it
-   * has not lost it since.
+   * For each finished slot: whether the digests were equal, so that no entry was sent. If not `entitled`:
+   * whether the source soon will be, because a ring change gave it the slot and it has not lost it since.
    */
   readonly isSame: readonly boolean[];
-  /** Within the slot after the done ones: the last key sent; "" when none was. */
+  /** The last key sent of the first unfinished slot; "" if none was sent. */
   readonly after: string;
   /** Backpressure: the source is serving clients, so the next pull should wait a little. */
   readonly isBusy: boolean;
 }
 
 /**
- * The sender's invalidation rules. Without rules it only asks for the receiver's newest version. Sent by the
- * coordinator of an invalidation, and by any node before a message that may let the receiver answer reads
- * alone.
+ * The sender's invalidation rules; without rules, a query for the receiver's newest version. Sent by an
+ * invalidation's coordinator, and before any message that may let the receiver serve reads without a quorum.
  */
 export interface Invalidate extends InvalidationRules {
   readonly kind: "invalidate";
@@ -307,14 +276,11 @@ export interface Invalidate extends InvalidationRules {
 export interface Invalidated {
   readonly kind: "invalidated";
   readonly id: number;
-  /** At or above the versions of all that the sender holds. */
+  /** An upper bound on all versions that the sender stores. */
   readonly newest: number;
 }
 
-/**
- * Hinted handoff: asks whether the receiver still holds hints for the sender. Answered at once; the sender
- * repeats it until they are drained.
- */
+/** Asks whether the receiver still has hints for the sender. Repeated until the hints are drained. */
 export interface CatchUp {
   readonly kind: "catchUp";
   readonly id: number;
@@ -323,8 +289,8 @@ export interface CatchUp {
 export interface CatchUpReply {
   readonly kind: "catchUpReply";
   readonly id: number;
-  /** True when no hint for the asker is left here. */
+  /** Whether the replying node has no hints left for the asking node. */
   readonly isDrained: boolean;
-  /** Slots for which hints overflowed: the asker must pull them. At most 16,384, ascending. */
+  /** Slots whose hints overflowed, which the asking node must copy instead. At most 16,384, ascending. */
   readonly slots: readonly Slot[];
 }

@@ -11,9 +11,9 @@ export interface GetReply {
   readonly id: number;
   readonly found: boolean;
   readonly format: ValueFormat;
-  /** Empty unless found and `want` was not `exists`. */
+  /** Empty if the key was not found, or if the request's `want` was `exists`. */
   readonly value: Uint8Array;
-  /** 0 unless `want` was `entry`. */
+  /** The entry's version if the request's `want` was `entry`; otherwise 0. */
   readonly version: number;
   readonly expiresAt: number;
 }
@@ -28,13 +28,13 @@ export interface ScanReply {
   readonly kind: "scanned";
   readonly id: number;
   readonly keys: readonly string[];
-  /** How many of the request's slots are done, from the first. */
+  /** How many of the requested slots, from the first, are completely scanned. */
   readonly slotsDone: number;
-  /** Where to go on within the next slot; "" to begin it. */
+  /** The key after which the scan resumes in the next slot; "" to start at that slot's beginning. */
   readonly after: string;
 }
 
-/** Also the answer to {@link InvalidateRequest}, {@link ReleaseRequest} and {@link ConfirmRequest}. */
+/** An empty acknowledgement, for clear, invalidate, release, confirm and use requests. */
 export interface ClearReply {
   readonly kind: "cleared";
   readonly id: number;
@@ -48,15 +48,15 @@ export interface ClearReply {
 export interface ClaimReply {
   readonly kind: "claimed";
   readonly id: number;
-  /** Lets the client release a lease that arrives too late. */
+  /** The claimed key, so that the client can release a load lease that arrives too late. */
   readonly key: string;
   readonly status: "fresh" | "yours" | "taken";
   readonly found: boolean;
   readonly format: ValueFormat;
-  /** Empty unless found. */
+  /** The cached value; empty unless `found`. */
   readonly value: Uint8Array;
   readonly expiresAt: number;
-  /** What the loaded value is to replace; 0 unless it is `yours`. */
+  /** With status `yours`: the version that the loaded value must replace (compare-and-set). Otherwise 0. */
   readonly version: number;
 }
 
@@ -71,17 +71,17 @@ export interface FollowReply {
   readonly term: number;
   readonly next: number;
   readonly status: "current" | "behind" | "lost";
-  /** How long before it answered the node was last sure to know of every change; only where `current`. */
+  /** With status `current`: how long ago the node was last sure that it had every change. */
   readonly ageMs: number;
-  /** Hashes of keys. */
+  /** The hashes of the keys that changed since the previous poll. */
   readonly changed: readonly number[];
 }
 
-/** Answer to `AwaitRequest`. */
+/** Answers a lock waiter's long poll (`AwaitRequest`). */
 export interface AwaitReply {
   readonly kind: "awaited";
   readonly id: number;
-  /** Whether the entry has the tag. If so, its value is included, without metadata. */
+  /** Whether the lock entry has the waiter's tag. If so, its value is included, without metadata. */
   readonly isTurn: boolean;
   readonly format: ValueFormat;
   readonly value: Uint8Array;
@@ -109,10 +109,7 @@ export interface CommandReply {
   readonly id: number;
 }
 
-/**
- * Any request can end in this. `elsewhere`: another node may well succeed, so a client within its deadline
- * goes on.
- */
+/** The error reply to any request. `elsewhere`: the client should retry on another node. */
 export interface Failure {
   readonly kind: "failed";
   readonly id: number;
@@ -122,13 +119,10 @@ export interface Failure {
   readonly elsewhere: boolean;
 }
 
-/**
- * Load shedding: these requests of one frame were rejected before they started. Sent to clients with the
- * capability `overloaded`.
- */
+/** Load shedding: rejects these requests before they start. Needs the client capability `overloaded`. */
 export interface Overloaded {
   readonly kind: "overloaded";
-  /** At most 4,096. */
+  /** The ids of at most 4,096 rejected requests. */
   readonly ids: readonly number[];
   /** Milliseconds after which the client may ask again. */
   readonly retryAfterMs: number;
@@ -143,12 +137,12 @@ export interface Pong {
 }
 
 /**
- * The cluster as the sender sees it. Pushed to a client after the handshake and whenever it changes, unless
- * the change can be told as {@link TopologyNews}.
+ * The ring's members and the cluster settings. Pushed to a client after the handshake, and after any change
+ * that is not sent as an incremental update ({@link TopologyNews}).
  */
 export interface Topology {
   readonly kind: "topology";
-  /** "" while there is no ring. */
+  /** The current ring's id; "" while the node has no ring. */
   readonly ringId: RingId | "";
   readonly replicas: number;
   readonly defaultWrite: WriteMode;
@@ -175,7 +169,7 @@ export interface TopologyNews {
   readonly ringId: RingId;
   /** Members that are new in the ring, or changed in more than their liveness. */
   readonly members: readonly TopologyMember[];
-  /** Those that are not in the ring any more. */
+  /** The members that are no longer in the ring. */
   readonly gone: readonly MemberId[];
   readonly suspect: readonly MemberId[];
   readonly dead: readonly MemberId[];

@@ -5,9 +5,7 @@ import type { RingId, Slot } from "../../base/ids.ts";
 import type { Replicate } from "./replicas.ts";
 import type { Change, ReadScope, WriteMode } from "./values.ts";
 
-/**
- * `value`: format and bytes. `entry`: also version and expiry. `exists`: neither, only whether it is there.
- */
+/** What a read returns: the `value`, the whole `entry` with version and expiry, or whether it `exists`. */
 export type Want = "value" | "entry" | "exists";
 
 export interface GetRequest {
@@ -25,41 +23,36 @@ export interface WriteRequest {
   readonly key: string;
   readonly change: Change;
   readonly write: WriteMode;
-  /** The operation: the caller's client id (safe integer above 0) and a number it never uses twice. */
+  /** With `opSeq`, the operation id that makes retries idempotent. A safe integer above 0. */
   readonly opClient: number;
   readonly opSeq: number;
-  /** 1 for the first try of the operation, one more for each that follows on any node. */
+  /** The attempt number of the operation: 1 at first, and one more for each retry on any node. */
   readonly attempt: number;
   /** The receiving replica must not forward the write: the client has found the usual coordinator slow. */
   readonly isDecidedHere: boolean;
   readonly notAfter: number;
   /**
-   * When the call began, in the receiver's monotonic clock, early rather than late; 0 for unknown, 1 for
-   * before its process began.
+   * When the call began at the earliest, in the receiver's monotonic clock; 0 if unknown, 1 if before the
+   * receiver's process started.
    */
   readonly begunAt: number;
 }
 
-/** Keys of some slots, in slot order of the request, for those greater than `after` within the first slot. */
+/** Lists the keys of these slots, in the order given. The first slot resumes after the key `after`. */
 export interface ScanRequest {
   readonly kind: "scan";
   readonly id: number;
-  /** At most 1,024, strictly ascending. */
+  /** The slots to scan: at most 1,024, strictly ascending. */
   readonly slots: readonly Slot[];
   readonly after: string;
   readonly prefix: string;
-  /** 1 to 1,000 keys. */
+  /** The most keys to return, from 1 to 1,000. */
   readonly limit: number;
-  /**
-   * Answers from this node alone, and only for slots in which it is known to have all acknowledged writes.
-   */
+  /** Whether the node answers without a quorum, and only for slots where it has all acknowledged writes. */
   readonly isAlone: boolean;
 }
 
-/**
- * Deletes everything in the slots that was written before the request arrived. An operation like a
- * {@link WriteRequest}: applied once.
- */
+/** Deletes all entries in the slots that were written before the request arrived. Retries are idempotent. */
 export interface ClearRequest {
   readonly kind: "clear";
   readonly id: number;
@@ -71,14 +64,14 @@ export interface ClearRequest {
   readonly begunAt: number;
 }
 
-/** Live entries of the given slots on this node. */
+/** Counts the values that this node stores in the given slots. */
 export interface CountRequest {
   readonly kind: "count";
   readonly id: number;
   readonly slots: readonly Slot[];
 }
 
-/** `leave`: hand over the slots and leave for good. `evict`: an operator says that `member` is gone. */
+/** An operator's command: `leave` the ring after handing over all slots, or `evict` the given `member`. */
 export interface CommandRequest {
   readonly kind: "command";
   readonly id: number;
@@ -86,15 +79,12 @@ export interface CommandRequest {
   readonly member: string;
 }
 
-/**
- * Requests another zone or weight for the node; `undefined` keeps the value. Answered when the request is
- * recorded, long before the ring changes.
- */
+/** Changes the node's zone or weight; `undefined` keeps the value. Answered before rebalancing begins. */
 export interface PlaceRequest {
   readonly kind: "place";
   readonly id: number;
   readonly zone: string | undefined;
-  /** 1 to 64. */
+  /** The node's new relative share of the slots, from 1 to 64. */
   readonly weight: number | undefined;
 }
 
@@ -104,7 +94,7 @@ export interface SnapshotRequest {
   readonly id: number;
 }
 
-/** Sent on client and peer links; answered with {@link Pong}. Times are the sender's. */
+/** A heartbeat on a client or peer connection, answered with {@link Pong}. `sentMs` is sender time. */
 export interface Ping {
   readonly kind: "ping";
   readonly sentMs: number;
@@ -142,7 +132,7 @@ export interface ReleaseRequest {
   readonly restMs: number;
 }
 
-/** See {@link ReleaseRequest.restMs}. */
+/** The {@link ReleaseRequest.restMs} that means that all callers gave up on a load that still runs. */
 export const ABANDONED_REST_MS = 1;
 
 /** Invalidates every entry written before the request arrived that has one of the tags or key prefixes. */
@@ -186,23 +176,23 @@ export interface AwaitRequest {
   readonly kind: "await";
   readonly id: number;
   readonly key: string;
-  /** The hash of the tag, as in entry metadata. */
+  /** The hash of the tag that identifies the waiter in the lock entry's metadata. */
   readonly tag: number;
-  /** It is answered after so long in any case. */
+  /** The node answers after this long at the latest. */
   readonly waitMs: number;
   readonly notAfter: number;
 }
 
-/** Waits in the queue for the lock under a key. Only to nodes that know `lock-queues`. */
+/** Waits in the queue of the distributed lock under `key`. Needs the capability `lock-queues`. */
 export interface QueueRequest {
   readonly kind: "queue";
   readonly id: number;
   readonly key: string;
-  /** Names the waiter among those of its client. */
+  /** Identifies the waiter among the lock waiters of its client. */
   readonly tag: number;
   /** When the caller asked for the lock, in the cluster's wall time: its place in the queue. */
   readonly arrivedAt: number;
-  /** It is answered after so long in any case. 0 leaves the queue. */
+  /** The node answers after this long at the latest. 0 removes the waiter from the queue. */
   readonly waitMs: number;
   readonly notAfter: number;
 }
@@ -214,18 +204,18 @@ export interface QueueRequest {
 export interface ConfirmRequest {
   readonly kind: "confirm";
   readonly id: number;
-  /** Sequence numbers of operations. */
+  /** The highest operation sequence number (`opSeq`) that this request confirms. */
   readonly upTo: number;
   readonly lacking: readonly number[];
   /** How many `lacking` writes the client has reported on this link before. */
   readonly namedBefore: number;
 }
 
-/** The client's near cache has served these keys: they are in use. Only to nodes that know `purges`. */
+/** Reports keys that the near cache served, so that nodes do not evict them. Capability `purges`. */
 export interface UseRequest {
   readonly kind: "use";
   readonly id: number;
-  /** As `purge/packed-keys.ts` packs them. */
+  /** The keys' slots and hashes, encoded by `purge/packed-keys.ts`. */
   readonly keys: Uint8Array;
 }
 

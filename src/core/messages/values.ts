@@ -1,20 +1,17 @@
 // Entries, changes and outcomes as messages carry them. Value bytes are opaque here: only the client decodes
 // them.
 
-/**
- * `1`: UTF-8 text. `2`: raw bytes. `3`: a finite number as decimal text. `0`: msgpack. Only clients look
- * inside.
- */
+/** A value's encoding, which only clients decode: 0 msgpack, 1 UTF-8, 2 raw bytes, 3 a decimal number. */
 export type ValueFormat = 0 | 1 | 2 | 3;
 
 export const VALUE_FORMAT = { msgpack: 0, text: 1, bytes: 2, number: 3 } as const;
 
-/** When a write is acknowledged, from the fastest to the surest. */
+/** The write consistency levels, from the fastest to the safest. */
 export const WRITE_MODES = ["async", "quorum", "all"] as const;
 
 export type WriteMode = (typeof WRITE_MODES)[number];
 
-/** What answers a read. */
+/** The read consistency levels: one replica, or a majority of replicas. */
 export const READ_MODES = ["one", "quorum"] as const;
 
 export type ReadMode = (typeof READ_MODES)[number];
@@ -32,20 +29,14 @@ export interface Entry {
   readonly version: number;
   /** xxHash32 of the coordinator's member id: breaks ties between coordinators. */
   readonly origin: number;
-  /**
-   * Instant in cluster wall time (ms since 1970) from which the entry is gone; 0 for never. For a tombstone
-   * 0.
-   */
+  /** When the entry expires, in cluster wall time (Unix ms); 0 for never, and for tombstones. */
   readonly expiresAt: number;
   readonly format: ValueFormat;
   readonly value: Uint8Array | undefined;
-  /** The operation that wrote it: `client` 0 when unknown. */
+  /** With `opSeq`, identifies the client operation that wrote the entry; 0 if unknown. */
   readonly opClient: number;
   readonly opSeq: number;
-  /**
-   * The attempt of that operation which wrote this version: an earlier attempt's version is dead once a later
-   * one completed.
-   */
+  /** Which attempt of the operation wrote this version. A completed later attempt voids earlier ones. */
   readonly opAttempt: number;
 }
 
@@ -62,7 +53,7 @@ export type Change =
       readonly ttlMs: number;
       readonly condition: Condition;
       readonly ifVersion: number;
-      /** The outcome is the version that it was stored as, where that is known, instead of `true`. */
+      /** Asks for the stored version as the outcome, where it is known, instead of `true`. */
       readonly wantsVersion?: true;
     }
   | { readonly type: "delete" }
@@ -74,9 +65,7 @@ export type Change =
       readonly integersOnly?: true;
       /** Pins the counter. Not together with `integersOnly`. */
       readonly isPinned?: true;
-      /**
-       * The tags for a counter that this change creates, as the metadata of an empty value (`metadata.ts`).
-       */
+      /** The tags for a newly created counter, encoded as the metadata header of an empty value. */
       readonly terms?: Uint8Array;
     }
   | {
@@ -87,13 +76,13 @@ export type Change =
       readonly condition: Condition;
       readonly ifVersion: number;
     }
-  /** Changes many keys or none. It is written to the key of the transaction's record. */
+  /** Commits a transaction: changes all its keys or none. Sent to the key of the transaction's record. */
   | { readonly type: "commit"; readonly items: readonly TransactionItem[] };
 
-/** What a key holds, without its version. */
+/** An entry's value, format and expiry, without its key and version. */
 export type Content = Pick<Entry, "expiresAt" | "format" | "value">;
 
-/** What one key is to hold after a transaction, if the condition holds. */
+/** One key of a transaction: its new content, and the condition that must hold for the commit. */
 export interface TransactionItem extends Content {
   readonly key: string;
   readonly condition: Condition;
@@ -102,13 +91,13 @@ export interface TransactionItem extends Content {
   readonly isRead: boolean;
 }
 
-/** `version` compares the held version with `ifVersion`. */
+/** The precondition of a write. `version` is compare-and-set against `ifVersion`. */
 export type Condition = "none" | "absent" | "present" | "version";
 
-/** `true`/`false` for set, put, delete and touch; the new number for increment. */
+/** The result of a write: whether a set, put, delete or touch applied, or the counter's new value. */
 export type Outcome = boolean | number;
 
-/** Whether the change creates a counter with tags, if it creates one. */
+/** Whether the change is an increment that attaches tags to a newly created counter. */
 export function isTaggedIncrement(change: Change): boolean {
   return change.type === "increment" && change.terms !== undefined;
 }

@@ -17,35 +17,32 @@
 // Source: Nichols and Jacobson, "Controlling queue delay", 2012; Maurer, "Fail at scale", 2015.
 
 /**
- * Milliseconds that a frame may wait. A node that never idles works in turns of this length at most; half
- * would refuse what a minor collection delays, double would make refusals arrive after the 50 ms within which
- * callers are promised them.
+ * The acceptable queueing delay of a frame (CoDel's target). Half would shed load after a minor garbage
+ * collection; double would delay rejections beyond the 50 ms that callers are promised.
  */
 export const TARGET_MS = 20;
-/**
- * How long the delay must stay above the target: longer than a burst, shorter than a client's first timeout.
- */
+/** How long the delay must exceed the target before shedding: over a burst, under a client timeout. */
 export const STANDING_MS = 100;
-/** The same while fewer calls than {@link COLD_CALLS} have been taken. */
+/** Replaces {@link STANDING_MS} during JIT warm-up, until {@link COLD_CALLS} calls have been admitted. */
 export const COLD_STANDING_MS = 500;
 export const COLD_CALLS = 10_000;
 /** Overload ends after this long without a delay above the target. A shorter time would oscillate. */
 export const CALM_MS = 1_000;
 /** Background work yields for this long after a delay above the target. */
 const BUSY_MS = 250;
-/** Bounds of the pause that is asked of refused clients. */
+/** Bounds of the retry delay that rejected clients are given. */
 const RETRY_MS_MIN = 20;
 const RETRY_MS_MAX = 250;
 
 /** Admits or rejects client frames by their queueing delay. Times are monotonic milliseconds. */
 export class Admission {
-  /** Calls to be taken until the code is warm. */
+  /** How many more calls must be admitted before the JIT warm-up counts as over. */
   #cold: number;
   #standingSinceMs = Number.POSITIVE_INFINITY;
   #lastAboveMs = Number.NEGATIVE_INFINITY;
   #isRefusing = false;
 
-  /** @param coldCalls 0 for a process whose code is warm */
+  /** @param coldCalls The number of calls that count as JIT warm-up. */
   constructor(coldCalls = COLD_CALLS) {
     this.#cold = coldCalls;
   }
@@ -60,10 +57,7 @@ export class Admission {
     return this.#isRefusing || nowMs - this.#lastAboveMs < BUSY_MS;
   }
 
-  /**
-   * Decides on a frame of `calls` calls that waited `waitedMs`. Returns 0 to admit it, or the milliseconds
-   * after which its client may retry.
-   */
+  /** Returns 0 to admit a frame of `calls` calls, or else the ms after which its client may retry. */
   consider(waitedMs: number, nowMs: number, calls = 1): number {
     if (waitedMs < TARGET_MS) {
       this.#standingSinceMs = Number.POSITIVE_INFINITY;
@@ -90,7 +84,7 @@ export class Admission {
   }
 }
 
-/** Twice the delay, so that the queue has drained by then. */
+/** The retry delay for a rejected client: twice the queueing delay, so that the queue can drain. */
 function retryAfterMs(waitedMs: number): number {
   return Math.round(Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, 2 * waitedMs)));
 }

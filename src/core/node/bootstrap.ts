@@ -12,16 +12,12 @@ import type { NodeCoreOptions } from "../options.ts";
 import type { Cluster } from "./cluster.ts";
 import type { LoadedCopies } from "./loaded-copies.ts";
 
-/**
- * After a full cluster restart, the founder waits this long for the former ring members. A later one joins as
- * a new member, with the data that it has.
- */
+/** How long the first node of a restarted cluster waits for former members. Later ones join as new. */
 const FORMER_MS_MAX = 10_000;
 
-/** Shortest time between abandoning two dead clusters: members of earlier builds keep gossiping theirs. */
+/** The shortest time between abandoning two dead clusters, which older builds keep gossiping about. */
 const OVER_SPACING_MS = 1_000;
 
-/** What the bootstrap works with. */
 export interface BootstrapParts {
   readonly options: NodeCoreOptions;
   readonly cluster: Cluster;
@@ -31,13 +27,13 @@ export interface BootstrapParts {
   readonly loaded: LoadedCopies;
 }
 
-/** Holds the cluster ID, and founds or abandons a cluster. */
+/** Holds the cluster ID, and bootstraps a new cluster or abandons a dead one. */
 export class Bootstrap {
   readonly #parts: BootstrapParts;
   readonly #formation: Formation;
   #id: string;
   #mayLeaveAtMs = Number.NEGATIVE_INFINITY;
-  /** When the former members that have not come back are taken out of the ring. */
+  /** When to evict the snapshot's members that have not returned after a full cluster restart. */
   #formerUntilMs = Number.POSITIVE_INFINITY;
 
   constructor(parts: BootstrapParts, now: Now) {
@@ -48,12 +44,12 @@ export class Bootstrap {
     if (genesisId !== "") this.#founded(genesisId, now);
   }
 
-  /** "" while this node knows no cluster. */
+  /** The cluster ID; "" until this node has joined or bootstrapped a cluster. */
   get id(): string {
     return this.#id;
   }
 
-  /** Adopts the cluster ID of the member whose table comes next. Does nothing when a cluster is known. */
+  /** Adopts the cluster ID of the first member that sends its table. Does nothing if an ID is known. */
   learn(id: string): void {
     if (this.#id !== "") return;
     this.#id = id;
@@ -101,7 +97,7 @@ export class Bootstrap {
     cluster.begin(now, { isFounder: true, seeds: options.seeds });
   }
 
-  /** @param id a new one */
+  /** @param id A newly generated cluster ID. */
   #founded(id: string, now: Now): void {
     const { loaded } = this.#parts;
     this.#formerUntilMs = now.monoMs + FORMER_MS_MAX;
@@ -111,7 +107,7 @@ export class Bootstrap {
   }
 
   /**
-   * Evicts former members that have not returned. No majority exists to do it, but this node founded the
+   * Evicts the snapshot's members that have not returned. That needs no majority: this node bootstrapped the
    * cluster, so they cannot be in another one.
    */
   #giveUpFormer(now: Now): void {

@@ -22,12 +22,11 @@ import { Admission } from "./admission.ts";
 import type { Cluster } from "./cluster.ts";
 import type { RingLifecycle } from "./ring-lifecycle.ts";
 
-/** Requests named in one refusal. */
+/** The most request ids in one `overloaded` reply. */
 const REFUSED_IDS_MAX = 4_096;
 /** Slot transfers yield to clients for this long after the last request. */
 const SERVING_MS = 50;
 
-/** What requests are handed to. */
 export interface ClientsParts {
   readonly options: NodeCoreOptions;
   readonly cluster: Cluster;
@@ -47,8 +46,8 @@ const ALWAYS_TAKEN: ReadonlySet<ClientRequest["kind"]> = new Set([
 ]);
 
 /**
- * Requests that are never shed, besides heartbeats: operator commands, and requests that reduce load. Other
- * clients wait for a load lease until it is released, and a loaded value that is dropped is loaded again.
+ * Requests that are never shed, besides heartbeats: operator commands, and requests that reduce load, such as
+ * releasing a load lease that other clients wait for, or storing a value that would be loaded again.
  */
 function isAlwaysTaken(request: ClientRequest): boolean {
   return (
@@ -61,10 +60,10 @@ function isAlwaysTaken(request: ClientRequest): boolean {
 export class Clients {
   readonly #parts: ClientsParts;
   readonly #admission = new Admission();
-  /** The topology last sent to all clients; `undefined` before the first connects. */
+  /** The topology last sent to all clients; `undefined` until the first client connects. */
   #published: Topology | undefined;
   #isTopologyStale = false;
-  /** As reported in the last `overload` event. */
+  /** The load shedding state that the last `overload` event reported. */
   #isOverloaded = false;
   #servedMs = Number.NEGATIVE_INFINITY;
 
@@ -165,7 +164,7 @@ export class Clients {
         outbox.reply(client, { kind: "commanded", id: request.id });
         return;
       case "snapshot":
-        // A node with a data folder handles this request in the shell, so it never reaches the core.
+        // On a node with a data folder, the server layer handles this request before it reaches the core.
         outbox.reply(client, {
           kind: "failed",
           id: request.id,
@@ -188,20 +187,14 @@ export class Clients {
     return { kind: "followed", id: request.id, term: 0, next: 0, status: "lost", ageMs: 0, changed: [] };
   }
 
-  /**
-   * Forwards a client's request to another node. Ignores kinds that cannot be forwarded; the driver sends
-   * none.
-   */
+  /** Forwards a client's read, write, scan or count to another node. Ignores other request kinds. */
   forward({ client, request }: Extract<Input, { kind: "client" }>, to: MemberId, now: Now): void {
     const { kind } = request;
     if (kind !== "get" && kind !== "write" && kind !== "scan" && kind !== "count") return;
     this.#parts.coordinator.ask(request, { type: "client", client, id: request.id }, to, now);
   }
 
-  /**
-   * Admission control for one frame. Returns true if it was shed; its heartbeats and the requests of
-   * {@link isAlwaysTaken} are handled even then.
-   */
+  /** Admission control: returns true if the frame was shed. Requests that are never shed still run. */
   refuses(
     { client, waitedMs }: Extract<Input, { kind: "client" | "clientBatch" }>,
     requests: readonly ClientRequest[],

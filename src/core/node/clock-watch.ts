@@ -16,27 +16,24 @@ import type { Cluster } from "./cluster.ts";
 import type { ClusterTime } from "./cluster-time.ts";
 import { CLOCKS_MIN, type Heartbeats } from "./heartbeats.ts";
 
-/** Wall clocks that differ by less from the cluster's are left alone: estimates are no better. */
+/** Clock skew below this is not corrected, because the measurements are no more precise. */
 const SKEW_DEAD_BAND_MS = 50;
 
 /**
- * Housekeeping rounds that a new process waits for a clock comparison: one second in which it was running and
- * knew its ring. Answers that arrived during a stall are processed before the next round.
+ * How many 50 ms housekeeping rounds a new node with a ring waits for a clock skew measurement. Counting
+ * rounds instead of time lets answers that arrived during a stall be processed first.
  */
 const COMPARISON_ROUNDS = 20;
-/**
- * The wait (ten seconds) when no peer's clock is as far ahead as this node's. After it the node must serve.
- */
+/** The longer wait (10 s) for a skew measurement when this node's clock is ahead of every peer's. */
 const UNSECONDED_ROUNDS = 200;
 
-/** What the watch compares and corrects. */
 export interface ClockWatchParts {
   readonly time: ClusterTime;
   readonly heartbeats: Heartbeats;
   readonly clock: HybridClock;
   readonly cluster: Cluster;
   readonly outbox: Outbox;
-  /** Milliseconds by which a clock may be off before its node takes no more writes. */
+  /** The largest clock skew, in milliseconds, at which this node still accepts writes. */
   readonly clockSkewMsMax: number;
 }
 
@@ -46,24 +43,21 @@ export class ClockWatch {
   #isOff = false;
   #isCompared = false;
   #rounds = 0;
-  /** Whether it has waited long enough for a comparison. */
+  /** Whether the startup wait for a clock skew measurement has timed out. */
   #hasWaited = false;
-  /** Rounds since a leap that only one other clock can judge. */
+  /** Housekeeping rounds since a forward clock jump that only one peer's clock can confirm or refute. */
   #unresolvedRounds = 0;
 
   constructor(parts: ClockWatchParts) {
     this.#parts = parts;
   }
 
-  /** What is added to this node's wall clock, in ms. */
+  /** The correction that is added to this node's wall clock, in ms. */
   get skewMs(): number {
     return this.#parts.time.skewMs;
   }
 
-  /**
-   * Call after peer messages. Applies the first comparison, or the first after a leap, at once. Returns
-   * whether it did.
-   */
+  /** Applies the first skew measurement after startup or a forward clock jump. Returns whether it did. */
   heard(): boolean {
     const isAwaited = !this.#isCompared || this.#parts.time.isLeapUnresolved;
     if (!isAwaited || this.#measuredMs() === undefined) return false;
@@ -71,10 +65,7 @@ export class ClockWatch {
     return true;
   }
 
-  /**
-   * Whether this node's time can be trusted: it has been compared, or there are too few peers to compare
-   * with.
-   */
+  /** Whether this node's time can be trusted: its skew is measured, or too few peers exist to measure it. */
   isTimeKnown(now: Now): boolean {
     if (!this.#isComparable()) return !this.#parts.time.isLeapUnresolved;
     if (!this.#parts.time.isKnown(now)) return false;
@@ -126,7 +117,7 @@ export class ClockWatch {
     return skewsMs.find((skewMs) => isNear(skewMs, 0) || isNear(skewMs, time.addedMs));
   }
 
-  /** After a leap in a ring of two: whether the peer may still show which time is right. */
+  /** After a forward clock jump in a ring of two: whether the peer may still show which time is right. */
   #mayBeTold(): boolean {
     const { time, heartbeats } = this.#parts;
     this.#unresolvedRounds = time.isLeapUnresolved ? this.#unresolvedRounds + 1 : 0;
@@ -147,17 +138,17 @@ export class ClockWatch {
     return agreeing.length >= majorityOf(clocks.length);
   }
 
-  /** Why this node must not judge what has expired now; `undefined` when it may. */
+  /** The reason why this node's clock is unfit to decide expiry for reads; `undefined` if it is fit. */
   readObstacle(now: Now): string | undefined {
     return this.isTimeKnown(now) ? undefined : "This node has not compared its clock with the others' yet";
   }
 
-  /** Why this node must not give versions now; `undefined` when it may. */
+  /** The reason why this node's clock is unfit to assign versions to writes; `undefined` if it is fit. */
   writeObstacle(now: Now): string | undefined {
     if (this.#isOff) return "This node's clock is too far from the cluster's";
     const obstacle = this.readObstacle(now);
     if (obstacle !== undefined) return obstacle;
-    // The other replicas would reject its versions, leaving those writes on this node alone.
+    // The other replicas would reject this node's versions, so the writes would be stored only here.
     return this.#ringSize() !== 1 && this.#parts.clock.isBeyondBelief(now.wallMs)
       ? "This node's clock was set back"
       : undefined;

@@ -19,20 +19,17 @@
 
 import type { Now } from "../machine.ts";
 
-/**
- * Steps come at least every 50 ms. A larger change between two steps is a jump, and must be compared first.
- */
+/** A larger change of the wall clock against the monotonic clock between two steps counts as a jump. */
 const JUMP_MS_MIN = 100;
-/** Two heartbeats, their answers, and the housekeeping round that applies the correction. */
+/** How long a clock jump is ignored: two heartbeats, their answers, and one housekeeping round. */
 const HOLD_MS = 1_000;
-/** TTLs may be off by this much. A smaller jump is clock error, not a suspension. */
+/** A smaller forward jump counts as clock error, not as a suspended machine. TTLs may be off this much. */
 const LEAP_MS_MIN = 1_000;
 
-/** Receives notifications of clock jumps. */
 export interface TimeListener {
   /** The wall clock was set: earlier skew measurements are invalid. */
   jumped(): void;
-  /** More time has passed than the monotonic clock shows, or seems to have. */
+  /** The time jumped forward by `ms`: the clock was set, or the machine was suspended. */
   leapt(ms: number): void;
 }
 
@@ -40,17 +37,17 @@ const NO_LISTENER: TimeListener = { jumped: () => {}, leapt: () => {} };
 
 /** Converts this process's clock readings to cluster time, and detects jumps. */
 export class ClusterTime {
-  /** Wall minus monotonic clock, when last seen. */
+  /** The wall clock minus the monotonic clock, at the last reading. */
   #offsetMs: number;
   #skewMs = 0;
-  /** Cluster time minus monotonic clock while a jump is not followed. */
+  /** Cluster time minus the monotonic clock, frozen while a wall clock jump is being ignored. */
   #heldOffsetMs: number | undefined;
   #heldUntilMs = 0;
-  /** Whether anything was compared since the last jump, if there was one. */
+  /** Whether the clock skew has been measured since the last wall clock jump; true if there was no jump. */
   #isJumpCompared = true;
   #isCompared = false;
   #unknownUntilMs = Number.NEGATIVE_INFINITY;
-  /** After a leap, until the clock was compared. */
+  /** True from a forward clock jump of a second or more until the next skew measurement. */
   #isLeapUnresolved = false;
   readonly #listener: TimeListener;
 
@@ -59,7 +56,7 @@ export class ClusterTime {
     this.#offsetMs = now.wallMs - now.monoMs;
   }
 
-  /** The clock was compared: sets what is to be added to it, 0 to leave it as it is. */
+  /** Sets the measured correction to add to the wall clock; 0 if the clock is right. */
   correct(skewMs: number): void {
     this.#isJumpCompared = true;
     const forwardMs = skewMs - this.#skewMs;
@@ -70,28 +67,25 @@ export class ClusterTime {
     if (isLeap) this.#listener.leapt(forwardMs);
   }
 
-  /** What is added to the wall clock, in ms. */
+  /** The measured correction that is added to the wall clock, in ms. */
   get skewMs(): number {
     return this.#skewMs;
   }
 
-  /**
-   * Accepts this node's own clock when there are too few peers to tell which is wrong. An earlier correction
-   * stays in force until the clock is set.
-   */
+  /** Trusts this node's clock for lack of peers. An earlier correction stays until the clock is set. */
   trustOwn(): void {
     this.#isJumpCompared = true;
     this.#decide();
   }
 
-  /** Ends the uncertainty after a leap. */
+  /** Ends the uncertainty about the time that a large forward clock jump caused. */
   #decide(): void {
     if (!this.#isLeapUnresolved) return;
     this.#isLeapUnresolved = false;
     this.#heldOffsetMs = undefined;
   }
 
-  /** Whether a leap waits for a comparison. */
+  /** Whether a large forward clock jump still awaits comparison with the peers' clocks. */
   get isLeapUnresolved(): boolean {
     return this.#isLeapUnresolved;
   }
@@ -101,15 +95,12 @@ export class ClusterTime {
     return this.#heldOffsetMs === undefined ? this.#skewMs : this.#heldOffsetMs - this.#offsetMs;
   }
 
-  /**
-   * False after a leap, and for a second after a jump that preceded the first comparison, since the skew
-   * measurements are older than the jump.
-   */
+  /** False after a large forward jump, and for a second after any jump before the first skew measurement. */
   isKnown({ monoMs }: Now): boolean {
     return !this.#isLeapUnresolved && monoMs >= this.#unknownUntilMs;
   }
 
-  /** The monotonic clock as it is, and the cluster's wall time. To be asked at every step. */
+  /** Converts a clock reading to cluster time, and detects clock jumps. Must be called at every step. */
   at(now: Now): Now {
     const offsetMs = now.wallMs - now.monoMs;
     const forwardMs = offsetMs - this.#offsetMs;
@@ -130,7 +121,7 @@ export class ClusterTime {
       return;
     }
     this.#heldOffsetMs ??= this.#offsetMs + this.#skewMs;
-    // The correction applied to the clock before the jump.
+    // The old correction was valid only for the clock as it was before the jump.
     this.#skewMs = 0;
     this.#heldUntilMs = monoMs + HOLD_MS;
     if (forwardMs >= LEAP_MS_MIN) this.#isLeapUnresolved = true;

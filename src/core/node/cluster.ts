@@ -21,28 +21,27 @@ import { computeRingId, RING_MEMBERS_MAX, Ring, type RingMember, ringParameters 
 import type { FormerMember } from "../warm-start.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 
-/** Addresses tried by a node that starts over. */
+/** The most known members' addresses that an evicted node uses as seeds to rejoin. */
 const SEEDS_MAX = 16;
 const NO_MEMBERS: readonly MemberId[] = Object.freeze([]);
 
-/** What a cluster is made from. */
 export interface ClusterParts {
   readonly options: NodeCoreOptions;
   readonly hashes: Hashes;
   readonly prng: Prng;
   readonly heartbeats: Heartbeats;
   readonly slots: SlotStates;
-  /** For a founder: the ring members from its snapshot; empty if there was none. */
+  /** The ring members listed in this node's snapshot; empty without a snapshot. */
   readonly formerMembers: readonly FormerMember[];
 }
 
-/** Notified of changes, in this order, before the step continues. */
+/** Receives membership and ring changes synchronously, in the order of these methods. */
 export interface ClusterListener {
-  /** Some record changed; the specific notifications follow. */
+  /** A member record changed. The more specific notifications follow. */
   recordsChanged(): void;
   /** The ring changed. `previous` is `undefined` for this node's first ring. */
   ringChanged(ring: Ring, previous: Ring | undefined, now: Now): void;
-  /** The ring to pre-copy for; `undefined` when none is planned, or this node will not be in it. */
+  /** The next ring, whose slots to pre-copy; `undefined` if none is planned or this node is not in it. */
   ringPlanned(planned: Ring | undefined, now: Now): void;
   /** Another member died or restarted. */
   memberChanged(member: MemberId, change: MemberChange, now: Now): void;
@@ -52,11 +51,10 @@ export interface ClusterListener {
 export interface MemberChange {
   readonly isGone: boolean;
   readonly isAnew: boolean;
-  /** The ring before this refresh: the member may already be out of the current one. */
+  /** The ring before this change, because the member may already be missing from the current ring. */
   readonly ringBefore: Ring | undefined;
 }
 
-/** What a membership begins with. */
 interface Boot {
   readonly generation: number;
   readonly seeds: readonly string[];
@@ -81,7 +79,7 @@ export class Cluster implements ClusterView {
   #seen = new Map<MemberId, MemberRecord>();
   /** Each member's capabilities, from its latest handshake; `"all"` if it has all of this node's. */
   readonly #capabilities = new Map<MemberId, readonly string[] | "all">();
-  /** Answers of {@link lacking} and {@link canAll}, until a ring or a link changes. */
+  /** Cached results of {@link lacking} and {@link canAll}, cleared when a ring or a connection changes. */
   readonly #lacking = new Map<string, readonly MemberId[]>();
   readonly #canAll = new Map<string, boolean>();
 
@@ -94,12 +92,11 @@ export class Cluster implements ClusterView {
     this.#membership = this.#newMembership({ generation, seeds, place: parts.options }, now);
   }
 
-  /** The membership state machine. It is replaced when the node starts over. */
+  /** The membership state machine. It is replaced when this node rejoins after an eviction. */
   get membership(): Membership {
     return this.#membership;
   }
 
-  /** This node's own record. */
   get own(): MemberRecord {
     return this.#membership.self;
   }
@@ -116,12 +113,12 @@ export class Cluster implements ClusterView {
     return this.#ring?.id ?? "";
   }
 
-  /** The ring change that is being pre-copied. */
+  /** The pending ring change, for which members are copying slots in advance. */
   get plan(): RingPlan | undefined {
     return this.#plan;
   }
 
-  /** The ring that the plan makes; "" without one. */
+  /** The id of the ring that the pending change will produce; "" if no change is pending. */
   get plannedRingId(): RingId | "" {
     return this.#plannedRing?.id ?? "";
   }
@@ -131,7 +128,7 @@ export class Cluster implements ClusterView {
     return this.#viewVersion;
   }
 
-  /** Whether this process founded the cluster with no former members, so it has no source to copy from. */
+  /** Whether this process bootstrapped a brand-new cluster, so that it has no replica to copy from. */
   get isFounder(): boolean {
     return this.#isFounder && this.#parts.formerMembers.every(({ id }) => id === this.self);
   }
@@ -200,7 +197,7 @@ export class Cluster implements ClusterView {
     return canAll;
   }
 
-  /** Whether the member is not known to lack the capability. */
+  /** Whether the member has the capability, or its capabilities are still unknown. */
   can(member: MemberId, capability: string): boolean {
     const known = this.#capabilities.get(member);
     return known === undefined || known === "all" || known.includes(capability);
@@ -253,10 +250,7 @@ export class Cluster implements ClusterView {
     this.#noteChanges(records, ringBefore, now);
   }
 
-  /**
-   * Starts a new member table on a node that has not been in a ring: as the founder, or to discover a cluster
-   * at `seeds`.
-   */
+  /** Resets the member table of a node without a ring, to bootstrap a cluster or to find one at `seeds`. */
   begin(now: Now, as: { readonly isFounder: boolean; readonly seeds: readonly string[] }): void {
     this.#isFounder = as.isFounder;
     this.#renew({ ...as, generation: this.own.generation, place: this.own }, now);
@@ -330,10 +324,7 @@ export class Cluster implements ClusterView {
     this.#listener.ringPlanned(isMember ? this.#plannedRing : undefined, now);
   }
 
-  /**
-   * The ring of these members, reusing the current or planned one if equal. `undefined` for more members than
-   * are ever admitted: such records are forged.
-   */
+  /** Builds or reuses the ring of these members; `undefined` for none, or a number that must be forged. */
   #ringOf(records: readonly MemberRecord[]): Ring | undefined {
     if (records.length === 0 || records.length > RING_MEMBERS_MAX) return undefined;
     const members: readonly RingMember[] = records.map(({ id, weight, zone }) => ({ id, weight, zone }));
@@ -357,9 +348,7 @@ export class Cluster implements ClusterView {
     this.#seen = seen;
   }
 
-  /**
-   * The members to send heartbeats to: all live ones, except those that left and have nothing to hand over.
-   */
+  /** The members to send heartbeats to: all live members, except those that left and have no data to give. */
   #idsToReach(records: readonly MemberRecord[]): readonly MemberId[] {
     const isFilled = this.#parts.slots.warmingCount === 0;
     const hasLeft = ({ id, ringState }: MemberRecord) =>

@@ -11,7 +11,6 @@ import type { Cluster } from "./cluster.ts";
 /** Slots checked in one housekeeping round. */
 const DROPS_PER_ROUND = 256;
 
-/** What the drops work on. */
 export interface ForeignSlotsParts {
   readonly cluster: Cluster;
   readonly fill: Fill;
@@ -33,7 +32,7 @@ export class ForeignSlots {
     this.#cursor = 0;
   }
 
-  /** Drops one batch, once no member can need the slots. */
+  /** Drops one batch of slots that moved to other members, once no member can need to copy them. */
   dropSome(): void {
     const { cluster, fill, slots, store } = this.#parts;
     if (this.#cursor >= SLOT_COUNT || cluster.own.ringState === "joining") return;

@@ -23,31 +23,26 @@ import type { Outbox } from "../cluster/outbox.ts";
 import type { Now } from "../machine.ts";
 import type { Pong } from "../messages/replies.ts";
 
-/**
- * Milliseconds between heartbeats. Half would double idle traffic; double would miss the silence bounds
- * callers are promised.
- */
+/** The heartbeat interval. Half would double idle traffic; double would detect silence too late. */
 export const HEARTBEAT_MS = 250;
-/** With fewer clocks, a disagreement does not show which one is wrong. */
+/** The fewest clocks that can measure skew: two clocks that disagree do not show which one is wrong. */
 export const CLOCKS_MIN = 3;
-/**
- * Members pinged in round-robin order per tick. Half would double the length of a round in a large cluster.
- */
+/** The fewest members pinged round-robin per heartbeat interval. Fewer would lengthen a full round. */
 const TURNS_MIN = 16;
 /** A member heard this recently counts as answering now. Longer than the interval between eviction checks. */
 const FRESH_MS = 1_500;
 /** After a longer stall this node's knowledge is stale, and it pings all members at once. */
 const LONG_STALL_MS = 1_000;
-/** A clock sample older than this no longer counts: rates differ by up to 200 ppm, 6 ms in this time. */
+/** How long a clock offset sample is valid. Clock rates differ by up to 200 ppm, 6 ms in this time. */
 const SAMPLE_LIFE_MS = 30_000;
 /** The most that clock drift can move an offset during a sample's life, plus a margin. */
 const DRIFT_MS_MAX = 20;
-/** A slower pong says little about the peer's wall clock: it only bounds the skew. */
+/** A pong with a longer round trip only bounds the clock skew, instead of measuring it. */
 const TRIP_MS_MAX = 50;
 /** Shortest time between two redials of an unreachable member. */
 const REDIAL_SPACING_MS = 500;
 
-/** The round-robin pings per {@link HEARTBEAT_MS}, and the time that a full round takes. */
+/** How many members to ping round-robin per {@link HEARTBEAT_MS}, and how long a full round then takes. */
 export function roundOf(
   members: number,
   leaseMs: number,
@@ -62,36 +57,36 @@ interface Peer {
   isWanted: boolean;
   isReachable: boolean;
   isUp: boolean;
-  /** When the connection came up: until it had time to answer it is not silent. */
+  /** When the connection opened. It is not redialled before the member has had time to answer. */
   upMs: number;
   lastHeardMs: number;
   /** When the oldest ping since the member's last message was sent; `Infinity` for none. */
   owesSinceMs: number;
-  /** When the latest ping that it answered was sent. */
+  /** The send time of the latest ping that the member answered. */
   answeredMs: number;
   lastPingMs: number;
   lastRedialMs: number;
-  /** Samples of two half-lives: `older` is dropped when `sinceMs` is a half-life ago. */
+  /** The peer's monotonic clock offset: the largest sample in the current and in the previous 15 s window. */
   offset: { current: number; older: number; sinceMs: number };
   wallSkewMs: number | undefined;
 }
 
-/** Liveness and clocks of the other members' data links. */
+/** Pings the other members on their data connections, to track reachability and clock offsets. */
 export class Heartbeats {
-  /** Ordered by last ping, oldest first. */
+  /** The members to ping, least recently pinged first. */
   readonly #peers = new Map<MemberId, Peer>();
   readonly #silenceMsMax: number;
   readonly #leaseMs: number;
   readonly #outbox: Outbox;
   #nextPingMs = 0;
   #lastTickMs = Number.NEGATIVE_INFINITY;
-  /** See {@link roundOf}. */
+  /** How many members are pinged round-robin per heartbeat interval ({@link roundOf}). */
   #turns = TURNS_MIN;
   #roundMs = HEARTBEAT_MS;
-  /** Turns taken since the last tick, by pinging back. */
+  /** Pings sent along with a pong since the last tick. They count towards the round-robin quota. */
   #turnsTaken = 0;
   #isPingAllDue = false;
-  /** Answers to earlier pings do not count. */
+  /** Pongs to pings sent before this time are ignored, because the clock has jumped since. */
   #askedAnewMs = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -107,7 +102,7 @@ export class Heartbeats {
     this.#outbox = outbox;
   }
 
-  /** Members that are pinged: all known ones that are not dead. */
+  /** The number of members that are pinged: all known members that are not dead. */
   get count(): number {
     return this.#peers.size;
   }
@@ -117,7 +112,7 @@ export class Heartbeats {
     return false;
   }
 
-  /** Whether the member's data link answered lately. */
+  /** Whether the member has recently answered on its data connection. */
   isReachable(member: MemberId): boolean {
     return this.#peers.get(member)?.isReachable ?? false;
   }
@@ -130,20 +125,17 @@ export class Heartbeats {
     const peer = this.#peers.get(member);
     if (peer?.isReachable !== true) return false;
     const silentMs = this.#lastTickMs - peer.lastHeardMs;
-    // Early enough for a caller that checks once a second.
+    // Ping a quiet member now, so that a caller that checks once a second gets a fresh result.
     peer.isWanted = silentMs > HEARTBEAT_MS;
     return silentMs <= FRESH_MS;
   }
 
-  /**
-   * When the latest ping that the member answered was sent, in our monotonic clock; minus infinity while it
-   * answered none.
-   */
+  /** The monotonic send time of the latest ping that the member answered; `-Infinity` for none. */
   answeredMs(member: MemberId): number {
     return this.#peers.get(member)?.answeredMs ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** The members worth pinging: all known ones that are not dead. Forgets the others. */
+  /** Sets the members to ping, and forgets all others. */
   track(members: readonly MemberId[]): void {
     const wanted = new Set(members);
     for (const id of this.#peers.keys()) if (!wanted.has(id)) this.#peers.delete(id);
@@ -165,7 +157,7 @@ export class Heartbeats {
     return true;
   }
 
-  /** Pings back a member whose turn is near, so that the ping shares a frame with the pong. */
+  /** Answers a ping with a ping if one is due soon, so that it shares a frame with the pong. */
   pinged(member: MemberId, now: Now): void {
     const peer = this.#peers.get(member);
     if (peer === undefined || now.monoMs - peer.lastPingMs < this.#roundMs / 2) return;
@@ -186,7 +178,7 @@ export class Heartbeats {
     } else {
       peer.offset.current = Math.max(peer.offset.current, sample);
     }
-    // The other clock shows at least this much more than ours, and at most a trip more than that.
+    // The peer's clock is ahead of the local clock by at least this, and at most one round trip more.
     const leastMs = pong.wallMs - now.wallMs;
     const known = peer.wallSkewMs;
     if (tripMs <= TRIP_MS_MAX || known === undefined) peer.wallSkewMs = leastMs + tripMs / 2;
@@ -205,7 +197,7 @@ export class Heartbeats {
     this.#isPingAllDue = true;
   }
 
-  /** A connection came or went. Returns whether the member has just become unreachable. */
+  /** Handles a connection that opened or closed. Returns whether the member has just become unreachable. */
   link(member: MemberId, isUp: boolean, now: Now): boolean {
     const peer = this.#peers.get(member);
     if (peer === undefined) return false;
@@ -215,16 +207,14 @@ export class Heartbeats {
       this.#ping(member, peer, now);
       return false;
     }
-    // Its offset may be that of a process that is gone.
+    // The member may have restarted, which would invalidate its clock offset.
     peer.offset = noOffset();
     if (!peer.isReachable) return false;
     this.#setReachable(member, peer, false);
     return true;
   }
 
-  /**
-   * Translates an instant of ours to the member's monotonic clock, early rather than late; 0 while unknown.
-   */
+  /** Translates a local monotonic time to the member's clock, erring early; 0 if the offset is unknown. */
   toPeerMono(member: MemberId, monoMs: number): number {
     const offset = this.#peers.get(member)?.offset;
     if (offset === undefined) return 0;
@@ -232,10 +222,7 @@ export class Heartbeats {
     return largest === Number.NEGATIVE_INFINITY ? 0 : Math.max(1, monoMs + largest);
   }
 
-  /**
-   * The correction for this node's wall clock: the lower median skew over reachable members and itself.
-   * `undefined` with fewer than three clocks.
-   */
+  /** The lower median clock skew of this node and reachable members; `undefined` with under three clocks. */
   clusterSkewMs(): number | undefined {
     const skews = [0, ...this.skewsMs()];
     if (skews.length < CLOCKS_MIN) return undefined;
@@ -289,7 +276,7 @@ export class Heartbeats {
     const unanswering = this.#unansweringReceivers();
     const due: [MemberId, Peer][] = [];
     for (const [member, peer] of this.#peers) {
-      // A member that was just pinged back has had its turn.
+      // Skip a member that was just pinged along with a pong.
       const isTurn = turns > 0 && now.monoMs - peer.lastPingMs >= HEARTBEAT_MS / 2;
       if (isTurn) turns--;
       const isOwing = now.monoMs - peer.owesSinceMs >= HEARTBEAT_MS / 2;
@@ -311,7 +298,7 @@ export class Heartbeats {
     return silent;
   }
 
-  /** Resets all silence timers after this process stalled for `ms`: the silence was its own. */
+  /** Resets all silence timers after this process stalled for `ms`, so that no peer is blamed for it. */
   stalled(ms: number, now: Now): void {
     for (const peer of this.#peers.values()) {
       peer.owesSinceMs = Number.POSITIVE_INFINITY;
@@ -322,8 +309,8 @@ export class Heartbeats {
   }
 
   /**
-   * Pings all members again after a clock leap, since this node may have been suspended with its monotonic
-   * clock. Pongs to earlier pings may have waited in a socket, and are ignored.
+   * Pings all members again after a forward clock jump, since the machine may have been suspended. Pongs to
+   * earlier pings may have waited in a socket, and are ignored.
    */
   leapt(now: Now): void {
     this.#askedAnewMs = now.monoMs;

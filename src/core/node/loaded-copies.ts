@@ -20,14 +20,12 @@ const NO_MEMBERS: readonly FormerMember[] = Object.freeze([]);
 export class LoadedCopies {
   readonly #store: Store;
   readonly #warm: WarmStart | undefined;
-  /**
-   * Keys that were prepared for a transaction when they were loaded or copied, until this node is in sync.
-   */
+  /** Keys that were loaded or copied with a prepared transaction value. Kept until this node is in sync. */
   readonly preparedKeys: Set<string>;
   /** True until the ring has assigned slots to this node, or the data turns out to be another cluster's. */
   #isKept: boolean;
 
-  /** @param warm `undefined` for a node without snapshots */
+  /** @param warm The snapshot's state; `undefined` for a node without snapshots. */
   constructor(store: Store, warm: WarmStart | undefined) {
     this.#store = store;
     this.#warm = warm;
@@ -35,27 +33,24 @@ export class LoadedCopies {
     this.#isKept = (warm?.genesisId ?? "") !== "";
   }
 
-  /** Whether there is loaded data that may belong to this cluster. */
+  /** Whether the store has snapshot data that may belong to this cluster. */
   get isKept(): boolean {
     return this.#isKept;
   }
 
-  /** The snapshot's ring members. A node that founds the cluster again starts with them in its ring. */
+  /** The snapshot's ring members. A node that bootstraps the cluster again starts with them in its ring. */
   get formerMembers(): readonly FormerMember[] {
     return this.#warm?.members ?? NO_MEMBERS;
   }
 
-  /** The id of a cluster that this node founds. @param id a new one */
+  /** Derives a restarted cluster's ID from the new random `id`, keeping the prefix of the snapshot's ID. */
   heirOf(id: string): string {
     return this.#isKept && this.#warm !== undefined
       ? familyOf(this.#warm.genesisId) + id.slice(FAMILY_LENGTH)
       : id;
   }
 
-  /**
-   * Drops the loaded data if this cluster ID is of another family, or else applies the snapshot's
-   * invalidations.
-   */
+  /** Drops snapshot data that comes from an unrelated cluster, or else applies its invalidation rules. */
   belongTo(genesisId: string): void {
     if (!this.#isKept || this.#warm === undefined) return;
     if (familyOf(genesisId) === familyOf(this.#warm.genesisId)) {

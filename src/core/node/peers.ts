@@ -33,7 +33,6 @@ import type { Heartbeats } from "./heartbeats.ts";
 import { hasForgedVersion, type Offence, Quarantine } from "./quarantine.ts";
 import type { SafetyCheck } from "./safety-check.ts";
 
-/** What messages are handed to. */
 export interface PeersParts {
   readonly cluster: Cluster;
   readonly heartbeats: Heartbeats;
@@ -54,7 +53,7 @@ export interface PeersParts {
   readonly uses: UseReports;
   readonly quota: PinnedQuota;
   readonly safety: SafetyCheck;
-  /** Whether this node holds all that it should, and keeps no hints. */
+  /** Whether all replicas on this node are in sync and no hints await handoff. */
   isInSync(): boolean;
 }
 
@@ -97,7 +96,7 @@ export class Peers {
     const { catchUp, cluster, heartbeats, invalidationSync, outbox } = this.#parts;
     if (path === "peer" && isUp) cluster.introduced(member, capabilities);
     if (path === "peer" && !isUp) cluster.parted(member);
-    // The peer redialled although a link was open: it may have given up on this node and written without it.
+    // The peer redialled although a connection was open, so it may have written without this node.
     if (path === "peer" && isUp && heartbeats.isReachable(member)) {
       catchUp.begin([member], now);
       this.#parts.store.reportNextReads();
@@ -108,10 +107,7 @@ export class Peers {
     if (path === "peer" && isUp) invalidationSync.linked(member);
   }
 
-  /**
-   * Handles a stall of this process: peers' silence is excused, and clients may have written without this
-   * node.
-   */
+  /** Handles a stall of this process: excuses the peers' silence, and fetches writes missed meanwhile. */
   stalled(ms: number, now: Now, realNow: Now): void {
     const { catchUp, cluster, heartbeats, outbox } = this.#parts;
     cluster.membership.stalled(ms, realNow, outbox.effects);
@@ -119,7 +115,7 @@ export class Peers {
     if (ms >= FIRST_REPLICA_MS) catchUp.begin(cluster.ringMemberIds(), now);
   }
 
-  /** Handles a clock leap: this node may have been suspended without its monotonic clock showing it. */
+  /** Handles a forward clock jump: this node may have been suspended, and so may have missed writes. */
   leapt(now: Now): void {
     const { catchUp, cluster, coordinator, heartbeats } = this.#parts;
     heartbeats.leapt(now);
@@ -174,7 +170,7 @@ export class Peers {
     } = this.#parts;
     switch (message.kind) {
       case "ping": {
-        // A member held dead must learn its status before a pong renews its lease (view-lease.ts).
+        // A member considered dead must learn that before a pong renews its lease (view-lease.ts).
         if (cluster.membership.get(from)?.liveness === "dead") return;
         const { monoMs, wallMs } = realNow;
         outbox.heartbeat(from, { kind: "pong", sentMs: message.sentMs, monoMs, wallMs });
@@ -305,7 +301,7 @@ export class Peers {
       case "secrets":
       case "askReport":
       case "report":
-        // The shell handles these before they reach the core.
+        // The server layer handles these messages before they reach the core.
         return;
     }
   }
@@ -314,7 +310,7 @@ export class Peers {
     const { cluster, outbox, replica } = this.#parts;
     const reply = replica.replicate(message, from, now);
     outbox.peer(from, reply);
-    // A sender with the same ring knows the slot's replicas.
+    // A sender with the same ring knows the slot's replicas, so a misdirected write is a protocol violation.
     const isOfRing = message.purpose === "client" && message.ringId === cluster.ring?.id;
     if (isOfRing && reply.status === "notReplica") this.#offend(from, "owner", now);
   }
@@ -366,7 +362,7 @@ export class Peers {
       outbox.event(event);
   }
 
-  /** Runs `run`, and catches up if this node had to refute: peers may have written without it. */
+  /** Calls `run`, then fetches missed writes if this node had to refute a suspicion meanwhile. */
   #withRefutations(now: Now, run: () => void): void {
     const { effects } = this.#parts.outbox;
     const before = effects.length;

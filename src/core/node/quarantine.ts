@@ -24,12 +24,9 @@ export const OFFENCES_MAX = 3;
 const OFFENCE_MS = 60_000;
 /** How long a quarantine lasts; the next offence after it starts another. */
 export const QUARANTINE_MS = 60_000;
-/** Shortest time between two events about offences of one member. */
+/** The shortest time between two `forged` events about one member. */
 const TELL_SPACING_MS = 1_000;
-/**
- * Versions further ahead of the cluster's time than this come from no clock: a year. Beyond them there would
- * be no room for later ones.
- */
+/** A version more than a year ahead of cluster time is forged: later writes could not supersede it. */
 const VERSION_AHEAD_MS = 366 * 86_400_000;
 
 interface Record {
@@ -49,16 +46,12 @@ export class Quarantine {
     return (this.#records.get(member)?.heldUntilMs ?? 0) > nowMs;
   }
 
-  /** Members quarantined now, ascending. */
+  /** The members that are quarantined now, sorted by id. */
   held(nowMs: number): readonly MemberId[] {
     return [...this.#records.keys()].filter((member) => this.holds(member, nowMs)).sort();
   }
 
-  /**
-   * Records an offence. Returns the events to emit.
-   *
-   * @param others the number of other members; only a minority of the cluster is quarantined
-   */
+  /** Records an offence and returns the events to emit. `others` is the number of other members. */
   offend(member: MemberId, what: Offence, others: number, nowMs: number): readonly NodeEvent[] {
     this.#forgetOld(nowMs);
     let record = this.#records.get(member);

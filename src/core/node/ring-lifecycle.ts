@@ -16,25 +16,19 @@ import type { Fill } from "../repair/fill.ts";
 import type { Hints } from "../repair/hints.ts";
 import type { Cluster } from "./cluster.ts";
 
-/**
- * A node that left waits this long for the others to take over, then exits anyway: each slot has other
- * replicas.
- */
+/** How long a node that left waits for others to take over its slots. Then it relies on other replicas. */
 const RELEASE_PATIENCE_MS = 600_000;
 
-/**
- * It waits this long for a live but unreachable member: the link may heal, or the member may be found dead.
- */
+/** How long a node that left waits to deliver hints to a member that is alive but unreachable. */
 const UNREACHABLE_PATIENCE_MS = 30_000;
 
-/** What the ring lifecycle works with. */
 export interface RingLifecycleParts {
   readonly cluster: Cluster;
   readonly fill: Fill;
   readonly hints: Hints;
   readonly slots: SlotStates;
   readonly outbox: Outbox;
-  /** What was copied to this node so far. */
+  /** Running totals of the data copied to this node, which show whether a join makes progress. */
   readonly copied: CopyCounts;
 }
 
@@ -46,7 +40,7 @@ export class RingLifecycle {
   #isLeaving = false;
   #leftMs = Number.POSITIVE_INFINITY;
   #isReleased = false;
-  /** Full syncs requested after leaving; picks the next member in round-robin order. */
+  /** How many full syncs this node has requested since leaving. Picks the next member round-robin. */
   #asked = 0;
   /** The inputs of the last {@link advance}. */
   #lastInputs: {
@@ -59,7 +53,7 @@ export class RingLifecycle {
     isFilled: false,
   };
 
-  /** Allocated once: they are needed on every {@link advance}. */
+  /** These two callbacks are allocated once, because every {@link advance} needs them. */
   readonly #isReachable = (member: MemberId) => this.#parts.cluster.answers(member);
   readonly #isGone = (member: MemberId) => this.#parts.cluster.membership.isGone(member);
 
@@ -77,7 +71,7 @@ export class RingLifecycle {
     );
   }
 
-  /** Takes the ring change as far as this node can. */
+  /** Moves this node to its next ring state, and commits the pending ring change if it is responsible. */
   advance(now: Now): void {
     const { cluster, fill, outbox } = this.#parts;
     const { viewVersion } = cluster;
@@ -104,7 +98,7 @@ export class RingLifecycle {
     }
   }
 
-  /** Leaves the ring once everything is handed over. Does nothing the second time. */
+  /** Starts leaving the ring, which completes once all slots are handed over. Idempotent. */
   leave(now: Now): void {
     if (this.#isLeaving) return;
     this.#isLeaving = true;
@@ -114,9 +108,7 @@ export class RingLifecycle {
     this.#enter(isInRing(cluster.own.ringState) && !isAlone ? "leaving" : "left", now);
   }
 
-  /**
-   * Periodic check: aborts a change that makes no progress, and releases a process that is no longer needed.
-   */
+  /** Aborts a ring change that makes no progress, and lets the process exit once it is no longer needed. */
   review(now: Now): void {
     this.#maybeAbortChange(now);
     this.#maybeRelease(now);
@@ -126,14 +118,13 @@ export class RingLifecycle {
     return this.#parts.slots.warmingCount === 0;
   }
 
-  /** Gossips the rings that this node has settled on and pre-copied for; the other members wait for both. */
+  /** Gossips the ring that this node is in sync with and the ring it pre-copied. Peers wait for both. */
   #gossipProgress(now: Now): void {
     const { cluster, fill, outbox } = this.#parts;
     const { own, ringId } = cluster;
     const { preparedRingId } = fill;
     const isSettled = ringId !== "" && this.#isFilled() && isInRing(own.ringState);
-    // An earlier ring may return before the one in between has settled. Slots lost meanwhile must be
-    // refilled.
+    // If the ring changes back before this node is in sync, slots lost meanwhile must be copied again.
     const isTakenBack = own.settledRingId === ringId;
     const settledRingId = isSettled ? ringId : isTakenBack ? "" : own.settledRingId;
     if (settledRingId === own.settledRingId && preparedRingId === own.preparedRingId) return;
@@ -157,8 +148,7 @@ export class RingLifecycle {
   #maybeAbortChange(now: Now): void {
     const { cluster, fill, copied } = this.#parts;
     const { ringState } = cluster.own;
-    // It was evicted before it could leave, and has started over. Its slots are reassigned, and it must take
-    // no new ones.
+    // This node was evicted while leaving and began to rejoin. Its slots are reassigned, so it can exit.
     if (this.#isLeaving && ringState === "joining") {
       this.#enter("left", now);
       this.#release();
@@ -176,7 +166,7 @@ export class RingLifecycle {
     if (this.#leavePatience.isOver(isHopeful, now.monoMs)) this.#release();
   }
 
-  /** Releases the process once the other members have taken over its data. */
+  /** Lets the process exit once the other members have taken over this node's data. */
   #maybeRelease(now: Now): void {
     const { cluster, hints, outbox } = this.#parts;
     const hasWithdrawn = this.#joinPatience.isOut && !this.#isLeaving;
@@ -196,8 +186,8 @@ export class RingLifecycle {
       this.#release();
       return;
     }
-    // A node that is out neither probes nor hears refutations, so its view of liveness changes only through
-    // others. It asks all members in turn for a full sync, until one answers.
+    // A node that has left neither probes nor hears refutations, so it learns about liveness only from full
+    // syncs. It asks the members for one in round-robin order.
     const members = others.filter(({ liveness }) => liveness !== "dead");
     const member = members[this.#asked++ % members.length]?.id;
     if (member !== undefined) cluster.membership.syncWith(member, now, outbox.effects);

@@ -12,9 +12,9 @@ import type { SafetyReply } from "../messages/nodes.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 
-/** A member that has not answered by then counts as missing. Below the 1 s that probes usually wait. */
+/** A member that has not answered by then counts as missing. Below the usual 1 s health check timeout. */
 const SAFETY_TIMEOUT_MS = 750;
-/** Callers within this time share one round of questions: /safez needs no secret. */
+/** Requests within this time share one round of queries, because /safez is unauthenticated. */
 const ROUND_SPACING_MS = 20;
 
 export interface SafetyCheckParts {
@@ -23,13 +23,13 @@ export interface SafetyCheckParts {
   readonly outbox: Outbox;
 }
 
-/** Whether a node may be lost, and one line for people. */
+/** Whether the cluster can lose any one node without losing data, with a one-line explanation. */
 export interface SafetyVerdict {
   readonly isSafe: boolean;
   readonly verdict: string;
 }
 
-/** Instants are monotonic. */
+/** Asks all ring members whether their replicas are in sync, for /safez. Times are monotonic. */
 export class SafetyCheck {
   readonly #parts: SafetyCheckParts;
   readonly #replies = new Map<MemberId, SafetyReply>();
@@ -62,9 +62,8 @@ export class SafetyCheck {
   }
 
   /**
-   * @param own What this node says by itself
-   * @param askedMs When {@link ask} was called
-   * @returns `undefined` while members may still answer
+   * Combines this node's `own` verdict with the replies to queries sent since `askedMs`. Returns `undefined`
+   * while members may still answer.
    */
   verdict(own: SafetyVerdict, askedMs: number, now: Now): SafetyVerdict | undefined {
     if (!own.isSafe) return own;

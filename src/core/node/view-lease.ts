@@ -28,13 +28,12 @@
 import type { MemberId } from "../../base/ids.ts";
 import type { Now } from "../machine.ts";
 
-/** What a lease is judged by. */
 export interface ViewLeaseParts {
   readonly self: MemberId;
   readonly leaseMs: number;
-  /** The members of this node's ring; empty while it has none. */
+  /** The members of this node's ring; empty while the node has no ring. */
   ringMemberIds(): readonly MemberId[];
-  /** When the latest heartbeat was sent that the member answered, in this node's monotonic clock. */
+  /** The monotonic send time of the latest heartbeat that the member answered. */
   answeredMs(member: MemberId): number;
 }
 
@@ -48,10 +47,7 @@ export class ViewLease {
     this.#parts = parts;
   }
 
-  /**
-   * Whether this node may coordinate quorum operations. O(1) while the lease holds; otherwise it scans the
-   * ring.
-   */
+  /** Whether this node may coordinate quorum operations. O(1) while the lease holds, else O(members). */
   isHeld({ monoMs }: Now): boolean {
     if (monoMs < this.#endsMs) return true;
     this.#endsMs = this.#halfAnsweredMs(monoMs) + this.#parts.leaseMs;
@@ -63,7 +59,7 @@ export class ViewLease {
     return monoMs - Math.min(monoMs, ...this.#answeredMs(monoMs));
   }
 
-  /** Revokes the lease, because the heartbeat answers behind it were discarded. */
+  /** Revokes the lease, after a clock jump has invalidated the heartbeat answers that it was based on. */
   end(): void {
     this.#endsMs = Number.NEGATIVE_INFINITY;
   }

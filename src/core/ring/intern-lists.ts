@@ -19,7 +19,7 @@ export interface ReplicaRows {
   readonly ids: readonly MemberId[];
 }
 
-/** The lists by slot. Equal rows are the same array. */
+/** Returns the preference list of each slot. Equal lists share one array. */
 export function internLists(rows: ReplicaRows): readonly (readonly MemberId[])[] {
   const lists: (readonly MemberId[])[] = [];
   const firstSlots = new Int32Array(BUCKET_MASK + 1).fill(EMPTY);
@@ -35,7 +35,7 @@ export function internLists(rows: ReplicaRows): readonly (readonly MemberId[])[]
   return lists;
 }
 
-/** The bucket of the first slot with the same row, or the empty one where this slot belongs. */
+/** Finds the hash bucket of the first slot with the same replicas, or else the empty bucket to use. */
 function findBucket(rows: ReplicaRows, slot: number, firstSlots: Int32Array): number {
   let bucket = hashRow(rows, slot) & BUCKET_MASK;
   while (firstSlots[bucket] !== EMPTY && !areRowsEqual(rows, firstSlots[bucket]!, slot)) {

@@ -21,10 +21,7 @@ interface Zoned {
   readonly zone: string;
 }
 
-/**
- * Decides how zones keep copies apart: `distinct` needs `copies` zones, each with at least half its fair
- * share of weight.
- */
+/** Chooses the zone rule. `distinct` needs `copies` zones, each with at least half its fair weight. */
 export function computeZoneRule(members: readonly Zoned[], copies: number): ZoneRule {
   const weightOfZone = new Map<string, number>();
   let total = 0;
@@ -37,23 +34,19 @@ export function computeZoneRule(members: readonly Zoned[], copies: number): Zone
   return [...weightOfZone.values()].every((weight) => 2 * zones * weight >= total) ? "distinct" : "preferred";
 }
 
-/** What {@link computeReplicaTable} walks over. */
 export interface WalkInput {
   /** Owner of each slot, an index into `members`. */
   readonly owners: Uint16Array;
   readonly members: readonly Zoned[];
-  /** From 1 to the number of members. */
+  /** Replicas per slot, from 1 to the number of members. */
   readonly copies: number;
 }
 
-/**
- * Replicas of all slots, `copies` member indexes per slot, in order of preference, the owner first, no
- * repeats.
- */
+/** Returns `copies` distinct member indexes for each slot, in preference order with the owner first. */
 export function computeReplicaTable({ owners, members, copies }: WalkInput): Uint16Array {
   const zones = numberZones(members);
   const owning = membersOwning(owners, members.length);
-  // A member of tiny weight may own no slot; walks never meet it, and it keeps no copies.
+  // A member of tiny weight may own no slot. The clockwise walk never finds it, so it holds no replicas.
   assert(owning.length >= copies, "caps that spread slots over as many members as there are copies");
   const zonesOwning = new Set(owning.map((owner) => zones[owner])).size;
   const wantedApart = computeZoneRule(members, copies) === "distinct" ? copies : 2;
@@ -76,7 +69,7 @@ function membersOwning(owners: Uint16Array, memberCount: number): readonly numbe
   return [...isOwning.keys()].filter((member) => isOwning[member] === 1);
 }
 
-/** A number for each member's zone. */
+/** Numbers the zones, and returns each member's zone number. */
 function numberZones(members: readonly Zoned[]): Uint16Array {
   const numbers = new Map<string, number>();
   return Uint16Array.from(members, ({ zone }) => {
@@ -90,7 +83,7 @@ interface Walk {
   readonly zones: Uint16Array;
   /** How many leading replicas must be in distinct zones; at most the number of zones that own slots. */
   readonly placesApart: number;
-  /** Filled with the replicas of a slot. */
+  /** Output buffer for the member indexes of one slot's replicas. */
   readonly row: Uint16Array;
 }
 

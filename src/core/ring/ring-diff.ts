@@ -4,7 +4,7 @@
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { Ring } from "./ring.ts";
 
-/** Slots of which one member gains or loses its copy; both ascending. */
+/** The slots that one member gains and loses in a ring change, both ascending. */
 export interface RingDiff {
   readonly gained: readonly Slot[];
   readonly lost: readonly Slot[];
@@ -29,9 +29,7 @@ export function idealMovedShare(from: Ring, to: Ring): number {
   return to.members.reduce((sum, { id }) => sum + Math.max(0, to.idealShare(id) - from.idealShare(id)), 0);
 }
 
-/**
- * The fraction of replicas in `to` that must be transferred, 0 to 1: their member lacked the slot in `from`.
- */
+/** The fraction of all slot replicas in `to` that must be transferred to a new member, 0 to 1. */
 export function movedCopiesShare(from: Ring, to: Ring): number {
   let moved = 0;
   for (const slot of allSlots()) {

@@ -21,24 +21,20 @@ import { computeReplicaTable, computeZoneRule, type ZoneRule } from "./preferenc
 import { computeCaps, computeShares, type Shares } from "./shares.ts";
 import { computeSlotTable } from "./slot-table.ts";
 
-/**
- * Version of the placement algorithm. Any change to the tables it produces needs a new one; the handshake
- * rejects a mismatch.
- */
+/** Version of the placement algorithm: raise it if placement changes. The handshake rejects a mismatch. */
 export const HASH_VERSION = 1;
 
-/** One member as the ring sees it. */
 export interface RingMember {
   readonly id: MemberId;
-  /** Integer from 1 to 64: its share of the slots relative to the other members. */
+  /** The member's relative share of the slots: an integer from 1 to 64. */
   readonly weight: number;
   /** Members of one zone are expected to fail together; "" is a zone like any other. */
   readonly zone: string;
 }
 
-/** The same on every node of a cluster; the handshake checks it. */
+/** Placement parameters, which must be equal on all nodes of a cluster. The handshake checks them. */
 export interface RingParameters {
-  /** Copies of each key, from 1. */
+  /** The replication factor, at least 1. */
   readonly replicas: number;
   /**
    * Most slots a member may own, in percent of its fair share; above 100. 104 and not 105, because rounding
@@ -47,31 +43,29 @@ export interface RingParameters {
   readonly capPercent: number;
 }
 
-/** The parameters of a cluster that keeps `replicas` copies. */
+/** The ring parameters for a replication factor. */
 export function ringParameters(replicas: number): RingParameters {
   return Object.freeze({ replicas, capPercent: 104 });
 }
 
-/**
- * Members of one ring. With more, a fair share is fewer than 16 slots, and rounding alone is over the cap.
- */
+/** The most members of a ring. With more, a share is under 16 slots and rounding alone breaks the cap. */
 export const RING_MEMBERS_MAX = 1024;
 
 /** An immutable table of the replicas of every slot. */
 export class Ring {
   readonly id: RingId;
-  /** By id; frozen. */
+  /** The ring's members, sorted by id and frozen. */
   readonly members: readonly RingMember[];
   readonly parameters: RingParameters;
-  /** How copies are kept in different zones; worth a warning when zones are given and it is `preferred`. */
+  /** How replicas are spread over zones. With `preferred`, two replicas of a slot may share a zone. */
   readonly zoneRule: ZoneRule;
   readonly #shares: Shares;
   /** Copies of each slot: `replicas`, or all members where there are fewer. */
   readonly #copies: number;
   readonly #indexes: ReadonlyMap<string, number>;
-  /** Row of `#copies` member indexes per slot. */
+  /** The replicas of all slots: `#copies` member indexes per slot. */
   readonly #table: Uint16Array;
-  /** By slot; equal lists are one array. */
+  /** The preference list of each slot. Equal lists share one array. */
   readonly #lists: readonly (readonly MemberId[])[];
   readonly #ownedCounts: Uint32Array;
   readonly #replicaCounts: Uint32Array;
@@ -116,15 +110,14 @@ export class Ring {
     });
   }
 
-  /** Copies asked for. A slot has fewer while there are fewer members. */
+  /** The configured replication factor. A slot has fewer replicas while there are fewer members. */
   get replicas(): number {
     return this.parameters.replicas;
   }
 
   /**
-   * The members that keep the slot: min(replicas, members) ids in ring order, the owner first, no repeats.
-   * (Under the zone rule `preferred`, the second is the nearest of another zone.) Shared: nothing is
-   * allocated.
+   * The slot's min(replicas, members) distinct replicas in ring order, owner first. Under the zone rule
+   * `preferred`, the second is the nearest member of another zone. Returns a shared array without allocating.
    */
   preferenceList(slot: Slot): readonly MemberId[] {
     const list = this.#lists[slot];
@@ -132,12 +125,11 @@ export class Ring {
     return list;
   }
 
-  /** The member that keeps the slot's first copy. */
+  /** The slot's first replica. */
   ownerOf(slot: Slot): MemberId {
     return this.preferenceList(slot)[0]!;
   }
 
-  /** Whether `id` is a member of this ring. */
   has(id: MemberId): boolean {
     return this.#indexes.has(id);
   }
@@ -178,10 +170,7 @@ export class Ring {
   }
 }
 
-/**
- * Computes the ring id of these members, in any order, without building the table. Costs one sort and one
- * short hash.
- */
+/** Computes the ring id of these members, in any order, without building the ring: one sort and one hash. */
 export function computeRingId(
   members: readonly RingMember[],
   parameters: RingParameters,
@@ -208,7 +197,7 @@ function countReplicas(table: Uint16Array, memberCount: number): Uint32Array {
   return counts;
 }
 
-/** A new list in byte-wise order of ids. */
+/** Returns a copy of the members, sorted bytewise by id. */
 function sortedById(members: readonly RingMember[]): RingMember[] {
   return [...members].sort((a, b) => compareIds(a.id, b.id));
 }

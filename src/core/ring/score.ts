@@ -13,19 +13,16 @@
 import { mix32 } from "../../base/hash.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
 
-/** Slots per block, and blocks: 2^7 of each. Half or double of it measured the same within noise. */
+/** Slots per block of the stratified score. Half or double this size measured the same within noise. */
 export const BLOCK_SIZE = 128;
 const BLOCK_BITS = 7;
-/** Bits of a score below the permuted ones. */
+/** The low bits of a rendezvous score, which come from a hash. The top 7 come from a permutation. */
 const HASH_BITS = 32 - BLOCK_BITS;
 const BLOCK_COUNT = SLOT_COUNT / BLOCK_SIZE;
 
 /** 2^32 / golden ratio, as a step: successive multiples are far apart in all bits. */
 const GOLDEN = 0x9e3779b1;
-/**
- * Step between the seeds of a member's weight copies. Odd, and different from GOLDEN so that the sequence
- * does not track the slots' seeds.
- */
+/** Step between the seeds of a member's units of weight. Odd, and unlike GOLDEN to avoid correlation. */
 const COPY_STEP = 0x61c88647;
 
 const SLOT_SEEDS = seeds(0, SLOT_COUNT);
@@ -35,7 +32,7 @@ function seeds(first: number, count: number): Uint32Array {
   return Uint32Array.from({ length: count }, (_, index) => mix32(Math.imul(first + index + 1, GOLDEN)));
 }
 
-/** What a score needs to know of a member. */
+/** The inputs of a member's rendezvous hashing score. */
 export interface Scorer {
   /** Any 32-bit integer that depends on the member's id alone. */
   readonly seed: number;
@@ -54,17 +51,16 @@ export function score(slot: number, { seed, weight }: Scorer): number {
   return best;
 }
 
-/** The best score of each slot so far, and whose it is. */
+/** The highest score of each slot so far, and the member that has that score. */
 export interface BestScores {
   readonly scores: Uint32Array;
-  /** Indexes of members. */
+  /** For each slot, the index of the highest-scoring member. */
   readonly owners: Uint16Array;
 }
 
 /**
- * Makes `index` the owner of every slot that `scorer` scores strictly higher than the best so far. Most slots
- * are decided by the permutation alone, without a hash: that halves the cost of a ring, and more with
- * weights.
+ * Makes member `index` the owner of every slot for which it beats the best score so far. Most slots are
+ * decided by the permutation alone, without a hash, which at least halves the cost of building a ring.
  */
 export function claimSlots(index: number, { seed, weight }: Scorer, best: BestScores): void {
   const { scores, owners } = best;
@@ -97,10 +93,7 @@ function join(stratum: number, slot: number, seed: number): number {
   return ((stratum << HASH_BITS) | (mix32(SLOT_SEEDS[slot]! ^ seed) >>> BLOCK_BITS)) >>> 0;
 }
 
-/**
- * A permutation of 0..127, applied to the slot's place in its block: each step (odd factor, sum, shifted xor)
- * is reversible.
- */
+/** Permutes a slot's position in its block, 0 to 127. Each step (odd factor, sum, xorshift) is bijective. */
 function permuteInBlock(slot: number, key: number): number {
   let place = slot & (BLOCK_SIZE - 1);
   place = (Math.imul(place, key | 1) + (key >>> 7)) & (BLOCK_SIZE - 1);

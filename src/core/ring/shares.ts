@@ -12,11 +12,7 @@ export interface Shares {
   readonly denominator: number;
 }
 
-/**
- * Computes the shares of members with these weights, in the order given.
- *
- * @param copies Copies of each slot, from 1 to the number of members.
- */
+/** Computes the shares for these weights, in order. `copies` is from 1 to the number of members. */
 export function computeShares(weights: readonly number[], copies: number): Shares {
   const heaviestFirst = weights.map((_, index) => index).sort((a, b) => weights[b]! - weights[a]! || a - b);
   let weightLeft = weights.reduce((sum, weight) => sum + weight, 0);
@@ -28,17 +24,14 @@ export function computeShares(weights: readonly number[], copies: number): Share
     copiesLeft -= 1;
     weightLeft -= weights[index]!;
   }
-  // Limited members have 1/copies each; the others divide copiesLeft/copies by weight.
+  // Each capped member gets 1/copies; the other members divide copiesLeft/copies by weight.
   return {
     numerators: weights.map((weight, index) => (limited.has(index) ? weightLeft : weight * copiesLeft)),
     denominator: weightLeft * copies,
   };
 }
 
-/**
- * Most slots each member may own: `percent` of its share, rounded up. At least `slots` in total when
- * `percent` >= 100.
- */
+/** The most slots per member: `percent` of its share, rounded up. Covers all slots if `percent` >= 100. */
 export function computeCaps(shares: Shares, slots: number, percent: number): number[] {
   const divisor = 100 * shares.denominator;
   return shares.numerators.map((numerator) =>

@@ -17,14 +17,14 @@ import { assert } from "../../base/assert.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
 import { claimSlots, type Scorer, score } from "./score.ts";
 
-/** Owners by slot, as indexes into the members given, and how many slots each of them owns. */
+/** Each slot's owner as a member index, and the number of slots that each member owns. */
 export interface SlotTable {
   readonly owners: Uint16Array;
   readonly counts: Uint32Array;
 }
 
 interface Assignment extends SlotTable {
-  /** What each slot scores for its present owner. */
+  /** The score of each slot for its current owner. */
   readonly scores: Uint32Array;
 }
 
@@ -46,7 +46,7 @@ export function computeSlotTable(members: readonly Scorer[], caps: readonly numb
 function assignFirstChoices(members: readonly Scorer[]): Assignment {
   const owners = new Uint16Array(SLOT_COUNT);
   const scores = new Uint32Array(SLOT_COUNT);
-  // Members claim in id order, so the smaller id wins a tie (3).
+  // Members claim slots in id order, so the smaller id wins a tie (rule 3).
   members.forEach((member, index) => {
     claimSlots(index, member, { scores, owners });
   });
@@ -55,7 +55,7 @@ function assignFirstChoices(members: readonly Scorer[]): Assignment {
   return { owners, counts, scores };
 }
 
-/** The slots that members over their caps reject: their worst-scored ones. */
+/** Returns the lowest-scored slots of each member that owns more slots than its cap. */
 function rejectBeyondCaps(table: Assignment, caps: readonly number[]): number[] {
   const held = new Map<number, number[]>();
   table.counts.forEach((count, member) => {
@@ -73,10 +73,7 @@ function rejectBeyondCaps(table: Assignment, caps: readonly number[]): number[] 
   return rejected;
 }
 
-/**
- * Score and slot in one safe integer (46 bits), so that a numeric sort puts a member's least wanted slot
- * first (3).
- */
+/** Packs score and slot into 46 bits, so that a numeric sort puts the slot to reject first (rule 3). */
 function rankOf(slot: number, slotScore: number): number {
   return slotScore * SLOT_COUNT + (SLOT_COUNT - 1 - slot);
 }

@@ -14,19 +14,16 @@ import type { StoreWatch } from "./store.ts";
 
 /** Capacity of the log. After this many changes without a poll, logging stops and the buffer is freed. */
 const CHANGES_MAX = 65_536;
-/** Changes in one reply: the wire limit (`FOLLOWED_MAX`). */
+/** The most changed keys in one reply: the wire limit (`FOLLOWED_MAX`). */
 const REPLY_CHANGES_MAX = 16_384;
 
 /** Upper bound of a near cache's staleness. A node that may lag by more replies `behind`. */
 const AGE_MS_MAX = 60_000;
 
-/** The node state that a reply depends on, besides the log. */
+/** The node state that the reply to a near cache's poll depends on, besides the change log. */
 export interface Standing {
   readonly ringId: RingId | "";
-  /**
-   * Time since this node was last sure to have every change to the slots whose first replica it is;
-   * `Infinity` if it cannot be sure.
-   */
+  /** Time since this node last knew it had every change to the slots that it owns; may be `Infinity`. */
   readonly ageMs: number;
   /** Keys of in-flight transactions, which may have changed without this node knowing yet. */
   readonly unsettled: readonly string[];
@@ -40,12 +37,12 @@ export class ChangeLog implements StoreWatch {
   #term: number;
   /** Circular buffer of key hashes; empty while no client polls. */
   #changes = new Uint32Array(0);
-  /** Changes since the log began. */
+  /** The total number of changes logged, which is also the position of the next change. */
   #count = 0;
   #polledAt = 0;
   #isFirst: Standing["isFirst"] = () => false;
 
-  /** @param term The initial term. Must differ from that of the node's previous process. */
+  /** @param term The log's initial epoch number. Must differ from that of the node's previous process. */
   constructor(hashes: Hashes, term: number) {
     this.#hashes = hashes;
     this.#term = term;
@@ -71,12 +68,10 @@ export class ChangeLog implements StoreWatch {
     return { status: "current", ageMs: Math.ceil(ageMs), changed, ...reply };
   }
 
-  /** Starts a new term, so that clients stop trusting what they have cached. */
+  /** Starts a new term (epoch) of the log, so that clients discard their near caches. */
   restart(): void {
     this.#term++;
   }
-
-  // ---- StoreWatch
 
   watches(slot: Slot): boolean {
     return this.#changes.length > 0 && this.#isFirst(slot);

@@ -7,13 +7,10 @@ import { mix32 } from "../../base/hash.ts";
 import type { EntryVersion } from "./entry.ts";
 
 const TWO_32 = 0x1_0000_0000;
-/** Sums and hashes lie below this: the first integer that is no longer safe, but still exact. */
+/** Digests are sums modulo 2^53, so that they are always safe integers. */
 const MODULUS = 2 ** 53;
 
-/**
- * A 53-bit hash of one version of a key, given the key's 32-bit hash. Differs for the same key when the
- * version differs.
- */
+/** A 53-bit hash of one version of a key, given the key's 32-bit hash. */
 export function entryHash(keyHash: number, { version, origin }: EntryVersion): number {
   const versionHash = mix32((version >>> 0) ^ mix32(Math.floor(version / TWO_32) ^ mix32(origin)));
   const low = mix32(keyHash ^ versionHash);

@@ -13,7 +13,6 @@ export type EntryVersion = Pick<Entry, "version" | "origin">;
  */
 export const PREPARED_UNTIL = Number.MAX_SAFE_INTEGER - 1;
 
-/** Whether the entry is prepared for a transaction. */
 export function isPrepared({ expiresAt }: Pick<Entry, "expiresAt">): boolean {
   return expiresAt === PREPARED_UNTIL;
 }
@@ -31,33 +30,29 @@ export function isUnevictable(entry: Pick<Entry, "key" | "format" | "value" | "e
 }
 
 /**
- * Sequence numbers from here on identify batches: versions that combine several operations. Nodes assign
- * them; clients count from 1.
+ * Operation sequence numbers from this value on identify batched writes. Nodes assign these numbers; clients
+ * count from 1.
  */
 export const SEVERAL_FROM = 2 ** 52;
 
-/** Whether the entry was written by a batch of operations, whose list is sent along with it. */
+/** Whether the entry is the result of several client operations that were batched into one write. */
 export function isOfSeveral(entry: Pick<Entry, "opSeq">): boolean {
   return entry.opSeq >= SEVERAL_FROM;
 }
 
-/**
- * Below 0 when `a` is older than `b`, above 0 when it is newer, 0 when both are the same write. A total
- * order: by version, then by origin.
- */
+/** Orders writes by version, then origin: negative if `a` is older, 0 for the same write, else positive. */
 export function compareVersions(a: EntryVersion, b: EntryVersion): number {
   return a.version === b.version ? a.origin - b.origin : a.version < b.version ? -1 : 1;
 }
 
-/** Whether both are the same write. */
+/** Whether both versions identify the same write. */
 export function isSameVersion(a: EntryVersion, b: EntryVersion): boolean {
   return a.version === b.version && a.origin === b.origin;
 }
 
-/** Uniquely identifies a client operation. */
 type OperationId = Pick<Entry, "opClient" | "opSeq">;
 
-/** Whether the entry was written by the operation. */
+/** Whether this client operation wrote the entry. */
 export function isOf(entry: OperationId | undefined, { opClient, opSeq }: OperationId): boolean {
   return entry !== undefined && entry.opClient === opClient && entry.opSeq === opSeq;
 }
@@ -77,10 +72,7 @@ export function isKept(entry: Pick<Entry, "value" | "expiresAt">, wallMs: number
   return entry.value !== undefined && !isExpired(entry, wallMs);
 }
 
-/**
- * Whether an ordinary read at `wallMs` returns the entry. Stale values (`metadata.ts`) are not live: only a
- * read that asks for them gets them.
- */
+/** Whether an ordinary read at `wallMs` returns the entry: it has a value that is not stale or expired. */
 export function isLive(entry: Pick<Entry, "value" | "expiresAt" | "format">, wallMs: number): boolean {
   return entry.value !== undefined && isFresh(entry, wallMs) && !standsForNothing(entry);
 }
@@ -90,10 +82,7 @@ export function isFresh(entry: Pick<Entry, "value" | "expiresAt" | "format">, wa
   return !isExpired({ expiresAt: freshUntil(entry) }, wallMs);
 }
 
-/**
- * The tombstone with the entry's key and version: no value and no expiry. An entry that is already a
- * tombstone keeps its format.
- */
+/** Returns a tombstone with the entry's key and version. An existing tombstone keeps its format. */
 export function tombstoneOf(entry: Entry): Entry {
   return {
     key: entry.key,

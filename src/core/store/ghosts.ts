@@ -13,7 +13,7 @@ const TICK_MASK = 0xffff;
 const BYTES_PER_ITEM = 4;
 const ITEMS_MIN = 64;
 
-/** Recently evicted keys, at most as many as the window. Constant cost. */
+/** S3-FIFO's ghost queue: remembers the hashes of recently evicted keys. Operations take constant time. */
 export class Ghosts {
   #items = new Uint32Array(0);
   #window = 0;
@@ -29,10 +29,7 @@ export class Ghosts {
     return itemsFor(entries) * BYTES_PER_ITEM;
   }
 
-  /**
-   * Sets the window to as many evictions as the store has entries. The table is replaced by an empty one when
-   * that number doubles or falls to a quarter.
-   */
+  /** Sets how many evictions are remembered. Empties the table when that number doubles or falls to 1/4. */
   setWindow(entries: number): void {
     this.#window = entries;
     const items = itemsFor(entries);
@@ -44,7 +41,7 @@ export class Ghosts {
     const ticks = ++this.#remembered * TICKS_PER_WINDOW;
     if (ticks >= this.#window) {
       this.#remembered = 0;
-      // 0 marks an empty item.
+      // Skip tick 0, because the value 0 marks an empty table item.
       this.#tick = this.#tick === TICK_MASK ? 1 : this.#tick + 1;
     }
     const mixed = mix32(hash);
@@ -61,7 +58,7 @@ export class Ghosts {
     this.#items[oldest] = ((tagOf(mixed) << 16) | this.#tick) >>> 0;
   }
 
-  /** Whether the key was evicted recently. If so, removes its ghost. */
+  /** Whether the key with this hash was evicted recently. If so, removes it from the ghost queue. */
   recall(hash: number): boolean {
     if (this.#items.length === 0) return false;
     const mixed = mix32(hash);

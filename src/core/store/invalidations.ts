@@ -11,9 +11,9 @@
 import type { ValueFormat } from "../messages/values.ts";
 import { hasMetadata, tagHashesOf } from "../metadata.ts";
 
-/** Limit on tag rules, and on prefix rules: about 3 MB when full. Past it the oldest are widened. */
+/** The most tag rules, and the most prefix rules: about 3 MB. Beyond it, the oldest rules are merged. */
 const RULES_MAX = 32_768;
-/** Tag rules widened at a time. */
+/** How many of the oldest tag rules are merged into the catch-all rule when the table is full. */
 const WIDENED = RULES_MAX / 4;
 
 /** A batch of rules, as nodes exchange them. Each invalidates a tag (by hash) or a prefix up to a version. */
@@ -34,7 +34,7 @@ interface Rule {
 export class Invalidations {
   readonly #tags = new Map<number, Rule>();
   readonly #prefixes = new Map<string, Rule>();
-  /** Lengths of the prefixes, and how many have each. */
+  /** The number of prefix rules for each prefix length. */
   readonly #lengths = new Map<number, number>();
   #tagged: Rule = { version: 0, seq: 0 };
   #seq = 0;
@@ -44,15 +44,12 @@ export class Invalidations {
     this.#rulesMax = rulesMax;
   }
 
-  /** Increases with each change. */
+  /** A sequence number that increases whenever a rule is added or merged. */
   get seq(): number {
     return this.#seq;
   }
 
-  /**
-   * The version up to which a matching entry is invalidated; 0 for none. `value` must include at least the
-   * entry metadata.
-   */
+  /** The version up to which the entry is invalidated; 0 for none. `value` needs only its metadata header. */
   versionFor(key: string, format: ValueFormat, value: Uint8Array | undefined): number {
     let version = 0;
     for (const length of this.#lengths.keys()) {

@@ -7,7 +7,7 @@ import type { PackedEntry } from "./packed-entry.ts";
 import { KEY_BYTES_MAX } from "./record.ts";
 import { utf8Length, writeUtf8 } from "./utf8.ts";
 
-/** The highest bit of each byte of a word. */
+/** Mask of the highest bit of each byte in a word. Any such bit marks a non-ASCII byte. */
 const NOT_ASCII = 0x8080_8080 | 0;
 
 /** Holds one encoded key at a time, with its length and hash. */
@@ -21,12 +21,12 @@ export class KeyBuffer {
     this.#hashes = hashes;
   }
 
-  /** Its hash as a signed integer. */
+  /** The key's hash, as a signed 32-bit integer. */
   get hash(): number {
     return this.#hash;
   }
 
-  /** Length of the key in bytes; more than {@link KEY_BYTES_MAX} for one that no record can hold. */
+  /** The key's length in bytes. It may exceed {@link KEY_BYTES_MAX}, and then no record can hold the key. */
   get length(): number {
     return this.#length;
   }
@@ -44,7 +44,7 @@ export class KeyBuffer {
       (hashWords32 === undefined ? this.#hashes.hash32(text) : hashWords32(this.#words, text.length)) | 0;
   }
 
-  /** Takes the entry's key if all of it is ASCII, and returns whether it is. */
+  /** Copies the packed entry's key into this buffer. Returns false if it cannot, as for a non-ASCII key. */
   maybeSetPacked({ view, keyAt, keyBytes }: PackedEntry): boolean {
     const { hashWords32 } = this.#hashes;
     if (hashWords32 === undefined || keyBytes > KEY_BYTES_MAX) return false;
@@ -93,7 +93,7 @@ export class KeyBuffer {
     return units < 0x80;
   }
 
-  /** Whether the key of `length` bytes at word `at` equals this one. */
+  /** Whether the stored key of `length` bytes at word `at` equals the key in this buffer. */
   isAt(words: Int32Array, at: number, length: number): boolean {
     if (length !== this.#length) return false;
     const own = this.#words;

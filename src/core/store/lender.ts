@@ -7,14 +7,11 @@
 // garbage collector busy. A caller that has sent such a value and holds the only reference may give its
 // buffer back for reuse.
 
-/**
- * Holds a few hundred values. A slow reader that keeps one of them retains no more memory than for a large
- * value.
- */
+/** Size of the buffer that small values share. It bounds the memory that one retained value keeps alive. */
 const SHARED_BYTES = 64 * 1024;
-/** Larger values get a buffer of their own, so that a shared one is never left half empty. */
+/** Larger values get their own buffer, so that little space is wasted at the end of a shared buffer. */
 const SHARED_VALUE_BYTES_MAX = 4 * 1024;
-/** Total size of the pooled buffers. Further ones are left to the garbage collector. */
+/** The most bytes in pooled buffers. Further buffers are left to the garbage collector. */
 const SPARE_BYTES_MAX = 4 * 1024 * 1024;
 /** A pooled buffer is used only if it is at most this many times the size needed. */
 const SPARE_EXCESS = 2;
@@ -29,7 +26,7 @@ export class Lender {
   #used = 0;
   readonly #spares: ArrayBuffer[] = [];
   #spareBytes = 0;
-  /** Buffers that may be given back. */
+  /** The buffers of large values that readers hold and may return to the pool. */
   readonly #lent = new WeakSet<ArrayBufferLike>();
 
   /** A copy of the `length` bytes at word `at`. It stays valid for as long as the caller holds it. */
@@ -56,16 +53,16 @@ export class Lender {
     return new Uint8Array(this.#takeSpare(length) ?? new ArrayBuffer(length), 0, length);
   }
 
-  /** Allows the copy to be given back. Does nothing for small copies, which share their buffer. */
+  /** Marks a large value's buffer as returnable to the pool. Ignores small values, which share a buffer. */
   lend(copy: Uint8Array): void {
     if (copy.length > SHARED_VALUE_BYTES_MAX) this.#lent.add(copy.buffer);
   }
 
-  /** Returns the buffer of a value that is no longer referenced to the pool. Ignores values not lent. */
+  /** Returns an unreferenced value's buffer to the pool. Ignores values not marked by {@link lend}. */
   giveBack({ buffer }: Uint8Array): void {
     if (!this.#lent.delete(buffer) || this.#spareBytes + buffer.byteLength > SPARE_BYTES_MAX) return;
     this.#spareBytes += buffer.byteLength;
-    // Only what `room` made is lent.
+    // The cast is safe: every returnable buffer was allocated as an ArrayBuffer by `room`.
     this.#spares.push(buffer as ArrayBuffer);
   }
 
@@ -82,7 +79,6 @@ export class Lender {
   }
 }
 
-/** A position in an array of words. */
 export interface Place {
   readonly words: Int32Array;
   readonly at: number;

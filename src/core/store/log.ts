@@ -27,9 +27,9 @@ export type Queue = typeof PINNED | typeof SMALL | typeof MAIN | typeof TOMBSTON
 
 /** Words in a CPU cache line. */
 const LINE_WORDS = 16;
-/** No segment. */
+/** The segment number that means "no segment". */
 export const NONE = -1;
-/** The first unit of a segment is unused, so that no reference is 0. */
+/** The first 8 bytes of a segment stay unused, so that no record has the address 0. */
 export const FIRST_OFFSET = 8;
 
 /** Appends records to segments, and tracks each segment's queue, live bytes and due time. */
@@ -37,18 +37,18 @@ export class Log {
   readonly pool: SegmentPool;
   readonly #segmentBytes: number;
 
-  /** By segment. */
+  /** The queue that each segment belongs to. The following arrays are also indexed by segment. */
   readonly #queue: Uint8Array;
   readonly #used: Int32Array;
   readonly #live: Int32Array;
   readonly #older: Int32Array;
   readonly #newer: Int32Array;
   readonly #births: Uint32Array;
-  /** Increases from the oldest segment of a queue to the newest. */
+  /** Each segment's position in its queue: increases from the oldest segment to the newest. */
   readonly #ranks: Float64Array;
   readonly dueMs: Float64Array;
 
-  /** By queue. */
+  /** The oldest segment of each queue. The following arrays are also indexed by queue. */
   readonly #oldest = new Int32Array(QUEUE_COUNT).fill(NONE);
   readonly #newest = new Int32Array(QUEUE_COUNT).fill(NONE);
   readonly #open = new Int32Array(QUEUE_COUNT).fill(NONE);
@@ -75,12 +75,12 @@ export class Log {
     return this.pool.segmentOf(ref);
   }
 
-  /** The word at which the record begins, within its arena. */
+  /** The index of the record's first 32-bit word in its arena (the buffer that holds its segment). */
   wordOf(ref: number): number {
     return this.pool.wordOf(ref);
   }
 
-  /** The words of the arena that the record lies in; {@link bytesOf} the same memory as bytes. */
+  /** The arena (buffer) that holds the record, as 32-bit words. {@link bytesOf} returns it as bytes. */
   wordsOf(ref: number): Int32Array {
     return this.pool.wordsAt(ref);
   }
@@ -110,7 +110,7 @@ export class Log {
     return this.pool.startOf(segment) + (offset >> 2);
   }
 
-  /** The reference of the record of a segment that begins at word `at` of its arena. */
+  /** The address of the segment's record that begins at word `at` of the segment's arena. */
   refOf(segment: number, at: number): number {
     return this.pool.addressOf(segment, at);
   }
@@ -129,7 +129,7 @@ export class Log {
     return this.#births[segment]!;
   }
 
-  /** The offset after the last record. */
+  /** The byte offset just past the segment's last record. */
   usedOf(segment: number): number {
     return this.#used[segment]!;
   }
@@ -163,7 +163,7 @@ export class Log {
     return dead;
   }
 
-  /** Bytes left in the open segment of the queue. */
+  /** The bytes left in the segment that takes the queue's appends. */
   roomIn(queue: Queue): number {
     const segment = this.#open[queue]!;
     return segment === NONE ? 0 : this.#segmentBytes - this.#used[segment]!;
@@ -198,19 +198,18 @@ export class Log {
     return this.#advance(segment, size);
   }
 
-  /** Ends appending to a segment. */
   close(segment: number): void {
     const queue = this.#queue[segment]!;
     if (this.#open[queue] === segment) this.#open[queue] = NONE;
     if (this.#receiving[queue] === segment) this.#receiving[queue] = NONE;
   }
 
-  /** Lowers the segment's due time to that of a live record in it (invariant 3). */
+  /** Lowers the segment's earliest expiry time to that of one of its live records (invariant 3). */
   noteDue(segment: number, dueMs: number): void {
     if (dueMs < this.dueMs[segment]!) this.dueMs[segment] = dueMs;
   }
 
-  /** Marks a record dead. Returns its segment to the pool if it was the last live one. */
+  /** Marks a record dead, and returns its segment to the pool if no live record remains there. */
   kill(ref: number): void {
     const segment = this.segmentOf(ref);
     const words = this.wordsOf(ref);
@@ -224,15 +223,12 @@ export class Log {
     if (this.#live[segment] === 0) this.#give(segment);
   }
 
-  /** Records killed so far. References stay valid while this number is unchanged. */
+  /** How many records have been marked dead. Record addresses stay valid while this number is unchanged. */
   get killed(): number {
     return this.#killed;
   }
 
-  /**
-   * The closed segment with the least live bytes; {@link NONE} when none is closed. Cost: one pass over the
-   * segments.
-   */
+  /** The closed segment with the fewest live bytes, or {@link NONE}. Scans all segments. */
   emptiest(): number {
     let best = NONE;
     let least = this.#segmentBytes + 1;

@@ -23,7 +23,7 @@ export class PackedEntry implements Omit<Entry, "key" | "value"> {
   keyAt = 0;
   keyBytes = 0;
   valueAt = 0;
-  /** `undefined` for a tombstone. */
+  /** The value's length; `undefined` for a tombstone. */
   valueBytes: number | undefined = undefined;
 }
 
@@ -37,7 +37,7 @@ export function copyValue(entry: PackedEntry, target: DataView, at: number): voi
   copyBytes(entry.view, entry.valueAt, target, at, entry.valueBytes ?? 0);
 }
 
-/** Positional parameters: an options object per call would be a third of a snapshot load's garbage. */
+/** Takes positional parameters, because an options object would be a third of a snapshot load's garbage. */
 function copyBytes(from: DataView, fromAt: number, to: DataView, toAt: number, length: number): void {
   if (length > LOOP_BYTES_MAX) {
     const bytes = new Uint8Array(from.buffer, from.byteOffset + fromAt, length);

@@ -18,27 +18,20 @@ import { CHUNK, DEAD, hashAt, setUsesAt, sizeAt, USES_MAX, usesAt } from "./reco
 import type { RecordTable } from "./record-table.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 
-/** S3-FIFO's share of the small queue. */
+/** The share of evictable bytes in S3-FIFO's small (probationary) queue. */
 const SMALL_SHARE = 0.1;
-/**
- * Share of dead bytes below which compaction does not start. At a tenth, it copies about four bytes for each
- * byte freed.
- */
+/** Compaction starts at this share of dead bytes, where it copies about four bytes per byte freed. */
 const DEAD_SHARE_MIN = 0.1;
-/**
- * Share of dead bytes from which a segment is worth compacting: more than can be wasted at a segment's end by
- * a record that does not fit.
- */
+/** The share of dead bytes that makes a segment worth compacting: more than its unused tail can waste. */
 const GAIN_MIN = 0.125;
-/** Fixed cost of a record, in bytes copied, for updating the index and the ledger. */
+/** The fixed cost of moving a record (index and slot counters), expressed in bytes copied. */
 const RECORD_COST = 256;
 /**
- * Bounds a step even when every value is in use: after each such amount of work without freeing enough, the
- * use count up to which values are evicted rises by one. It is the cost of moving about 300 KiB of small
- * records, about a millisecond.
+ * Bounds an eviction step when all values are hot: after each such amount of work, values with one more use
+ * are evicted too. It equals moving about 300 KiB of small records, which takes about a millisecond.
  */
 const COST_PER_USE = 2 ** 20;
-/** Segments compacted in one step before it evicts: compaction frees nothing if records pack badly. */
+/** The most segments compacted in a step before evicting: compaction frees nothing if records pack badly. */
 const CLEANINGS_MAX = 4;
 
 /** Called for an evicted value, before its record is removed. */
@@ -62,7 +55,7 @@ export class Reclaimer {
     parts: {
       readonly recordTable: RecordTable;
       readonly pool: SegmentPool;
-      /** Drops a tombstone early and raises the floor. */
+      /** Drops a tombstone before its time, and raises its slot's version floor instead. */
       readonly dropTombstone: (ref: number) => void;
       /** Called when a value was reinserted into the main queue and its use count fell to 0. */
       readonly onIdle: (ref: number) => void;
@@ -76,7 +69,7 @@ export class Reclaimer {
     this.#onEvicted = onEvicted;
   }
 
-  /** Works until about `cost` bytes' worth is done, `freeGoal` segments are free, or nothing is left. */
+  /** Reclaims until about `cost` bytes of work are done, `freeGoal` segments are free, or nothing is left. */
   work(cost: number, { freeGoal = Number.POSITIVE_INFINITY } = {}): void {
     let rest = cost;
     while (rest > 0 && this.#pool.freeCount < freeGoal && (this.#hasVictim() || this.#choose(false)))
@@ -157,11 +150,7 @@ export class Reclaimer {
     return true;
   }
 
-  /**
-   * Continues emptying the victim segment, which is freed with its last live record. Returns the cost.
-   *
-   * @param usesEvicted Values with at most this use count are evicted
-   */
+  /** Continues emptying the victim segment and returns the cost. Evicts use counts up to `usesEvicted`. */
   #empty(budget: number, usesEvicted: number): number {
     const { log } = this.#recordTable;
     const segment = this.#victim;
@@ -211,12 +200,11 @@ export class Reclaimer {
     if (uses === 1) this.#onIdle(moved);
   }
 
-  /** Without a free segment to receive it, a record cannot be kept. */
+  /** Whether a free segment exists to move a record to. Without one, the record cannot be kept. */
   #mayMove(): boolean {
     return this.#pool.freeCount > 0 || this.#pool.hasReserve;
   }
 
-  /** Evicts one value. */
   evict(ref: number): void {
     const { log } = this.#recordTable;
     const queue = log.queueOf(ref);

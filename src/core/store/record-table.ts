@@ -64,27 +64,21 @@ import { SlotLedger } from "./slot-ledger.ts";
 import type { EntryHead, HashedVersion } from "./store.ts";
 import { readUtf8 } from "./utf8.ts";
 
-/**
- * Values larger than this share of a segment are split into chunks, because the space that a record leaves
- * unused at a segment's end is wasted until the segment is freed.
- */
+/** Values above this share of a segment are split into chunks, to limit waste at the end of segments. */
 const INLINE_SHARE = 1 / 16;
 
 const NO_CHUNKS: readonly number[] = [];
 
-/** An entry to put, and where. */
 export interface Put {
   readonly slot: number;
   readonly hash: number;
-  /** Holds the entry's key. */
   readonly key: KeyBuffer;
-  /** Its value is copied. */
   readonly entry: Entry;
   readonly queue: Queue;
   readonly uses: number;
   /** When a value expires or a tombstone is dropped, in wall ms; 0 for never. */
   readonly dueMs: number;
-  /** The record held under the key; 0 for none. */
+  /** The address of the key's current record, which this write replaces; 0 for none. */
   readonly replaced: number;
 }
 
@@ -97,7 +91,7 @@ export class RecordTable {
   readonly lender = new Lender();
   readonly #inlineBytesMax: number;
   readonly #chunkBytesMax: number;
-  /** Reused by every call of {@link putPacked}, to avoid an allocation. */
+  /** The header fields for {@link putPacked}, reused by every call to avoid an allocation. */
   readonly #place = {
     ...{ slot: 0, generation: 0, hash: 0, keyBytes: 0, uses: 0, dueMs: 0, inlineBytes: 0 },
     ...{ valueBytes: 0, chunkCount: 0 },
@@ -112,7 +106,7 @@ export class RecordTable {
     this.#chunkBytesMax = pool.segmentBytes - FIRST_OFFSET - CHUNK_HEADER_BYTES;
   }
 
-  /** The record held under the key, 0 for none. */
+  /** Returns the address of the key's record, or 0 if there is none. */
   find(slot: number, hash: number, key: KeyBuffer): number {
     const { log, index } = this;
     const generation = this.ledger.generation(slot);
@@ -130,7 +124,7 @@ export class RecordTable {
     return 0;
   }
 
-  /** Of the records under the hash: the one with that version, or else the oldest. 0 for none. */
+  /** Among the records with this key hash, finds the wanted version, or else the oldest. 0 for none. */
   findVersion(wanted: HashedVersion): number {
     const { index } = this;
     let oldest = 0;
@@ -146,7 +140,7 @@ export class RecordTable {
     return (this.log.wordsOf(ref)[this.log.wordOf(ref)]! & TOMBSTONE) !== 0;
   }
 
-  /** When a value expires or a tombstone is dropped; 0 for never. */
+  /** When the value expires or the tombstone is dropped, in wall ms; 0 for never. */
   dueOf(ref: number): number {
     return dueAt(this.log.wordsOf(ref), this.log.wordOf(ref));
   }
@@ -260,10 +254,7 @@ export class RecordTable {
     return value;
   }
 
-  /**
-   * An upper bound of the bytes that an entry's record and chunks take. `Infinity` if its key or header is
-   * too large for a segment.
-   */
+  /** An upper bound on the entry's stored size; `Infinity` if its key or header cannot fit in a segment. */
   bytesFor(
     entry: Omit<Entry, "key" | "value">,
     { keyBytes, valueBytes: length, dueMs }: Pick<RecordParts, "keyBytes" | "dueMs"> & { valueBytes: number },
@@ -337,10 +328,7 @@ export class RecordTable {
     }
   }
 
-  /**
-   * Stores a value that is not large and whose key is not held, in the main queue. There must be
-   * room, as for {@link put}.
-   */
+  /** Stores an unchunked value under a new key, in the main queue. Needs room as {@link put} does. */
   putPacked(slot: number, key: KeyBuffer, entry: PackedEntry): void {
     const { hash } = key;
     const valueBytes = entry.valueBytes ?? 0;
@@ -363,10 +351,7 @@ export class RecordTable {
     this.index.insert(slot, hash, ref);
   }
 
-  /**
-   * Whether the record can be overwritten in place, which leaves nothing to compact. That is safe because
-   * readers only ever get copies.
-   */
+  /** Whether the record can be overwritten in place. That is safe because readers only get copies. */
   #canOverwrite(ref: number, queue: Queue, size: number): boolean {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
@@ -406,7 +391,7 @@ export class RecordTable {
     this.#markDead(ref);
   }
 
-  /** Takes an entry out of the ledger. */
+  /** Subtracts an entry from its slot's counts and digest. */
   #forget(ref: number): void {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
@@ -425,12 +410,12 @@ export class RecordTable {
     this.log.kill(ref);
   }
 
-  /** Whether the record is an orphan: its slot has since been dropped and has a newer generation. */
+  /** Whether the record is left over from a slot that has since been dropped (an older slot generation). */
   isOrphan(words: Int32Array, at: number): boolean {
     return generationAt(words, at) !== this.ledger.generation(slotAt(words, at));
   }
 
-  /** The entry that a live chunk of the present generation belongs to. */
+  /** Returns the address of the entry whose large value includes this live chunk. */
   ownerOf(chunk: number): number {
     const words = this.log.wordsOf(chunk);
     const at = this.log.wordOf(chunk);
@@ -469,7 +454,7 @@ export class RecordTable {
     return moved;
   }
 
-  /** Drops a slot lazily by orphaning its records, to be reclaimed later. Returns whether it could. */
+  /** Drops a slot lazily by raising its generation; its records are reclaimed later. False if impossible. */
   maybeOrphanSlot(slot: number): boolean {
     if (!this.ledger.canOrphan(slot)) return false;
     this.ledger.orphan(slot);

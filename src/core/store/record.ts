@@ -41,7 +41,7 @@ export const WIDE = 1 << 9;
 const SLOT_SHIFT = 10;
 const GENERATION_SHIFT = 24;
 export const GENERATIONS = 64;
-/** The store's report epoch, 1 to 3, in which a read of the entry was last reported; 0 for none. */
+/** Position of the 2 bits that hold the epoch in which a read was last reported to replicas; 0 for none. */
 const REPORTED_SHIFT = 30;
 export const REPORT_EPOCHS = 3;
 const REPORTED_MASK = REPORT_EPOCHS << REPORTED_SHIFT;
@@ -53,7 +53,7 @@ export const CHUNK_HEADER_BYTES = 16;
 const KEY_LENGTH_MASK = 0x7ff;
 /** The longest key that a record can hold, in bytes: twice the wire limit. */
 export const KEY_BYTES_MAX = KEY_LENGTH_MASK;
-/** The longest value that a header can hold in one record. */
+/** The longest value that fits in one record, limited by the header's 16-bit length field. */
 export const INLINE_BYTES_MAX = 0xffff;
 const CHECK_SHIFT = 27;
 const CHECKED_MASK = 2 ** CHECK_SHIFT - 1;
@@ -71,11 +71,11 @@ type Stamp = Omit<Entry, "key" | "value">;
 /** What determines a record's size, besides its entry's numeric fields. */
 export interface RecordParts {
   readonly keyBytes: number;
-  /** Wall ms; 0 for never. */
+  /** When the value expires or the tombstone is dropped, in wall ms; 0 for never. */
   readonly dueMs: number;
-  /** Length of the value in the record: all of it, or 0 for tombstones and large values. */
+  /** The value bytes stored in the record itself; 0 for tombstones and chunked values. */
   readonly inlineBytes: number;
-  /** How many chunks a large value has; 0 for others. */
+  /** The number of chunks of a large value; 0 for other entries. */
   readonly chunkCount: number;
 }
 
@@ -141,7 +141,7 @@ export function writeHeader(words: Int32Array, at: number, entry: Stamp, place: 
   return next + chunkCount;
 }
 
-/** Writes two optional words. The upper one holds at most 21 bits, plus a checksum of both. */
+/** Writes a pair of optional header words. The second holds at most 21 bits, plus a checksum of both. */
 function writePair(words: Int32Array, at: number, low: number, high: number): number {
   words[at] = low;
   words[at + 1] = high | (fold(words[at]! ^ high) << CHECK_SHIFT);
@@ -163,7 +163,7 @@ function fold(word: number): number {
   return (sum ^ (sum >>> 5)) & 0x1f;
 }
 
-/** The checksum of the fixed words: flipping any single bit changes it. */
+/** The checksum of a record header's fixed words: flipping any single bit changes it. */
 function checkOf(words: Int32Array, at: number): number {
   const flags = words[at]!;
   let sum = (flags & ~MUTABLE) ^ (words[at + 1]! & CHECKED_MASK) ^ words[at + 2]! ^ words[at + 3]!;
@@ -173,10 +173,7 @@ function checkOf(words: Int32Array, at: number): number {
   return fold(sum);
 }
 
-/**
- * The word after the fixed and the optional ones: where a large value's references begin, and otherwise the
- * key.
- */
+/** The index of the word after the header: the start of a large value's chunk addresses, else the key. */
 function referencesAt(flags: number, at: number): number {
   let next = at + HEADER_WORDS;
   if ((flags & DUE) !== 0) next += 2;
@@ -197,7 +194,7 @@ export function assertHeader(words: Int32Array, at: number, segmentBytes: number
   assert(offset + sizeAt(words, at) <= segmentBytes, "a record within its segment");
 }
 
-/** Writes the header of a chunk; its bytes go {@link CHUNK_HEADER_BYTES} after it. */
+/** Writes the header of a large value's chunk. The data follows after {@link CHUNK_HEADER_BYTES}. */
 export function writeChunkHeader(
   words: Int32Array,
   at: number,
@@ -249,7 +246,7 @@ export function setUsesAt(words: Int32Array, at: number, uses: number): void {
   words[at] = (words[at]! & ~(USES_MAX << USES_SHIFT)) | (uses << USES_SHIFT);
 }
 
-/** Raises the use count, unless it is saturated. */
+/** Increments the record's S3-FIFO use count, up to {@link USES_MAX}. */
 export function countUseAt(words: Int32Array, at: number): void {
   const uses = usesAt(words, at);
   if (uses < USES_MAX) setUsesAt(words, at, uses + 1);
@@ -271,7 +268,7 @@ export function originAt(words: Int32Array, at: number): number {
   return words[at + 5]! >>> 0;
 }
 
-/** When a value expires or a tombstone is dropped; 0 for never. */
+/** When the value expires or the tombstone is dropped, in wall ms; 0 for never. */
 export function dueAt(words: Int32Array, at: number): number {
   if ((words[at]! & DUE) === 0) return 0;
   return (words[at + HEADER_WORDS + 1]! & CHECKED_MASK) * TWO_32 + (words[at + HEADER_WORDS]! >>> 0);
@@ -285,7 +282,7 @@ export function inlineBytesAt(words: Int32Array, at: number): number {
   return (words[at + 1]! >>> 11) & INLINE_BYTES_MAX;
 }
 
-/** The word at which the key begins. */
+/** The index of the word at which the record's key begins. */
 export function keyAt(words: Int32Array, at: number): number {
   const flags = words[at]!;
   if ((flags & (DUE | WIDE | LARGE)) === 0) return at + HEADER_WORDS;
@@ -298,12 +295,12 @@ export function isTransactionRecordAt(words: Int32Array, at: number): boolean {
   return words[keyAt(words, at)] === TRANSACTION_RECORD_KEY;
 }
 
-/** The word at which an inline value begins. */
+/** The index of the word at which an unchunked value begins. */
 export function valueAt(words: Int32Array, at: number): number {
   return keyAt(words, at) + ((keyBytesAt(words, at) + 3) >> 2);
 }
 
-/** Of a large value: its length, the number of its chunks, and the word where their references begin. */
+/** The total length in bytes of a value that is split into chunks. */
 export function valueLengthAt(words: Int32Array, at: number): number {
   return words[referencesAt(words[at]!, at) - 2]!;
 }
@@ -324,7 +321,7 @@ export function chunkNumberAt(words: Int32Array, at: number): number {
   return words[at + 3]!;
 }
 
-/** The entry whose header is at word `at`. A tombstone's due time is not reported as `expiresAt`. */
+/** Decodes the entry whose header is at word `at`. A tombstone's `expiresAt` is always 0. */
 export function readEntry(words: Int32Array, at: number, key: string, value: Uint8Array | undefined): Entry {
   return {
     key,
@@ -339,7 +336,7 @@ export function readEntry(words: Int32Array, at: number, key: string, value: Uin
   };
 }
 
-/** The same without the value; `size` is its length, `undefined` for a tombstone. */
+/** Decodes an entry without its value. `size` is the value's length, `undefined` for a tombstone. */
 export function readHead(words: Int32Array, at: number, key: string, size: number | undefined): EntryHead {
   return {
     key,

@@ -11,10 +11,10 @@
 import { assert } from "../../base/assert.ts";
 
 const ARENA_SHIFT = 6;
-/** Segments of an arena. */
+/** The number of segments in one arena (one ArrayBuffer). */
 export const ARENA_SEGMENTS = 1 << ARENA_SHIFT;
 
-/** Addresses count in units of this size. */
+/** Record addresses count in units of this many bytes. */
 const UNIT_BYTES = 8;
 
 /** Returns a zeroed buffer of that size, or `undefined` if the system is out of memory. */
@@ -35,17 +35,17 @@ export class SegmentPool {
   readonly words: Int32Array[] = [];
   readonly bytes: Uint8Array[] = [];
   readonly views: DataView[] = [];
-  /** By segment: 1 while it has memory and is not in use. */
+  /** By segment: 1 if its memory is allocated but not in use. */
   readonly #isIdle: Uint8Array;
-  /** By arena: its idle segments. */
+  /** By arena: how many of its segments are allocated but not in use. */
   readonly #idleIn: Uint8Array;
-  /** No segment below this one is idle. */
+  /** The search for a free segment starts here: no lower-numbered segment is free. */
   #idleFrom = 0;
   #idleCount = 0;
   /** Arenas whose memory was released. */
   readonly #releasedArenas: number[] = [];
   readonly #segmentWords: number;
-  /** Bits of an address within its segment, and within its arena. */
+  /** How many low bits of an address give the offset in a segment; `#arenaBits` gives that in an arena. */
   readonly #unitBits: number;
   readonly #arenaBits: number;
   readonly #arenaMask: number;
@@ -69,7 +69,7 @@ export class SegmentPool {
     this.#limit = countMax;
   }
 
-  /** How many may be in use now: at most {@link countMax}, less while other memory shares the budget. */
+  /** Limits the segments in use, to at most {@link countMax}, while other data shares the memory budget. */
   setLimit(limit: number): void {
     this.#limit = Math.min(limit, this.countMax);
   }
@@ -78,7 +78,7 @@ export class SegmentPool {
     return this.#inUse;
   }
 
-  /** How many more may be taken; below 0 after the limit fell. */
+  /** How many more segments may be taken; negative after the limit was lowered. */
   get freeCount(): number {
     const count = this.#limit - this.#inUse;
     return this.#isRefused ? Math.min(count, this.#idleCount) : count;
@@ -94,7 +94,7 @@ export class SegmentPool {
     return this.#isRefused ? this.#idleCount > 1 : this.#inUse < this.countMax - 1;
   }
 
-  /** Segments that have memory and are not in use. */
+  /** How many segments are allocated but not in use. */
   get idleCount(): number {
     return this.#idleCount;
   }
@@ -104,10 +104,7 @@ export class SegmentPool {
     return this.words.length << ARENA_SHIFT;
   }
 
-  /**
-   * The segment of an address. An address packs a segment and an offset, in units of 8 bytes, into a signed
-   * 32-bit integer ({@link addressOf}).
-   */
+  /** The segment of an address. An address packs a segment and an offset, in 8-byte units, into an int32. */
   segmentOf(address: number): number {
     return address >>> this.#unitBits;
   }
@@ -117,7 +114,7 @@ export class SegmentPool {
     return (address & this.#arenaMask) << 1;
   }
 
-  /** The address's arena as words. {@link bytesAt} and {@link viewAt} return the same memory. */
+  /** The arena (buffer) that holds the address, as 32-bit words. */
   wordsAt(address: number): Int32Array {
     return this.words[address >>> this.#arenaBits]!;
   }
@@ -130,22 +127,22 @@ export class SegmentPool {
     return this.views[address >>> this.#arenaBits]!;
   }
 
-  /** The address of word `at` (even) of the arena that the segment lies in. */
+  /** The address of word `at`, which must be even, in the arena that holds the segment. */
   addressOf(segment: number, at: number): number {
     return ((segment << this.#unitBits) & ~this.#arenaMask) | (at >>> 1);
   }
 
-  /** The words of the arena that a segment lies in. */
+  /** The arena (buffer) that holds the segment, as 32-bit words. */
   wordsOf(segment: number): Int32Array {
     return this.words[segment >>> ARENA_SHIFT]!;
   }
 
-  /** The segment's first word within its arena. */
+  /** The index of the segment's first word in its arena. */
   startOf(segment: number): number {
     return (segment & (ARENA_SEGMENTS - 1)) * this.#segmentWords;
   }
 
-  /** Allocates arenas until `count` segments are idle, or an allocation fails. */
+  /** Allocates arenas until `count` segments are available, or an allocation fails. */
   preallocate(count: number): void {
     while (!this.#isRefused && this.#idleCount < count && this.#canAddArena()) {
       // The first arena is mandatory: without any memory, eviction cannot make room.
@@ -156,7 +153,7 @@ export class SegmentPool {
     }
   }
 
-  /** Retries after a failed allocation. */
+  /** Tries again to allocate memory after the system refused an allocation. */
   retry(): void {
     if (!this.#isRefused) return;
     this.#isRefused = false;
@@ -184,7 +181,7 @@ export class SegmentPool {
     if (segment < this.#idleFrom) this.#idleFrom = segment;
   }
 
-  /** Releases one fully idle arena, if at least `keep` idle segments remain. Cost: a pass over the arenas. */
+  /** Frees one unused arena, if at least `keep` spare segments remain. Scans all arenas. */
   maybeRelease(keep: number): boolean {
     if (this.#idleCount < keep + ARENA_SEGMENTS) return false;
     const arena = this.#idleIn.lastIndexOf(ARENA_SEGMENTS);
@@ -205,7 +202,7 @@ export class SegmentPool {
     return this.#releasedArenas.length > 0 || this.numberEnd < this.numberMax;
   }
 
-  /** For a step that cannot be abandoned halfway. Its caller has preallocated what a step usually needs. */
+  /** Allocates an arena for a step that cannot be abandoned halfway. Callers normally preallocate enough. */
   #allocateOrThrow(): ArrayBuffer {
     return new ArrayBuffer(this.#arenaBytes());
   }

@@ -73,10 +73,10 @@ import {
 } from "./store.ts";
 import { Sweeper } from "./sweeper.ts";
 
-/** References have 32 bits and count units of 8 bytes. */
+/** The largest store: record addresses have 32 bits and count in units of 8 bytes. */
 const BYTES_MAX = 2 ** 35;
 const SEGMENT_BYTES_MIN = 512;
-/** Emptying one takes half a millisecond when it holds entries of 100 bytes. */
+/** Reclaiming a segment of this size takes half a millisecond when it holds entries of 100 bytes. */
 const SEGMENT_BYTES_MAX = 256 * 1024;
 const SEGMENTS_WANTED = 256;
 
@@ -87,27 +87,21 @@ const TOMBSTONE_SHARE_MAX = 0.5;
 /** Upper bound of an inline record's overhead beyond its key and value. */
 const RECORD_EXTRA_BYTES = 64;
 
-/** Segments that are free before a record is put: for the index, and for what the reclaimer moves. */
+/** Segments kept free before each write, for index growth and for records that compaction moves. */
 const FREE_MIN = 4;
 /** When less than this share of the segments is free, every write does some reclaiming. */
 const FREE_SHARE = 1 / 64;
-/**
- * Reclaiming work per write, in multiples of its own size. It rises from the minimum to the maximum as the
- * free segments run out.
- */
+/** Reclaiming work per write, in multiples of the write's size. It rises as free segments run out. */
 const PACE_MIN = 2;
 const PACE_MAX = 24;
-/**
- * The largest share of the budget kept free for large values, and its decay per sweep: it halves after a
- * minute without one.
- */
+/** The largest share of the budget kept free for large values. It halves per minute without one. */
 const LARGE_SHARE_MAX = 1 / 16;
 const LARGE_DECAY = 0.9995;
-/** Bytes of reclaiming per unit of sweep budget: about the cost of one record. */
+/** Bytes of compaction or eviction work per unit of sweep budget: about the cost of one record. */
 const RECLAIM_PER_UNIT = 512;
 /** Slots with at most this many records are dropped eagerly, which saves a full scan for orphans. */
 const EAGER_DROP_MAX = 8;
-/** Share of the budget kept as idle memory. The rest is released, at most one arena per sweep. */
+/** The share of the budget kept allocated while unused. The rest is freed, at most one arena per sweep. */
 const IDLE_SHARE = 1 / 16;
 /** Sweeps between retries of a failed allocation: one to a few seconds. */
 const SWEEPS_PER_REFUSAL = 50;
@@ -121,10 +115,8 @@ const NO_LISTENER: StoreListener = Object.freeze({ purged: () => {}, used: () =>
 /** Records prefetched at a time. */
 const LOOK_AHEAD = 32;
 
-/** No slot has this number. */
 const NO_SLOT = -1;
 
-/** How a {@link SegmentStore} is sized. */
 export interface SegmentStoreOptions {
   /**
    * Budget for segments (records and index) and ghosts, in bytes: a safe integer from 1 to 32 GiB. One entry
@@ -132,8 +124,9 @@ export interface SegmentStoreOptions {
    */
   readonly bytesMax: number;
   /**
-   * Share of `bytesMax` that tombstones may take, from 0 to 0.5; past it the oldest are dropped early. Less
-   * leaves more room for values and raises floors sooner, so that more late copies are refused. @default 0.05
+   * The share of `bytesMax` for tombstones, 0 to 0.5; beyond it the oldest are dropped early. A lower share
+   * leaves more room for values, but raises version floors sooner, so more late writes are refused. @default
+   * 0.05
    */
   readonly tombstoneShare?: number;
   /**
@@ -149,18 +142,18 @@ export interface SegmentStoreOptions {
   readonly segmentBytes?: number;
 }
 
-/** Where a value is put, and with which use count. */
+/** The S3-FIFO queue and the initial use count for a value that is being stored. */
 interface Place {
   readonly queue: Queue;
   readonly uses: number;
 }
 
-/** An entry that is newer than what is held under its key. */
+/** An incoming entry that is newer than the stored entry of its key. */
 interface Arrival {
   readonly slot: Slot;
   readonly hash: number;
   readonly entry: Entry;
-  /** The record held, 0 for none. */
+  /** The address of the key's current record; 0 for none. */
   readonly held: number;
 }
 
@@ -169,13 +162,13 @@ export class SegmentStore implements Store {
   readonly #options: Readonly<Required<SegmentStoreOptions>>;
   readonly #tombstoneBytesMax: number;
   readonly #entryBytesMax: number;
-  /** Limit on key plus value in {@link mergePacked}. */
+  /** The largest key plus value, in bytes, that {@link mergePacked} accepts. */
   readonly #packedBytesMax: number;
   readonly #freeWanted: number;
   readonly #watch: StoreWatch;
   readonly #hashes: Hashes;
   #listener = NO_LISTENER;
-  /** An entry that is marked with another epoch has its next read reported. */
+  /** Reading an entry that is stamped with another epoch notifies the listener, even if the entry is hot. */
   #reportEpoch = 1;
   readonly #pool: SegmentPool;
   readonly #recordTable: RecordTable;
@@ -187,14 +180,14 @@ export class SegmentStore implements Store {
   readonly #sweeper: Sweeper;
   /** The key of the current call. */
   readonly #key: KeyBuffer;
-  /** Caches the last result of {@link SegmentStore.#find}; `NO_SLOT` after any change. */
+  /** With the next two fields, caches the last key lookup. `NO_SLOT` after any change to the store. */
   #foundSlot = NO_SLOT;
   #foundKey = "";
   #found = 0;
   readonly #packed = new PackedEntry();
   #evictionsTotal = 0;
   #expirationsTotal = 0;
-  /** Bytes of the budget set aside by {@link reserve}. */
+  /** Bytes of the memory budget that {@link reserve} set aside for the node's other data. */
   #reservedBytes = 0;
   /** Segments kept free for the next large value, sized by recent ones. Decays slowly. */
   #largeWanted = 0;
@@ -538,15 +531,12 @@ export class SegmentStore implements Store {
     return this.#log.killed;
   }
 
-  /** The free segments that the next writes may need. */
+  /** How many segments a sweep tries to keep free for the next writes. */
   #sweepGoal(): number {
     return Math.max(this.#freeWanted, this.#largeWanted);
   }
 
-  /**
-   * The record held under the key, 0 for none. The result is cached until the next change, because a replica
-   * usually reads a key and then merges into it.
-   */
+  /** The address of the key's record, or 0. Cached, because a replica often reads a key, then writes it. */
   #find(slot: Slot, key: string): number {
     if (this.#foundSlot === slot && this.#foundKey === key) return this.#found;
     this.#foundKey = key;
@@ -566,7 +556,6 @@ export class SegmentStore implements Store {
     return this.invalidations.seq > 0 && this.invalidations.versionFor(key, format, value) >= made;
   }
 
-  /** Whether a stored value has been invalidated. */
   #isRecordInvalidated(ref: number, key: string): boolean {
     if (this.invalidations.seq === 0 || this.#recordTable.isTombstone(ref)) return false;
     const { format, value } = this.#recordTable.valuePrefixOf(ref);
@@ -582,7 +571,7 @@ export class SegmentStore implements Store {
     if (recordTable.bytesFor(entry, { keyBytes: key.length, valueBytes, dueMs }) > this.#entryBytesMax)
       return FULL;
     if (!this.#makeRoom(valueBytes) || !recordTable.index.hasRoom(slot, hash)) return FULL;
-    // Making room may have moved or evicted it.
+    // Making room may have moved or evicted the key's current record.
     const replaced = this.#log.killed === killed ? held : recordTable.find(slot, hash, key);
     const { queue, uses } = unevictablePlaceOf(entry) ?? this.#placeOf(replaced, hash, isCold);
     recordTable.put({ slot, hash, key, entry, queue, uses, dueMs, replaced });
@@ -591,9 +580,8 @@ export class SegmentStore implements Store {
   }
 
   /**
-   * Chooses the S3-FIFO queue. An existing key stays in its queue, whatever the source of the write. A cold
-   * copy of a new key goes to the main queue: the other replicas know its age, and their purge notices remove
-   * it if they evict it first.
+   * Chooses the S3-FIFO queue. An existing key stays in its queue. A new key from repair or transfer goes to
+   * the main queue: the other replicas know its age, and notify this node if they evict it first.
    */
   #placeOf(held: number, hash: number, isCold: boolean): Place {
     const heldQueue = held === 0 ? TOMBSTONES : this.#log.queueOf(held);
@@ -612,7 +600,7 @@ export class SegmentStore implements Store {
       bytes <= this.#tombstoneBytesMax && this.#makeRoom(0) && recordTable.index.hasRoom(slot, hash);
     const replaced = this.#log.killed === killed ? held : recordTable.find(slot, hash, key);
     if (!hasRoom) {
-      // No room for the tombstone: raise the floor instead (rule 2).
+      // No room for the tombstone: raise the slot's version floor instead (rule 2 in store.ts).
       if (replaced !== 0) recordTable.remove(replaced);
       this.#notePurged({ slot, hash, version: entry.version, origin: entry.origin });
       return;
@@ -621,7 +609,7 @@ export class SegmentStore implements Store {
     this.#dropOverShare();
   }
 
-  /** Drops a tombstone, when due or early, and raises the floor in its place (rule 2). */
+  /** Drops a tombstone, and raises its slot's version floor instead (rule 2 in store.ts). */
   #dropTombstone(ref: number): void {
     this.#notePurged(this.#hashedVersionOf(ref));
     this.#recordTable.remove(ref);
@@ -639,7 +627,7 @@ export class SegmentStore implements Store {
     return { slot, hash: hashAt(words, at), version: versionAt(words, at), origin: originAt(words, at) };
   }
 
-  /** Drops the oldest tombstones until the rest fit in their share. Amortised constant cost. */
+  /** Drops the oldest tombstones until the rest fit in `tombstoneShare`. Amortised constant cost. */
   #dropOverShare(): void {
     const log = this.#log;
     while (log.liveBytes(TOMBSTONES) > this.#tombstoneBytesMax) {
@@ -699,7 +687,7 @@ export class SegmentStore implements Store {
     } else this.#sweeper.slotOrphaned();
   }
 
-  /** Cost: all records of the slot. */
+  /** Removes the slot's entries up to `version`. Visits every record of the slot. */
   #removeUpTo(slot: Slot, version: number): void {
     const recordTable = this.#recordTable;
     const gone = [...recordTable.index.refs(slot)].filter((ref) => this.#madeAt(ref) <= version);
@@ -739,7 +727,7 @@ export class SegmentStore implements Store {
   }
 }
 
-/** The place of an entry that is never evicted; `undefined` for others. */
+/** The queue for an entry that is exempt from eviction; `undefined` for other entries. */
 function unevictablePlaceOf(entry: Entry): Place | undefined {
   if (!isUnevictable(entry)) return undefined;
   return { queue: isBound(entry) ? PINNED : TRANSACTIONS, uses: 0 };
@@ -750,11 +738,7 @@ function isUnevictablePacked(entry: PackedEntry): boolean {
   return isPrepared(entry) || view.getUint8(keyAt) === 0 || mayBeBound(view, valueAt, valueBytes);
 }
 
-/**
- * Checks every option and fills in the defaults.
- *
- * @throws {CacheError} ERR_INVALID_OPTION naming the field and the value received
- */
+/** Fills in the defaults. Throws ERR_INVALID_OPTION, naming the field and the value received. */
 function resolveSegmentStoreOptions(options: SegmentStoreOptions): Readonly<Required<SegmentStoreOptions>> {
   const { bytesMax, tombstoneShare = 0.05, tombstoneTtlMs = 15 * 60_000 } = options;
   if (!Number.isSafeInteger(bytesMax) || bytesMax < 1 || bytesMax > BYTES_MAX)

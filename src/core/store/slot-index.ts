@@ -18,17 +18,12 @@ import type { SegmentPool } from "./segment-pool.ts";
 
 const NONE = -1;
 const BUCKET_WORDS = 2;
-/**
- * Sentinels for a slot's size class: the slot has no table, or it has a directory, whose number is stored as
- * its address.
- */
+/** Special size classes: the slot has no hash table, or has a directory of tables (extendible hashing). */
 const NO_TABLE = 255;
 const IN_DIRECTORY = 254;
-/** Growing a table of this size moves 1,600 buckets: about 20 microseconds. */
+/** The most buckets in one hash table. Growing to this size moves 1,600 entries in about 20 microseconds. */
 const CAPACITY_MAX = 2048;
-/**
- * A slot has at most 2^14 tables. Past that, or when all hashes are alike, {@link SlotIndex.insert} refuses.
- */
+/** A slot has at most 2^14 hash tables. Beyond that, {@link SlotIndex.hasRoom} returns false. */
 const DEPTH_MAX = 14;
 const LOAD_MAX = 0.8;
 const LOAD_MIN = 0.2;
@@ -44,7 +39,7 @@ interface Directory {
 export class SlotIndex {
   readonly #pool: SegmentPool;
   readonly #pageBuckets: number;
-  /** Capacity by size class, ascending by half a power of two. The largest fits in a page. */
+  /** Buckets per table for each size class: 4, 6, 8, 12 and so on. The largest table fits in a segment. */
   readonly #capacities: Int32Array;
   /**
    * By table: its address, size class and entry count. A slot's own table has the slot's number; higher
@@ -54,7 +49,7 @@ export class SlotIndex {
   #addresses = new Int32Array(TABLES_AT_FIRST);
   #classes = new Uint8Array(TABLES_AT_FIRST).fill(NO_TABLE);
   #counts = new Uint16Array(TABLES_AT_FIRST);
-  /** By table: bits of the hash that its entries share. */
+  /** By table: how many leading hash bits its entries share (local depth in extendible hashing). */
   #depths = new Uint8Array(TABLES_AT_FIRST);
   #tableCount: number = SLOT_COUNT;
   readonly #freeTables: number[] = [];
@@ -62,15 +57,15 @@ export class SlotIndex {
   readonly #freeDirectories: number[] = [];
 
   /**
-   * By page (a segment number): places in use, head of the free list, first never-used place, and neighbours
-   * in the list of its size class. Places are word indexes in the page's arena.
+   * Slab allocator state, by page (a segment number): tables in use, head of the free list, first unused
+   * position, and neighbours in the list of its size class. Positions are word indexes in the page's arena.
    */
   readonly #pageTaken: Int32Array;
   readonly #pageFree: Int32Array;
   readonly #pageUnused: Int32Array;
   readonly #pageNext: Int32Array;
   readonly #pageBefore: Int32Array;
-  /** By class: the first page with a free place. */
+  /** By size class: the first page that has room for another table. */
   readonly #pages: Int32Array;
   #pageCount = 0;
 
@@ -79,7 +74,7 @@ export class SlotIndex {
   #soughtHash = 0;
   #soughtAt = 0;
 
-  /** The table that is being changed. */
+  /** With the next two fields, the memory of the hash table that `#open` selected. */
   #words: Int32Array = new Int32Array(0);
   #offset = 0;
   #capacity = 0;
@@ -96,19 +91,19 @@ export class SlotIndex {
     this.#pages = new Int32Array(this.#capacities.length).fill(NONE);
   }
 
-  /** Segments in use as pages. */
+  /** How many segments the index uses for its hash tables. */
   get pageCount(): number {
     return this.#pageCount;
   }
 
-  /** The first reference under this hash, 0 for none. {@link next} continues until the index changes. */
+  /** The first record address with this key hash, or 0. {@link next} continues until the index changes. */
   seek(slot: number, hash: number): number {
     const table = this.#tableOf(slot, hash);
     if (table === NONE) return 0;
     return this.#scan(table, hash, homeOf(hash, this.#capacityOf(table)));
   }
 
-  /** The next reference under the hash that {@link seek} found one for. */
+  /** The next record address with the hash of the last successful {@link seek}; 0 for none. */
   next(): number {
     return this.#scan(this.#soughtTable, this.#soughtHash, this.#soughtAt);
   }
@@ -131,10 +126,7 @@ export class SlotIndex {
     }
   }
 
-  /**
-   * Whether {@link insert} would succeed. False only if a slot holds millions of entries or their hashes are
-   * alike.
-   */
+  /** Whether {@link insert} would succeed. False only with millions of keys in a slot, or equal hashes. */
   hasRoom(slot: number, hash: number): boolean {
     const table = this.#tableOf(slot, hash);
     if (table === NONE) return true;
@@ -151,9 +143,7 @@ export class SlotIndex {
     this.#begin(slot, cls === NONE ? this.#capacities.length - 1 : cls, 0);
   }
 
-  /**
-   * Adds a reference under a hash; the caller asked {@link hasRoom} and keeps two segments of the pool free.
-   */
+  /** Adds a record address. The caller has checked {@link hasRoom}, and keeps two pool segments free. */
   insert(slot: number, hash: number, ref: number): void {
     let table = this.#tableOf(slot, hash);
     if (table === NONE) {
@@ -172,13 +162,12 @@ export class SlotIndex {
     this.#put(table, hash, ref);
   }
 
-  /** Replaces an existing reference after its record moved. */
+  /** Updates the index after a record moved from address `before` to `ref`. */
   replace(slot: number, hash: number, before: number, ref: number): void {
     const bucket = this.#bucketOf(slot, hash, before);
     this.#words[bucket] = ref;
   }
 
-  /** Removes an existing reference. */
   remove(slot: number, hash: number, ref: number): void {
     const table = this.#tableOf(slot, hash);
     const bucket = this.#bucketOf(slot, hash, ref);
@@ -237,7 +226,6 @@ export class SlotIndex {
     return tables[hash >>> (32 - depth)]!;
   }
 
-  /** Calls once for each table of the slot. */
   #forEachTable(slot: number, call: (table: number) => void): void {
     const cls = this.#classes[slot]!;
     if (cls === NO_TABLE) return;
@@ -254,7 +242,7 @@ export class SlotIndex {
     }
   }
 
-  /** Makes `table` the current table. */
+  /** Points `#words`, `#offset` and `#capacity` at the table. */
   #open(table: number): void {
     const address = this.#addresses[table]!;
     this.#words = this.#pool.wordsAt(address);
@@ -262,7 +250,7 @@ export class SlotIndex {
     this.#capacity = this.#capacityOf(table);
   }
 
-  /** The word of the bucket that holds `ref`. Makes its table the current one. */
+  /** Returns the word index of the bucket that holds `ref`, and opens that bucket's table. */
   #bucketOf(slot: number, hash: number, ref: number): number {
     const table = this.#tableOf(slot, hash);
     assert(table !== NONE, "a table of the record's slot");
@@ -311,7 +299,7 @@ export class SlotIndex {
     words[this.#offset + gap * BUCKET_WORDS] = 0;
   }
 
-  /** Shrinks a sparse table, unless that needs a scarce new page: this runs while memory is being freed. */
+  /** Shrinks a sparse table. This runs during eviction, so it takes no new segment while few are free. */
   #maybeShrink(table: number, count: number): void {
     const cls = this.#classes[table]!;
     if (cls < 2 || count > this.#capacities[cls]! * LOAD_MIN) return;
@@ -335,7 +323,7 @@ export class SlotIndex {
   #canSplit(table: number): boolean {
     const depth = this.#depths[table]!;
     if (depth >= DEPTH_MAX) return false;
-    // Hashes that are all alike cannot be told apart by any bit.
+    // A split helps only if the hashes differ in a bit that a directory can use.
     this.#open(table);
     const mask = (-1 << (32 - DEPTH_MAX)) & (depth === 0 ? -1 : (1 << (32 - depth)) - 1);
     let [common, seen] = [-1, 0];
@@ -370,7 +358,7 @@ export class SlotIndex {
     if (table !== slot) this.#freeTables.push(table);
   }
 
-  /** The slot's directory, created or doubled to reach `depth`. The caller's split fills a new one. */
+  /** Returns the slot's directory, created or doubled to reach `depth`. The caller fills a new directory. */
   #directoryOf(slot: number, depth: number): Directory {
     if (this.#classes[slot] !== IN_DIRECTORY) {
       const directory = { depth, tables: new Int32Array(2 ** depth) };
@@ -389,7 +377,6 @@ export class SlotIndex {
     return directory;
   }
 
-  /** A table for a directory. */
   #newTable(cls: number, depth: number): number {
     const table = this.#freeTables.pop() ?? this.#tableCount++;
     if (table >= this.#addresses.length) {
@@ -415,11 +402,10 @@ export class SlotIndex {
     if (table >= SLOT_COUNT) this.#freeTables.push(table);
   }
 
-  // ---- slab allocation of tables in pages. A freed place holds the offset of the next free one in its first
-  // word. A new page is not initialised: a slot that grows from empty may briefly need one of each size
-  // class.
-
-  /** Allocates a zeroed place of size class `cls` for the table. */
+  /**
+   * Slab-allocates a zeroed table of size class `cls`. A freed table's first word links the free list. New
+   * pages are not initialised, because a slot that grows from empty may briefly need one of each size class.
+   */
   #allocate(table: number, cls: number): void {
     if (this.#pages[cls] === NONE) this.#addPage(cls);
     const page = this.#pages[cls]!;
@@ -491,7 +477,7 @@ function homeOf(hash: number, capacity: number): number {
   return ((hash & 0xffff) * capacity) >>> 16;
 }
 
-/** 4, 6, 8, 12, 16, 24 and so on. */
+/** The table capacities of the size classes: 4, 6, 8, 12, 16, 24 and so on, up to `max`. */
 function capacitiesUpTo(max: number): Int32Array {
   const capacities: number[] = [];
   for (let power = 4; power <= max; power *= 2) {

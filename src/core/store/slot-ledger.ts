@@ -19,25 +19,25 @@ const ALL = 1;
 const VALUES = 2;
 const FLOOR = 3;
 const CLEARED = 4;
-/** At or above the version of every record of the slot. */
+/** Field offset of an upper bound on the versions of the slot's records. */
 const NEWEST = 5;
-/** Generation increments since orphans were last reclaimed. */
+/** Field offset of the number of lazy drops of the slot since its dropped records were last reclaimed. */
 const RAISED = 6;
 
 /** Keeps the counters and version bounds of every slot. Constant cost per update. */
 export class SlotLedger {
   readonly #slots = new Float64Array(SLOT_COUNT * STRIDE);
-  /** A separate array: every read needs it, and it is small enough to stay in the CPU cache. */
+  /** Each slot's generation. A separate array, because every read needs it and it fits in the CPU cache. */
   readonly #generations = new Uint8Array(SLOT_COUNT);
   #valueTotal = 0;
   #total = 0;
 
-  /** Values of all slots. */
+  /** The number of values in all slots. */
   get values(): number {
     return this.#valueTotal;
   }
 
-  /** Values and tombstones of all slots. */
+  /** The number of values and tombstones in all slots. */
   get total(): number {
     return this.#total;
   }
@@ -102,22 +102,22 @@ export class SlotLedger {
     this.#slots[slot * STRIDE + CLEARED] = 0;
   }
 
-  /** At or above the version of every record of the slot. */
+  /** An upper bound on the versions of the slot's records. */
   newest(slot: number): number {
     return this.#slots[slot * STRIDE + NEWEST]!;
   }
 
-  /** From 0 to 63. */
+  /** The slot's generation, 0 to 63. It advances each time the slot is dropped lazily. */
   generation(slot: number): number {
     return this.#generations[slot]!;
   }
 
-  /** Whether the slot has an unused generation left for {@link orphan}. */
+  /** Whether the slot has an unused generation left, so that it can be dropped lazily. */
   canOrphan(slot: number): boolean {
     return this.#slots[slot * STRIDE + RAISED]! < GENERATIONS - 1;
   }
 
-  /** Orphans all records of the slot and resets its counts. */
+  /** Drops the slot lazily: resets its counts and advances its generation, which orphans its records. */
   orphan(slot: number): void {
     const slots = this.#slots;
     const at = slot * STRIDE;
@@ -131,7 +131,7 @@ export class SlotLedger {
     slots[at + RAISED]!++;
   }
 
-  /** Notes that every orphan has been reclaimed since the last call of {@link orphan}. */
+  /** Notes that the records of all lazily dropped slots are reclaimed, so generations can be reused. */
   orphansReclaimed(): void {
     for (let slot = 0; slot < SLOT_COUNT; slot++) this.#slots[slot * STRIDE + RAISED] = 0;
   }

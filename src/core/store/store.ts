@@ -22,7 +22,7 @@ import type { EntryVersion } from "./entry.ts";
 import type { InvalidationRules, Invalidations } from "./invalidations.ts";
 import type { PackedEntry } from "./packed-entry.ts";
 
-/** The largest share of the budget that {@link Store.reserve} sets aside. */
+/** The largest share of the memory budget that {@link Store.reserve} sets aside. */
 export const RESERVED_SHARE_MAX = 0.25;
 
 /** The largest share of the budget admitted for pinned entries (`eviction/pinned-quota.ts`). */
@@ -31,35 +31,33 @@ export const PINNED_SHARE_MAX = 0.5;
 export interface MergeOptions {
   /** The entry is a copy (hint, repair, transfer), not a client's write, so it does not count as a use. */
   readonly cold?: boolean;
-  /** Stores the entry although the floor covers it: the caller has checked that it is not stale. */
+  /** Stores the entry even if it is below the slot's version floor: the caller knows it is not stale. */
   readonly belowFloor?: boolean;
 }
 
 /** One version of a key, identified by the key's hash. */
 export interface HashedVersion extends EntryVersion {
   readonly slot: Slot;
-  /** {@link Store.hashOf} the key. */
+  /** The key's hash, from {@link Store.hashOf}. */
   readonly hash: number;
 }
 
 /** The outcome of {@link Store.applyPurge}. */
 export type PurgeResult =
-  /** Nothing is held under the hash. */
+  /** The store has no entry with this key hash. */
   | { readonly status: "absent" }
-  /** The version was removed, or a newer one is held. */
+  /** The version was removed, or the store has a newer version. */
   | { readonly status: "done" }
-  /** An older value, or the same version pinned, is still held under `key`. */
+  /** The store keeps an older value, or the same version pinned, under `key`. */
   | { readonly status: "disputed"; readonly key: string };
 
-/**
- * Receives the eviction events that other replicas need. Called synchronously: must not re-enter the store.
- */
+/** Receives the eviction events that other replicas need. Must not call back into the store. */
 export interface StoreListener {
   /** An entry was evicted, or a tombstone dropped. */
   purged(purged: HashedVersion): void;
   /** A read raised an entry's use count, or was the first since {@link Store.reportNextRead}. */
   used(slot: Slot, hash: number): void;
-  /** An entry is in the main queue with a use count of 0: it will be evicted unless it is used first. */
+  /** An entry in the main S3-FIFO queue has a use count of 0, so it will be evicted unless it is read. */
   idle(slot: Slot, hash: number): void;
 }
 
@@ -67,16 +65,16 @@ export interface StoreListener {
 export type MergeResult =
   /** The entry was stored, or exactly this version was already held. */
   | { readonly status: "stored" }
-  /** Rejected: the held entry, or the slot's floor or cleared version, is at `heldVersion`. */
+  /** Rejected as too old: the stored entry, or the slot's version floor, is at `heldVersion`. */
   | { readonly status: "newer"; readonly heldVersion: number }
   /** The entry alone is larger than the store's budget allows. */
   | { readonly status: "full" };
 
 export interface StoreStats {
-  /** Live values (expired ones not yet noticed included). */
+  /** The number of values, including expired values that the sweep has not reached yet. */
   readonly entries: number;
   readonly tombstones: number;
-  /** Bytes accounted for: keys, values, per-entry overhead. */
+  /** Memory in use for keys, values and per-entry overhead. */
   readonly bytes: number;
   readonly bytesMax: number;
   /** The part of `bytes` in pinned entries and locks. Nodes up to 0.2.0 do not report it. */
@@ -91,7 +89,6 @@ export interface EntryHead extends Omit<Entry, "value"> {
   readonly size: number | undefined;
 }
 
-/** The entry without its value. */
 export function headOf(entry: Entry): EntryHead {
   return {
     key: entry.key,
@@ -106,10 +103,7 @@ export function headOf(entry: Entry): EntryHead {
   };
 }
 
-/**
- * Observes changes to a store, so that cached copies can be invalidated. Called synchronously: must not
- * re-enter the store.
- */
+/** Observes changes to a store, to invalidate client-side caches. Must not call back into the store. */
 export interface StoreWatch {
   /** Whether the slot is watched. The store checks this before each notification. */
   watches(slot: Slot): boolean;
@@ -117,11 +111,10 @@ export interface StoreWatch {
   changed(slot: Slot, entry: Entry): void;
   /** The value under the key expired or was evicted. */
   gone(slot: Slot, key: string): void;
-  /** All of the slot up to some version was removed. */
+  /** The slot's entries up to some version were removed or invalidated. */
   cleared(slot: Slot): void;
 }
 
-/** Watches no slot. */
 export const NO_WATCH: StoreWatch = Object.freeze({
   watches: () => false,
   changed: () => {},
@@ -150,7 +143,7 @@ export function watchBoth(one: StoreWatch, other: StoreWatch): StoreWatch {
 
 /** Receives the entries of {@link Store.pack}. An argument is valid only during the call. */
 export interface EntryTaker {
-  /** Whether it accepts no more entries. */
+  /** Whether the receiver accepts no more entries. */
   readonly isFull: boolean;
   packed(entry: PackedEntry): void;
   /** Receives an entry that cannot be packed: a chunked value or a transaction entry. */
@@ -162,20 +155,14 @@ export interface Store {
   peek(slot: Slot, key: string): Entry | undefined;
   /** Like {@link Store.peek}, without the value. */
   head(slot: Slot, key: string): EntryHead | undefined;
-  /**
-   * The value under `key`: not a tombstone, not expired at `wallMs`; it may be stale. Counts as a use for
-   * eviction.
-   */
+  /** The key's unexpired, possibly stale value; never a tombstone. Counts as a use for eviction. */
   get(slot: Slot, key: string, wallMs: number): Entry | undefined;
-  /**
-   * Returns a value from {@link Store.get} that is no longer referenced, so that its buffer can be reused.
-   * Calling it is optional.
-   */
+  /** Optionally returns a value from {@link Store.get} that is no longer referenced, for buffer reuse. */
   giveBack?(value: Uint8Array): void;
-  /** Keeps `entry` if it is newer than what is held. */
+  /** Stores `entry` if it is newer than the key's current entry (last write wins). */
   merge(slot: Slot, entry: Entry, wallMs: number, options?: MergeOptions): MergeResult;
 
-  /** Sets the one listener. */
+  /** Sets the listener for eviction events, replacing any previous listener. */
   listen(listener: StoreListener): void;
 
   /** The 32-bit hash, signed, by which replicas name the key to each other. */
@@ -190,47 +177,37 @@ export interface Store {
   /** Makes the next read of the value with that hash notify the listener. */
   reportNextRead(slot: Slot, hash: number): void;
 
-  /** The same for all values. Constant cost. */
+  /** Makes the next read of every value notify the listener. Constant cost. */
   reportNextReads(): void;
 
-  /** The hashes of the slot's values, each as often as its use count. */
+  /** The key hashes of the slot's values, each repeated as many times as its S3-FIFO use count. */
   usedHashes(slot: Slot): readonly number[];
 
   /**
-   * Applies another replica's purge: exactly that version is purged here too. An older value stays, because
-   * the hash may be another key's and the purged version may never have been acknowledged.
-   *
-   * @param isFinal Whether the version is purged even if it is pinned
+   * Removes exactly the version that another replica evicted; a pinned entry only if `isFinal`. An older
+   * value stays, because the hash may be another key's and the evicted version may never have been
+   * acknowledged.
    */
   applyPurge(purged: HashedVersion, isFinal: boolean): PurgeResult;
 
-  /**
-   * Removes a stale entry that the other replicas lack and raises the floor, without notifying the listener.
-   */
+  /** Removes a stale entry that other replicas lack. Raises the version floor; does not call the listener. */
   discard(slot: Slot, key: string): void;
 
-  /** The slot's floor: a write to an absent key is rejected at or below this version. 0 for none. */
+  /** The slot's version floor: a write to an absent key is rejected at or below it. 0 for none. */
   floor(slot: Slot): number;
-  /** Everything of the slot up to this version has been cleared; 0 for none. */
+  /** The version up to which `clear` has removed the slot's entries; 0 for none. */
   clearedVersion(slot: Slot): number;
-  /** At or above the version of everything the slot holds; 0 when it never held anything. Constant cost. */
+  /** An upper bound on the versions in the slot; 0 if the slot never had an entry. Constant cost. */
   newest(slot: Slot): number;
-  /** Raises the floor; lower values do nothing. */
+  /** Raises the slot's version floor. A lower version has no effect. */
   raiseFloor(slot: Slot, version: number): void;
-  /**
-   * Removes the slot's entries up to `version`, and raises the floor and the cleared version to it. Returns
-   * the number of live values removed.
-   */
+  /** Removes the slot's entries up to `version` and refuses such versions later. Returns values removed. */
   clear(slot: Slot, version: number): number;
-  /**
-   * Every entry of the slot, tombstones included, in no particular order; cost proportional to the slot. Not
-   * to be interleaved with changes.
-   */
+  /** Iterates over the slot's values and tombstones, unordered. The store must not change meanwhile. */
   entries(slot: Slot): Iterable<Entry>;
   /**
-   * Passes the slot's entries to `taker`, in the order of {@link Store.heads}, until it is full; returns how
-   * many. Invalidation rules are not applied. An optional fast path, many times faster than
-   * {@link Store.entries}.
+   * Zero-copy alternative to {@link Store.entries}, many times faster: passes entries to `taker` in the order
+   * of {@link Store.heads} until it is full, and returns how many. Does not apply invalidation rules.
    */
   pack?(slot: Slot, taker: EntryTaker): number;
   /** Presizes the slot for `count` entries that are about to arrive. */
@@ -245,11 +222,11 @@ export interface Store {
    * freshness, and a negative-cache entry has no size.
    */
   heads(slot: Slot): Iterable<EntryHead>;
-  /** Live values in the slot. */
+  /** The number of values in the slot. */
   count(slot: Slot): number;
-  /** Order-free digest of the slot's (key, version, origin), tombstones included. Constant cost. */
+  /** An order-independent digest of the slot's keys and versions, for anti-entropy. Constant cost. */
   digest(slot: Slot): SlotDigest;
-  /** Removes the slot entirely, floors included, when this node is no longer one of its replicas. */
+  /** Removes the slot's entries and version floor, when this node is no longer one of its replicas. */
   drop(slot: Slot): void;
   /**
    * Does at most `budget` units of maintenance: turns expired values into tombstones and drops old ones.
@@ -260,13 +237,10 @@ export interface Store {
   sweep(wallMs: number, budget: number): number;
   /** A read-only view of the invalidation rules; {@link Store.invalidate} adds to them. */
   readonly invalidations: Pick<Invalidations, "versionFor" | "since" | "seq">;
-  /**
-   * Invalidates the entries that match the rules, at a cost independent of their number. Returns whether any
-   * rule was new.
-   */
+  /** Adds invalidation rules, at a cost independent of the entries matched. Returns whether any was new. */
   invalidate(rules: InvalidationRules): boolean;
   /**
-   * Sets aside `bytes` of the budget for the node's other data, replacing the previous reservation; later
+   * Reserves `bytes` of the budget for the node's other data, replacing the previous reservation. Later
    * writes free the space. Returns false, and changes nothing, above {@link RESERVED_SHARE_MAX} of the
    * budget.
    */

@@ -14,42 +14,35 @@ import { FIRST_OFFSET, type Log, NONE } from "./log.ts";
 import { CHUNK, DEAD, dueAt, sizeAt, TOMBSTONE } from "./record.ts";
 import type { RecordTable } from "./record-table.ts";
 
-/**
- * Pause between two walks of a segment, per record in the store: 100 times the 15 ns that visiting a record
- * takes.
- */
+/** Pause between two scans of a segment, per record in the store: 100 times the 15 ns that a visit takes. */
 const REST_MS_PER_RECORD = 0.0015;
-/** Records skipped per unit of sweep budget. */
+/** How many unexpired records can be visited for one unit of sweep budget. */
 const VISITS_PER_UNIT = 32;
 
-/** Callbacks for the records that the sweeper visits. */
 export interface SweeperHandlers {
-  /** Handles a due record. May move or remove it, and other records only with their whole segment. */
+  /** Handles an expired record. May move or remove it, but other records only with their whole segment. */
   onDue(ref: number): void;
-  /** Checks whether a value was invalidated. The same restrictions apply. */
+  /** Expires the value if it was invalidated. Has the same restrictions as `onDue`. */
   checkInvalidated(ref: number): void;
 }
 
-/** Walks segments incrementally to find due, invalidated and orphaned records. */
+/** Scans segments incrementally for expired and invalidated records, and for records of dropped slots. */
 export class Sweeper {
   readonly #recordTable: RecordTable;
   readonly #log: Log;
   readonly #handlers: SweeperHandlers;
 
-  /** The expiry walk in progress: its cursor, its due time, and the earliest due time that it skipped. */
+  /** The segment being scanned for expired records. The next fields hold that scan's cursor and times. */
   #segment = NONE;
   #birth = 0;
   #offset = 0;
   #walkedDueMs = Number.POSITIVE_INFINITY;
   #leftDueMs = Number.POSITIVE_INFINITY;
 
-  /** The full scan in progress: its next segment, and whether slots were dropped since it began. */
+  /** The next segment of the full scan for invalidated values and dropped slots; `NONE` between scans. */
   #scanAt = NONE;
   #isOrphanScanDue = false;
-  /**
-   * Whether rules were added since the last invalidation scan began; when the next may begin; whether the
-   * current full scan is one.
-   */
+  /** Whether invalidation rules were added since the last invalidation scan began. */
   #isInvalidationScanDue = false;
   #invalidationScanAtMs = 0;
   #isInvalidationScan = false;
@@ -65,7 +58,7 @@ export class Sweeper {
     this.#isInvalidationScanDue = true;
   }
 
-  /** Schedules a full scan for the orphans of a dropped slot. */
+  /** Schedules a full scan for the records of a lazily dropped slot. */
   slotOrphaned(): void {
     this.#isOrphanScanDue = true;
   }
@@ -74,7 +67,7 @@ export class Sweeper {
     return this.#isOrphanScanDue || this.#scanAt !== NONE;
   }
 
-  /** Does at most `budget` units. */
+  /** Does at most `budget` units of work. Expiring one record costs one unit. */
   sweep(wallMs: number, budget: number): void {
     let units = budget;
     if (this.#isInvalidationScanDue && wallMs >= this.#invalidationScanAtMs && !this.isScanning) {
@@ -139,7 +132,7 @@ export class Sweeper {
     return this.#log.queueOfSegment(this.#segment) !== 0 && this.#log.birthOf(this.#segment) === this.#birth;
   }
 
-  /** Begins to walk the segment that is due first, if any is by now. */
+  /** Starts scanning the segment with the earliest expiry time, if that time has come. */
   #choose(wallMs: number): boolean {
     const { dueMs, pool } = this.#log;
     let first = NONE;
@@ -155,12 +148,12 @@ export class Sweeper {
     this.#offset = FIRST_OFFSET;
     this.#walkedDueMs = firstMs;
     this.#leftDueMs = Number.POSITIVE_INFINITY;
-    // Records written to the segment during the walk lower this again.
+    // Records written to the segment during the scan lower its expiry time again.
     dueMs[first] = Number.POSITIVE_INFINITY;
     return true;
   }
 
-  /** Returns the units done. */
+  /** Continues the expiry scan of the current segment. Returns the units of budget used. */
   #walk(wallMs: number, budget: number): number {
     const log = this.#log;
     const segment = this.#segment;

@@ -3,7 +3,7 @@
 // its own three bytes (WTF-8), so that every JavaScript string round-trips and distinct strings stay
 // distinct.
 
-/** The bytes of the code unit at `index` alone: 1 to 3; a surrogate pair counts 3 + 1, see {@link isPair}. */
+/** The UTF-8 length, 1 to 3 bytes, of a UTF-16 code unit that is not part of a surrogate pair. */
 function unitBytes(unit: number): number {
   return unit < 0x80 ? 1 : unit < 0x800 ? 2 : 3;
 }
