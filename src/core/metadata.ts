@@ -18,7 +18,7 @@
 //
 // An entry's `expiresAt` is when it may no longer be served at all. It is fresh until `staleMs` before that.
 
-import { type Entry, VALUE_FORMAT, type ValueFormat } from "./messages/values.ts";
+import { type Content, type Entry, VALUE_FORMAT, type ValueFormat } from "./messages/values.ts";
 
 const EXTENSION_32 = 0xc9;
 const TYPE = 0x54;
@@ -246,11 +246,7 @@ export function withMetadataOf(before: Pick<Entry, "format" | "value">, next: En
 }
 
 /** When the entry turns stale, in cluster wall time (Unix ms); 0 for never. */
-export function freshUntil({
-  expiresAt,
-  format,
-  value,
-}: Pick<Entry, "expiresAt" | "format" | "value">): number {
+export function freshUntil({ expiresAt, format, value }: Content): number {
   return expiresAt !== 0 && hasMetadata(format, value) ? expiresAt - staleMsOf(value) : expiresAt;
 }
 

@@ -36,7 +36,7 @@ import { Cluster, type ClusterListener } from "./node/cluster.ts";
 import { ClusterTime } from "./node/cluster-time.ts";
 import { ForeignSlots } from "./node/foreign-slots.ts";
 import { Heartbeats } from "./node/heartbeats.ts";
-import { LoadedCopies } from "./node/loaded-copies.ts";
+import { SnapshotData } from "./node/loaded-copies.ts";
 import { Peers } from "./node/peers.ts";
 import { RingLifecycle } from "./node/ring-lifecycle.ts";
 import { SafetyCheck, type SafetyVerdict } from "./node/safety-check.ts";
@@ -118,7 +118,7 @@ export class NodeCore implements Machine<Input, Effect> {
   readonly #invalidationSync: InvalidationSync;
   readonly #peers: Peers;
   readonly #bootstrap: Bootstrap;
-  readonly #loaded: LoadedCopies;
+  readonly #loaded: SnapshotData;
   readonly #notices: PurgeNotices;
   readonly #uses: UseReports;
   readonly #quota: PinnedQuota;
@@ -131,7 +131,7 @@ export class NodeCore implements Machine<Input, Effect> {
 
   constructor(options: NodeCoreOptions, ports: NodeCorePorts, now: Now) {
     const { replication } = options;
-    const { store, hashes, prng, warm } = ports;
+    const { store, hashes, prng, warm, changes } = ports;
     const { clockSkewMsMax } = replication;
     const slots = this.#slots;
     this.#options = options;
@@ -155,10 +155,9 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#outbox = outbox;
     this.#heartbeats = heartbeats;
     this.#clock = clock;
-    const loaded = new LoadedCopies(store, warm);
+    const loaded = new SnapshotData(store, warm);
     this.#loaded = loaded;
-    const { formerMembers } = loaded;
-    const parts = { options, hashes, prng, heartbeats, slots, formerMembers };
+    const parts = { options, hashes, prng, heartbeats, slots, formerMembers: loaded.formerMembers };
     const cluster = new Cluster(parts, this.#listener(), now);
     this.#cluster = cluster;
     const messageIds = new MessageIds(prng.fork("message ids"));
@@ -269,26 +268,15 @@ export class NodeCore implements Machine<Input, Effect> {
       nextId,
     );
     const ringLifecycle = new RingLifecycle({ cluster, fill, hints, slots, outbox, copied: this.#copied });
-    const loads = new LoadLeases({
+    this.#loads = new LoadLeases({
       outbox,
       mark: (key, at, then) => coordinator.mark(key, at, then),
       find: (key, at, then) => coordinator.reads.find(key, at, then),
     });
-    this.#loads = loads;
-    const { changes } = ports;
     this.#changes = changes;
-    const clients = new Clients({
-      options,
-      cluster,
-      coordinator,
-      ringLifecycle,
-      outbox,
-      loads,
-      legacyLockWaiters,
-      lockQueues,
-      uses,
-      changes,
-    });
+    const services = { ...shared, cluster, heartbeats, coordinator, fill, uses };
+    const waiters = { loads: this.#loads, legacyLockWaiters, lockQueues };
+    const clients = new Clients({ ...services, ...waiters, options, ringLifecycle, changes });
     this.#promises = promises;
     this.#transactions = transactions;
     this.#hints = hints;
@@ -297,26 +285,18 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#coordinator = coordinator;
     this.#ringLifecycle = ringLifecycle;
     this.#clients = clients;
-    this.#foreignSlots = new ForeignSlots({ cluster, fill, slots, store });
-    this.#safety = new SafetyCheck({ cluster, heartbeats, outbox });
+    this.#foreignSlots = new ForeignSlots(services);
+    this.#safety = new SafetyCheck(services);
     this.#peers = new Peers({
-      cluster,
-      heartbeats,
-      outbox,
-      store,
-      slots,
+      ...services,
       replica,
-      coordinator,
       acceptor,
       transactions,
       hints,
-      fill,
       catchUp,
       clients,
       invalidationSync: this.#invalidationSync,
-      purges,
       notices,
-      uses,
       quota,
       safety: this.#safety,
       isInSync: () => this.#isInSync(),
@@ -342,13 +322,10 @@ export class NodeCore implements Machine<Input, Effect> {
   get lineage(): Pick<WarmStart, "genesisId" | "members"> | undefined {
     const { ring, membership } = this.#cluster;
     if (ring === undefined || !this.isReady || this.#slots.warmingCount > 0) return undefined;
-    const members = ring.members.flatMap(({ id }) => membership.get(id) ?? []);
-    return {
-      genesisId: this.#bootstrap.id,
-      members: members.map(({ id, address, zone, weight, generation }) => {
-        return { id, address, zone, weight, generation };
-      }),
-    };
+    const members = ring.members
+      .flatMap(({ id }) => membership.get(id) ?? [])
+      .map(({ id, address, zone, weight, generation }) => ({ id, address, zone, weight, generation }));
+    return { genesisId: this.#bootstrap.id, members };
   }
 
   /** Whether a client request arrived recently, so that background work should yield. */
@@ -443,13 +420,8 @@ export class NodeCore implements Machine<Input, Effect> {
 
   #isInSync(): boolean {
     const slots = this.#slots;
-    const isComplete = slots.warmingCount === 0 && slots.repairCount === 0;
-    return (
-      isComplete &&
-      !this.#catchUp.isBehind &&
-      this.#coordinator.reads.suspects.size === 0 &&
-      this.#hints.count === 0
-    );
+    if (slots.warmingCount > 0 || slots.repairCount > 0 || this.#catchUp.isBehind) return false;
+    return this.#coordinator.reads.suspects.size === 0 && this.#hints.count === 0;
   }
 
   #countUnderReplicated(): number {
@@ -591,8 +563,8 @@ export class NodeCore implements Machine<Input, Effect> {
       recordsChanged: () => this.#clients.topologyChanged(),
       ringChanged: (ring, previous, now) => this.#ringChanged(ring, previous, now),
       ringPlanned: (planned, now) => this.#fill.rehearse(planned, now),
-      memberChanged: (member, { isGone, isAnew, ringBefore }, now) => {
-        if (isAnew) {
+      memberChanged: (member, { isGone, isRestarted, ringBefore }, now) => {
+        if (isRestarted) {
           this.#heartbeats.restarted(member);
           this.#invalidationSync.restarted(member);
           this.#coordinator.memberRestarted(member, now);

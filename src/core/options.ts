@@ -172,10 +172,7 @@ export function resolveNodeCoreOptions(input: NodeCoreInput): NodeCoreOptions {
   if (!/^[A-Za-z0-9._-]{1,64}$/.test(options.clusterName)) {
     throw invalidOption("cluster", "1 to 64 characters of A-Z a-z 0-9 . _ -", options.clusterName);
   }
-  for (const [name, value] of [
-    ...Object.entries(options.membership),
-    ...Object.entries(options.replication),
-  ]) {
+  for (const [name, value] of [options.membership, options.replication].flatMap(Object.entries)) {
     checkInteger(name, value, 1, Number.MAX_SAFE_INTEGER);
   }
   if (options.membership.probeTimeoutMs >= options.membership.probeIntervalMs) {

@@ -4,20 +4,15 @@
 import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import { CLUSTER_CAPABILITIES } from "./capabilities.ts";
 import type { SlotStates } from "./cluster/slot-states.ts";
-import { isInRing, type Liveness, type MemberRecord, type RingState } from "./messages/members.ts";
+import { isInRing, type MemberRecord } from "./messages/members.ts";
+import type { TopologyMember } from "./messages/replies.ts";
 import type { NodeCoreOptions } from "./options.ts";
 import type { ChangeStatus } from "./rebalance/change-status.ts";
 import type { CopyCounts } from "./repair/copy.ts";
 import type { Ring } from "./ring/ring.ts";
 import type { StoreStats } from "./store/store.ts";
 
-export interface MemberStatus {
-  readonly id: MemberId;
-  readonly address: string;
-  readonly zone: string;
-  readonly weight: number;
-  readonly liveness: Liveness;
-  readonly ringState: RingState;
+export interface MemberStatus extends TopologyMember {
   /** Whether this node's data connection to the member works now; true for this node itself. */
   readonly isReachable: boolean;
   /** Whether the member has copied all slots that the current ring assigns to it. */
@@ -116,10 +111,10 @@ export interface StatusInput {
 }
 
 export function nodeStatus(input: StatusInput): NodeStatus {
-  const { options, ring, records, slots } = input;
+  const { options, ring, records, slots, slotsUnderReplicated } = input;
   const self = records.find(({ id }) => id === options.id);
   const members = records.map((record) => memberStatus(record, input));
-  const { slotsUnderReplicated } = input;
+  const lacking = CLUSTER_CAPABILITIES.map((name) => [name, input.lacking(name)] as const);
   const copies = ring === undefined ? 0 : Math.min(options.replicas, ring.members.length);
   const isSafe = copies > 1 && slotsUnderReplicated === 0 && input.isInSync;
   return {
@@ -132,24 +127,12 @@ export function nodeStatus(input: StatusInput): NodeStatus {
     uptimeMs: Math.round(input.uptimeMs),
     isReady: self?.ringState === "active",
     isSafe,
-    verdict: verdict({
-      isJoining: self?.ringState === "joining",
-      copies,
-      isSafe,
-      slotsUnderReplicated,
-      hints: input.hints.count,
-      members,
-      replicas: options.replicas,
-    }),
+    verdict: verdict(input, { isJoining: self?.ringState === "joining", copies, isSafe, members }),
     members,
     change: input.change,
     copied: { ...input.copied },
     slotsWarming: slots.warmingCount,
-    lacking: Object.fromEntries(
-      CLUSTER_CAPABILITIES.map((name) => [name, input.lacking(name)] as const).filter(
-        ([, who]) => who.length > 0,
-      ),
-    ),
+    lacking: Object.fromEntries(lacking.filter(([, ids]) => ids.length > 0)),
     slotsUnderReplicated,
     hints: input.hints,
     pending: input.pending,
@@ -205,16 +188,11 @@ export function countUnderReplicated(
   return count;
 }
 
-function verdict(facts: {
-  readonly isJoining: boolean;
-  readonly copies: number;
-  readonly isSafe: boolean;
-  readonly slotsUnderReplicated: number;
-  readonly hints: number;
-  readonly members: readonly MemberStatus[];
-  readonly replicas: number;
-}): string {
-  const { copies, isSafe, slotsUnderReplicated, hints, members, replicas } = facts;
+function verdict(
+  { options: { replicas }, slotsUnderReplicated, hints }: StatusInput,
+  facts: { isJoining: boolean; copies: number; isSafe: boolean; members: readonly MemberStatus[] },
+): string {
+  const { copies, isSafe, members } = facts;
   if (copies === 0) return "WAITING: this node is not in a ring yet";
   const away = members.filter(({ ringState, liveness }) => isInRing(ringState) && liveness !== "alive");
   if (facts.isJoining && away.length > 0)
@@ -229,7 +207,7 @@ function verdict(facts: {
     .filter(({ ringState }) => isInRing(ringState))
     .filter(({ liveness, isSettled }) => liveness !== "alive" || !isSettled)
     .map(({ id, liveness }) => `${id} is ${liveness === "alive" ? "filling its slots" : liveness}`);
-  if (hints > 0) reasons.push(`${hints} writes wait to be handed over`);
+  if (hints.count > 0) reasons.push(`${hints.count} writes wait to be handed over`);
   if (slotsUnderReplicated === 0)
     return `DEGRADED: copies are being compared${reasons.length > 0 ? `; ${reasons.join(", ")}` : ""}`;
   return `DEGRADED: ${slotsUnderReplicated} of ${SLOT_COUNT} slots lack a copy; ${reasons.join(", ")}`;

@@ -1,17 +1,11 @@
 // Warm start: the state that a node loads from a snapshot besides its entries, which are already in the
 // store. The entries are not in sync until they have been compared with other replicas (repair/warming.ts).
 
-import type { MemberId } from "../base/ids.ts";
+import type { MemberRecord } from "./messages/members.ts";
 import type { InvalidationRules } from "./store/invalidations.ts";
 
 /** A ring member at the time of the snapshot. */
-export interface FormerMember {
-  readonly id: MemberId;
-  readonly address: string;
-  readonly zone: string;
-  readonly weight: number;
-  readonly generation: number;
-}
+export type FormerMember = Pick<MemberRecord, "id" | "address" | "zone" | "weight" | "generation">;
 
 /** The cluster ID, ring, invalidations and open transactions recorded in a snapshot. */
 export interface WarmStart {

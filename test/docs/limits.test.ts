@@ -101,7 +101,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "addresses in `--join` or in a client's URL": ["base SEEDS_MAX"],
   "members in the ring": ["core/ring RING_MEMBERS_MAX"],
   "newly discovered members": ["core/membership NEW_MEMBERS_MAX", "core/membership NEW_MEMBERS_WINDOW_MS"],
-  "evictions of dead nodes": ["core/membership BOUND_WINDOW_MS"],
+  "evictions of dead nodes": ["core/membership RATE_WINDOW_MS"],
   "remembered names of nodes that left or were evicted": ["core/membership DEPARTED_MAX"],
   "forged messages from a member, such as a version a year in the future": ["core/node OFFENCES_MAX"],
   "clock skew between a node and the cluster": [REPLICATION_DEFAULTS.clockSkewMsMax],

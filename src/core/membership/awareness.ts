@@ -20,9 +20,4 @@ export class Awareness {
   apply(delta: number): void {
     this.#score = Math.min(this.#scoresMax - 1, Math.max(0, this.#score + delta));
   }
-
-  /** Multiplies the interval by the health score plus one. */
-  scale(intervalMs: number): number {
-    return intervalMs * (this.#score + 1);
-  }
 }

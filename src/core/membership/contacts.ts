@@ -37,7 +37,7 @@ interface Caller {
 }
 
 /** Decides when to dial seeds and dead members, and which. All times are monotonic milliseconds. */
-export class Contacts {
+export class DiscoverySchedule {
   /** The `--join` addresses as `host:port`, without repeats. This node's own may be among them. */
   readonly seeds: readonly string[];
   readonly #healIntervalMs: number;

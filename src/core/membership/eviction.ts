@@ -40,7 +40,7 @@ const TAKEOVER_MS = 10_000;
 /** The longest time that an eviction waits so that other failing members can join the same batch. */
 const BATCH_WAIT_MS = 5_000;
 /** The window of the rate limit: at most a third of the ring's weight is evicted within it. */
-const BOUND_WINDOW_MS = 600_000;
+const RATE_WINDOW_MS = 600_000;
 /** Bound on each list of remembered evictions, arrivals and newcomers; past it the oldest are dropped. */
 const CHANGES_MAX = 4_096;
 
@@ -133,10 +133,8 @@ export class EvictionGuard {
   decide(ring: readonly Candidate[], nowMs: number, joining = 0): EvictionDecision {
     const alive = ring.filter(({ liveness }) => liveness === "alive");
     const replaceable = this.#replaceable(ring, joining);
-    const dead =
-      replaceable.length > 0
-        ? replaceable
-        : ring.filter(({ deadForMs }) => deadForMs >= this.#options.deadGraceMs);
+    const isPastGrace = ({ deadForMs }: Candidate) => deadForMs >= this.#options.deadGraceMs;
+    const dead = replaceable.length > 0 ? replaceable : ring.filter(isPastGrace);
     const whole = ring.filter(({ isGone }) => !isGone).length;
     const isMajority = alive.length * 2 > whole && alive.some(({ id }) => id === this.#self);
     if (dead.length === 0 || !isMajority) return this.#pause(NOTHING);
@@ -157,7 +155,7 @@ export class EvictionGuard {
     const isBatchOpen =
       eligibleForMs < BATCH_WAIT_MS && eligible.length < dead.length + this.#pendingIn(ring);
     if (isBatchOpen || this.#isTooSoon(nowMs)) return { evict: [], ask };
-    return { evict: this.#withinBound(eligible, ring, nowMs), ask };
+    return { evict: this.#withinRateLimit(eligible, ring, nowMs), ask };
   }
 
   /** The dead members, if each has a replacement waiting and may safely be evicted now; otherwise none. */
@@ -204,15 +202,11 @@ export class EvictionGuard {
   }
 
   /** Selects as many eligible members as the eviction rate limit allows, the longest dead first. */
-  #withinBound(
-    eligible: readonly Candidate[],
-    ring: readonly Candidate[],
-    nowMs: number,
-  ): readonly MemberId[] {
-    const isRecent = ({ atMs }: WeightChange) => nowMs - atMs < BOUND_WINDOW_MS;
+  #withinRateLimit(eligible: readonly Candidate[], ring: readonly Candidate[], nowMs: number): MemberId[] {
+    const isRecent = ({ atMs }: WeightChange) => nowMs - atMs < RATE_WINDOW_MS;
     this.#evictions = this.#evictions.filter(isRecent);
     this.#arrivals = this.#arrivals.filter(isRecent);
-    this.#newcomersMs = this.#newcomersMs.filter((atMs) => nowMs - atMs < BOUND_WINDOW_MS);
+    this.#newcomersMs = this.#newcomersMs.filter((atMs) => nowMs - atMs < RATE_WINDOW_MS);
     let gone = weigh(this.#evictions);
     let madeUpFor = this.#newcomersMs.length;
     const present = weigh(ring);

@@ -57,7 +57,7 @@ export class Evictor {
       if (member === undefined) continue;
       const deadForMs = nowMs - member.livenessSinceMs;
       if (!condemns || deadForMs >= options.deadGraceMs + CONDEMNED_MS_MAX) this.evict(member, step);
-      else if (member.record.ringState !== "condemned") this.#condemn(member, step);
+      else if (member.record.ringState !== "condemned") this.#setRingState(member, "condemned", step);
     }
   }
 
@@ -78,16 +78,13 @@ export class Evictor {
   }
 
   evict(member: Member, step: Step): void {
-    const { messenger, view } = this.#parts;
     step.out.push({ kind: "event", event: { type: "evicting", member: member.record.id } });
-    view.change({ ...member.record, ringState: "evicted" }, member.accuser, step);
-    messenger.tellAll([updateOf(member)], step);
+    this.#setRingState(member, "evicted", step);
   }
 
-  #condemn(member: Member, step: Step): void {
-    const { messenger, view } = this.#parts;
-    view.change({ ...member.record, ringState: "condemned" }, member.accuser, step);
-    messenger.tellAll([updateOf(member)], step);
+  #setRingState(member: Member, ringState: "condemned" | "evicted", step: Step): void {
+    this.#parts.view.change({ ...member.record, ringState }, member.accuser, step);
+    this.#parts.messenger.tellAll([updateOf(member)], step);
   }
 
   /**

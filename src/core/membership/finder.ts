@@ -2,23 +2,23 @@
 // node has none, and afterwards dials missing seeds and dead members.
 
 import type { MemberRecord } from "../messages/members.ts";
-import type { Contacts } from "./contacts.ts";
+import type { DiscoverySchedule } from "./contacts.ts";
 import type { MemberTable } from "./member-table.ts";
 import type { Messenger, Step } from "./messenger.ts";
 
-export interface FinderParts {
+export interface SeedDiscoveryParts {
   readonly table: MemberTable;
   readonly messenger: Messenger;
-  readonly contacts: Contacts;
+  readonly contacts: DiscoverySchedule;
 }
 
 /** Emits the discovery rounds and healing attempts that are due. */
-export class Finder {
-  readonly #parts: FinderParts;
+export class SeedDiscovery {
+  readonly #parts: SeedDiscoveryParts;
   /** Cached seeds that match no live member; `undefined` when they must be recomputed. */
   #missing: { readonly version: number; readonly at: readonly string[] } | undefined;
 
-  constructor(parts: FinderParts) {
+  constructor(parts: SeedDiscoveryParts) {
     this.#parts = parts;
   }
 

@@ -6,14 +6,14 @@ import type { FormerMember } from "../warm-start.ts";
 import { absentRecord } from "./record.ts";
 import { placeAfterRestart } from "./view.ts";
 
-export interface Beginning {
+export interface InitialMembers {
   readonly self: FormerMember;
   readonly startsInRing: boolean;
   readonly formerMembers?: readonly FormerMember[];
 }
 
 /** Builds this node's own member record at startup. */
-export function initialRecord({ self, startsInRing, formerMembers = [] }: Beginning): MemberRecord {
+export function initialRecord({ self, startsInRing, formerMembers = [] }: InitialMembers): MemberRecord {
   const own = { ...formerRecord(self), liveness: "alive", ringState: "joining" } as const;
   if (!startsInRing) return own;
   const former = formerMembers.find(({ id }) => id === self.id);

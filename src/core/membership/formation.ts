@@ -38,7 +38,7 @@ const UNLISTED_SETTLE_MS = 20_000;
 export type Verdict = "found" | "look again" | "wait";
 
 /** Decides whether this node bootstraps a new cluster. Used only until the node has joined one. */
-export class Formation {
+export class FounderElection {
   readonly #self: Place;
   readonly #isSingleName: boolean;
   /** The processes that the last discovery round found; `undefined` if that round broke rule 1, 2 or 5. */
@@ -50,7 +50,7 @@ export class Formation {
   /** @param isWarm Whether this node loaded data from a snapshot. */
   constructor(self: MemberId, seeds: readonly string[], isWarm = false) {
     this.#self = { id: self, isWarm };
-    this.#isSingleName = seeds.length === 1 && mayStandForMany(seeds[0]!);
+    this.#isSingleName = seeds.length === 1 && mayResolveToMany(seeds[0]!);
   }
 
   /** Handles an incoming dial. A higher-ranked node or a cluster member voids the round (rule 5). */
@@ -95,7 +95,7 @@ function isBefore(one: Place, other: Place): boolean {
 }
 
 /** Whether the seed may resolve to several nodes. IP addresses and loopback names mean one node. */
-function mayStandForMany(seed: string): boolean {
+function mayResolveToMany(seed: string): boolean {
   const host = parseAddress(seed)?.host ?? "";
   return !isIpAddress(host) && !isLoopbackHost(host);
 }

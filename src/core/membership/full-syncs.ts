@@ -3,7 +3,7 @@
 
 import type { Prng } from "../../base/prng.ts";
 import type { MembershipOptions } from "../options.ts";
-import type { Laggards } from "./laggards.ts";
+import type { LaggingMembers } from "./laggards.ts";
 import type { MemberTable } from "./member-table.ts";
 import type { Correspondent, Messenger, Step } from "./messenger.ts";
 
@@ -14,7 +14,7 @@ export interface FullSyncsParts {
   readonly options: MembershipOptions;
   readonly table: MemberTable;
   readonly messenger: Messenger;
-  readonly laggards: Laggards;
+  readonly laggards: LaggingMembers;
   readonly prng: Prng;
 }
 

@@ -16,7 +16,7 @@ const GRACE_MS = 2_000;
 const INTERVAL_SHARE = 1 / 8;
 
 /** Picks members for extra full syncs, among those that do not report being in sync with this ring. */
-export class Laggards {
+export class LaggingMembers {
   readonly #table: MemberTable;
   readonly #ringId: () => RingId | "";
   readonly #prng: Prng;

@@ -53,12 +53,14 @@ export function addWitness(member: Member, witness: MemberId): void {
  * omit its record, or two nodes would keep restoring the record to each other.
  */
 export function isFading({ record, livenessSinceMs }: Member, nowMs: number): boolean {
-  return neverCame(record) && nowMs - livenessSinceMs >= OUT_MS / 2;
+  return diedWhileJoining(record) && nowMs - livenessSinceMs >= OUT_MS / 2;
 }
 
-function neverCame({ ringState, liveness }: MemberRecord): boolean {
+function diedWhileJoining({ ringState, liveness }: MemberRecord): boolean {
   return ringState === "joining" && liveness === "dead";
 }
+
+type Lists = Readonly<Record<"peers" | "livePeers" | "suspects" | "deadPeers", readonly Member[]>>;
 
 /** This node's table of all known members, including itself. */
 export class MemberTable {
@@ -139,7 +141,8 @@ export class MemberTable {
     for (const { record, outSinceMs, livenessSinceMs } of [...this.#all]) {
       const wasOut = isOut(record.ringState);
       const sinceMs = wasOut ? outSinceMs : livenessSinceMs;
-      if (record.id === this.#selfId || !(wasOut || neverCame(record)) || nowMs - sinceMs < OUT_MS) continue;
+      if (record.id === this.#selfId || !(wasOut || diedWhileJoining(record)) || nowMs - sinceMs < OUT_MS)
+        continue;
       if (wasOut) this.departed.add(record, outSinceMs);
       this.delete(record.id);
       forgotten.push(record.id);
@@ -248,11 +251,4 @@ export class MemberTable {
     };
     return this.#lists;
   }
-}
-
-interface Lists {
-  readonly peers: readonly Member[];
-  readonly livePeers: readonly Member[];
-  readonly suspects: readonly Member[];
-  readonly deadPeers: readonly Member[];
 }

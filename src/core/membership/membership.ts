@@ -22,6 +22,7 @@ import type { MemberId, RingId } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { Effect, Introduction, Now, Sight } from "../machine.ts";
 import {
+  type GossipMessage,
   isInRing,
   type MemberRecord,
   type Place,
@@ -30,27 +31,28 @@ import {
   type Update,
   wantedPlace,
 } from "../messages/members.ts";
+import type { PlaceRequest } from "../messages/requests.ts";
 import type { MembershipOptions } from "../options.ts";
 import type { FormerMember } from "../warm-start.ts";
 import { Awareness } from "./awareness.ts";
-import { Contacts } from "./contacts.ts";
+import { DiscoverySchedule } from "./contacts.ts";
 import { EvictionGuard } from "./eviction.ts";
 import { Evictor } from "./evictor.ts";
-import { Finder } from "./finder.ts";
+import { SeedDiscovery } from "./finder.ts";
 import { formerRecord, initialRecord } from "./first-records.ts";
 import { FullSyncs } from "./full-syncs.ts";
-import { Laggards } from "./laggards.ts";
+import { LaggingMembers } from "./laggards.ts";
 import { type Member, MemberTable } from "./member-table.ts";
-import { type MembershipMessage, Messenger, type Step, updateOf } from "./messenger.ts";
+import { type Correspondent, Messenger, type Step, updateOf } from "./messenger.ts";
 import { Prober } from "./prober.ts";
 import { Probing } from "./probing.ts";
 import { isOut } from "./record.ts";
-import { type Sender, View } from "./view.ts";
+import { View } from "./view.ts";
 
 /** How often the table is swept for members to drop. */
 const SWEEP_MS = 60_000;
 /** The shortest time between two notices that tell a member that it has left or was evicted. */
-const OUTCAST_SPACING_MS = 1_000;
+const DEPARTED_NOTICE_SPACING_MS = 1_000;
 
 /** A node's identity and settings at startup. */
 export interface MembershipConfig {
@@ -104,8 +106,8 @@ export class Membership {
   readonly #prober: Prober;
   readonly #probing: Probing;
   readonly #awareness: Awareness;
-  readonly #contacts: Contacts;
-  readonly #finder: Finder;
+  readonly #contacts: DiscoverySchedule;
+  readonly #finder: SeedDiscovery;
   readonly #guard: EvictionGuard;
   readonly #evictor: Evictor;
   readonly #syncs: FullSyncs;
@@ -116,7 +118,7 @@ export class Membership {
   #over = { version: -1, isOver: false };
 
   constructor(config: MembershipConfig, prng: Prng, now: Now) {
-    const { options, self, seeds, outGeneration = 0, condemns = false } = config;
+    const { options, self, seeds, startsInRing, outGeneration = 0, condemns = false } = config;
     const nowMs = now.monoMs;
     const table = new MemberTable(initialRecord(config), nowMs);
     for (const former of config.formerMembers ?? [])
@@ -124,16 +126,15 @@ export class Membership {
     const awareness = new Awareness(options.awarenessMax);
     const guard = new EvictionGuard(self.id, options, config.replicas);
     const prober = new Prober(options, prng.fork("probe"), nowMs);
-    const messengerParts = { table, options, isAnnounced: config.startsInRing };
-    const messenger = new Messenger(messengerParts, prng.fork("gossip"), nowMs);
+    const messenger = new Messenger({ table, options, prng: prng.fork("gossip") }, startsInRing, nowMs);
     const { healIntervalMs } = options;
-    const contacts = new Contacts({ seeds, healIntervalMs }, prng.fork("heal"), nowMs);
+    const contacts = new DiscoverySchedule({ seeds, healIntervalMs }, prng.fork("heal"), nowMs);
     const view = new View({ options, table, messenger, prober, awareness, contacts, guard, outGeneration });
     const shared = { options, table, messenger, view };
     const ringId = config.ringId ?? (() => "" as const);
     const isReachable = config.isReachable ?? (() => true);
     const syncPrng = prng.fork("sync");
-    const laggards = new Laggards(table, ringId, prng.fork("laggards"), nowMs);
+    const laggards = new LaggingMembers(table, ringId, prng.fork("laggards"), nowMs);
     this.#options = options;
     this.#table = table;
     this.#messenger = messenger;
@@ -142,7 +143,7 @@ export class Membership {
     this.#probing = new Probing({ ...shared, prober, awareness });
     this.#awareness = awareness;
     this.#contacts = contacts;
-    this.#finder = new Finder({ table, messenger, contacts });
+    this.#finder = new SeedDiscovery({ table, messenger, contacts });
     this.#guard = guard;
     this.#evictor = new Evictor({ ...shared, guard, prng: syncPrng, condemns, isReachable, ringId }, nowMs);
     this.#syncs = new FullSyncs({ ...shared, laggards, prng: syncPrng }, nowMs);
@@ -185,10 +186,7 @@ export class Membership {
   /** Addresses of ring members that may still be running behind a partition. */
   get possiblyLiveAddresses(): readonly string[] {
     const mayLive = (member: Member) => isInRing(member.record.ringState) && !this.#table.isGone(member);
-    return this.#table
-      .peers()
-      .filter(mayLive)
-      .map(({ record }) => record.address);
+    return this.#table.peers().flatMap((member) => (mayLive(member) ? [member.record.address] : []));
   }
 
   get healthScore(): number {
@@ -196,8 +194,7 @@ export class Membership {
   }
 
   get counters(): MembershipCounters {
-    const { recordsRefused, recordsIgnored, recordsForged, membersExcess } = this.#view;
-    return { recordsRefused, recordsIgnored, recordsForged, membersExcess };
+    return { ...this.#view.counters };
   }
 
   /** Whether the member's process has certainly ended, as opposed to being partitioned. */
@@ -207,7 +204,7 @@ export class Membership {
   }
 
   /** Handles a gossip message from another member. `fromAddress` is the sender's advertised address. */
-  handle(from: MemberId, fromAddress: string, message: MembershipMessage, now: Now, out: Effect[]): void {
+  handle(from: MemberId, fromAddress: string, message: GossipMessage, now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
     if (from === this.self.id) {
       if (fromAddress !== this.self.address) this.#view.reportDuplicate(fromAddress, step);
@@ -215,8 +212,12 @@ export class Membership {
     }
     const sender = { id: from, address: fromAddress };
     const member = this.#table.recall(from);
-    if (member !== undefined && isOut(member.record.ringState) && !bringsNewer(message, member.record)) {
-      this.#answerOutcast(member, sender, message, step);
+    if (
+      member !== undefined &&
+      isOut(member.record.ringState) &&
+      !hasNewerGeneration(message, member.record)
+    ) {
+      this.#answerDeparted(member, sender, message, step);
       return;
     }
     if (member !== undefined) member.heardMs = now.monoMs;
@@ -326,11 +327,7 @@ export class Membership {
    * Requests a new zone or weight for this node; `undefined` keeps the value. A joining node changes at once,
    * a ring member after the data has been pre-copied. Does nothing after leaving or eviction.
    */
-  wish(
-    { zone, weight }: { readonly zone: string | undefined; readonly weight: number | undefined },
-    now: Now,
-    out: Effect[],
-  ): void {
+  wish({ zone, weight }: Pick<PlaceRequest, "zone" | "weight">, now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
     const { self } = this;
     const asked = wantedPlace(self) ?? self;
@@ -390,7 +387,7 @@ export class Membership {
     return { now, out };
   }
 
-  #receive(sender: Sender, message: MembershipMessage, step: Step): void {
+  #receive(sender: Correspondent, message: GossipMessage, step: Step): void {
     if ("updates" in message) this.#view.learnUpdates(sender, message.updates, step);
     switch (message.kind) {
       case "probe":
@@ -418,14 +415,15 @@ export class Membership {
   }
 
   /** Tells a sender that this node considers it dead, so that it refutes. Other replies already say so. */
-  #answerDead(sender: Sender, step: Step): void {
+  #answerDead(sender: Correspondent, step: Step): void {
     const member = this.#table.get(sender.id);
     if (member?.record.liveness === "dead") this.#messenger.accuse(member, sender.address, step);
   }
 
   /** Tells a member that it has left or was evicted, and otherwise ignores its message (invariant 2). */
-  #answerOutcast(member: Member, sender: Sender, message: MembershipMessage, step: Step): void {
-    if (message.kind !== "sync") this.#messenger.accuse(member, sender.address, step, OUTCAST_SPACING_MS);
+  #answerDeparted(member: Member, sender: Correspondent, message: GossipMessage, step: Step): void {
+    if (message.kind !== "sync")
+      this.#messenger.accuse(member, sender.address, step, DEPARTED_NOTICE_SPACING_MS);
     else this.#messenger.answerSync(sender, message, step);
   }
 
@@ -450,7 +448,7 @@ export class Membership {
 }
 
 /** Whether the message carries a later generation of its sender than `known`. */
-function bringsNewer(message: MembershipMessage, known: MemberRecord): boolean {
+function hasNewerGeneration(message: GossipMessage, known: MemberRecord): boolean {
   if (message.kind === "nack" || message.kind === "departed") return false;
   const records = message.kind === "sync" ? message.records : message.updates.map(({ record }) => record);
   return records.some(({ id, generation }) => id === known.id && generation > known.generation);

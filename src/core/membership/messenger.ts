@@ -20,9 +20,6 @@ const REDIAL_SPACING_MS = 1_000;
 /** The shortest time between two messages that tell one member that it is suspect or dead. */
 const TELL_SPACING_MS = 200;
 
-/** The gossip messages that membership speaks. */
-export type MembershipMessage = GossipMessage;
-
 /** The context for handling one input: the current time, and the list that collects effects. */
 export interface Step {
   readonly now: Now;
@@ -45,18 +42,14 @@ export class Messenger {
   #gossipAtMs: number;
 
   constructor(
-    parts: {
-      readonly table: MemberTable;
-      readonly options: MembershipOptions;
-      readonly isAnnounced: boolean;
-    },
-    prng: Prng,
+    parts: { readonly table: MemberTable; readonly options: MembershipOptions; readonly prng: Prng },
+    isAnnounced: boolean,
     nowMs: number,
   ) {
     this.#table = parts.table;
     this.#options = parts.options;
-    this.#isAnnounced = parts.isAnnounced;
-    this.#prng = prng;
+    this.#isAnnounced = isAnnounced;
+    this.#prng = parts.prng;
     this.#gossipAtMs = nowMs;
   }
 
@@ -72,12 +65,12 @@ export class Messenger {
     this.tellAll([{ record: this.#table.self, accuser: "" }], step);
   }
 
-  send(to: Correspondent, message: MembershipMessage, step: Step): void {
+  send(to: Correspondent, message: GossipMessage, step: Step): void {
     step.out.push({ kind: "send", to: to.id, address: to.address, path: "gossip", message });
   }
 
   /** Sends a message to the address in the member's record. Ignores unknown members. */
-  sendTo(id: MemberId, message: MembershipMessage, step: Step): void {
+  sendTo(id: MemberId, message: GossipMessage, step: Step): void {
     const member = this.#table.get(id);
     if (member !== undefined) this.send(member.record, message, step);
   }

@@ -32,12 +32,7 @@ export type ProbeAction =
   | { readonly do: "probe"; readonly target: MemberId; readonly seq: number }
   | { readonly do: "request"; readonly helper: MemberId; readonly target: MemberId; readonly seq: number }
   /** Answers another member's request for an indirect probe. */
-  | {
-      readonly do: "ack" | "nack";
-      readonly to: MemberId;
-      readonly address: string;
-      readonly seq: number;
-    }
+  | { readonly do: "ack" | "nack"; readonly to: MemberId; readonly address: string; readonly seq: number }
   | {
       readonly do: "verdict";
       readonly target: MemberId;
@@ -140,22 +135,13 @@ export class Prober {
     if (running?.isUrgent) return;
     // The urgent probe repeats the older probe's requests, so nothing is lost.
     if (running !== undefined) this.#probes.delete(running.seq);
-    const lengthMs = URGENT_TIMEOUTS * this.#options.probeTimeoutMs * (view.score + 1);
-    this.#start(member, { isUrgent: true, indirectMs: nowMs, verdictMs: nowMs + lengthMs }, nowMs, out);
+    const verdictMs = nowMs + URGENT_TIMEOUTS * this.#options.probeTimeoutMs * (view.score + 1);
+    out.push(this.#start({ target: member, isUrgent: true, sinceMs: nowMs, indirectMs: nowMs, verdictMs }));
     this.#askDue(view, nowMs, out);
   }
 
   /** Starts an indirect probe for another member. Does nothing beyond {@link RELAYS_MAX}. */
-  relay(
-    request: {
-      readonly asker: MemberId;
-      readonly address: string;
-      readonly seq: number;
-      readonly target: MemberId;
-    },
-    nowMs: number,
-    out: ProbeAction[],
-  ): void {
+  relay(request: Omit<Relay, "askerSeq" | "nackMs">, nowMs: number, out: ProbeAction[]): void {
     if (this.#relays.size >= RELAYS_MAX) return;
     const seq = this.#nextSeq();
     const nackMs = nowMs + NACK_SHARE * this.#options.probeTimeoutMs;
@@ -204,7 +190,9 @@ export class Prober {
     const target = this.#nextTarget(view);
     if (target === undefined) return;
     const indirectMs = nowMs + this.#options.probeTimeoutMs;
-    this.#start(target, { isUrgent: false, indirectMs, verdictMs: nowMs + intervalMs }, nowMs, out);
+    out.push(
+      this.#start({ target, isUrgent: false, sinceMs: nowMs, indirectMs, verdictMs: nowMs + intervalMs }),
+    );
   }
 
   /** Extends all probes in flight by `ms` after a stall of this node: their answers may be waiting unread. */
@@ -231,23 +219,10 @@ export class Prober {
     this.#nextMs = Math.max(this.#nextMs, nowMs);
   }
 
-  #start(
-    target: MemberId,
-    times: { readonly isUrgent: boolean; readonly indirectMs: number; readonly verdictMs: number },
-    nowMs: number,
-    out: ProbeAction[],
-  ): void {
+  #start(probe: Omit<RunningProbe, "seq" | "isPostponed" | "helpers" | "nacks">): ProbeAction {
     const seq = this.#nextSeq();
-    this.#probes.set(seq, {
-      ...times,
-      seq,
-      target,
-      sinceMs: nowMs,
-      isPostponed: false,
-      helpers: new Set(),
-      nacks: new Set(),
-    });
-    out.push({ do: "probe", target, seq });
+    this.#probes.set(seq, { ...probe, seq, isPostponed: false, helpers: new Set(), nacks: new Set() });
+    return { do: "probe", target: probe.target, seq };
   }
 
   #askDue(view: ProbeView, nowMs: number, out: ProbeAction[]): void {

@@ -57,9 +57,8 @@ export class Probing {
 
   /** Probes a member at once, because the connection to it broke. */
   probeUrgently(id: MemberId, step: Step): void {
-    this.#run(step, (actions) =>
-      this.#parts.prober.probeUrgently(id, this.#members, step.now.monoMs, actions),
-    );
+    const { prober } = this.#parts;
+    this.#run(step, (actions) => prober.probeUrgently(id, this.#members, step.now.monoMs, actions));
   }
 
   /** Acks a probe only if it names this node: the address may have belonged to another member. */
@@ -126,15 +125,11 @@ export class Probing {
         return;
       }
       case "ack":
-        messenger.send(
-          { id: action.to, address: action.address },
-          { kind: "ack", seq: action.seq, updates: [] },
-          step,
-        );
+      case "nack": {
+        const { to: id, address, do: kind, seq } = action;
+        messenger.send({ id, address }, kind === "ack" ? { kind, seq, updates: [] } : { kind, seq }, step);
         return;
-      case "nack":
-        messenger.send({ id: action.to, address: action.address }, { kind: "nack", seq: action.seq }, step);
-        return;
+      }
       case "verdict":
         this.#takeVerdict(action, step);
     }

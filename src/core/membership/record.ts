@@ -129,26 +129,18 @@ const STEPS_MAX = 1_000;
  */
 export function isLeap(known: MemberRecord, received: MemberRecord): boolean {
   if (known.generation !== received.generation) return false;
-  return stepsBetween(known, received) > STEPS_MAX;
-}
-
-/** The largest advance among the record's counters. */
-function stepsBetween(known: MemberRecord, received: MemberRecord): number {
-  return Math.max(
+  const steps = Math.max(
     received.incarnation - known.incarnation,
     received.ringSeq - known.ringSeq,
     received.placeSeq - known.placeSeq,
     (received.wanted?.seq ?? 0) - (known.wanted?.seq ?? 0),
   );
+  return steps > STEPS_MAX;
 }
 
 /** Whether a record's numbers are in range, given this node's wall clock (ms since 1970). */
 export function isPlausible(record: MemberRecord, wallMs: number): boolean {
-  return (
-    record.generation <= wallMs + GENERATION_AHEAD_MS_MAX &&
-    record.incarnation <= SEQUENCE_MAX &&
-    record.ringSeq <= SEQUENCE_MAX &&
-    record.placeSeq <= SEQUENCE_MAX &&
-    (record.wanted?.seq ?? 0) <= SEQUENCE_MAX
-  );
+  const { generation, incarnation, ringSeq, placeSeq, wanted } = record;
+  const largest = Math.max(incarnation, ringSeq, placeSeq, wanted?.seq ?? 0);
+  return generation <= wallMs + GENERATION_AHEAD_MS_MAX && largest <= SEQUENCE_MAX;
 }

@@ -26,11 +26,11 @@ import {
 import type { MembershipOptions } from "../options.ts";
 import type { Awareness } from "./awareness.ts";
 import { UPDATES_PER_MESSAGE_MAX } from "./broadcasts.ts";
-import type { Contacts } from "./contacts.ts";
+import type { DiscoverySchedule } from "./contacts.ts";
 import { outRecord } from "./departed.ts";
 import type { EvictionGuard } from "./eviction.ts";
 import { addWitness, MEMBERS_MAX, type Member, type MemberTable } from "./member-table.ts";
-import { type Messenger, type Step, updateOf } from "./messenger.ts";
+import { type Correspondent, type Messenger, type Step, updateOf } from "./messenger.ts";
 import type { Prober } from "./prober.ts";
 import { compareRing, isLeap, isOut, isPlausible, isSameLiveness, mergeRecords } from "./record.ts";
 import { Suspicion, suspicionTimes } from "./suspicion.ts";
@@ -41,11 +41,6 @@ const DUPLICATE_SPACING_MS = 10_000;
 /** Rate limit on new members, enough for a whole cluster that starts at once. Further ones are ignored. */
 const NEW_MEMBERS_MAX = 1_024;
 const NEW_MEMBERS_WINDOW_MS = 10_000;
-
-export interface Sender {
-  readonly id: MemberId;
-  readonly address: string;
-}
 
 interface ReceivedRecord {
   readonly record: MemberRecord;
@@ -60,7 +55,7 @@ interface ViewParts {
   readonly messenger: Messenger;
   readonly prober: Prober;
   readonly awareness: Awareness;
-  readonly contacts: Contacts;
+  readonly contacts: DiscoverySchedule;
   readonly guard: EvictionGuard;
   /** The last generation of this node that is known to have left or been evicted; 0 for none. */
   readonly outGeneration: number;
@@ -72,10 +67,7 @@ export class View {
   #duplicateAtMs = Number.NEGATIVE_INFINITY;
   /** The last generation of this node that is known, from startup or gossip, to be out of the ring. */
   #outGeneration: number;
-  #recordsRefused = 0;
-  #recordsIgnored = 0;
-  #recordsForged = 0;
-  #membersExcess = 0;
+  readonly counters = { recordsRefused: 0, recordsIgnored: 0, recordsForged: 0, membersExcess: 0 };
   /** New members in the current rate-limit window, and the window's start. */
   #newMembers = 0;
   #newMembersSinceMs = Number.NEGATIVE_INFINITY;
@@ -85,29 +77,9 @@ export class View {
     this.#outGeneration = parts.outGeneration;
   }
 
-  /** Records refused because their generation or numbers were out of range. */
-  get recordsRefused(): number {
-    return this.#recordsRefused;
-  }
-
-  /** The refused records that no correct member can hold. */
-  get recordsForged(): number {
-    return this.#recordsForged;
-  }
-
-  /** Records of new members above the rate limit. */
-  get membersExcess(): number {
-    return this.#membersExcess;
-  }
-
-  /** Records for which there was no room. */
-  get recordsIgnored(): number {
-    return this.#recordsIgnored;
-  }
-
   /** Merges piggybacked updates. Updates past 4,096 are ignored, as in {@link learnSync}. */
-  learnUpdates(sender: Sender, received: readonly Update[], step: Step): void {
-    this.#recordsIgnored += Math.max(0, received.length - MEMBERS_MAX);
+  learnUpdates(sender: Correspondent, received: readonly Update[], step: Step): void {
+    this.counters.recordsIgnored += Math.max(0, received.length - MEMBERS_MAX);
     const updates = received.slice(0, MEMBERS_MAX);
     for (const { record, accuser } of updates) {
       const source = accuser === "" ? sender.id : accuser;
@@ -118,8 +90,8 @@ export class View {
   }
 
   /** Merges the member table of a full sync. Ignores records past 4,096: no valid table has more. */
-  learnSync(sender: Sender, sync: Sync, step: Step): void {
-    this.#recordsIgnored += Math.max(0, sync.records.length - MEMBERS_MAX);
+  learnSync(sender: Correspondent, sync: Sync, step: Step): void {
+    this.counters.recordsIgnored += Math.max(0, sync.records.length - MEMBERS_MAX);
     const records = sync.records.slice(0, MEMBERS_MAX);
     for (const record of records) {
       this.#learn({ record, accuser: sender.id, from: sender.id, isSync: true }, step);
@@ -129,7 +101,7 @@ export class View {
   }
 
   /** Stores received tombstones of departed members, or merges them if the members are in the table. */
-  learnDeparted(sender: Sender, boots: readonly DepartedBoot[], step: Step): void {
+  learnDeparted(sender: Correspondent, boots: readonly DepartedBoot[], step: Step): void {
     const { table } = this.#parts;
     for (const boot of boots) {
       const record = outRecord(boot);
@@ -199,27 +171,26 @@ export class View {
   #learn(received: ReceivedRecord, step: Step): void {
     const { table } = this.#parts;
     if (!isPlausible(received.record, step.now.wallMs)) {
-      this.#recordsRefused++;
-      this.#recordsForged++;
+      this.counters.recordsRefused++;
+      this.counters.recordsForged++;
       return;
     }
     if (isOut(received.record.ringState) && table.departed.covers(received.record)) return;
-    const held = table.recall(received.record.id)?.record;
-    if (held !== undefined && isLeap(held, received.record)) {
-      this.#recordsRefused++;
+    const known = table.recall(received.record.id)?.record;
+    if (known !== undefined && isLeap(known, received.record)) {
+      this.counters.recordsRefused++;
       return;
     }
     if (received.record.id === table.self.id) {
       this.#learnOfSelf(received.record, step);
       return;
     }
-    const known = held;
     if (known === undefined && !this.#hasRoomForNewMember(step.now.monoMs)) {
-      this.#recordsIgnored++;
+      this.counters.recordsIgnored++;
       return;
     }
     const isSoftened = received.isSync && !isOut(table.self.ringState);
-    const incoming = isSoftened ? softened(received.record, known) : received.record;
+    const incoming = isSoftened ? deadAsSuspect(received.record, known) : received.record;
     const merged = known === undefined ? incoming : mergeRecords(known, incoming);
     if (merged !== known) this.change(merged, received.accuser, step);
     this.#countAccusation(received, step);
@@ -235,7 +206,7 @@ export class View {
       this.#newMembers = 0;
     }
     if (++this.#newMembers <= NEW_MEMBERS_MAX) return true;
-    this.#membersExcess++;
+    this.counters.membersExcess++;
     return false;
   }
 
@@ -257,7 +228,7 @@ export class View {
   }
 
   /** Sends newer records, in one message, to a sender that missed a restart, a leave or an eviction. */
-  #correct(sender: Sender, received: readonly MemberRecord[], step: Step): void {
+  #correct(sender: Correspondent, received: readonly MemberRecord[], step: Step): void {
     const { table, messenger } = this.#parts;
     const updates: Update[] = [];
     for (const record of received) {
@@ -387,7 +358,7 @@ function isOutdated(received: MemberRecord, known: MemberRecord): boolean {
 }
 
 /** Downgrades `dead` from a full sync to `suspect` (invariant 3), unless the member is out of the ring. */
-function softened(record: MemberRecord, known: MemberRecord | undefined): MemberRecord {
+function deadAsSuspect(record: MemberRecord, known: MemberRecord | undefined): MemberRecord {
   const isFinal = isOut(record.ringState) || (known !== undefined && isOut(known.ringState));
   return record.liveness === "dead" && !isFinal ? { ...record, liveness: "suspect" } : record;
 }

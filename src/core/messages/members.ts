@@ -70,11 +70,8 @@ export interface ProbeAck {
 }
 
 /** SWIM ping-req: asks to probe `target`. Answered with an ack, or a nack at 80 % of the timeout. */
-export interface ProbeRequest {
+export interface ProbeRequest extends Omit<Probe, "kind"> {
   readonly kind: "probeRequest";
-  readonly seq: number;
-  readonly target: MemberId;
-  readonly updates: readonly Update[];
 }
 
 export interface ProbeNack {
@@ -96,10 +93,7 @@ export interface Sync {
 }
 
 /** A member's tombstone: this generation, and every earlier one, has permanently left the ring. */
-export interface DepartedBoot {
-  readonly id: MemberId;
-  readonly address: string;
-  readonly generation: number;
+export interface DepartedBoot extends Pick<MemberRecord, "id" | "address" | "generation"> {
   /** Milliseconds since the member left or was evicted. */
   readonly outForMs: number;
 }

@@ -7,26 +7,7 @@ import type { GossipMessage } from "./members.ts";
 import type { About, ReportMessage, SafetyQuery, SafetyReply, Secrets } from "./nodes.ts";
 import type { PurgeMessage } from "./purges.ts";
 import type { RedisServerMessage } from "./redis-server.ts";
-import type {
-  CatchUp,
-  CatchUpReply,
-  ClearReplica,
-  ClearReplicaReply,
-  Decide,
-  Invalidate,
-  Invalidated,
-  PromiseReply,
-  PromiseRequest,
-  Pull,
-  PullLoaded,
-  PullNewer,
-  PullReply,
-  ReadReplica,
-  ReadReplicaReply,
-  Replicate,
-  ReplicateReply,
-  Settle,
-} from "./replicas.ts";
+import type { ReplicationMessage } from "./replicas.ts";
 import type { ClientReply, Pong } from "./replies.ts";
 import type { ClientRequest, Ping } from "./requests.ts";
 
@@ -34,26 +15,9 @@ import type { ClientRequest, Ping } from "./requests.ts";
 export type Path = "client" | "peer" | "gossip";
 
 export type PeerMessage =
-  | ReadReplica
-  | ReadReplicaReply
-  | Replicate
-  | ReplicateReply
-  | PromiseRequest
-  | PromiseReply
-  | Decide
-  | Settle
-  | ClearReplica
-  | ClearReplicaReply
+  | ReplicationMessage
   | Forward
   | Forwarded
-  | Pull
-  | PullLoaded
-  | PullNewer
-  | PullReply
-  | CatchUp
-  | CatchUpReply
-  | Invalidate
-  | Invalidated
   | PurgeMessage
   | SafetyQuery
   | SafetyReply

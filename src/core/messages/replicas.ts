@@ -134,10 +134,7 @@ export interface PromiseReply extends Omit<ReadReplicaReply, "kind"> {
 }
 
 /** One of the client operations batched into a version, with the outcome to return to its retries. */
-export interface DecidedOperation {
-  readonly opClient: number;
-  readonly opSeq: number;
-  readonly attempt: number;
+export interface DecidedOperation extends RepeatedOperation {
   readonly number: number;
 }
 
@@ -294,3 +291,23 @@ export interface CatchUpReply {
   /** Slots whose hints overflowed, which the asking node must copy instead. At most 16,384, ascending. */
   readonly slots: readonly Slot[];
 }
+
+export type ReplicationMessage =
+  | ReadReplica
+  | ReadReplicaReply
+  | Replicate
+  | ReplicateReply
+  | PromiseRequest
+  | PromiseReply
+  | Decide
+  | Settle
+  | ClearReplica
+  | ClearReplicaReply
+  | Pull
+  | PullLoaded
+  | PullNewer
+  | PullReply
+  | CatchUp
+  | CatchUpReply
+  | Invalidate
+  | Invalidated;

@@ -2,7 +2,7 @@
 
 import type { ErrorCode } from "../../base/errors.ts";
 import type { MemberId, RingId } from "../../base/ids.ts";
-import type { Liveness, RingState } from "./members.ts";
+import type { MemberRecord } from "./members.ts";
 import type { ReplicateReply } from "./replicas.ts";
 import type { Outcome, ReadMode, ValueFormat, WriteMode } from "./values.ts";
 
@@ -151,14 +151,10 @@ export interface Topology {
   readonly members: readonly TopologyMember[];
 }
 
-export interface TopologyMember {
-  readonly id: MemberId;
-  readonly address: string;
-  readonly zone: string;
-  readonly weight: number;
-  readonly liveness: Liveness;
-  readonly ringState: RingState;
-}
+export type TopologyMember = Pick<
+  MemberRecord,
+  "id" | "address" | "zone" | "weight" | "liveness" | "ringState"
+>;
 
 /**
  * The changes since the sender's last {@link Topology} or update, for clients with the capability

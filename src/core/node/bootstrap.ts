@@ -6,11 +6,11 @@ import type { Hashes } from "../../base/hash.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { Introduction, Now, Sight } from "../machine.ts";
-import { Formation } from "../membership/formation.ts";
+import { FounderElection } from "../membership/formation.ts";
 import { isInRing } from "../messages/members.ts";
 import type { NodeCoreOptions } from "../options.ts";
 import type { Cluster } from "./cluster.ts";
-import type { LoadedCopies } from "./loaded-copies.ts";
+import type { SnapshotData } from "./loaded-copies.ts";
 
 /** How long the first node of a restarted cluster waits for former members. Later ones join as new. */
 const FORMER_MS_MAX = 10_000;
@@ -24,13 +24,13 @@ export interface BootstrapParts {
   readonly outbox: Outbox;
   readonly hashes: Hashes;
   readonly prng: Prng;
-  readonly loaded: LoadedCopies;
+  readonly loaded: SnapshotData;
 }
 
 /** Holds the cluster ID, and bootstraps a new cluster or abandons a dead one. */
 export class Bootstrap {
   readonly #parts: BootstrapParts;
-  readonly #formation: Formation;
+  readonly #formation: FounderElection;
   #id: string;
   #mayLeaveAtMs = Number.NEGATIVE_INFINITY;
   /** When to evict the snapshot's members that have not returned after a full cluster restart. */
@@ -39,7 +39,7 @@ export class Bootstrap {
   constructor(parts: BootstrapParts, now: Now) {
     const { id, seeds, genesisId } = parts.options;
     this.#parts = parts;
-    this.#formation = new Formation(id, seeds, parts.loaded.isKept);
+    this.#formation = new FounderElection(id, seeds, parts.loaded.isKept);
     this.#id = "";
     if (genesisId !== "") this.#founded(genesisId, now);
   }
@@ -101,7 +101,7 @@ export class Bootstrap {
   #founded(id: string, now: Now): void {
     const { loaded } = this.#parts;
     this.#formerUntilMs = now.monoMs + FORMER_MS_MAX;
-    this.#id = loaded.heirOf(id);
+    this.#id = loaded.successorIdOf(id);
     loaded.belongTo(this.#id);
     this.#emitBootstrapped(true);
   }

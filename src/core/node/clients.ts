@@ -40,20 +40,25 @@ export interface ClientsParts {
   readonly changes: ChangeLog | undefined;
 }
 
-const ALWAYS_TAKEN: ReadonlySet<ClientRequest["kind"]> = new Set([
-  ...(["command", "place", "snapshot"] as const),
-  ...(["follow", "release", "confirm", "use"] as const),
+type RequestKind = ClientRequest["kind"];
+
+const NEVER_SHED = new Set<RequestKind>([
+  "command",
+  "place",
+  "snapshot",
+  "follow",
+  "release",
+  "confirm",
+  "use",
 ]);
 
 /**
  * Requests that are never shed, besides heartbeats: operator commands, and requests that reduce load, such as
  * releasing a load lease that other clients wait for, or storing a value that would be loaded again.
  */
-function isAlwaysTaken(request: ClientRequest): boolean {
-  return (
-    ALWAYS_TAKEN.has(request.kind) ||
-    (request.kind === "write" && request.change.type === "put" && isLoaded(request.change))
-  );
+function isNeverShed(request: ClientRequest): boolean {
+  if (NEVER_SHED.has(request.kind)) return true;
+  return request.kind === "write" && request.change.type === "put" && isLoaded(request.change);
 }
 
 /** Dispatches client requests and publishes the topology. */
@@ -207,7 +212,7 @@ export class Clients {
     if (retryAfterMs === 0) return false;
     const ids: number[] = [];
     for (const request of requests) {
-      if (request.kind === "ping" || isAlwaysTaken(request)) this.request(client, request, now, realNow);
+      if (request.kind === "ping" || isNeverShed(request)) this.request(client, request, now, realNow);
       else ids.push(request.id);
     }
     for (let start = 0; start < ids.length; start += REFUSED_IDS_MAX) {
@@ -263,14 +268,9 @@ export class Clients {
     const members = cluster.membership
       .records()
       .filter(({ ringState }) => isInRing(ringState))
-      .map(({ id, address, zone, weight, liveness, ringState }) => ({
-        id,
-        address,
-        zone,
-        weight,
-        liveness,
-        ringState,
-      }));
+      .map(({ id, address, zone, weight, liveness, ringState }) => {
+        return { id, address, zone, weight, liveness, ringState };
+      });
     const { ringId } = cluster;
     return { kind: "topology", ringId, replicas, defaultWrite, defaultRead, valueBytesMax, members };
   }

@@ -25,7 +25,7 @@ const SKEW_DEAD_BAND_MS = 50;
  */
 const COMPARISON_ROUNDS = 20;
 /** The longer wait (10 s) for a skew measurement when this node's clock is ahead of every peer's. */
-const UNSECONDED_ROUNDS = 200;
+const CLOCK_AHEAD_ROUNDS = 200;
 
 export interface ClockWatchParts {
   readonly time: ClusterTime;
@@ -80,7 +80,7 @@ export class ClockWatch {
     if (measuredMs !== undefined) {
       this.#isCompared = true;
       time.correct(Math.abs(measuredMs) > SKEW_DEAD_BAND_MS ? measuredMs : 0);
-    } else if (this.#isComparable() || this.#mayBeTold()) {
+    } else if (this.#isComparable() || this.#awaitsPeerClock()) {
       return;
     } else {
       time.trustOwn();
@@ -94,8 +94,8 @@ export class ClockWatch {
 
   #wait(): void {
     const { heartbeats, clockSkewMsMax } = this.#parts;
-    const isSeconded = heartbeats.skewsMs().some((skewMs) => skewMs >= -clockSkewMsMax);
-    this.#hasWaited = ++this.#rounds >= (isSeconded ? COMPARISON_ROUNDS : UNSECONDED_ROUNDS);
+    const isConfirmedByPeer = heartbeats.skewsMs().some((skewMs) => skewMs >= -clockSkewMsMax);
+    this.#hasWaited = ++this.#rounds >= (isConfirmedByPeer ? COMPARISON_ROUNDS : CLOCK_AHEAD_ROUNDS);
   }
 
   /**
@@ -118,7 +118,7 @@ export class ClockWatch {
   }
 
   /** After a forward clock jump in a ring of two: whether the peer may still show which time is right. */
-  #mayBeTold(): boolean {
+  #awaitsPeerClock(): boolean {
     const { time, heartbeats } = this.#parts;
     this.#unresolvedRounds = time.isLeapUnresolved ? this.#unresolvedRounds + 1 : 0;
     return time.isLeapUnresolved && heartbeats.isAnyReachable && this.#unresolvedRounds <= COMPARISON_ROUNDS;

@@ -47,10 +47,10 @@ export interface ClusterListener {
   memberChanged(member: MemberId, change: MemberChange, now: Now): void;
 }
 
-/** Whether a member died (`isGone`) or restarted (`isAnew`). */
+/** Whether a member died (`isGone`) or restarted (`isRestarted`). */
 export interface MemberChange {
   readonly isGone: boolean;
-  readonly isAnew: boolean;
+  readonly isRestarted: boolean;
   /** The ring before this change, because the member may already be missing from the current ring. */
   readonly ringBefore: Ring | undefined;
 }
@@ -342,8 +342,9 @@ export class Cluster implements ClusterView {
       seen.set(record.id, record);
       if (before === undefined || record.id === this.self) continue;
       const isGone = record.liveness === "dead" && before.liveness !== "dead";
-      const isAnew = record.generation !== before.generation;
-      if (isGone || isAnew) this.#listener.memberChanged(record.id, { isGone, isAnew, ringBefore }, now);
+      const isRestarted = record.generation !== before.generation;
+      if (isGone || isRestarted)
+        this.#listener.memberChanged(record.id, { isGone, isRestarted, ringBefore }, now);
     }
     this.#seen = seen;
   }

@@ -43,10 +43,7 @@ const TRIP_MS_MAX = 50;
 const REDIAL_SPACING_MS = 500;
 
 /** How many members to ping round-robin per {@link HEARTBEAT_MS}, and how long a full round then takes. */
-export function roundOf(
-  members: number,
-  leaseMs: number,
-): { readonly turns: number; readonly roundMs: number } {
+export function roundOf(members: number, leaseMs: number): Readonly<{ turns: number; roundMs: number }> {
   const ticksMax = Math.max(1, Math.floor(leaseMs / HEARTBEAT_MS));
   const turns = Math.max(TURNS_MIN, Math.ceil(members / ticksMax));
   return { turns, roundMs: HEARTBEAT_MS * Math.max(1, Math.ceil(members / turns)) };
@@ -80,23 +77,15 @@ export class Heartbeats {
   readonly #outbox: Outbox;
   #nextPingMs = 0;
   #lastTickMs = Number.NEGATIVE_INFINITY;
-  /** How many members are pinged round-robin per heartbeat interval ({@link roundOf}). */
-  #turns = TURNS_MIN;
-  #roundMs = HEARTBEAT_MS;
+  #round = { turns: TURNS_MIN, roundMs: HEARTBEAT_MS };
   /** Pings sent along with a pong since the last tick. They count towards the round-robin quota. */
   #turnsTaken = 0;
   #isPingAllDue = false;
   /** Pongs to pings sent before this time are ignored, because the clock has jumped since. */
-  #askedAnewMs = Number.NEGATIVE_INFINITY;
+  #ignorePongsBeforeMs = Number.NEGATIVE_INFINITY;
 
-  constructor(
-    options: {
-      /** Heartbeats that may be missed before a member counts as unreachable. */
-      readonly missedMax: number;
-      readonly leaseMs: number;
-    },
-    outbox: Outbox,
-  ) {
+  /** `missedMax`: how many heartbeats a member may miss before it counts as unreachable. */
+  constructor(options: { readonly missedMax: number; readonly leaseMs: number }, outbox: Outbox) {
     this.#silenceMsMax = HEARTBEAT_MS * (options.missedMax + 0.5);
     this.#leaseMs = options.leaseMs;
     this.#outbox = outbox;
@@ -140,10 +129,8 @@ export class Heartbeats {
     const wanted = new Set(members);
     for (const id of this.#peers.keys()) if (!wanted.has(id)) this.#peers.delete(id);
     for (const id of members) if (!this.#peers.has(id)) this.#peers.set(id, newPeer());
-    const { turns, roundMs } = roundOf(this.#peers.size, this.#leaseMs);
-    this.#turns = turns;
-    this.#roundMs = roundMs;
-    this.#outbox.notesReceivers = this.#peers.size > this.#turns;
+    this.#round = roundOf(this.#peers.size, this.#leaseMs);
+    this.#outbox.notesReceivers = this.#peers.size > this.#round.turns;
   }
 
   /** Any message from the member shows that its link works. Returns whether it has just become reachable. */
@@ -160,14 +147,14 @@ export class Heartbeats {
   /** Answers a ping with a ping if one is due soon, so that it shares a frame with the pong. */
   pinged(member: MemberId, now: Now): void {
     const peer = this.#peers.get(member);
-    if (peer === undefined || now.monoMs - peer.lastPingMs < this.#roundMs / 2) return;
+    if (peer === undefined || now.monoMs - peer.lastPingMs < this.#round.roundMs / 2) return;
     this.#turnsTaken++;
     this.#ping(member, peer, now);
   }
 
   pong(member: MemberId, pong: Pong, now: Now): void {
     const peer = this.#peers.get(member);
-    if (peer === undefined || pong.sentMs < this.#askedAnewMs) return;
+    if (peer === undefined || pong.sentMs < this.#ignorePongsBeforeMs) return;
     peer.answeredMs = Math.max(peer.answeredMs, Math.min(pong.sentMs, now.monoMs));
     const sample = pong.monoMs - now.monoMs;
     const tripMs = Math.max(0, now.monoMs - pong.sentMs);
@@ -263,14 +250,14 @@ export class Heartbeats {
    * takes several ticks, the time counts from the first unanswered ping.
    */
   #isSilent({ lastHeardMs, owesSinceMs }: Peer, { monoMs }: Now): boolean {
-    const graceMs = this.#roundMs > HEARTBEAT_MS ? 0 : HEARTBEAT_MS;
+    const graceMs = this.#round.roundMs > HEARTBEAT_MS ? 0 : HEARTBEAT_MS;
     return monoMs - Math.max(lastHeardMs, owesSinceMs - graceMs) > this.#silenceMsMax;
   }
 
   /** The members to ping now: the next in round-robin order, and those whose reachability needs checking. */
   #due(now: Now): readonly [MemberId, Peer][] {
     const isPingAllDue = this.#isPingAllDue;
-    let turns = this.#turns - this.#turnsTaken;
+    let turns = this.#round.turns - this.#turnsTaken;
     this.#isPingAllDue = false;
     this.#turnsTaken = 0;
     const unanswering = this.#unansweringReceivers();
@@ -313,7 +300,7 @@ export class Heartbeats {
    * earlier pings may have waited in a socket, and are ignored.
    */
   leapt(now: Now): void {
-    this.#askedAnewMs = now.monoMs;
+    this.#ignorePongsBeforeMs = now.monoMs;
     for (const peer of this.#peers.values()) peer.answeredMs = Number.NEGATIVE_INFINITY;
     this.wallClockSet();
     this.stalled(LONG_STALL_MS, now);

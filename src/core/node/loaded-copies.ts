@@ -17,7 +17,7 @@ const FAMILY_LENGTH = 8;
 const NO_MEMBERS: readonly FormerMember[] = Object.freeze([]);
 
 /** Keeps or drops the snapshot's data once the cluster and the ring are known. */
-export class LoadedCopies {
+export class SnapshotData {
   readonly #store: Store;
   readonly #warm: WarmStart | undefined;
   /** Keys that were loaded or copied with a prepared transaction value. Kept until this node is in sync. */
@@ -44,7 +44,7 @@ export class LoadedCopies {
   }
 
   /** Derives a restarted cluster's ID from the new random `id`, keeping the prefix of the snapshot's ID. */
-  heirOf(id: string): string {
+  successorIdOf(id: string): string {
     return this.#isKept && this.#warm !== undefined
       ? familyOf(this.#warm.genesisId) + id.slice(FAMILY_LENGTH)
       : id;

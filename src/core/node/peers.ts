@@ -88,11 +88,8 @@ export class Peers {
     }
   }
 
-  link(
-    { member, path, isUp, address, capabilities = "all" }: Extract<Input, { kind: "link" }>,
-    now: Now,
-    realNow: Now,
-  ): void {
+  link(input: Extract<Input, { kind: "link" }>, now: Now, realNow: Now): void {
+    const { member, path, isUp, address, capabilities = "all" } = input;
     const { catchUp, cluster, heartbeats, invalidationSync, outbox } = this.#parts;
     if (path === "peer" && isUp) cluster.introduced(member, capabilities);
     if (path === "peer" && !isUp) cluster.parted(member);
@@ -154,31 +151,18 @@ export class Peers {
       this.#offend(from, "version", now);
       return;
     }
-    const {
-      acceptor,
-      clients,
-      catchUp,
-      cluster,
-      coordinator,
-      fill,
-      hints,
-      heartbeats,
-      invalidationSync,
-      outbox,
-      replica,
-      transactions,
-    } = this.#parts;
+    const { acceptor, catchUp, clients, cluster, coordinator, fill, hints, outbox, replica } = this.#parts;
     switch (message.kind) {
       case "ping": {
         // A member considered dead must learn that before a pong renews its lease (view-lease.ts).
         if (cluster.membership.get(from)?.liveness === "dead") return;
         const { monoMs, wallMs } = realNow;
         outbox.heartbeat(from, { kind: "pong", sentMs: message.sentMs, monoMs, wallMs });
-        heartbeats.pinged(from, realNow);
+        this.#parts.heartbeats.pinged(from, realNow);
         return;
       }
       case "pong":
-        heartbeats.pong(from, message, realNow);
+        this.#parts.heartbeats.pong(from, message, realNow);
         return;
       case "read": {
         const reply = replica.read(message);
@@ -208,7 +192,7 @@ export class Peers {
         outbox.peer(from, acceptor.decide(message, from, now));
         return;
       case "settle":
-        transactions.settle(message, now);
+        this.#parts.transactions.settle(message, now);
         return;
       case "clearReplica":
         this.#syncIfOtherRing(from, message.ringId, realNow);
@@ -240,7 +224,8 @@ export class Peers {
         return;
       }
       case "invalidated":
-        if (!invalidationSync.confirmed(from, message.id)) coordinator.invalidated(from, message, now);
+        if (!this.#parts.invalidationSync.confirmed(from, message.id))
+          coordinator.invalidated(from, message, now);
         return;
       case "pullLoaded":
       case "pullNewer":
@@ -284,7 +269,7 @@ export class Peers {
         fill.pulled(from, message, now);
         return;
       case "catchUp":
-        invalidationSync.tell(from);
+        this.#parts.invalidationSync.tell(from);
         outbox.peer(from, { kind: "catchUpReply", id: message.id, ...hints.drain(from) });
         hints.replay(now);
         return;
@@ -316,35 +301,19 @@ export class Peers {
   }
 
   #pull(from: MemberId, pull: Pull | PullLoaded | PullNewer, now: Now): void {
-    const {
-      clients,
-      cluster: view,
-      hints,
-      invalidationSync,
-      outbox,
-      purges,
-      slots,
-      store,
-      uses,
-    } = this.#parts;
-    invalidationSync.tell(from);
+    const { clients, cluster: view, hints, outbox, purges, slots, store, uses } = this.#parts;
+    this.#parts.invalidationSync.tell(from);
     const answer = answerPull(pull, { store, slots, view, purges }, clients.isServing(now));
     for (const entry of answer.entries) hints.explain(from, entry);
     outbox.peer(from, answer);
     const done = pull.slots.slice(0, answer.slotsDone);
-    uses.sendCounts(
-      from,
-      done.filter((_, index) => answer.entitled[index] && !answer.isSame[index]),
-    );
+    const transferred = done.filter((_, index) => answer.entitled[index] && !answer.isSame[index]);
+    uses.sendCounts(from, transferred);
     if (pull.kind !== "pull" || pull.isRehearsal || answer.status !== "ok") return;
-    const begun = pull.slots.slice(
-      pull.after === "" ? 0 : 1,
-      answer.slotsDone + (answer.after === "" ? 0 : 1),
-    );
-    hints.pulling(
-      from,
-      begun.filter((slot) => slots.isEntitled(slot)),
-    );
+    const first = pull.after === "" ? 0 : 1;
+    const end = answer.slotsDone + (answer.after === "" ? 0 : 1);
+    const begun = pull.slots.slice(first, end).filter((slot) => slots.isEntitled(slot));
+    hints.pulling(from, begun);
   }
 
   #clear(from: MemberId, message: ClearReplica, now: Now): void {

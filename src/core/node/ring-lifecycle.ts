@@ -4,7 +4,7 @@
 // The rules are in ring-change.ts (state transitions) and abort-rules.ts (when to abort a change). This file
 // applies them to this node's record whenever their inputs change.
 
-import type { MemberId, RingId } from "../../base/ids.ts";
+import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import type { Now } from "../machine.ts";
@@ -43,15 +43,7 @@ export class RingLifecycle {
   /** How many full syncs this node has requested since leaving. Picks the next member round-robin. */
   #asked = 0;
   /** The inputs of the last {@link advance}. */
-  #lastInputs: {
-    readonly viewVersion: number;
-    readonly preparedRingId: RingId | "";
-    readonly isFilled: boolean;
-  } = {
-    viewVersion: -1,
-    preparedRingId: "",
-    isFilled: false,
-  };
+  #lastInputs = { viewVersion: -1, preparedRingId: "", isFilled: false };
 
   /** These two callbacks are allocated once, because every {@link advance} needs them. */
   readonly #isReachable = (member: MemberId) => this.#parts.cluster.answers(member);
@@ -162,8 +154,8 @@ export class RingLifecycle {
     else if (next === "return" && !this.#isLeaving) cluster.startOver(now);
     const records = cluster.membership.records();
     const others = { records, isReachable: this.#isReachable, isGone: this.#isGone };
-    const isHopeful = ringState !== "leaving" || hasMajority(others);
-    if (this.#leavePatience.isOver(isHopeful, now.monoMs)) this.#release();
+    const canProgress = ringState !== "leaving" || hasMajority(others);
+    if (this.#leavePatience.isOver(canProgress, now.monoMs)) this.#release();
   }
 
   /** Lets the process exit once the other members have taken over this node's data. */
@@ -176,8 +168,8 @@ export class RingLifecycle {
       .records()
       .filter(({ id, ringState }) => id !== cluster.self && isInRing(ringState));
     // A live but unreachable member would never receive the hints for the writes that it missed.
-    const isPatient = now.monoMs - this.#leftMs < UNREACHABLE_PATIENCE_MS;
-    const hasAll = (id: MemberId) => hints.isHandedOver(id) || (!isPatient && !cluster.isUsable(id));
+    const awaitsUnreachable = now.monoMs - this.#leftMs < UNREACHABLE_PATIENCE_MS;
+    const hasAll = (id: MemberId) => hints.isHandedOver(id) || (!awaitsUnreachable && !cluster.isUsable(id));
     const isTaken = others.every(
       ({ id, liveness, settledRingId }) =>
         liveness === "dead" || (settledRingId === cluster.ring?.id && hasAll(id)),

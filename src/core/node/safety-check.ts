@@ -4,7 +4,7 @@
 // and a member may still be catching up on writes that this node knows nothing about. So every member is
 // queried, and only replies to queries sent after the caller's request count.
 
-import type { MemberId, RingId } from "../../base/ids.ts";
+import type { MemberId } from "../../base/ids.ts";
 import { SAFETY } from "../capabilities.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { Now } from "../machine.ts";
@@ -67,13 +67,7 @@ export class SafetyCheck {
    */
   verdict(own: SafetyVerdict, askedMs: number, now: Now): SafetyVerdict | undefined {
     if (!own.isSafe) return own;
-    const { ringId } = this.#parts.cluster;
-    const states = this.#others().map((member) => ({
-      member,
-      state: this.#stateOf(member, askedMs, ringId),
-    }));
-    const named = (wanted: string) =>
-      states.filter(({ state }) => state === wanted).map(({ member }) => member);
+    const named = (state: string) => this.#others().filter((id) => this.#stateOf(id, askedMs) === state);
     const [behind, silent] = [named("behind"), named("silent")];
     if (behind.length > 0)
       return { isSafe: false, verdict: `DEGRADED: copies are being repaired on ${behind.join(", ")}` };
@@ -82,12 +76,12 @@ export class SafetyCheck {
     return { isSafe: false, verdict: `DEGRADED: no answer from ${silent.join(", ")}` };
   }
 
-  #stateOf(member: MemberId, askedMs: number, ringId: RingId | ""): "inSync" | "behind" | "silent" {
+  #stateOf(member: MemberId, askedMs: number): "inSync" | "behind" | "silent" {
     const { cluster, heartbeats } = this.#parts;
     if (!cluster.can(member, SAFETY)) return heartbeats.answeredMs(member) >= askedMs ? "inSync" : "silent";
     const reply = this.#replies.get(member);
     if (reply === undefined || reply.sentMs < askedMs) return "silent";
-    return reply.isInSync && reply.ringId === ringId ? "inSync" : "behind";
+    return reply.isInSync && reply.ringId === cluster.ringId ? "inSync" : "behind";
   }
 
   #others(): readonly MemberId[] {

@@ -12,6 +12,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
+import { countByMember } from "./slot-table.ts";
 
 /** How strictly replicas are spread over zones. With a single zone, both rules give plain ring order. */
 export type ZoneRule = "distinct" | "preferred";
@@ -45,7 +46,8 @@ export interface WalkInput {
 /** Returns `copies` distinct member indexes for each slot, in preference order with the owner first. */
 export function computeReplicaTable({ owners, members, copies }: WalkInput): Uint16Array {
   const zones = numberZones(members);
-  const owning = membersOwning(owners, members.length);
+  const ownedCounts = countByMember(owners, members.length);
+  const owning = [...ownedCounts.keys()].filter((member) => ownedCounts[member]! > 0);
   // A member of tiny weight may own no slot. The clockwise walk never finds it, so it holds no replicas.
   assert(owning.length >= copies, "caps that spread slots over as many members as there are copies");
   const zonesOwning = new Set(owning.map((owner) => zones[owner])).size;
@@ -60,13 +62,6 @@ export function computeReplicaTable({ owners, members, copies }: WalkInput): Uin
     table.set(walked.row, slot * copies);
   }
   return table;
-}
-
-/** Indexes of the members that own a slot, ascending. */
-function membersOwning(owners: Uint16Array, memberCount: number): readonly number[] {
-  const isOwning = new Uint8Array(memberCount);
-  for (let slot = 0; slot < owners.length; slot++) isOwning[owners[slot]!] = 1;
-  return [...isOwning.keys()].filter((member) => isOwning[member] === 1);
 }
 
 /** Numbers the zones, and returns each member's zone number. */

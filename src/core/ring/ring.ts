@@ -19,7 +19,7 @@ import { interned } from "../../base/interned.ts";
 import { internLists } from "./intern-lists.ts";
 import { computeReplicaTable, computeZoneRule, type ZoneRule } from "./preference.ts";
 import { computeCaps, computeShares, type Shares } from "./shares.ts";
-import { computeSlotTable } from "./slot-table.ts";
+import { computeSlotTable, countByMember } from "./slot-table.ts";
 
 /** Version of the placement algorithm: raise it if placement changes. The handshake rejects a mismatch. */
 export const HASH_VERSION = 1;
@@ -90,24 +90,17 @@ export class Ring {
     this.#indexes = new Map(this.members.map(({ id }, index) => [id, index]));
     assert(this.#indexes.size === this.members.length, "ids that are unique");
     this.#copies = Math.min(parameters.replicas, this.members.length);
-    this.#shares = computeShares(
-      this.members.map(({ weight }) => weight),
-      this.#copies,
-    );
+    const weights = this.members.map(({ weight }) => weight);
+    this.#shares = computeShares(weights, this.#copies);
     const scorers = this.members.map(({ id, weight }) => ({ seed: mix32(hashes.hash32(id)), weight }));
-    const { owners, counts } = computeSlotTable(
-      scorers,
-      computeCaps(this.#shares, SLOT_COUNT, parameters.capPercent),
-    );
+    const caps = computeCaps(this.#shares, SLOT_COUNT, parameters.capPercent);
+    const { owners, counts } = computeSlotTable(scorers, caps);
     this.#ownedCounts = counts;
     this.zoneRule = computeZoneRule(this.members, this.#copies);
     this.#table = computeReplicaTable({ owners, members: this.members, copies: this.#copies });
-    this.#replicaCounts = countReplicas(this.#table, this.members.length);
-    this.#lists = internLists({
-      table: this.#table,
-      copies: this.#copies,
-      ids: this.members.map(({ id }) => id),
-    });
+    this.#replicaCounts = countByMember(this.#table, this.members.length);
+    const ids = this.members.map(({ id }) => id);
+    this.#lists = internLists({ table: this.#table, copies: this.#copies, ids });
   }
 
   /** The configured replication factor. A slot has fewer replicas while there are fewer members. */
@@ -189,12 +182,6 @@ function checkInput(members: readonly RingMember[], { replicas, capPercent }: Ri
   for (const { weight } of members) {
     assert(Number.isInteger(weight) && weight >= 1 && weight <= 64, "a weight from 1 to 64");
   }
-}
-
-function countReplicas(table: Uint16Array, memberCount: number): Uint32Array {
-  const counts = new Uint32Array(memberCount);
-  for (let place = 0; place < table.length; place++) counts[table[place]!]! += 1;
-  return counts;
 }
 
 /** Returns a copy of the members, sorted bytewise by id. */

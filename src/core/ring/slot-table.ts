@@ -50,9 +50,14 @@ function assignFirstChoices(members: readonly Scorer[]): Assignment {
   members.forEach((member, index) => {
     claimSlots(index, member, { scores, owners });
   });
-  const counts = new Uint32Array(members.length);
-  for (let slot = 0; slot < SLOT_COUNT; slot++) counts[owners[slot]!]! += 1;
-  return { owners, counts, scores };
+  return { owners, counts: countByMember(owners, members.length), scores };
+}
+
+/** Counts how often each member occurs in a table of member indexes. */
+export function countByMember(table: Uint16Array, memberCount: number): Uint32Array {
+  const counts = new Uint32Array(memberCount);
+  for (let place = 0; place < table.length; place++) counts[table[place]!]! += 1;
+  return counts;
 }
 
 /** Returns the lowest-scored slots of each member that owns more slots than its cap. */

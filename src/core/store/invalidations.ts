@@ -13,8 +13,8 @@ import { hasMetadata, tagHashesOf } from "../metadata.ts";
 
 /** The most tag rules, and the most prefix rules: about 3 MB. Beyond it, the oldest rules are merged. */
 const RULES_MAX = 32_768;
-/** How many of the oldest tag rules are merged into the catch-all rule when the table is full. */
-const WIDENED = RULES_MAX / 4;
+/** The share of tag rules, oldest first, that is merged into the catch-all rule when the table is full. */
+const WIDENED_SHARE = 1 / 4;
 
 /** A batch of rules, as nodes exchange them. Each invalidates a tag (by hash) or a prefix up to a version. */
 export interface InvalidationRules {
@@ -111,7 +111,7 @@ export class Invalidations {
 
   #widenTags(): void {
     let { version } = this.#tagged;
-    const widened = Math.max(1, Math.floor((this.#rulesMax * WIDENED) / RULES_MAX));
+    const widened = Math.max(1, Math.floor(this.#rulesMax * WIDENED_SHARE));
     for (const [hash, rule] of [...this.#tags].slice(0, this.#tags.size - this.#rulesMax + widened)) {
       this.#tags.delete(hash);
       if (rule.version > version) version = rule.version;
@@ -121,10 +121,8 @@ export class Invalidations {
 
   /** Replaces the two oldest prefixes with their common prefix. */
   #widenPrefix(): void {
-    const [[one, rule], [other, otherRule]] = [...this.#prefixes].slice(0, 2) as [
-      [string, Rule],
-      [string, Rule],
-    ];
+    const [oldest, secondOldest] = this.#prefixes;
+    const [[one, rule], [other, otherRule]] = [oldest!, secondOldest!]; // the table is over its limit
     let length = 0;
     while (length < one.length && one[length] === other[length]) length++;
     for (const prefix of [one, other]) this.#removePrefix(prefix);

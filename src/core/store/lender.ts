@@ -19,7 +19,7 @@ const SPARE_EXCESS = 2;
 const LOOP_WORDS_MAX = 64;
 
 /** Copies values out of the store, and pools the buffers of large ones. */
-export class Lender {
+export class ValueBuffers {
   #buffer = new ArrayBuffer(0);
   #shared = new Int32Array(this.#buffer);
   /** Words used in the shared buffer. */

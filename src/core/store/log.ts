@@ -129,6 +129,11 @@ export class Log {
     return this.#births[segment]!;
   }
 
+  /** Whether the segment is still in use, and has not been reused since {@link birthOf} returned `birth`. */
+  isCurrent(segment: number, birth: number): boolean {
+    return segment !== NONE && this.#queue[segment] !== 0 && this.#births[segment] === birth;
+  }
+
   /** The byte offset just past the segment's last record. */
   usedOf(segment: number): number {
     return this.#used[segment]!;

@@ -2,7 +2,7 @@
 // the cost is amortised over many calls.
 //
 // It empties a segment in one of two ways:
-// - Compaction ("cleaning"): the live records move to a receiving segment of the same queue and about the
+// - Compaction: the live records move to a receiving segment of the same queue and about the
 //   same age, which frees the dead bytes. Preferred when it frees enough, because eviction lowers the hit
 //   ratio.
 // - Eviction by S3-FIFO (Yang et al., SOSP 2023): the victim is the oldest segment of the small queue while
@@ -32,18 +32,22 @@ const RECORD_COST = 256;
  */
 const COST_PER_USE = 2 ** 20;
 /** The most segments compacted in a step before evicting: compaction frees nothing if records pack badly. */
-const CLEANINGS_MAX = 4;
+const COMPACTIONS_MAX = 4;
 
-/** Called for an evicted value, before its record is removed. */
-export type OnEvicted = (ref: number) => void;
+export interface ReclaimerHandlers {
+  /** Called for an evicted value, before its record is removed. */
+  onEvicted(ref: number): void;
+  /** Called when a value was reinserted into the main queue and its use count fell to 0. */
+  onIdle(ref: number): void;
+  /** Drops a tombstone before its time, and raises its slot's version floor instead. */
+  dropTombstone(ref: number): void;
+}
 
 /** Frees segments by compaction or S3-FIFO eviction. */
 export class Reclaimer {
   readonly #recordTable: RecordTable;
   readonly #pool: SegmentPool;
-  readonly #onEvicted: OnEvicted;
-  readonly #dropTombstone: (ref: number) => void;
-  readonly #onIdle: (ref: number) => void;
+  readonly #handlers: ReclaimerHandlers;
   readonly ghosts = new Ghosts();
 
   #victim = NONE;
@@ -51,22 +55,10 @@ export class Reclaimer {
   #offset = 0;
   #isEvicting = false;
 
-  constructor(
-    parts: {
-      readonly recordTable: RecordTable;
-      readonly pool: SegmentPool;
-      /** Drops a tombstone before its time, and raises its slot's version floor instead. */
-      readonly dropTombstone: (ref: number) => void;
-      /** Called when a value was reinserted into the main queue and its use count fell to 0. */
-      readonly onIdle: (ref: number) => void;
-    },
-    onEvicted: OnEvicted,
-  ) {
-    this.#recordTable = parts.recordTable;
-    this.#pool = parts.pool;
-    this.#dropTombstone = parts.dropTombstone;
-    this.#onIdle = parts.onIdle;
-    this.#onEvicted = onEvicted;
+  constructor(recordTable: RecordTable, handlers: ReclaimerHandlers) {
+    this.#recordTable = recordTable;
+    this.#pool = recordTable.log.pool;
+    this.#handlers = handlers;
   }
 
   /** Reclaims until about `cost` bytes of work are done, `freeGoal` segments are free, or nothing is left. */
@@ -79,45 +71,36 @@ export class Reclaimer {
   /** Works until `segments` segments are free. Returns false if that is impossible. */
   free(segments: number): boolean {
     let cost = 0;
-    const roundsMax = CLEANINGS_MAX + (USES_MAX + 2) * (this.#pool.inUse + segments);
+    const roundsMax = COMPACTIONS_MAX + (USES_MAX + 2) * (this.#pool.inUse + segments);
     for (let round = 0; this.#pool.freeCount < segments; round++) {
       if (round >= roundsMax) return false;
-      if (!this.#hasVictim() && !this.#choose(round >= CLEANINGS_MAX)) return false;
+      if (!this.#hasVictim() && !this.#choose(round >= COMPACTIONS_MAX)) return false;
       cost += this.#empty(Number.POSITIVE_INFINITY, Math.floor(cost / COST_PER_USE));
     }
     return true;
   }
 
   #hasVictim(): boolean {
-    const { log } = this.#recordTable;
-    return (
-      this.#victim !== NONE &&
-      log.queueOfSegment(this.#victim) !== 0 &&
-      log.birthOf(this.#victim) === this.#birth
-    );
+    return this.#recordTable.log.isCurrent(this.#victim, this.#birth);
   }
 
   /** Picks the next segment to empty. */
   #choose(mustEvict: boolean): boolean {
     return (
-      (!mustEvict && this.#maybeClean(GAIN_MIN)) ||
+      (!mustEvict && this.#maybeCompact(GAIN_MIN)) ||
       this.#maybeEvict() ||
-      this.#maybeClean(0.01) ||
+      this.#maybeCompact(0.01) ||
       this.#maybeDropTombstones()
     );
   }
 
-  #maybeClean(gainMin: number): boolean {
+  #maybeCompact(gainMin: number): boolean {
     if (!this.#mayMove()) return false;
     const { log, index } = this.#recordTable;
     const { segmentBytes } = this.#pool;
     const dead = log.deadBytes;
-    if (
-      dead < segmentBytes ||
-      dead <
-        (this.#pool.inUse - index.pageCount) * segmentBytes * (gainMin < DEAD_SHARE_MIN ? 0 : DEAD_SHARE_MIN)
-    )
-      return false;
+    const logBytes = (this.#pool.inUse - index.pageCount) * segmentBytes;
+    if (dead < segmentBytes || (gainMin >= DEAD_SHARE_MIN && dead < logBytes * DEAD_SHARE_MIN)) return false;
     const emptiest = log.emptiest();
     if (emptiest === NONE || log.liveOf(emptiest) > segmentBytes * (1 - gainMin)) return false;
     return this.#begin(emptiest, false);
@@ -182,7 +165,7 @@ export class Reclaimer {
       return;
     }
     if (queue === TOMBSTONES) {
-      this.#dropTombstone(ref);
+      this.#handlers.dropTombstone(ref);
       return;
     }
     const isChunk = (words[at]! & CHUNK) !== 0;
@@ -197,7 +180,7 @@ export class Reclaimer {
     const moved = this.#recordTable.move(ref, MAIN, undefined);
     if (isChunk) return;
     setUsesAt(log.wordsOf(moved), log.wordOf(moved), uses - 1);
-    if (uses === 1) this.#onIdle(moved);
+    if (uses === 1) this.#handlers.onIdle(moved);
   }
 
   /** Whether a free segment exists to move a record to. Without one, the record cannot be kept. */
@@ -209,7 +192,7 @@ export class Reclaimer {
     const { log } = this.#recordTable;
     const queue = log.queueOf(ref);
     const hash = hashAt(log.wordsOf(ref), log.wordOf(ref));
-    this.#onEvicted(ref);
+    this.#handlers.onEvicted(ref);
     this.#recordTable.remove(ref);
     if (queue !== MAIN) {
       this.ghosts.setWindow(this.#recordTable.ledger.total);

@@ -10,15 +10,9 @@
 import { assert } from "../../base/assert.ts";
 import type { Entry } from "../messages/values.ts";
 import { METADATA_BYTES_MAX } from "../metadata.ts";
-import {
-  tombstoneOf as asTombstone,
-  compareVersions,
-  type EntryVersion,
-  isPrepared,
-  isSameVersion,
-} from "./entry.ts";
+import { compareVersions, type EntryVersion, isPrepared, isSameVersion, tombstoneOf } from "./entry.ts";
 import type { KeyBuffer } from "./key-buffer.ts";
-import { copyWords, Lender } from "./lender.ts";
+import { copyWords, ValueBuffers } from "./lender.ts";
 import { FIRST_OFFSET, Log, MAIN, type Queue } from "./log.ts";
 import { copyValue, type PackedEntry } from "./packed-entry.ts";
 import {
@@ -88,7 +82,7 @@ export class RecordTable {
   readonly index: SlotIndex;
   readonly ledger = new SlotLedger();
   readonly #pool: SegmentPool;
-  readonly lender = new Lender();
+  readonly lender = new ValueBuffers();
   readonly #inlineBytesMax: number;
   readonly #chunkBytesMax: number;
   /** The header fields for {@link putPacked}, reused by every call to avoid an allocation. */
@@ -229,7 +223,7 @@ export class RecordTable {
   /** The tombstone that would replace the value. The value is not read. */
   tombstoneOf(ref: number): Entry {
     const entry = readEntry(this.log.wordsOf(ref), this.log.wordOf(ref), this.keyOf(ref), undefined);
-    return { ...asTombstone(entry), format: 0 };
+    return { ...tombstoneOf(entry), format: 0 };
   }
 
   #assemble(words: Int32Array, at: number): Uint8Array {
@@ -245,10 +239,9 @@ export class RecordTable {
       assert((chunkWords[chunkAt]! & (CHUNK | DEAD)) === CHUNK, "a live chunk");
       assert(chunkNumberAt(chunkWords, chunkAt) === number, "the value's next chunk");
       assert(hashAt(chunkWords, chunkAt) === hashAt(words, at), "a chunk of the value's key");
-      const start = chunkAt * 4 + CHUNK_HEADER_BYTES;
-      const length = chunkLengthAt(chunkWords, chunkAt);
-      value.set(this.log.bytesOf(ref).subarray(start, start + length), offset);
-      offset += length;
+      const bytes = this.#bytesOfChunk(ref);
+      value.set(bytes, offset);
+      offset += bytes.length;
     }
     assert(offset === value.length, "chunks of the value's length");
     return value;
@@ -306,7 +299,8 @@ export class RecordTable {
     const isInPlace = replaced !== 0 && !isLarge && this.#canOverwrite(replaced, put.queue, size);
     const ref = isInPlace ? replaced : this.log.append(put.queue, size);
     const words = this.log.wordsOf(ref);
-    const keyWord = writeHeader(words, this.log.wordOf(ref), entry, place);
+    const at = this.log.wordOf(ref);
+    const keyWord = writeHeader(words, at, entry, place);
 
     for (let number = 0; number < chunks.length; number++) {
       words[keyWord - chunks.length + number] = chunks[number]!;
@@ -315,12 +309,7 @@ export class RecordTable {
     if (!isLarge && value !== undefined)
       this.log.bytesOf(ref).set(value, (keyWord + ((key.length + 3) >> 2)) * 4);
     if (put.dueMs !== 0) this.log.noteDue(this.log.segmentOf(ref), put.dueMs);
-    this.ledger.add(
-      slot,
-      hash,
-      entry,
-      value !== undefined && !isTransactionRecordAt(words, this.log.wordOf(ref)),
-    );
+    this.ledger.add(slot, hash, entry, value !== undefined && !isTransactionRecordAt(words, at));
     if (replaced === 0) this.index.insert(slot, hash, ref);
     else if (!isInPlace) {
       this.index.replace(slot, hash, replaced, ref);
@@ -365,10 +354,8 @@ export class RecordTable {
       // The first chunk fills the rest of the open segment, if that is large enough to justify a header.
       const room = this.log.roomIn(queue) - CHUNK_HEADER_BYTES;
       const isWorthIt = room > this.#inlineBytesMax || room >= value.length - offset + 8;
-      const length = Math.min(
-        value.length - offset,
-        isWorthIt && refs.length === 0 ? room : this.#chunkBytesMax,
-      );
+      const lengthMax = isWorthIt && refs.length === 0 ? room : this.#chunkBytesMax;
+      const length = Math.min(value.length - offset, lengthMax);
       const ref = this.log.append(queue, chunkSize(length));
       const at = this.log.wordOf(ref);
       const chunk = { slot, hash, generation, number: refs.length, length };
@@ -395,9 +382,8 @@ export class RecordTable {
   #forget(ref: number): void {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
-    const version = { version: versionAt(words, at), origin: originAt(words, at) };
     const isValue = (words[at]! & TOMBSTONE) === 0 && !isTransactionRecordAt(words, at);
-    this.ledger.subtract(slotAt(words, at), hashAt(words, at), version, isValue);
+    this.ledger.subtract(slotAt(words, at), hashAt(words, at), this.versionOf(ref), isValue);
   }
 
   /** Marks an entry and its chunks dead. */

@@ -34,10 +34,10 @@ export const TOMBSTONE = 1 << 2;
 export const DEAD = 1 << 3;
 const USES_SHIFT = 4;
 export const USES_MAX = 3;
-export const DUE = 1 << 6;
+const DUE = 1 << 6;
 export const LARGE = 1 << 7;
 export const CHUNK = 1 << 8;
-export const WIDE = 1 << 9;
+const WIDE = 1 << 9;
 const SLOT_SHIFT = 10;
 const GENERATION_SHIFT = 24;
 export const GENERATIONS = 64;
@@ -137,7 +137,7 @@ export function writeHeader(words: Int32Array, at: number, entry: Stamp, place: 
   if (dueMs !== 0) next = writePair(words, next, dueMs, Math.floor(dueMs / TWO_32));
   if (wide) next = writePair(words, next, opAttempt, Math.floor(opSeq / TWO_32));
   if (chunkCount > 0) next = writePair(words, next, valueBytes ?? 0, chunkCount);
-  words[at + 1] = words[at + 1]! | (checkOf(words, at) << CHECK_SHIFT);
+  words[at + 1] = words[at + 1]! | (checksumOf(words, at) << CHECK_SHIFT);
   return next + chunkCount;
 }
 
@@ -150,10 +150,8 @@ function writePair(words: Int32Array, at: number, low: number, high: number): nu
 
 function assertPair(words: Int32Array, at: number): void {
   const high = words[at + 1]!;
-  assert(
-    high >>> CHECK_SHIFT === fold(words[at]! ^ (high & CHECKED_MASK)),
-    "optional words with a valid checksum",
-  );
+  const checksum = fold(words[at]! ^ (high & CHECKED_MASK));
+  assert(high >>> CHECK_SHIFT === checksum, "optional words with a valid checksum");
 }
 
 /** Five parity bits of a word: flipping any single bit changes them. */
@@ -164,7 +162,7 @@ function fold(word: number): number {
 }
 
 /** The checksum of a record header's fixed words: flipping any single bit changes it. */
-function checkOf(words: Int32Array, at: number): number {
+function checksumOf(words: Int32Array, at: number): number {
   const flags = words[at]!;
   let sum = (flags & ~MUTABLE) ^ (words[at + 1]! & CHECKED_MASK) ^ words[at + 2]! ^ words[at + 3]!;
   if ((flags & CHUNK) === 0) {
@@ -174,7 +172,8 @@ function checkOf(words: Int32Array, at: number): number {
 }
 
 /** The index of the word after the header: the start of a large value's chunk addresses, else the key. */
-function referencesAt(flags: number, at: number): number {
+export function chunkReferencesAt(words: Int32Array, at: number): number {
+  const flags = words[at]!;
   let next = at + HEADER_WORDS;
   if ((flags & DUE) !== 0) next += 2;
   if ((flags & WIDE) !== 0) next += 2;
@@ -184,10 +183,10 @@ function referencesAt(flags: number, at: number): number {
 
 /** Asserts that the header at word `at` is intact and that its record ends within its segment. */
 export function assertHeader(words: Int32Array, at: number, segmentBytes: number): void {
-  assert(words[at + 1]! >>> CHECK_SHIFT === checkOf(words, at), "a record header with a valid checksum");
+  assert(words[at + 1]! >>> CHECK_SHIFT === checksumOf(words, at), "a record header with a valid checksum");
   const flags = words[at]!;
   if ((flags & (DUE | WIDE | LARGE)) !== 0) {
-    const end = referencesAt(flags, at);
+    const end = chunkReferencesAt(words, at);
     for (let pair = at + HEADER_WORDS; pair < end; pair += 2) assertPair(words, pair);
   }
   const offset = (at * 4) & (segmentBytes - 1);
@@ -198,19 +197,13 @@ export function assertHeader(words: Int32Array, at: number, segmentBytes: number
 export function writeChunkHeader(
   words: Int32Array,
   at: number,
-  chunk: {
-    readonly slot: number;
-    readonly generation: number;
-    readonly hash: number;
-    readonly number: number;
-    readonly length: number;
-  },
+  chunk: Pick<Placement, "slot" | "generation" | "hash"> & Readonly<{ number: number; length: number }>,
 ): void {
   words[at] = CHUNK | (chunk.slot << SLOT_SHIFT) | (chunk.generation << GENERATION_SHIFT);
   words[at + 1] = chunk.length;
   words[at + 2] = chunk.hash;
   words[at + 3] = chunk.number;
-  words[at + 1] = words[at + 1]! | (checkOf(words, at) << CHECK_SHIFT);
+  words[at + 1] = words[at + 1]! | (checksumOf(words, at) << CHECK_SHIFT);
 }
 
 /** The size of the record at word `at` in bytes, whatever its kind. */
@@ -286,7 +279,7 @@ export function inlineBytesAt(words: Int32Array, at: number): number {
 export function keyAt(words: Int32Array, at: number): number {
   const flags = words[at]!;
   if ((flags & (DUE | WIDE | LARGE)) === 0) return at + HEADER_WORDS;
-  const next = referencesAt(flags, at);
+  const next = chunkReferencesAt(words, at);
   return (flags & LARGE) !== 0 ? next + (words[next - 1]! & CHECKED_MASK) : next;
 }
 
@@ -302,15 +295,11 @@ export function valueAt(words: Int32Array, at: number): number {
 
 /** The total length in bytes of a value that is split into chunks. */
 export function valueLengthAt(words: Int32Array, at: number): number {
-  return words[referencesAt(words[at]!, at) - 2]!;
+  return words[chunkReferencesAt(words, at) - 2]!;
 }
 
 export function chunkCountAt(words: Int32Array, at: number): number {
-  return (words[at]! & LARGE) === 0 ? 0 : words[referencesAt(words[at]!, at) - 1]! & CHECKED_MASK;
-}
-
-export function chunkReferencesAt(words: Int32Array, at: number): number {
-  return referencesAt(words[at]!, at);
+  return (words[at]! & LARGE) === 0 ? 0 : words[chunkReferencesAt(words, at) - 1]! & CHECKED_MASK;
 }
 
 export function chunkLengthAt(words: Int32Array, at: number): number {

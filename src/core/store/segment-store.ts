@@ -223,22 +223,18 @@ export class SegmentStore implements Store {
     this.#pool = new SegmentPool(segmentBytes, countMax, allocate);
     this.#recordTable = new RecordTable(this.#pool);
     this.#log = this.#recordTable.log;
-    this.#reclaimer = new Reclaimer(
-      {
-        recordTable: this.#recordTable,
-        pool: this.#pool,
-        dropTombstone: (ref) => this.#dropTombstone(ref),
-        onIdle: (ref) => {
-          const { slot, hash } = this.#hashedVersionOf(ref);
-          this.#listener.idle(slot, hash);
-        },
-      },
-      (ref) => {
+    this.#reclaimer = new Reclaimer(this.#recordTable, {
+      onEvicted: (ref) => {
         this.#evictionsTotal++;
         this.#notifyGone(ref);
         this.#notePurged(this.#hashedVersionOf(ref));
       },
-    );
+      onIdle: (ref) => {
+        const { slot, hash } = this.#hashedVersionOf(ref);
+        this.#listener.idle(slot, hash);
+      },
+      dropTombstone: (ref) => this.#dropTombstone(ref),
+    });
     this.#sweeper = new Sweeper(this.#recordTable, {
       onDue: (ref) => this.#onDue(ref),
       checkInvalidated: (ref) => {
@@ -295,11 +291,11 @@ export class SegmentStore implements Store {
     const isExpiredNow = isExpired(entry, wallMs);
     if (entry.value === undefined || isExpiredNow || this.#isInvalidated(slot, entry)) {
       const dropAt = (isExpiredNow ? entry.expiresAt : wallMs) + this.#options.tombstoneTtlMs;
-      this.#holdTombstone({ slot, hash, entry: tombstoneOf(entry), held }, dropAt);
+      this.#storeTombstone({ slot, hash, entry: tombstoneOf(entry), held }, dropAt);
       if (this.#watch.watches(slot)) this.#watch.changed(slot, entry);
       return STORED;
     }
-    const result = this.#holdValue({ slot, hash, entry, held }, options?.cold === true);
+    const result = this.#storeValue({ slot, hash, entry, held }, options?.cold === true);
     if (result === STORED && this.#watch.watches(slot)) this.#watch.changed(slot, entry);
     return result;
   }
@@ -562,7 +558,7 @@ export class SegmentStore implements Store {
     return this.invalidations.versionFor(key, format, value) >= this.#madeAt(ref);
   }
 
-  #holdValue({ slot, hash, entry, held }: Arrival, isCold: boolean): MergeResult {
+  #storeValue({ slot, hash, entry, held }: Arrival, isCold: boolean): MergeResult {
     const recordTable = this.#recordTable;
     const killed = this.#log.killed;
     const key = this.#key;
@@ -591,7 +587,7 @@ export class SegmentStore implements Store {
     return { queue: heldQueue === SMALL ? SMALL : MAIN, uses: isCold ? uses : Math.min(USES_MAX, uses + 1) };
   }
 
-  #holdTombstone({ slot, hash, entry, held }: Arrival, dropAt: number): void {
+  #storeTombstone({ slot, hash, entry, held }: Arrival, dropAt: number): void {
     const recordTable = this.#recordTable;
     const killed = this.#log.killed;
     const key = this.#key;
@@ -606,7 +602,7 @@ export class SegmentStore implements Store {
       return;
     }
     recordTable.put({ slot, hash, key, entry, queue: TOMBSTONES, uses: 0, dueMs: dropAt, replaced });
-    this.#dropOverShare();
+    this.#dropExcessTombstones();
   }
 
   /** Drops a tombstone, and raises its slot's version floor instead (rule 2 in store.ts). */
@@ -628,7 +624,7 @@ export class SegmentStore implements Store {
   }
 
   /** Drops the oldest tombstones until the rest fit in `tombstoneShare`. Amortised constant cost. */
-  #dropOverShare(): void {
+  #dropExcessTombstones(): void {
     const log = this.#log;
     while (log.liveBytes(TOMBSTONES) > this.#tombstoneBytesMax) {
       const segment = log.oldest(TOMBSTONES);
@@ -723,7 +719,7 @@ export class SegmentStore implements Store {
     const entry = recordTable.tombstoneOf(ref);
     this.#key.set(entry.key);
     const arrival = { slot, hash: hashAt(words, at), entry, held: ref };
-    this.#holdTombstone(arrival, wallMs + this.#options.tombstoneTtlMs);
+    this.#storeTombstone(arrival, wallMs + this.#options.tombstoneTtlMs);
   }
 }
 

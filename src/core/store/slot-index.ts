@@ -180,7 +180,7 @@ export class SlotIndex {
 
   /** Removes all references of a slot. The cost depends on its tables, not its entries. */
   dropSlot(slot: number): void {
-    this.#forEachTable(slot, (table) => this.#freeTable(table));
+    for (const table of this.#tablesOf(slot)) this.#freeTable(table);
     if (this.#classes[slot] !== IN_DIRECTORY) return;
     const directory = this.#addresses[slot]!;
     this.#directories[directory] = undefined;
@@ -195,9 +195,7 @@ export class SlotIndex {
 
   /** Like {@link refs}, in one batch per table: at most about 1,600 references each. */
   *refsByTable(slot: number): Generator<readonly number[], void> {
-    const tables: number[] = [];
-    this.#forEachTable(slot, (table) => tables.push(table));
-    for (const table of tables) {
+    for (const table of this.#tablesOf(slot)) {
       this.#open(table);
       const words = this.#words;
       const start = this.#offset;
@@ -222,24 +220,16 @@ export class SlotIndex {
     const cls = this.#classes[slot]!;
     if (cls < IN_DIRECTORY) return slot;
     if (cls === NO_TABLE) return NONE;
-    const { depth, tables } = this.#directories[this.#addresses[slot]!]!; // its number
+    const { depth, tables } = this.#directories[this.#addresses[slot]!]!; // the address is a directory number
     return tables[hash >>> (32 - depth)]!;
   }
 
-  #forEachTable(slot: number, call: (table: number) => void): void {
+  #tablesOf(slot: number): readonly number[] {
     const cls = this.#classes[slot]!;
-    if (cls === NO_TABLE) return;
-    if (cls < IN_DIRECTORY) {
-      call(slot);
-      return;
-    }
-    const { depth, tables } = this.#directories[this.#addresses[slot]!]!; // its number
-    for (let index = 0; index < tables.length; ) {
-      const table = tables[index]!;
-      // A table of a smaller depth fills a run of the directory.
-      index += 2 ** (depth - this.#depths[table]!);
-      call(table);
-    }
+    if (cls === NO_TABLE) return [];
+    if (cls < IN_DIRECTORY) return [slot];
+    // A table of a smaller depth fills several consecutive entries of the directory.
+    return [...new Set(this.#directories[this.#addresses[slot]!]!.tables)];
   }
 
   /** Points `#words`, `#offset` and `#capacity` at the table. */
@@ -368,7 +358,7 @@ export class SlotIndex {
       this.#classes[slot] = IN_DIRECTORY;
       return directory;
     }
-    const directory = this.#directories[this.#addresses[slot]!]!; // its number
+    const directory = this.#directories[this.#addresses[slot]!]!; // the address is a directory number
     if (directory.depth < depth) {
       const { tables } = directory;
       directory.tables = new Int32Array(2 * tables.length).map((_, index) => tables[index >> 1]!);

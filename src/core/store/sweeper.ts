@@ -122,14 +122,13 @@ export class Sweeper {
       else if (this.#isInvalidationScan && (words[at]! & (CHUNK | TOMBSTONE)) === 0)
         this.#handlers.checkInvalidated(this.#log.refOf(segment, at));
       else continue;
-      if (this.#log.queueOfSegment(segment) === 0 || this.#log.birthOf(segment) !== birth) break;
+      if (!this.#log.isCurrent(segment, birth)) break;
     }
     return 1 + visits / VISITS_PER_UNIT;
   }
 
   #isWalking(): boolean {
-    if (this.#segment === NONE) return false;
-    return this.#log.queueOfSegment(this.#segment) !== 0 && this.#log.birthOf(this.#segment) === this.#birth;
+    return this.#log.isCurrent(this.#segment, this.#birth);
   }
 
   /** Starts scanning the segment with the earliest expiry time, if that time has come. */

@@ -3,31 +3,13 @@
 // its own three bytes (WTF-8), so that every JavaScript string round-trips and distinct strings stay
 // distinct.
 
-/** The UTF-8 length, 1 to 3 bytes, of a UTF-16 code unit that is not part of a surrogate pair. */
-function unitBytes(unit: number): number {
-  return unit < 0x80 ? 1 : unit < 0x800 ? 2 : 3;
-}
-
-/** Whether a high surrogate at `index` is followed by its low one. */
-function isPair(text: string, index: number, unit: number): boolean {
-  if (unit < 0xd800 || unit > 0xdbff || index + 1 >= text.length) return false;
-  const low = text.charCodeAt(index + 1);
-  return low >= 0xdc00 && low <= 0xdfff;
-}
-
-function pairPoint(text: string, index: number): number {
-  return 0x10000 + ((text.charCodeAt(index) - 0xd800) << 10) + (text.charCodeAt(index + 1) - 0xdc00);
-}
-
 /** The number of bytes that {@link writeUtf8} writes. */
 export function utf8Length(text: string): number {
   let length = 0;
   for (let index = 0; index < text.length; index++) {
-    const unit = text.charCodeAt(index);
-    if (isPair(text, index, unit)) {
-      length += 4;
-      index++;
-    } else length += unitBytes(unit);
+    const point = text.codePointAt(index)!;
+    if (point > 0xffff) index++;
+    length += point < 0x80 ? 1 : point < 0x800 ? 2 : point <= 0xffff ? 3 : 4;
   }
   return length;
 }
@@ -41,22 +23,22 @@ export function writeUtf8(text: string, words: Int32Array): void {
     at++;
   };
   for (let index = 0; index < text.length; index++) {
-    const unit = text.charCodeAt(index);
-    if (unit < 0x80) {
-      put(unit);
-    } else if (unit < 0x800) {
-      put(0xc0 | (unit >> 6));
-      put(0x80 | (unit & 0x3f));
-    } else if (isPair(text, index, unit)) {
-      const point = pairPoint(text, index++);
+    const point = text.codePointAt(index)!;
+    if (point < 0x80) {
+      put(point);
+    } else if (point < 0x800) {
+      put(0xc0 | (point >> 6));
+      put(0x80 | (point & 0x3f));
+    } else if (point <= 0xffff) {
+      put(0xe0 | (point >> 12));
+      put(0x80 | ((point >> 6) & 0x3f));
+      put(0x80 | (point & 0x3f));
+    } else {
+      index++;
       put(0xf0 | (point >> 18));
       put(0x80 | ((point >> 12) & 0x3f));
       put(0x80 | ((point >> 6) & 0x3f));
       put(0x80 | (point & 0x3f));
-    } else {
-      put(0xe0 | (unit >> 12));
-      put(0x80 | ((unit >> 6) & 0x3f));
-      put(0x80 | (unit & 0x3f));
     }
   }
 }

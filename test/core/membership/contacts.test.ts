@@ -2,12 +2,12 @@ import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { Introduction, Sight } from "../../../src/core/machine.ts";
-import { Contacts } from "../../../src/core/membership/contacts.ts";
+import { DiscoverySchedule } from "../../../src/core/membership/contacts.ts";
 
 const id = (name: string) => name as MemberId;
 
-function contactsOf(...seeds: string[]): Contacts {
-  return new Contacts({ seeds, healIntervalMs: 2_000 }, new Prng(3), 0);
+function contactsOf(...seeds: string[]): DiscoverySchedule {
+  return new DiscoverySchedule({ seeds, healIntervalMs: 2_000 }, new Prng(3), 0);
 }
 
 function introductionOf(name: string, patch: Partial<Introduction> = {}): Introduction {
@@ -19,7 +19,7 @@ const sightOf = (at: string, ...names: string[]): Sight => {
 };
 
 /** When looks begin that end after 5 ms, each in vain. */
-function looksUntil(contacts: Contacts, untilMs: number, isAlone: boolean): number[] {
+function looksUntil(contacts: DiscoverySchedule, untilMs: number, isAlone: boolean): number[] {
   const at: number[] = [];
   for (let nowMs = 0; nowMs < untilMs; nowMs++) {
     if (!contacts.beginsLook(nowMs)) continue;
@@ -30,8 +30,8 @@ function looksUntil(contacts: Contacts, untilMs: number, isAlone: boolean): numb
   return at;
 }
 
-describe("Contacts", () => {
-  test("Contacts looks at once, and then after pauses that grow with the time that passed in vain", () => {
+describe("DiscoverySchedule", () => {
+  test("DiscoverySchedule looks at once, and then after pauses that grow with the time that passed in vain", () => {
     const at = looksUntil(contactsOf("a:1"), 1_200_000, true);
     const gaps = at.slice(1).map((atMs, index) => atMs - at[index]!);
 
@@ -43,14 +43,14 @@ describe("Contacts", () => {
     expect(gaps.at(-1)).toBeGreaterThanOrEqual(15_000);
   });
 
-  test("Contacts comes to look once a minute at most for those who are missing", () => {
+  test("DiscoverySchedule comes to look once a minute at most for those who are missing", () => {
     const at = looksUntil(contactsOf("a:1"), 3_600_000, false);
 
     expect(at.length).toBeLessThan(100);
     expect(at.at(-1)! - at.at(-2)!).toBeGreaterThanOrEqual(60_000);
   });
 
-  test("Contacts has one look under way at a time", () => {
+  test("DiscoverySchedule has one look under way at a time", () => {
     const contacts = contactsOf("a:1");
 
     expect([contacts.beginsLook(0), contacts.beginsLook(60_000)]).toEqual([true, false]);
@@ -59,7 +59,7 @@ describe("Contacts", () => {
     expect(contacts.lookDeadlineMs).toBeGreaterThan(60_000);
   });
 
-  test("Contacts looks for who called as well, until it has met that one or heard nothing of it for long", () => {
+  test("DiscoverySchedule looks for who called as well, until it has met that one or heard nothing of it for long", () => {
     const contacts = contactsOf("a:1", "a:1", "b:1");
     contacts.called(introductionOf("k"), 0);
 
@@ -69,7 +69,7 @@ describe("Contacts", () => {
     expect(contacts.discoveryAddresses(20)).toEqual(["a:1", "b:1"]);
   });
 
-  test("Contacts looks at once when somebody new calls, or one that has found a cluster", () => {
+  test("DiscoverySchedule looks at once when somebody new calls, or one that has found a cluster", () => {
     const contacts = contactsOf("a:1");
     contacts.beginsLook(0);
     contacts.looked([], true, 0);
@@ -86,7 +86,7 @@ describe("Contacts", () => {
     expect(isDue(introductionOf("k", { genesisId: "g", generation: 2 }))).toBe(true);
   });
 
-  test("Contacts misses a name while one of those is away for whom it stands", () => {
+  test("DiscoverySchedule misses a name while one of those is away for whom it stands", () => {
     const contacts = contactsOf("a:1", "all:1", "me:1");
     const missing = (...live: string[]) => contacts.missing((who) => live.includes(who));
     expect(missing("a", "a:1")).toEqual(["all:1", "me:1"]);
@@ -97,7 +97,7 @@ describe("Contacts", () => {
     expect(missing("a", "a:1")).toEqual(["all:1"]);
   });
 
-  test("Contacts tells whom it waits for after 2 s, then at doubling intervals up to a minute", () => {
+  test("DiscoverySchedule tells whom it waits for after 2 s, then at doubling intervals up to a minute", () => {
     const contacts = contactsOf("a:1", "b:1");
     contacts.looked([sightOf("a:1", "a"), sightOf("b:1")], true, 0);
 
@@ -108,7 +108,7 @@ describe("Contacts", () => {
     expect(at).toEqual([2_000, 6_000, 14_000, 30_000, 62_000, 122_000, 182_000]);
   });
 
-  test("Contacts tries one of the dead per interval, and in time each of them", () => {
+  test("DiscoverySchedule tries one of the dead per interval, and in time each of them", () => {
     const contacts = contactsOf();
     const tried = new Map<string, number>();
     for (let nowMs = 0; nowMs < 60_000; nowMs++) {

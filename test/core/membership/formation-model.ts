@@ -5,7 +5,7 @@
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Prng } from "../../../src/base/prng.ts";
 import type { Introduction, Sight } from "../../../src/core/machine.ts";
-import type { Formation } from "../../../src/core/membership/formation.ts";
+import type { FounderElection } from "../../../src/core/membership/formation.ts";
 
 const STEPS_MAX = 600;
 
@@ -13,7 +13,7 @@ interface Process {
   readonly address: string;
   readonly id: MemberId;
   readonly generation: number;
-  readonly formation: Formation;
+  readonly formation: FounderElection;
   genesisId: string;
   /** In the ring of its cluster, which lives as long as one such process does. */
   isMember: boolean;
@@ -26,7 +26,7 @@ export class FormationModel {
   /** What should never be: a cluster that was founded beside another one. */
   violation: string | undefined;
   readonly #chance: Prng;
-  readonly #create: (self: MemberId, seeds: readonly string[]) => Formation;
+  readonly #create: (self: MemberId, seeds: readonly string[]) => FounderElection;
   readonly #addresses: readonly string[];
   readonly #running = new Map<string, Process>();
   readonly #inFlight: (() => void)[] = [];
@@ -34,7 +34,7 @@ export class FormationModel {
   /** Whether every eighth call ends without an answer. */
   #isCut = true;
 
-  constructor(chance: Prng, create: (self: MemberId, seeds: readonly string[]) => Formation) {
+  constructor(chance: Prng, create: (self: MemberId, seeds: readonly string[]) => FounderElection) {
     this.#chance = chance;
     this.#create = create;
     this.#addresses = ["1:1", "2:1", "3:1", "4:1"].slice(0, 2 + chance.below(3));

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { Introduction, Sight } from "../../../src/core/machine.ts";
-import { Formation, type Verdict } from "../../../src/core/membership/formation.ts";
+import { FounderElection, type Verdict } from "../../../src/core/membership/formation.ts";
 import { FormationModel } from "./formation-model.ts";
 
 const SEEDS: readonly string[] = ["a:1", "b:1", "c:1"];
@@ -22,11 +22,11 @@ function sightsOf(...met: Introduction[]): readonly Sight[] {
   return met.map((each) => ({ at: each.address, met: [each], isWhole: true }));
 }
 
-const formationOf = (self: string, seeds = SEEDS) => new Formation(self as MemberId, seeds);
+const formationOf = (self: string, seeds = SEEDS) => new FounderElection(self as MemberId, seeds);
 const B = introductionOf("b");
 const C = introductionOf("c");
 
-describe("Formation", () => {
+describe("FounderElection", () => {
   test("lets the lowest name found the cluster once two looks met the same nodes without one", () => {
     const formation = formationOf("a");
 
@@ -105,7 +105,7 @@ describe("Formation", () => {
 });
 
 /** Runs worlds until one has two clusters; returns what happened there. */
-function firstViolation(worlds: number, Kind: typeof Formation): string | undefined {
+function firstViolation(worlds: number, Kind: typeof FounderElection): string | undefined {
   for (let seed = 1; seed <= worlds; seed++) {
     const model = new FormationModel(new Prng(seed), (self, seeds) => new Kind(self, seeds));
     model.run(seed % 6);
@@ -115,7 +115,7 @@ function firstViolation(worlds: number, Kind: typeof Formation): string | undefi
 }
 
 /** Takes whoever does not answer for not there. */
-class Hasty extends Formation {
+class Hasty extends FounderElection {
   override looked(sights: readonly Sight[], nowMs: number): Verdict {
     return super.looked(
       sights.map((sight) => ({ ...sight, isWhole: true })),
@@ -125,7 +125,7 @@ class Hasty extends Formation {
 }
 
 /** Takes one look for two. */
-class Superficial extends Formation {
+class Superficial extends FounderElection {
   override looked(sights: readonly Sight[], nowMs: number): Verdict {
     const verdict = super.looked(sights, nowMs);
     return verdict === "look again" ? super.looked(sights, nowMs) : verdict;
@@ -133,13 +133,13 @@ class Superficial extends Formation {
 }
 
 /** Does not heed who calls while it looks. */
-class Deaf extends Formation {
+class Deaf extends FounderElection {
   override called(): void {}
 }
 
-describe("Formation in any order of events, while processes die and are replaced", () => {
+describe("FounderElection in any order of events, while processes die and are replaced", () => {
   test("never founds a second cluster", () => {
-    expect(firstViolation(20_000, Formation)).toBeUndefined();
+    expect(firstViolation(20_000, FounderElection)).toBeUndefined();
   });
 
   test.each([Hasty, Superficial, Deaf])("founds one when a rule is left out: %o", (Kind) => {
@@ -148,7 +148,7 @@ describe("Formation in any order of events, while processes die and are replaced
 
   test("founds one in the end", () => {
     for (let seed = 1; seed <= 500; seed++) {
-      const model = new FormationModel(new Prng(seed), (self, seeds) => new Formation(self, seeds));
+      const model = new FormationModel(new Prng(seed), (self, seeds) => new FounderElection(self, seeds));
       model.run(seed % 6);
       expect(model.isOne, `seed ${seed}`).toBe(true);
     }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { Laggards } from "../../../src/core/membership/laggards.ts";
+import { LaggingMembers } from "../../../src/core/membership/laggards.ts";
 import { MemberTable } from "../../../src/core/membership/member-table.ts";
 import { recordOf } from "./records.ts";
 
@@ -13,7 +13,7 @@ function setUp(settledOnNew: readonly string[]) {
   for (const id of ["a", "b", "c"])
     table.put(recordOf(id, { settledRingId: settledOnNew.includes(id) ? NEW : OLD }), 0);
   let ringId: RingId | "" = NEW;
-  const laggards = new Laggards(table, () => ringId, new Prng(1), 0);
+  const laggards = new LaggingMembers(table, () => ringId, new Prng(1), 0);
   const asked = (untilMs: number) =>
     Array.from({ length: untilMs / 100 }, (_, index) => index * 100).flatMap((nowMs) => {
       const member = laggards.due(nowMs, 16_000);
@@ -22,7 +22,7 @@ function setUp(settledOnNew: readonly string[]) {
   return { table, laggards, asked, setRing: (id: RingId | "") => (ringId = id) };
 }
 
-describe("Laggards", () => {
+describe("LaggingMembers", () => {
   test("asks who has not settled on the ring after two seconds, and then eight times as often as usual", () => {
     expect(setUp(["a", "c"]).asked(7_000)).toEqual(["2000 b", "4000 b", "6000 b"]);
   });

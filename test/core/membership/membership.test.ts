@@ -4,8 +4,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import type { NodeEvent } from "../../../src/core/events.ts";
 import type { Effect } from "../../../src/core/machine.ts";
 import { Membership } from "../../../src/core/membership/membership.ts";
-import type { MembershipMessage } from "../../../src/core/membership/messenger.ts";
-import type { MemberRecord, RingState, Update } from "../../../src/core/messages/members.ts";
+import type { GossipMessage, MemberRecord, RingState, Update } from "../../../src/core/messages/members.ts";
 import { MEMBERSHIP_DEFAULTS } from "../../../src/core/options.ts";
 import { GENERATION, recordOf } from "./records.ts";
 
@@ -42,7 +41,7 @@ class Node {
     return { monoMs: this.monoMs, wallMs: this.wallMs };
   }
 
-  handle(from: string, message: MembershipMessage): readonly Effect[] {
+  handle(from: string, message: GossipMessage): readonly Effect[] {
     return this.#call((out) => this.membership.handle(id(from), `${from}:7400`, message, this.now, out));
   }
 
@@ -147,7 +146,7 @@ function nodeWith(...peers: readonly string[]): Node {
 
 const sends = (effects: readonly Effect[]) =>
   effects.filter((effect): effect is Send => effect.kind === "send");
-const messagesOf = (effects: readonly Effect[], kind: MembershipMessage["kind"]) =>
+const messagesOf = (effects: readonly Effect[], kind: GossipMessage["kind"]) =>
   sends(effects).filter((send) => send.message.kind === kind);
 
 function eventsOf<T extends NodeEvent["type"]>(effects: readonly Effect[], type: T) {
@@ -685,7 +684,7 @@ describe("Membership and others", () => {
 
     const [told] = node.sync("new", true).filter(isDeparted) as Extract<Effect, { kind: "send" }>[];
     const newcomer = nodeWith("a");
-    newcomer.handle("a", told!.message as MembershipMessage);
+    newcomer.handle("a", told!.message as GossipMessage);
     newcomer.gossip("a", recordOf("b"));
 
     expect(newcomer.membership.get(id("b"))?.ringState).toBe("evicted");

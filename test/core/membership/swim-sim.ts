@@ -9,8 +9,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import type { NodeEvent } from "../../../src/core/events.ts";
 import type { Effect, Now, Sight } from "../../../src/core/machine.ts";
 import { Membership, type SelfPatch } from "../../../src/core/membership/membership.ts";
-import type { MembershipMessage } from "../../../src/core/membership/messenger.ts";
-import type { MemberRecord, RingState } from "../../../src/core/messages/members.ts";
+import type { GossipMessage, MemberRecord, RingState } from "../../../src/core/messages/members.ts";
 import { MEMBERSHIP_DEFAULTS, type MembershipOptions } from "../../../src/core/options.ts";
 
 const WALL_START_MS = 1_700_000_000_000;
@@ -342,7 +341,7 @@ export class SwimSim {
   #carryOut(node: SimNode, effects: readonly Effect[]): void {
     for (const effect of effects) {
       if (effect.kind === "send" && effect.path === "gossip") {
-        this.#send(node, effect.to, effect.address, effect.message as MembershipMessage);
+        this.#send(node, effect.to, effect.address, effect.message as GossipMessage);
       } else if (effect.kind === "event") this.#note(node, effect.event);
       else if (effect.kind === "redial") node.redials++;
       else if (effect.kind === "look") this.#look(node, effect.at);
@@ -388,7 +387,7 @@ export class SwimSim {
     }
   }
 
-  #send(from: SimNode, to: MemberId, address: string, message: MembershipMessage): void {
+  #send(from: SimNode, to: MemberId, address: string, message: GossipMessage): void {
     from.sent++;
     const isLarge =
       this.#config.isQuick === true || (message.kind === "sync" && message.records.length >= LARGE_TABLE);

@@ -1,20 +1,20 @@
 // The lender: copies that stay as they are, and buffers that come back.
 
 import { describe, expect, test } from "vitest";
-import { Lender } from "../../../src/core/store/lender.ts";
+import { ValueBuffers } from "../../../src/core/store/lender.ts";
 
 const LARGE = 8_192;
 const source = Int32Array.from({ length: LARGE / 4 }, (_, index) => index);
 
-function lent(lender: Lender, length: number): Uint8Array {
+function lent(lender: ValueBuffers, length: number): Uint8Array {
   const copy = lender.copy(source, 0, length);
   lender.lend(copy);
   return copy;
 }
 
-describe("Lender", () => {
+describe("ValueBuffers", () => {
   test("copy hands out bytes that stay as they are when the source changes", () => {
-    const lender = new Lender();
+    const lender = new ValueBuffers();
     const words = Int32Array.of(1, 2, 3);
 
     const copy = lender.copy(words, 1, 5);
@@ -24,7 +24,7 @@ describe("Lender", () => {
   });
 
   test("copy uses the memory of a large value again that was lent and given back", () => {
-    const lender = new Lender();
+    const lender = new ValueBuffers();
     const first = lent(lender, LARGE);
 
     lender.giveBack(first);
@@ -36,7 +36,7 @@ describe("Lender", () => {
   });
 
   test("giveBack does nothing for what was not lent, and nothing the second time", () => {
-    const lender = new Lender();
+    const lender = new ValueBuffers();
     const copied = lender.copy(source, 0, LARGE);
     lender.giveBack(copied);
     expect(lender.copy(source, 0, LARGE).buffer).not.toBe(copied.buffer);
@@ -50,7 +50,7 @@ describe("Lender", () => {
   });
 
   test("giveBack does not take small values, which share their buffer", () => {
-    const lender = new Lender();
+    const lender = new ValueBuffers();
     const small = lent(lender, 100);
     const before = [...small];
 
@@ -62,7 +62,7 @@ describe("Lender", () => {
   });
 
   test("copy takes no spare buffer that is far too large for the value", () => {
-    const lender = new Lender();
+    const lender = new ValueBuffers();
     const large = lender.room(100_000);
     lender.lend(large);
 
@@ -72,7 +72,7 @@ describe("Lender", () => {
   });
 
   test("giveBack keeps four megabytes at most", () => {
-    const lender = new Lender();
+    const lender = new ValueBuffers();
     const values = Array.from({ length: 5 }, () => lender.room(1024 * 1024));
     for (const value of values) lender.lend(value);
 
