@@ -196,18 +196,18 @@ function verdict(
   if (copies === 0) return "WAITING: this node is not in a ring yet";
   const away = members.filter(({ ringState, liveness }) => isInRing(ringState) && liveness !== "alive");
   if (facts.isJoining && away.length > 0)
-    return `WAITING to join: nobody does while a member is dead or suspect and not evicted (${away.map(({ id }) => id).join(", ")})`;
+    return `WAITING to join: joins are blocked while these members are dead or suspect and not evicted (${away.map(({ id }) => id).join(", ")})`;
   if (isSafe) {
     const note = copies < replicas ? ` (${replicas} wanted, add nodes)` : "";
     return `SAFE: every key has ${copies} copies${note}`;
   }
   if (copies === 1)
-    return `UNSAFE: every key has 1 copy, ${replicas === 1 ? "as replicas says" : "add nodes"}`;
+    return `UNSAFE: every key has 1 copy, ${replicas === 1 ? "because replicas is set to 1" : "add nodes"}`;
   const reasons = members
     .filter(({ ringState }) => isInRing(ringState))
     .filter(({ liveness, isSettled }) => liveness !== "alive" || !isSettled)
-    .map(({ id, liveness }) => `${id} is ${liveness === "alive" ? "filling its slots" : liveness}`);
-  if (hints.count > 0) reasons.push(`${hints.count} writes wait to be handed over`);
+    .map(({ id, liveness }) => `${id} is ${liveness === "alive" ? "copying its slots" : liveness}`);
+  if (hints.count > 0) reasons.push(`${hints.count} writes await hinted handoff`);
   if (slotsUnderReplicated === 0)
     return `DEGRADED: copies are being compared${reasons.length > 0 ? `; ${reasons.join(", ")}` : ""}`;
   return `DEGRADED: ${slotsUnderReplicated} of ${SLOT_COUNT} slots lack a copy; ${reasons.join(", ")}`;

@@ -171,7 +171,7 @@ describe("Cache on real nodes", () => {
     await expect(late).rejects.toMatchObject({
       code: "ERR_TIMEOUT",
       message: expect.stringMatching(
-        /within 3\.0 s: WAITING to join: nobody does while .* not evicted \(n4, n5\)$/,
+        /within 3\.0 s: WAITING to join: joins are blocked while .* not evicted \(n4, n5\)$/,
       ),
     });
   });
@@ -180,7 +180,7 @@ describe("Cache on real nodes", () => {
     const node = await startNode({ listen: "127.0.0.1:0", replicas: 1 });
     nodes.push(node);
 
-    expect(node.status().verdict).toBe("UNSAFE: every key has 1 copy, as replicas says");
+    expect(node.status().verdict).toBe("UNSAFE: every key has 1 copy, because replicas is set to 1");
   });
 
   test("EmbeddedNode has a cache at once, and stops once", async () => {

@@ -105,7 +105,7 @@ export class MemberTable {
 
   get self(): MemberRecord {
     const self = this.#members.get(this.#selfId);
-    assert(self !== undefined, "own record in the table");
+    assert(self !== undefined, "this node's own record in the member table");
     return self.record;
   }
 
@@ -162,7 +162,7 @@ export class MemberTable {
   }
 
   delete(id: MemberId): void {
-    assert(id !== this.#selfId, "never to forget oneself");
+    assert(id !== this.#selfId, "a member other than this node to be deleted");
     const member = this.#members.get(id);
     if (member === undefined) return;
     this.#members.delete(id);

@@ -174,7 +174,7 @@ export class Clients {
           kind: "failed",
           id: request.id,
           code: "ERR_UNSUPPORTED",
-          message: "This node has no folder for snapshots: start it with --data",
+          message: "Snapshots are disabled on this node: start it with --data to give it a data folder",
           applied: "no",
           elsewhere: false,
         });

@@ -140,17 +140,17 @@ export class ClockWatch {
 
   /** The reason why this node's clock is unfit to decide expiry for reads; `undefined` if it is fit. */
   readObstacle(now: Now): string | undefined {
-    return this.isTimeKnown(now) ? undefined : "This node has not compared its clock with the others' yet";
+    return this.isTimeKnown(now) ? undefined : "This node has not yet measured its clock skew";
   }
 
   /** The reason why this node's clock is unfit to assign versions to writes; `undefined` if it is fit. */
   writeObstacle(now: Now): string | undefined {
-    if (this.#isOff) return "This node's clock is too far from the cluster's";
+    if (this.#isOff) return "This node's clock skew is too large to accept writes: check NTP";
     const obstacle = this.readObstacle(now);
     if (obstacle !== undefined) return obstacle;
     // The other replicas would reject this node's versions, so the writes would be stored only here.
     return this.#ringSize() !== 1 && this.#parts.clock.isBeyondBelief(now.wallMs)
-      ? "This node's clock was set back"
+      ? "This node's clock was set back, so other replicas would reject its writes"
       : undefined;
   }
 

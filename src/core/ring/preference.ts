@@ -49,7 +49,7 @@ export function computeReplicaTable({ owners, members, copies }: WalkInput): Uin
   const ownedCounts = countByMember(owners, members.length);
   const owning = [...ownedCounts.keys()].filter((member) => ownedCounts[member]! > 0);
   // A member of tiny weight may own no slot. The clockwise walk never finds it, so it holds no replicas.
-  assert(owning.length >= copies, "caps that spread slots over as many members as there are copies");
+  assert(owning.length >= copies, "at least as many slot owners as replicas");
   const zonesOwning = new Set(owning.map((owner) => zones[owner])).size;
   const wantedApart = computeZoneRule(members, copies) === "distinct" ? copies : 2;
   const placesApart = Math.min(copies, wantedApart, zonesOwning);

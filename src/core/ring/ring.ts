@@ -88,7 +88,7 @@ export class Ring {
     this.parameters = Object.freeze({ ...parameters });
     this.id = computeRingId(this.members, parameters, hashes);
     this.#indexes = new Map(this.members.map(({ id }, index) => [id, index]));
-    assert(this.#indexes.size === this.members.length, "ids that are unique");
+    assert(this.#indexes.size === this.members.length, "unique member ids in the ring");
     this.#copies = Math.min(parameters.replicas, this.members.length);
     const weights = this.members.map(({ weight }) => weight);
     this.#shares = computeShares(weights, this.#copies);
@@ -178,7 +178,7 @@ function checkInput(members: readonly RingMember[], { replicas, capPercent }: Ri
   assert(members.length >= 1, "a ring of at least one member");
   assert(members.length <= RING_MEMBERS_MAX, `a ring of at most ${RING_MEMBERS_MAX} members`);
   assert(Number.isInteger(replicas) && replicas >= 1, "at least one replica");
-  assert(Number.isInteger(capPercent) && capPercent >= 100, "a cap that leaves room for every slot");
+  assert(Number.isInteger(capPercent) && capPercent >= 100, "an integer capPercent of at least 100");
   for (const { weight } of members) {
     assert(Number.isInteger(weight) && weight >= 1 && weight <= 64, "a weight from 1 to 64");
   }

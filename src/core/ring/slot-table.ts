@@ -101,7 +101,7 @@ function proposeToNext(slot: number, members: readonly Scorer[], table: Assignme
       nextScore = value;
     }
   }
-  assert(next !== -1, "caps that leave room for every slot");
+  assert(next !== -1, "a member below its slot limit to take the rejected slot");
   table.counts[last]! -= 1;
   table.counts[next]! += 1;
   table.owners[slot] = next;

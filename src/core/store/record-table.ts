@@ -108,11 +108,8 @@ export class RecordTable {
       const words = log.wordsOf(ref);
       const at = log.wordOf(ref);
       assertHeader(words, at, this.#pool.segmentBytes);
-      assert(
-        isLiveEntryOf(words, at, slot, generation),
-        "a live entry of the slot's generation in the index",
-      );
-      assert(hashAt(words, at) === hash, "an entry of the hash");
+      assert(isLiveEntryOf(words, at, slot, generation), "the index to point at a live record of this slot");
+      assert(hashAt(words, at) === hash, "an index entry whose record has the same key hash");
       if (key.isAt(words, keyAt(words, at), keyBytesAt(words, at))) return ref;
     }
     return 0;
@@ -237,13 +234,13 @@ export class RecordTable {
       const chunkAt = this.log.wordOf(ref);
       assertHeader(chunkWords, chunkAt, this.#pool.segmentBytes);
       assert((chunkWords[chunkAt]! & (CHUNK | DEAD)) === CHUNK, "a live chunk");
-      assert(chunkNumberAt(chunkWords, chunkAt) === number, "the value's next chunk");
-      assert(hashAt(chunkWords, chunkAt) === hashAt(words, at), "a chunk of the value's key");
+      assert(chunkNumberAt(chunkWords, chunkAt) === number, "a large value's chunks in order");
+      assert(hashAt(chunkWords, chunkAt) === hashAt(words, at), "a chunk with its value's key hash");
       const bytes = this.#bytesOfChunk(ref);
       value.set(bytes, offset);
       offset += bytes.length;
     }
-    assert(offset === value.length, "chunks of the value's length");
+    assert(offset === value.length, "chunk lengths that add up to the value's length");
     return value;
   }
 
@@ -413,7 +410,7 @@ export class RecordTable {
       if (number >= chunkCountAt(ownerWords, ownerAt)) continue;
       if (ownerWords[chunkReferencesAt(ownerWords, ownerAt) + number] === chunk) return ref;
     }
-    assert(false, "the owner of a chunk");
+    assert(false, "every live chunk to belong to an entry");
     return 0;
   }
 

@@ -162,7 +162,7 @@ export class SegmentPool {
 
   /** Takes a segment, which is not zeroed. May exceed the limit, but never {@link countMax}. */
   take(): number {
-    assert(this.#inUse < this.countMax, "a segment to take");
+    assert(this.#inUse < this.countMax, "a free segment in the pool");
     this.#inUse++;
     if (this.#idleCount === 0) this.#addArena(this.#allocateOrThrow());
     const segment = this.#isIdle.indexOf(1, this.#idleFrom);

@@ -243,7 +243,7 @@ export class SlotIndex {
   /** Returns the word index of the bucket that holds `ref`, and opens that bucket's table. */
   #bucketOf(slot: number, hash: number, ref: number): number {
     const table = this.#tableOf(slot, hash);
-    assert(table !== NONE, "a table of the record's slot");
+    assert(table !== NONE, "an index table for the record's slot");
     this.#open(table);
     const words = this.#words;
     for (let at = homeOf(hash, this.#capacity); ; at = at + 1 === this.#capacity ? 0 : at + 1) {

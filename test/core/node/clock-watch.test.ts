@@ -40,7 +40,7 @@ describe("ClockWatch", () => {
   test("gives no versions after a start before its clock was compared, and does as soon as it was", () => {
     const { watch, measured } = makeWatch();
     expect(watch.heard()).toBe(false);
-    expect(watch.writeObstacle(at(5))).toMatch("not compared");
+    expect(watch.writeObstacle(at(5))).toMatch("not yet measured");
     expect(watch.isTimeKnown(at(5))).toBe(false);
 
     measured.skewMs = 3;
@@ -57,7 +57,7 @@ describe("ClockWatch", () => {
     measured.skewMs = 3_165;
     watch.heard();
 
-    expect(watch.writeObstacle(at(5))).toMatch("too far");
+    expect(watch.writeObstacle(at(5))).toMatch("too large");
     expect(outbox.take()).toMatchObject([{ event: { type: "clockOff", skewMs: 3_165, isOff: true } }]);
   });
 
@@ -79,7 +79,7 @@ describe("ClockWatch", () => {
     measured.skewsMs = skewsMs;
     for (let round = 1; round < rounds; round++) watch.review();
     // However long it has stood still since it started.
-    expect(watch.writeObstacle(at(60_000))).toMatch("not compared");
+    expect(watch.writeObstacle(at(60_000))).toMatch("not yet measured");
     watch.review();
     expect(watch.writeObstacle(at(60_000))).toBeUndefined();
 
@@ -128,7 +128,7 @@ describe("ClockWatch", () => {
 
     expect(time.at(at(100)).wallMs).toBe(at(100).wallMs - 3_600_000);
     expect(watch.skewMs).toBe(-3_600_000);
-    expect(watch.writeObstacle(at(100))).toMatch("too far");
+    expect(watch.writeObstacle(at(100))).toMatch("too large");
 
     const right = (ms: number) => ({ ...at(ms), wallMs: at(ms).wallMs - 3_600_000 });
     time.at(right(200));
@@ -174,8 +174,8 @@ describe("ClockWatch", () => {
     test("judges nothing by it until others were asked, however long that takes", () => {
       const { watch } = afterLeap();
 
-      expect(watch.readObstacle(leapt(60_000))).toMatch("not compared");
-      expect(watch.writeObstacle(leapt(60_000))).toMatch("not compared");
+      expect(watch.readObstacle(leapt(60_000))).toMatch("not yet measured");
+      expect(watch.writeObstacle(leapt(60_000))).toMatch("not yet measured");
     });
 
     test.each([
@@ -201,7 +201,7 @@ describe("ClockWatch", () => {
       watch.heard();
 
       expect(time.at(leapt(5_000))).toEqual(at(5_000));
-      expect(watch.writeObstacle(leapt(5_000))).toMatch("too far");
+      expect(watch.writeObstacle(leapt(5_000))).toMatch("too large");
     });
 
     test("believes no single clock that shows neither", () => {
@@ -222,7 +222,7 @@ describe("ClockWatch", () => {
 
     test("is told by the other node of a ring of two which time is right", () => {
       const { watch, measured, time } = afterLeap(2, 20);
-      expect(watch.readObstacle(leapt(200))).toMatch("not compared");
+      expect(watch.readObstacle(leapt(200))).toMatch("not yet measured");
 
       measured.skewsMs = [-HOUR_MS];
       watch.review();
@@ -245,7 +245,7 @@ describe("ClockWatch", () => {
       const { watch, time } = afterLeapInPair();
 
       expect(time.at(leapt(5_000))).toEqual(at(5_000));
-      expect(watch.writeObstacle(leapt(5_000))).toMatch("too far");
+      expect(watch.writeObstacle(leapt(5_000))).toMatch("too large");
     });
 
     test("goes by it in a ring of two once the other clock was set as well", () => {

@@ -21,7 +21,7 @@ describe("SegmentPool", () => {
       expect(new Set(pool.wordsOf(segment).subarray(start, start + 128))).toEqual(new Set([segment]));
     }
     expect(pool.freeCount).toBe(0);
-    expect(() => pool.take()).toThrow("a segment to take");
+    expect(() => pool.take()).toThrow("a free segment in the pool");
   });
 
   test("takes what was given back before it asks for more memory, the lowest number first", () => {
