@@ -6,19 +6,19 @@ import type { DiscoverySchedule } from "./contacts.ts";
 import type { MemberTable } from "./member-table.ts";
 import type { Messenger, Step } from "./messenger.ts";
 
-export interface SeedDiscoveryParts {
+export interface DiscoveryRunnerParts {
   readonly table: MemberTable;
   readonly messenger: Messenger;
   readonly contacts: DiscoverySchedule;
 }
 
 /** Emits the discovery rounds and healing attempts that are due. */
-export class SeedDiscovery {
-  readonly #parts: SeedDiscoveryParts;
+export class DiscoveryRunner {
+  readonly #parts: DiscoveryRunnerParts;
   /** Cached seeds that match no live member; `undefined` when they must be recomputed. */
   #missing: { readonly version: number; readonly at: readonly string[] } | undefined;
 
-  constructor(parts: SeedDiscoveryParts) {
+  constructor(parts: DiscoveryRunnerParts) {
     this.#parts = parts;
   }
 

@@ -38,7 +38,7 @@ import { Awareness } from "./awareness.ts";
 import { DiscoverySchedule } from "./contacts.ts";
 import { EvictionGuard } from "./eviction.ts";
 import { Evictor } from "./evictor.ts";
-import { SeedDiscovery } from "./finder.ts";
+import { DiscoveryRunner } from "./finder.ts";
 import { formerRecord, initialRecord } from "./first-records.ts";
 import { FullSyncs } from "./full-syncs.ts";
 import { LaggingMembers } from "./laggards.ts";
@@ -107,7 +107,7 @@ export class Membership {
   readonly #probing: Probing;
   readonly #awareness: Awareness;
   readonly #contacts: DiscoverySchedule;
-  readonly #finder: SeedDiscovery;
+  readonly #finder: DiscoveryRunner;
   readonly #guard: EvictionGuard;
   readonly #evictor: Evictor;
   readonly #syncs: FullSyncs;
@@ -143,7 +143,7 @@ export class Membership {
     this.#probing = new Probing({ ...shared, prober, awareness });
     this.#awareness = awareness;
     this.#contacts = contacts;
-    this.#finder = new SeedDiscovery({ table, messenger, contacts });
+    this.#finder = new DiscoveryRunner({ table, messenger, contacts });
     this.#guard = guard;
     this.#evictor = new Evictor({ ...shared, guard, prng: syncPrng, condemns, isReachable, ringId }, nowMs);
     this.#syncs = new FullSyncs({ ...shared, laggards, prng: syncPrng }, nowMs);
