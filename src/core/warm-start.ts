@@ -1,28 +1,22 @@
 // Warm start: the state that a node loads from a snapshot besides its entries, which are already in the
 // store. The entries are not in sync until they have been compared with other replicas (repair/warming.ts).
 
-import type { MemberId } from "../base/ids.ts";
+import type { MemberRecord } from "./messages/members.ts";
 import type { InvalidationRules } from "./store/invalidations.ts";
 
 /** A ring member at the time of the snapshot. */
-export interface FormerMember {
-  readonly id: MemberId;
-  readonly address: string;
-  readonly zone: string;
-  readonly weight: number;
-  readonly generation: number;
-}
+export type FormerMember = Pick<MemberRecord, "id" | "address" | "zone" | "weight" | "generation">;
 
 /** The cluster ID, ring, invalidations and open transactions recorded in a snapshot. */
 export interface WarmStart {
-  /** Of the cluster that the entries are from; "" when there are none, because the snapshot is lost. */
+  /** The ID of the cluster that the entries come from; "" if no snapshot could be loaded. */
   readonly genesisId: string;
-  /** When writing the snapshot began, in the cluster's time; 0 without one. */
+  /** When writing the snapshot began, in cluster wall time; 0 if there is no snapshot. */
   readonly wallMs: number;
-  /** The ring of that time. */
+  /** The ring members at the time of the snapshot. */
   readonly members: readonly FormerMember[];
-  /** What was invalidated by then. */
+  /** The tag and prefix invalidation rules at the time of the snapshot. */
   readonly rules: readonly InvalidationRules[];
-  /** Keys that were prepared for transactions that had not ended. @default none */
+  /** Keys that held a prepared value of an unfinished transaction. @default none */
   readonly preparedKeys?: readonly string[];
 }

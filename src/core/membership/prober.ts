@@ -18,49 +18,39 @@ import { compareIds, type MemberId } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { MembershipOptions } from "../options.ts";
 
-/**
- * Indirect probes done for others at once. Further requests are ignored: to the asker that is a missed nack.
- */
+/** The most concurrent indirect probes for other members. Further requests get no ack or nack. */
 export const RELAYS_MAX = 1_024;
 
-/**
- * Part of the timeout after which a helper says that it got no answer, so that the nack arrives before the
- * verdict.
- */
+/** The fraction of the probe timeout after which an indirect prober sends its nack, to arrive in time. */
 const NACK_SHARE = 0.8;
 
-/** Length of an urgent probe in timeouts: the helpers' nacks (at 0.8) and their way back fit in. */
+/** The length of an urgent probe, in probe timeouts: enough for nacks sent at 0.8 to arrive. */
 const URGENT_TIMEOUTS = 1.25;
 
-/** What the prober wants done. */
+/** A message to send, or the outcome of a probe, that the prober returns to its caller. */
 export type ProbeAction =
   | { readonly do: "probe"; readonly target: MemberId; readonly seq: number }
   | { readonly do: "request"; readonly helper: MemberId; readonly target: MemberId; readonly seq: number }
-  /** Answers a request of another member. */
-  | {
-      readonly do: "ack" | "nack";
-      readonly to: MemberId;
-      readonly address: string;
-      readonly seq: number;
-    }
+  /** Answers another member's request for an indirect probe. */
+  | { readonly do: "ack" | "nack"; readonly to: MemberId; readonly address: string; readonly seq: number }
   | {
       readonly do: "verdict";
       readonly target: MemberId;
       readonly outcome: "answered" | "silent";
       /** When the probe was sent. */
       readonly sinceMs: number;
-      /** What the outcome says of this node's own health. */
+      /** The change to this node's local health score (Lifeguard). */
       readonly awarenessDelta: number;
     };
 
-/** The members available as targets and helpers. Lists are in the order of ids. */
+/** The members available for direct and indirect probes. Lists are sorted by id. */
 export interface ProbeView {
   isProbeable(member: MemberId): boolean;
   /** All members to probe: alive or suspect. */
   readonly targets: readonly MemberId[];
   /** Alive members, which may be asked for indirect probes. */
   readonly helpers: readonly MemberId[];
-  /** The local health score. */
+  /** This node's local health score (Lifeguard); 0 is healthy. */
   readonly score: number;
 }
 
@@ -69,7 +59,7 @@ interface RunningProbe {
   readonly target: MemberId;
   readonly sinceMs: number;
   readonly isUrgent: boolean;
-  /** When helpers are asked; `Infinity` once they have been. */
+  /** When to request indirect probes; `Infinity` once they have been requested. */
   indirectMs: number;
   verdictMs: number;
   isPostponed: boolean;
@@ -91,7 +81,7 @@ interface Relay {
 export class Prober {
   readonly #options: MembershipOptions;
   readonly #prng: Prng;
-  /** The rest of this round, next one last. */
+  /** The members still to probe in this round-robin pass. The next target is the last element. */
   #round: MemberId[] = [];
   #nextMs: number;
   /** Starts at a random number, so that a restarted process does not mistake an old ack for its own. */
@@ -117,17 +107,14 @@ export class Prober {
     return deadlineMs;
   }
 
-  /** A member can be probed from now on: it gets a random place in the rest of the round. */
+  /** Adds a probe target at a random position in the rest of the round-robin pass. */
   add(member: MemberId, nowMs: number): void {
     this.#wake(nowMs);
     if (this.#round.includes(member)) return;
     this.#round.splice(this.#prng.below(this.#round.length + 1), 0, member);
   }
 
-  /**
-   * Makes the member the next one to be probed: it was accused, and a second opinion (or its answer) is
-   * wanted soon.
-   */
+  /** Makes a suspected member the next probe target, so that the suspicion is confirmed or refuted soon. */
   prefer(member: MemberId, nowMs: number): void {
     this.#wake(nowMs);
     const index = this.#round.indexOf(member);
@@ -135,7 +122,7 @@ export class Prober {
     this.#round.push(member);
   }
 
-  /** Cancels the probes of a member that is dead or out, without a verdict. */
+  /** Cancels, without an outcome, the probes of a member that is dead, has left or was evicted. */
   drop(member: MemberId): void {
     for (const probe of this.#probes.values()) {
       if (probe.target === member) this.#probes.delete(probe.seq);
@@ -148,22 +135,13 @@ export class Prober {
     if (running?.isUrgent) return;
     // The urgent probe repeats the older probe's requests, so nothing is lost.
     if (running !== undefined) this.#probes.delete(running.seq);
-    const lengthMs = URGENT_TIMEOUTS * this.#options.probeTimeoutMs * (view.score + 1);
-    this.#start(member, { isUrgent: true, indirectMs: nowMs, verdictMs: nowMs + lengthMs }, nowMs, out);
+    const verdictMs = nowMs + URGENT_TIMEOUTS * this.#options.probeTimeoutMs * (view.score + 1);
+    out.push(this.#start({ target: member, isUrgent: true, sinceMs: nowMs, indirectMs: nowMs, verdictMs }));
     this.#askDue(view, nowMs, out);
   }
 
-  /** Another member asks for an indirect probe. Does nothing past {@link RELAYS_MAX}. */
-  relay(
-    request: {
-      readonly asker: MemberId;
-      readonly address: string;
-      readonly seq: number;
-      readonly target: MemberId;
-    },
-    nowMs: number,
-    out: ProbeAction[],
-  ): void {
+  /** Starts an indirect probe for another member. Does nothing beyond {@link RELAYS_MAX}. */
+  relay(request: Omit<Relay, "askerSeq" | "nackMs">, nowMs: number, out: ProbeAction[]): void {
     if (this.#relays.size >= RELAYS_MAX) return;
     const seq = this.#nextSeq();
     const nackMs = nowMs + NACK_SHARE * this.#options.probeTimeoutMs;
@@ -185,7 +163,7 @@ export class Prober {
     this.#finish(probe, "answered", out);
   }
 
-  /** A helper says that it got no answer either. */
+  /** Handles a nack: a member that was asked for an indirect probe got no answer from the target either. */
   onNack(from: MemberId, seq: number, view: ProbeView, out: ProbeAction[]): void {
     const probe = this.#probes.get(seq);
     if (probe === undefined || !probe.helpers.has(from)) return;
@@ -194,7 +172,7 @@ export class Prober {
     if (probe.isUrgent && isUnanimous && view.score === 0) this.#finish(probe, "silent", out);
   }
 
-  /** Does what is due. */
+  /** Sends the nacks and indirect probe requests that are due, and ends probes that have timed out. */
   tick(view: ProbeView, nowMs: number, out: ProbeAction[]): void {
     for (const relay of this.#relays.values()) if (relay.nackMs <= nowMs) this.#nack(relay, out);
     this.#askDue(view, nowMs, out);
@@ -203,10 +181,7 @@ export class Prober {
     }
   }
 
-  /**
-   * Starts the next probe of the round if it is due. Separate from {@link tick}: verdicts change the score
-   * first.
-   */
+  /** Starts the next probe if due. Call it after {@link tick}, whose outcomes change the health score. */
   tickRound(view: ProbeView, nowMs: number, out: ProbeAction[]): void {
     if (nowMs < this.#nextMs) return;
     const intervalMs = this.#options.probeIntervalMs * (view.score + 1);
@@ -215,7 +190,9 @@ export class Prober {
     const target = this.#nextTarget(view);
     if (target === undefined) return;
     const indirectMs = nowMs + this.#options.probeTimeoutMs;
-    this.#start(target, { isUrgent: false, indirectMs, verdictMs: nowMs + intervalMs }, nowMs, out);
+    out.push(
+      this.#start({ target, isUrgent: false, sinceMs: nowMs, indirectMs, verdictMs: nowMs + intervalMs }),
+    );
   }
 
   /** Extends all probes in flight by `ms` after a stall of this node: their answers may be waiting unread. */
@@ -228,7 +205,7 @@ export class Prober {
     for (const relay of this.#relays.values()) relay.nackMs += ms;
   }
 
-  /** Postpones due verdicts to `untilMs`, each at most once. */
+  /** Extends each probe that has timed out to `untilMs`, at most once per probe. */
   postponeDue(nowMs: number, untilMs: number): void {
     for (const probe of this.#probes.values()) {
       if (probe.isPostponed || probe.verdictMs > nowMs) continue;
@@ -242,23 +219,10 @@ export class Prober {
     this.#nextMs = Math.max(this.#nextMs, nowMs);
   }
 
-  #start(
-    target: MemberId,
-    times: { readonly isUrgent: boolean; readonly indirectMs: number; readonly verdictMs: number },
-    nowMs: number,
-    out: ProbeAction[],
-  ): void {
+  #start(probe: Omit<RunningProbe, "seq" | "isPostponed" | "helpers" | "nacks">): ProbeAction {
     const seq = this.#nextSeq();
-    this.#probes.set(seq, {
-      ...times,
-      seq,
-      target,
-      sinceMs: nowMs,
-      isPostponed: false,
-      helpers: new Set(),
-      nacks: new Set(),
-    });
-    out.push({ do: "probe", target, seq });
+    this.#probes.set(seq, { ...probe, seq, isPostponed: false, helpers: new Set(), nacks: new Set() });
+    return { do: "probe", target: probe.target, seq };
   }
 
   #askDue(view: ProbeView, nowMs: number, out: ProbeAction[]): void {
@@ -285,7 +249,7 @@ export class Prober {
     out.push({ do: "nack", to: relay.asker, address: relay.address, seq: relay.askerSeq });
   }
 
-  /** The next member of the round that can be probed and is not being probed already. */
+  /** The next member in round-robin order that can be probed and has no probe in flight. */
   #nextTarget(view: ProbeView): MemberId | undefined {
     for (let wraps = 0; wraps < 2; ) {
       const target = this.#round.pop();

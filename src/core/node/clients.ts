@@ -22,12 +22,11 @@ import { Admission } from "./admission.ts";
 import type { Cluster } from "./cluster.ts";
 import type { RingLifecycle } from "./ring-lifecycle.ts";
 
-/** Requests named in one refusal. */
+/** The most request ids in one `overloaded` reply. */
 const REFUSED_IDS_MAX = 4_096;
 /** Slot transfers yield to clients for this long after the last request. */
 const SERVING_MS = 50;
 
-/** What requests are handed to. */
 export interface ClientsParts {
   readonly options: NodeCoreOptions;
   readonly cluster: Cluster;
@@ -41,30 +40,35 @@ export interface ClientsParts {
   readonly changes: ChangeLog | undefined;
 }
 
-const ALWAYS_TAKEN: ReadonlySet<ClientRequest["kind"]> = new Set([
-  ...(["command", "place", "snapshot"] as const),
-  ...(["follow", "release", "confirm", "use"] as const),
+type RequestKind = ClientRequest["kind"];
+
+const NEVER_SHED = new Set<RequestKind>([
+  "command",
+  "place",
+  "snapshot",
+  "follow",
+  "release",
+  "confirm",
+  "use",
 ]);
 
 /**
- * Requests that are never shed, besides heartbeats: operator commands, and requests that reduce load. Other
- * clients wait for a load lease until it is released, and a loaded value that is dropped is loaded again.
+ * Requests that are never shed, besides heartbeats: operator commands, and requests that reduce load, such as
+ * releasing a load lease that other clients wait for, or storing a value that would be loaded again.
  */
-function isAlwaysTaken(request: ClientRequest): boolean {
-  return (
-    ALWAYS_TAKEN.has(request.kind) ||
-    (request.kind === "write" && request.change.type === "put" && isLoaded(request.change))
-  );
+function isNeverShed(request: ClientRequest): boolean {
+  if (NEVER_SHED.has(request.kind)) return true;
+  return request.kind === "write" && request.change.type === "put" && isLoaded(request.change);
 }
 
 /** Dispatches client requests and publishes the topology. */
 export class Clients {
   readonly #parts: ClientsParts;
   readonly #admission = new Admission();
-  /** The topology last sent to all clients; `undefined` before the first connects. */
+  /** The topology last sent to all clients; `undefined` until the first client connects. */
   #published: Topology | undefined;
   #isTopologyStale = false;
-  /** As reported in the last `overload` event. */
+  /** The load shedding state that the last `overload` event reported. */
   #isOverloaded = false;
   #servedMs = Number.NEGATIVE_INFINITY;
 
@@ -165,12 +169,12 @@ export class Clients {
         outbox.reply(client, { kind: "commanded", id: request.id });
         return;
       case "snapshot":
-        // A node with a data folder handles this request in the shell, so it never reaches the core.
+        // On a node with a data folder, the server layer handles this request before it reaches the core.
         outbox.reply(client, {
           kind: "failed",
           id: request.id,
           code: "ERR_UNSUPPORTED",
-          message: "This node has no folder for snapshots: start it with --data",
+          message: "Snapshots are disabled on this node: start it with --data to give it a data folder",
           applied: "no",
           elsewhere: false,
         });
@@ -188,20 +192,14 @@ export class Clients {
     return { kind: "followed", id: request.id, term: 0, next: 0, status: "lost", ageMs: 0, changed: [] };
   }
 
-  /**
-   * Forwards a client's request to another node. Ignores kinds that cannot be forwarded; the driver sends
-   * none.
-   */
+  /** Forwards a client's read, write, scan or count to another node. Ignores other request kinds. */
   forward({ client, request }: Extract<Input, { kind: "client" }>, to: MemberId, now: Now): void {
     const { kind } = request;
     if (kind !== "get" && kind !== "write" && kind !== "scan" && kind !== "count") return;
     this.#parts.coordinator.ask(request, { type: "client", client, id: request.id }, to, now);
   }
 
-  /**
-   * Admission control for one frame. Returns true if it was shed; its heartbeats and the requests of
-   * {@link isAlwaysTaken} are handled even then.
-   */
+  /** Admission control: returns true if the frame was shed. Requests that are never shed still run. */
   refuses(
     { client, waitedMs }: Extract<Input, { kind: "client" | "clientBatch" }>,
     requests: readonly ClientRequest[],
@@ -214,7 +212,7 @@ export class Clients {
     if (retryAfterMs === 0) return false;
     const ids: number[] = [];
     for (const request of requests) {
-      if (request.kind === "ping" || isAlwaysTaken(request)) this.request(client, request, now, realNow);
+      if (request.kind === "ping" || isNeverShed(request)) this.request(client, request, now, realNow);
       else ids.push(request.id);
     }
     for (let start = 0; start < ids.length; start += REFUSED_IDS_MAX) {
@@ -270,14 +268,9 @@ export class Clients {
     const members = cluster.membership
       .records()
       .filter(({ ringState }) => isInRing(ringState))
-      .map(({ id, address, zone, weight, liveness, ringState }) => ({
-        id,
-        address,
-        zone,
-        weight,
-        liveness,
-        ringState,
-      }));
+      .map(({ id, address, zone, weight, liveness, ringState }) => {
+        return { id, address, zone, weight, liveness, ringState };
+      });
     const { ringId } = cluster;
     return { kind: "topology", ringId, replicas, defaultWrite, defaultRead, valueBytesMax, members };
   }

@@ -33,7 +33,6 @@ import type { Heartbeats } from "./heartbeats.ts";
 import { hasForgedVersion, type Offence, Quarantine } from "./quarantine.ts";
 import type { SafetyCheck } from "./safety-check.ts";
 
-/** What messages are handed to. */
 export interface PeersParts {
   readonly cluster: Cluster;
   readonly heartbeats: Heartbeats;
@@ -54,7 +53,7 @@ export interface PeersParts {
   readonly uses: UseReports;
   readonly quota: PinnedQuota;
   readonly safety: SafetyCheck;
-  /** Whether this node holds all that it should, and keeps no hints. */
+  /** Whether all replicas on this node are in sync and no hints await handoff. */
   isInSync(): boolean;
 }
 
@@ -89,15 +88,12 @@ export class Peers {
     }
   }
 
-  link(
-    { member, path, isUp, address, capabilities = "all" }: Extract<Input, { kind: "link" }>,
-    now: Now,
-    realNow: Now,
-  ): void {
+  link(input: Extract<Input, { kind: "link" }>, now: Now, realNow: Now): void {
+    const { member, path, isUp, address, capabilities = "all" } = input;
     const { catchUp, cluster, heartbeats, invalidationSync, outbox } = this.#parts;
     if (path === "peer" && isUp) cluster.introduced(member, capabilities);
     if (path === "peer" && !isUp) cluster.parted(member);
-    // The peer redialled although a link was open: it may have given up on this node and written without it.
+    // The peer redialled although a connection was open, so it may have written without this node.
     if (path === "peer" && isUp && heartbeats.isReachable(member)) {
       catchUp.begin([member], now);
       this.#parts.store.reportNextReads();
@@ -108,10 +104,7 @@ export class Peers {
     if (path === "peer" && isUp) invalidationSync.linked(member);
   }
 
-  /**
-   * Handles a stall of this process: peers' silence is excused, and clients may have written without this
-   * node.
-   */
+  /** Handles a stall of this process: excuses the peers' silence, and fetches writes missed meanwhile. */
   stalled(ms: number, now: Now, realNow: Now): void {
     const { catchUp, cluster, heartbeats, outbox } = this.#parts;
     cluster.membership.stalled(ms, realNow, outbox.effects);
@@ -119,7 +112,7 @@ export class Peers {
     if (ms >= FIRST_REPLICA_MS) catchUp.begin(cluster.ringMemberIds(), now);
   }
 
-  /** Handles a clock leap: this node may have been suspended without its monotonic clock showing it. */
+  /** Handles a forward clock jump: this node may have been suspended, and so may have missed writes. */
   leapt(now: Now): void {
     const { catchUp, cluster, coordinator, heartbeats } = this.#parts;
     heartbeats.leapt(now);
@@ -158,31 +151,18 @@ export class Peers {
       this.#offend(from, "version", now);
       return;
     }
-    const {
-      acceptor,
-      clients,
-      catchUp,
-      cluster,
-      coordinator,
-      fill,
-      hints,
-      heartbeats,
-      invalidationSync,
-      outbox,
-      replica,
-      transactions,
-    } = this.#parts;
+    const { acceptor, catchUp, clients, cluster, coordinator, fill, hints, outbox, replica } = this.#parts;
     switch (message.kind) {
       case "ping": {
-        // A member held dead must learn its status before a pong renews its lease (view-lease.ts).
+        // A member considered dead must learn that before a pong renews its lease (view-lease.ts).
         if (cluster.membership.get(from)?.liveness === "dead") return;
         const { monoMs, wallMs } = realNow;
         outbox.heartbeat(from, { kind: "pong", sentMs: message.sentMs, monoMs, wallMs });
-        heartbeats.pinged(from, realNow);
+        this.#parts.heartbeats.pinged(from, realNow);
         return;
       }
       case "pong":
-        heartbeats.pong(from, message, realNow);
+        this.#parts.heartbeats.pong(from, message, realNow);
         return;
       case "read": {
         const reply = replica.read(message);
@@ -212,7 +192,7 @@ export class Peers {
         outbox.peer(from, acceptor.decide(message, from, now));
         return;
       case "settle":
-        transactions.settle(message, now);
+        this.#parts.transactions.settle(message, now);
         return;
       case "clearReplica":
         this.#syncIfOtherRing(from, message.ringId, realNow);
@@ -244,7 +224,8 @@ export class Peers {
         return;
       }
       case "invalidated":
-        if (!invalidationSync.confirmed(from, message.id)) coordinator.invalidated(from, message, now);
+        if (!this.#parts.invalidationSync.confirmed(from, message.id))
+          coordinator.invalidated(from, message, now);
         return;
       case "pullLoaded":
       case "pullNewer":
@@ -288,7 +269,7 @@ export class Peers {
         fill.pulled(from, message, now);
         return;
       case "catchUp":
-        invalidationSync.tell(from);
+        this.#parts.invalidationSync.tell(from);
         outbox.peer(from, { kind: "catchUpReply", id: message.id, ...hints.drain(from) });
         hints.replay(now);
         return;
@@ -305,7 +286,7 @@ export class Peers {
       case "secrets":
       case "askReport":
       case "report":
-        // The shell handles these before they reach the core.
+        // The server layer handles these messages before they reach the core.
         return;
     }
   }
@@ -314,41 +295,25 @@ export class Peers {
     const { cluster, outbox, replica } = this.#parts;
     const reply = replica.replicate(message, from, now);
     outbox.peer(from, reply);
-    // A sender with the same ring knows the slot's replicas.
+    // A sender with the same ring knows the slot's replicas, so a misdirected write is a protocol violation.
     const isOfRing = message.purpose === "client" && message.ringId === cluster.ring?.id;
     if (isOfRing && reply.status === "notReplica") this.#offend(from, "owner", now);
   }
 
   #pull(from: MemberId, pull: Pull | PullLoaded | PullNewer, now: Now): void {
-    const {
-      clients,
-      cluster: view,
-      hints,
-      invalidationSync,
-      outbox,
-      purges,
-      slots,
-      store,
-      uses,
-    } = this.#parts;
-    invalidationSync.tell(from);
+    const { clients, cluster: view, hints, outbox, purges, slots, store, uses } = this.#parts;
+    this.#parts.invalidationSync.tell(from);
     const answer = answerPull(pull, { store, slots, view, purges }, clients.isServing(now));
     for (const entry of answer.entries) hints.explain(from, entry);
     outbox.peer(from, answer);
     const done = pull.slots.slice(0, answer.slotsDone);
-    uses.sendCounts(
-      from,
-      done.filter((_, index) => answer.entitled[index] && !answer.isSame[index]),
-    );
+    const transferred = done.filter((_, index) => answer.entitled[index] && !answer.isSame[index]);
+    uses.sendCounts(from, transferred);
     if (pull.kind !== "pull" || pull.isRehearsal || answer.status !== "ok") return;
-    const begun = pull.slots.slice(
-      pull.after === "" ? 0 : 1,
-      answer.slotsDone + (answer.after === "" ? 0 : 1),
-    );
-    hints.pulling(
-      from,
-      begun.filter((slot) => slots.isEntitled(slot)),
-    );
+    const first = pull.after === "" ? 0 : 1;
+    const end = answer.slotsDone + (answer.after === "" ? 0 : 1);
+    const begun = pull.slots.slice(first, end).filter((slot) => slots.isEntitled(slot));
+    hints.pulling(from, begun);
   }
 
   #clear(from: MemberId, message: ClearReplica, now: Now): void {
@@ -366,7 +331,7 @@ export class Peers {
       outbox.event(event);
   }
 
-  /** Runs `run`, and catches up if this node had to refute: peers may have written without it. */
+  /** Calls `run`, then fetches missed writes if this node had to refute a suspicion meanwhile. */
   #withRefutations(now: Now, run: () => void): void {
     const { effects } = this.#parts.outbox;
     const before = effects.length;

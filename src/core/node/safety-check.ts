@@ -4,7 +4,7 @@
 // and a member may still be catching up on writes that this node knows nothing about. So every member is
 // queried, and only replies to queries sent after the caller's request count.
 
-import type { MemberId, RingId } from "../../base/ids.ts";
+import type { MemberId } from "../../base/ids.ts";
 import { SAFETY } from "../capabilities.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { Now } from "../machine.ts";
@@ -12,9 +12,9 @@ import type { SafetyReply } from "../messages/nodes.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 
-/** A member that has not answered by then counts as missing. Below the 1 s that probes usually wait. */
+/** A member that has not answered by then counts as missing. Below the usual 1 s health check timeout. */
 const SAFETY_TIMEOUT_MS = 750;
-/** Callers within this time share one round of questions: /safez needs no secret. */
+/** Requests within this time share one round of queries, because /safez is unauthenticated. */
 const ROUND_SPACING_MS = 20;
 
 export interface SafetyCheckParts {
@@ -23,13 +23,13 @@ export interface SafetyCheckParts {
   readonly outbox: Outbox;
 }
 
-/** Whether a node may be lost, and one line for people. */
+/** Whether the cluster can lose any one node without losing data, with a one-line explanation. */
 export interface SafetyVerdict {
   readonly isSafe: boolean;
   readonly verdict: string;
 }
 
-/** Instants are monotonic. */
+/** Asks all ring members whether their replicas are in sync, for /safez. Times are monotonic. */
 export class SafetyCheck {
   readonly #parts: SafetyCheckParts;
   readonly #replies = new Map<MemberId, SafetyReply>();
@@ -62,19 +62,12 @@ export class SafetyCheck {
   }
 
   /**
-   * @param own What this node says by itself
-   * @param askedMs When {@link ask} was called
-   * @returns `undefined` while members may still answer
+   * Combines this node's `own` verdict with the replies to queries sent since `askedMs`. Returns `undefined`
+   * while members may still answer.
    */
   verdict(own: SafetyVerdict, askedMs: number, now: Now): SafetyVerdict | undefined {
     if (!own.isSafe) return own;
-    const { ringId } = this.#parts.cluster;
-    const states = this.#others().map((member) => ({
-      member,
-      state: this.#stateOf(member, askedMs, ringId),
-    }));
-    const named = (wanted: string) =>
-      states.filter(({ state }) => state === wanted).map(({ member }) => member);
+    const named = (state: string) => this.#others().filter((id) => this.#stateOf(id, askedMs) === state);
     const [behind, silent] = [named("behind"), named("silent")];
     if (behind.length > 0)
       return { isSafe: false, verdict: `DEGRADED: copies are being repaired on ${behind.join(", ")}` };
@@ -83,12 +76,12 @@ export class SafetyCheck {
     return { isSafe: false, verdict: `DEGRADED: no answer from ${silent.join(", ")}` };
   }
 
-  #stateOf(member: MemberId, askedMs: number, ringId: RingId | ""): "inSync" | "behind" | "silent" {
+  #stateOf(member: MemberId, askedMs: number): "inSync" | "behind" | "silent" {
     const { cluster, heartbeats } = this.#parts;
     if (!cluster.can(member, SAFETY)) return heartbeats.answeredMs(member) >= askedMs ? "inSync" : "silent";
     const reply = this.#replies.get(member);
     if (reply === undefined || reply.sentMs < askedMs) return "silent";
-    return reply.isInSync && reply.ringId === ringId ? "inSync" : "behind";
+    return reply.isInSync && reply.ringId === cluster.ringId ? "inSync" : "behind";
   }
 
   #others(): readonly MemberId[] {

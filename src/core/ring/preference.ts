@@ -12,6 +12,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
+import { countByMember } from "./slot-table.ts";
 
 /** How strictly replicas are spread over zones. With a single zone, both rules give plain ring order. */
 export type ZoneRule = "distinct" | "preferred";
@@ -21,10 +22,7 @@ interface Zoned {
   readonly zone: string;
 }
 
-/**
- * Decides how zones keep copies apart: `distinct` needs `copies` zones, each with at least half its fair
- * share of weight.
- */
+/** Chooses the zone rule. `distinct` needs `copies` zones, each with at least half its fair weight. */
 export function computeZoneRule(members: readonly Zoned[], copies: number): ZoneRule {
   const weightOfZone = new Map<string, number>();
   let total = 0;
@@ -37,24 +35,21 @@ export function computeZoneRule(members: readonly Zoned[], copies: number): Zone
   return [...weightOfZone.values()].every((weight) => 2 * zones * weight >= total) ? "distinct" : "preferred";
 }
 
-/** What {@link computeReplicaTable} walks over. */
 export interface WalkInput {
   /** Owner of each slot, an index into `members`. */
   readonly owners: Uint16Array;
   readonly members: readonly Zoned[];
-  /** From 1 to the number of members. */
+  /** Replicas per slot, from 1 to the number of members. */
   readonly copies: number;
 }
 
-/**
- * Replicas of all slots, `copies` member indexes per slot, in order of preference, the owner first, no
- * repeats.
- */
+/** Returns `copies` distinct member indexes for each slot, in preference order with the owner first. */
 export function computeReplicaTable({ owners, members, copies }: WalkInput): Uint16Array {
   const zones = numberZones(members);
-  const owning = membersOwning(owners, members.length);
-  // A member of tiny weight may own no slot; walks never meet it, and it keeps no copies.
-  assert(owning.length >= copies, "caps that spread slots over as many members as there are copies");
+  const ownedCounts = countByMember(owners, members.length);
+  const owning = [...ownedCounts.keys()].filter((member) => ownedCounts[member]! > 0);
+  // A member of tiny weight may own no slot. The clockwise walk never finds it, so it holds no replicas.
+  assert(owning.length >= copies, "at least as many slot owners as replicas");
   const zonesOwning = new Set(owning.map((owner) => zones[owner])).size;
   const wantedApart = computeZoneRule(members, copies) === "distinct" ? copies : 2;
   const placesApart = Math.min(copies, wantedApart, zonesOwning);
@@ -69,14 +64,7 @@ export function computeReplicaTable({ owners, members, copies }: WalkInput): Uin
   return table;
 }
 
-/** Indexes of the members that own a slot, ascending. */
-function membersOwning(owners: Uint16Array, memberCount: number): readonly number[] {
-  const isOwning = new Uint8Array(memberCount);
-  for (let slot = 0; slot < owners.length; slot++) isOwning[owners[slot]!] = 1;
-  return [...isOwning.keys()].filter((member) => isOwning[member] === 1);
-}
-
-/** A number for each member's zone. */
+/** Numbers the zones, and returns each member's zone number. */
 function numberZones(members: readonly Zoned[]): Uint16Array {
   const numbers = new Map<string, number>();
   return Uint16Array.from(members, ({ zone }) => {
@@ -90,7 +78,7 @@ interface Walk {
   readonly zones: Uint16Array;
   /** How many leading replicas must be in distinct zones; at most the number of zones that own slots. */
   readonly placesApart: number;
-  /** Filled with the replicas of a slot. */
+  /** Output buffer for the member indexes of one slot's replicas. */
   readonly row: Uint16Array;
 }
 

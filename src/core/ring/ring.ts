@@ -19,26 +19,22 @@ import { interned } from "../../base/interned.ts";
 import { internLists } from "./intern-lists.ts";
 import { computeReplicaTable, computeZoneRule, type ZoneRule } from "./preference.ts";
 import { computeCaps, computeShares, type Shares } from "./shares.ts";
-import { computeSlotTable } from "./slot-table.ts";
+import { computeSlotTable, countByMember } from "./slot-table.ts";
 
-/**
- * Version of the placement algorithm. Any change to the tables it produces needs a new one; the handshake
- * rejects a mismatch.
- */
+/** Version of the placement algorithm: raise it if placement changes. The handshake rejects a mismatch. */
 export const HASH_VERSION = 1;
 
-/** One member as the ring sees it. */
 export interface RingMember {
   readonly id: MemberId;
-  /** Integer from 1 to 64: its share of the slots relative to the other members. */
+  /** The member's relative share of the slots: an integer from 1 to 64. */
   readonly weight: number;
   /** Members of one zone are expected to fail together; "" is a zone like any other. */
   readonly zone: string;
 }
 
-/** The same on every node of a cluster; the handshake checks it. */
+/** Placement parameters, which must be equal on all nodes of a cluster. The handshake checks them. */
 export interface RingParameters {
-  /** Copies of each key, from 1. */
+  /** The replication factor, at least 1. */
   readonly replicas: number;
   /**
    * Most slots a member may own, in percent of its fair share; above 100. 104 and not 105, because rounding
@@ -47,31 +43,29 @@ export interface RingParameters {
   readonly capPercent: number;
 }
 
-/** The parameters of a cluster that keeps `replicas` copies. */
+/** The ring parameters for a replication factor. */
 export function ringParameters(replicas: number): RingParameters {
   return Object.freeze({ replicas, capPercent: 104 });
 }
 
-/**
- * Members of one ring. With more, a fair share is fewer than 16 slots, and rounding alone is over the cap.
- */
+/** The most members of a ring. With more, a share is under 16 slots and rounding alone breaks the cap. */
 export const RING_MEMBERS_MAX = 1024;
 
 /** An immutable table of the replicas of every slot. */
 export class Ring {
   readonly id: RingId;
-  /** By id; frozen. */
+  /** The ring's members, sorted by id and frozen. */
   readonly members: readonly RingMember[];
   readonly parameters: RingParameters;
-  /** How copies are kept in different zones; worth a warning when zones are given and it is `preferred`. */
+  /** How replicas are spread over zones. With `preferred`, two replicas of a slot may share a zone. */
   readonly zoneRule: ZoneRule;
   readonly #shares: Shares;
   /** Copies of each slot: `replicas`, or all members where there are fewer. */
   readonly #copies: number;
   readonly #indexes: ReadonlyMap<string, number>;
-  /** Row of `#copies` member indexes per slot. */
+  /** The replicas of all slots: `#copies` member indexes per slot. */
   readonly #table: Uint16Array;
-  /** By slot; equal lists are one array. */
+  /** The preference list of each slot. Equal lists share one array. */
   readonly #lists: readonly (readonly MemberId[])[];
   readonly #ownedCounts: Uint32Array;
   readonly #replicaCounts: Uint32Array;
@@ -94,37 +88,29 @@ export class Ring {
     this.parameters = Object.freeze({ ...parameters });
     this.id = computeRingId(this.members, parameters, hashes);
     this.#indexes = new Map(this.members.map(({ id }, index) => [id, index]));
-    assert(this.#indexes.size === this.members.length, "ids that are unique");
+    assert(this.#indexes.size === this.members.length, "unique member ids in the ring");
     this.#copies = Math.min(parameters.replicas, this.members.length);
-    this.#shares = computeShares(
-      this.members.map(({ weight }) => weight),
-      this.#copies,
-    );
+    const weights = this.members.map(({ weight }) => weight);
+    this.#shares = computeShares(weights, this.#copies);
     const scorers = this.members.map(({ id, weight }) => ({ seed: mix32(hashes.hash32(id)), weight }));
-    const { owners, counts } = computeSlotTable(
-      scorers,
-      computeCaps(this.#shares, SLOT_COUNT, parameters.capPercent),
-    );
+    const caps = computeCaps(this.#shares, SLOT_COUNT, parameters.capPercent);
+    const { owners, counts } = computeSlotTable(scorers, caps);
     this.#ownedCounts = counts;
     this.zoneRule = computeZoneRule(this.members, this.#copies);
     this.#table = computeReplicaTable({ owners, members: this.members, copies: this.#copies });
-    this.#replicaCounts = countReplicas(this.#table, this.members.length);
-    this.#lists = internLists({
-      table: this.#table,
-      copies: this.#copies,
-      ids: this.members.map(({ id }) => id),
-    });
+    this.#replicaCounts = countByMember(this.#table, this.members.length);
+    const ids = this.members.map(({ id }) => id);
+    this.#lists = internLists({ table: this.#table, copies: this.#copies, ids });
   }
 
-  /** Copies asked for. A slot has fewer while there are fewer members. */
+  /** The configured replication factor. A slot has fewer replicas while there are fewer members. */
   get replicas(): number {
     return this.parameters.replicas;
   }
 
   /**
-   * The members that keep the slot: min(replicas, members) ids in ring order, the owner first, no repeats.
-   * (Under the zone rule `preferred`, the second is the nearest of another zone.) Shared: nothing is
-   * allocated.
+   * The slot's min(replicas, members) distinct replicas in ring order, owner first. Under the zone rule
+   * `preferred`, the second is the nearest member of another zone. Returns a shared array without allocating.
    */
   preferenceList(slot: Slot): readonly MemberId[] {
     const list = this.#lists[slot];
@@ -132,12 +118,11 @@ export class Ring {
     return list;
   }
 
-  /** The member that keeps the slot's first copy. */
+  /** The slot's first replica. */
   ownerOf(slot: Slot): MemberId {
     return this.preferenceList(slot)[0]!;
   }
 
-  /** Whether `id` is a member of this ring. */
   has(id: MemberId): boolean {
     return this.#indexes.has(id);
   }
@@ -178,10 +163,7 @@ export class Ring {
   }
 }
 
-/**
- * Computes the ring id of these members, in any order, without building the table. Costs one sort and one
- * short hash.
- */
+/** Computes the ring id of these members, in any order, without building the ring: one sort and one hash. */
 export function computeRingId(
   members: readonly RingMember[],
   parameters: RingParameters,
@@ -196,19 +178,13 @@ function checkInput(members: readonly RingMember[], { replicas, capPercent }: Ri
   assert(members.length >= 1, "a ring of at least one member");
   assert(members.length <= RING_MEMBERS_MAX, `a ring of at most ${RING_MEMBERS_MAX} members`);
   assert(Number.isInteger(replicas) && replicas >= 1, "at least one replica");
-  assert(Number.isInteger(capPercent) && capPercent >= 100, "a cap that leaves room for every slot");
+  assert(Number.isInteger(capPercent) && capPercent >= 100, "an integer capPercent of at least 100");
   for (const { weight } of members) {
     assert(Number.isInteger(weight) && weight >= 1 && weight <= 64, "a weight from 1 to 64");
   }
 }
 
-function countReplicas(table: Uint16Array, memberCount: number): Uint32Array {
-  const counts = new Uint32Array(memberCount);
-  for (let place = 0; place < table.length; place++) counts[table[place]!]! += 1;
-  return counts;
-}
-
-/** A new list in byte-wise order of ids. */
+/** Returns a copy of the members, sorted bytewise by id. */
 function sortedById(members: readonly RingMember[]): RingMember[] {
   return [...members].sort((a, b) => compareIds(a.id, b.id));
 }

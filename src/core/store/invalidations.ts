@@ -11,10 +11,10 @@
 import type { ValueFormat } from "../messages/values.ts";
 import { hasMetadata, tagHashesOf } from "../metadata.ts";
 
-/** Limit on tag rules, and on prefix rules: about 3 MB when full. Past it the oldest are widened. */
+/** The most tag rules, and the most prefix rules: about 3 MB. Beyond it, the oldest rules are merged. */
 const RULES_MAX = 32_768;
-/** Tag rules widened at a time. */
-const WIDENED = RULES_MAX / 4;
+/** The share of tag rules, oldest first, that is merged into the catch-all rule when the table is full. */
+const WIDENED_SHARE = 1 / 4;
 
 /** A batch of rules, as nodes exchange them. Each invalidates a tag (by hash) or a prefix up to a version. */
 export interface InvalidationRules {
@@ -34,7 +34,7 @@ interface Rule {
 export class Invalidations {
   readonly #tags = new Map<number, Rule>();
   readonly #prefixes = new Map<string, Rule>();
-  /** Lengths of the prefixes, and how many have each. */
+  /** The number of prefix rules for each prefix length. */
   readonly #lengths = new Map<number, number>();
   #tagged: Rule = { version: 0, seq: 0 };
   #seq = 0;
@@ -44,15 +44,12 @@ export class Invalidations {
     this.#rulesMax = rulesMax;
   }
 
-  /** Increases with each change. */
+  /** A sequence number that increases whenever a rule is added or merged. */
   get seq(): number {
     return this.#seq;
   }
 
-  /**
-   * The version up to which a matching entry is invalidated; 0 for none. `value` must include at least the
-   * entry metadata.
-   */
+  /** The version up to which the entry is invalidated; 0 for none. `value` needs only its metadata header. */
   versionFor(key: string, format: ValueFormat, value: Uint8Array | undefined): number {
     let version = 0;
     for (const length of this.#lengths.keys()) {
@@ -114,7 +111,7 @@ export class Invalidations {
 
   #widenTags(): void {
     let { version } = this.#tagged;
-    const widened = Math.max(1, Math.floor((this.#rulesMax * WIDENED) / RULES_MAX));
+    const widened = Math.max(1, Math.floor(this.#rulesMax * WIDENED_SHARE));
     for (const [hash, rule] of [...this.#tags].slice(0, this.#tags.size - this.#rulesMax + widened)) {
       this.#tags.delete(hash);
       if (rule.version > version) version = rule.version;
@@ -124,10 +121,8 @@ export class Invalidations {
 
   /** Replaces the two oldest prefixes with their common prefix. */
   #widenPrefix(): void {
-    const [[one, rule], [other, otherRule]] = [...this.#prefixes].slice(0, 2) as [
-      [string, Rule],
-      [string, Rule],
-    ];
+    const [oldest, secondOldest] = this.#prefixes;
+    const [[one, rule], [other, otherRule]] = [oldest!, secondOldest!]; // the table is over its limit
     let length = 0;
     while (length < one.length && one[length] === other[length]) length++;
     for (const prefix of [one, other]) this.#removePrefix(prefix);

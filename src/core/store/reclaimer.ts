@@ -2,7 +2,7 @@
 // the cost is amortised over many calls.
 //
 // It empties a segment in one of two ways:
-// - Compaction ("cleaning"): the live records move to a receiving segment of the same queue and about the
+// - Compaction: the live records move to a receiving segment of the same queue and about the
 //   same age, which frees the dead bytes. Preferred when it frees enough, because eviction lowers the hit
 //   ratio.
 // - Eviction by S3-FIFO (Yang et al., SOSP 2023): the victim is the oldest segment of the small queue while
@@ -18,39 +18,36 @@ import { CHUNK, DEAD, hashAt, setUsesAt, sizeAt, USES_MAX, usesAt } from "./reco
 import type { RecordTable } from "./record-table.ts";
 import type { SegmentPool } from "./segment-pool.ts";
 
-/** S3-FIFO's share of the small queue. */
+/** The share of evictable bytes in S3-FIFO's small (probationary) queue. */
 const SMALL_SHARE = 0.1;
-/**
- * Share of dead bytes below which compaction does not start. At a tenth, it copies about four bytes for each
- * byte freed.
- */
+/** Compaction starts at this share of dead bytes, where it copies about four bytes per byte freed. */
 const DEAD_SHARE_MIN = 0.1;
-/**
- * Share of dead bytes from which a segment is worth compacting: more than can be wasted at a segment's end by
- * a record that does not fit.
- */
+/** The share of dead bytes that makes a segment worth compacting: more than its unused tail can waste. */
 const GAIN_MIN = 0.125;
-/** Fixed cost of a record, in bytes copied, for updating the index and the ledger. */
+/** The fixed cost of moving a record (index and slot counters), expressed in bytes copied. */
 const RECORD_COST = 256;
 /**
- * Bounds a step even when every value is in use: after each such amount of work without freeing enough, the
- * use count up to which values are evicted rises by one. It is the cost of moving about 300 KiB of small
- * records, about a millisecond.
+ * Bounds an eviction step when all values are hot: after each such amount of work, values with one more use
+ * are evicted too. It equals moving about 300 KiB of small records, which takes about a millisecond.
  */
 const COST_PER_USE = 2 ** 20;
-/** Segments compacted in one step before it evicts: compaction frees nothing if records pack badly. */
-const CLEANINGS_MAX = 4;
+/** The most segments compacted in a step before evicting: compaction frees nothing if records pack badly. */
+const COMPACTIONS_MAX = 4;
 
-/** Called for an evicted value, before its record is removed. */
-export type OnEvicted = (ref: number) => void;
+export interface ReclaimerHandlers {
+  /** Called for an evicted value, before its record is removed. */
+  onEvicted(ref: number): void;
+  /** Called when a value was reinserted into the main queue and its use count fell to 0. */
+  onIdle(ref: number): void;
+  /** Drops a tombstone before its time, and raises its slot's version floor instead. */
+  dropTombstone(ref: number): void;
+}
 
 /** Frees segments by compaction or S3-FIFO eviction. */
 export class Reclaimer {
   readonly #recordTable: RecordTable;
   readonly #pool: SegmentPool;
-  readonly #onEvicted: OnEvicted;
-  readonly #dropTombstone: (ref: number) => void;
-  readonly #onIdle: (ref: number) => void;
+  readonly #handlers: ReclaimerHandlers;
   readonly ghosts = new Ghosts();
 
   #victim = NONE;
@@ -58,25 +55,13 @@ export class Reclaimer {
   #offset = 0;
   #isEvicting = false;
 
-  constructor(
-    parts: {
-      readonly recordTable: RecordTable;
-      readonly pool: SegmentPool;
-      /** Drops a tombstone early and raises the floor. */
-      readonly dropTombstone: (ref: number) => void;
-      /** Called when a value was reinserted into the main queue and its use count fell to 0. */
-      readonly onIdle: (ref: number) => void;
-    },
-    onEvicted: OnEvicted,
-  ) {
-    this.#recordTable = parts.recordTable;
-    this.#pool = parts.pool;
-    this.#dropTombstone = parts.dropTombstone;
-    this.#onIdle = parts.onIdle;
-    this.#onEvicted = onEvicted;
+  constructor(recordTable: RecordTable, handlers: ReclaimerHandlers) {
+    this.#recordTable = recordTable;
+    this.#pool = recordTable.log.pool;
+    this.#handlers = handlers;
   }
 
-  /** Works until about `cost` bytes' worth is done, `freeGoal` segments are free, or nothing is left. */
+  /** Reclaims until about `cost` bytes of work are done, `freeGoal` segments are free, or nothing is left. */
   work(cost: number, { freeGoal = Number.POSITIVE_INFINITY } = {}): void {
     let rest = cost;
     while (rest > 0 && this.#pool.freeCount < freeGoal && (this.#hasVictim() || this.#choose(false)))
@@ -86,45 +71,36 @@ export class Reclaimer {
   /** Works until `segments` segments are free. Returns false if that is impossible. */
   free(segments: number): boolean {
     let cost = 0;
-    const roundsMax = CLEANINGS_MAX + (USES_MAX + 2) * (this.#pool.inUse + segments);
+    const roundsMax = COMPACTIONS_MAX + (USES_MAX + 2) * (this.#pool.inUse + segments);
     for (let round = 0; this.#pool.freeCount < segments; round++) {
       if (round >= roundsMax) return false;
-      if (!this.#hasVictim() && !this.#choose(round >= CLEANINGS_MAX)) return false;
+      if (!this.#hasVictim() && !this.#choose(round >= COMPACTIONS_MAX)) return false;
       cost += this.#empty(Number.POSITIVE_INFINITY, Math.floor(cost / COST_PER_USE));
     }
     return true;
   }
 
   #hasVictim(): boolean {
-    const { log } = this.#recordTable;
-    return (
-      this.#victim !== NONE &&
-      log.queueOfSegment(this.#victim) !== 0 &&
-      log.birthOf(this.#victim) === this.#birth
-    );
+    return this.#recordTable.log.isCurrent(this.#victim, this.#birth);
   }
 
   /** Picks the next segment to empty. */
   #choose(mustEvict: boolean): boolean {
     return (
-      (!mustEvict && this.#maybeClean(GAIN_MIN)) ||
+      (!mustEvict && this.#maybeCompact(GAIN_MIN)) ||
       this.#maybeEvict() ||
-      this.#maybeClean(0.01) ||
+      this.#maybeCompact(0.01) ||
       this.#maybeDropTombstones()
     );
   }
 
-  #maybeClean(gainMin: number): boolean {
+  #maybeCompact(gainMin: number): boolean {
     if (!this.#mayMove()) return false;
     const { log, index } = this.#recordTable;
     const { segmentBytes } = this.#pool;
     const dead = log.deadBytes;
-    if (
-      dead < segmentBytes ||
-      dead <
-        (this.#pool.inUse - index.pageCount) * segmentBytes * (gainMin < DEAD_SHARE_MIN ? 0 : DEAD_SHARE_MIN)
-    )
-      return false;
+    const logBytes = (this.#pool.inUse - index.pageCount) * segmentBytes;
+    if (dead < segmentBytes || (gainMin >= DEAD_SHARE_MIN && dead < logBytes * DEAD_SHARE_MIN)) return false;
     const emptiest = log.emptiest();
     if (emptiest === NONE || log.liveOf(emptiest) > segmentBytes * (1 - gainMin)) return false;
     return this.#begin(emptiest, false);
@@ -157,11 +133,7 @@ export class Reclaimer {
     return true;
   }
 
-  /**
-   * Continues emptying the victim segment, which is freed with its last live record. Returns the cost.
-   *
-   * @param usesEvicted Values with at most this use count are evicted
-   */
+  /** Continues emptying the victim segment and returns the cost. Evicts use counts up to `usesEvicted`. */
   #empty(budget: number, usesEvicted: number): number {
     const { log } = this.#recordTable;
     const segment = this.#victim;
@@ -193,7 +165,7 @@ export class Reclaimer {
       return;
     }
     if (queue === TOMBSTONES) {
-      this.#dropTombstone(ref);
+      this.#handlers.dropTombstone(ref);
       return;
     }
     const isChunk = (words[at]! & CHUNK) !== 0;
@@ -208,20 +180,19 @@ export class Reclaimer {
     const moved = this.#recordTable.move(ref, MAIN, undefined);
     if (isChunk) return;
     setUsesAt(log.wordsOf(moved), log.wordOf(moved), uses - 1);
-    if (uses === 1) this.#onIdle(moved);
+    if (uses === 1) this.#handlers.onIdle(moved);
   }
 
-  /** Without a free segment to receive it, a record cannot be kept. */
+  /** Whether a free segment exists to move a record to. Without one, the record cannot be kept. */
   #mayMove(): boolean {
     return this.#pool.freeCount > 0 || this.#pool.hasReserve;
   }
 
-  /** Evicts one value. */
   evict(ref: number): void {
     const { log } = this.#recordTable;
     const queue = log.queueOf(ref);
     const hash = hashAt(log.wordsOf(ref), log.wordOf(ref));
-    this.#onEvicted(ref);
+    this.#handlers.onEvicted(ref);
     this.#recordTable.remove(ref);
     if (queue !== MAIN) {
       this.ghosts.setWindow(this.#recordTable.ledger.total);

@@ -10,15 +10,9 @@
 import { assert } from "../../base/assert.ts";
 import type { Entry } from "../messages/values.ts";
 import { METADATA_BYTES_MAX } from "../metadata.ts";
-import {
-  tombstoneOf as asTombstone,
-  compareVersions,
-  type EntryVersion,
-  isPrepared,
-  isSameVersion,
-} from "./entry.ts";
+import { compareVersions, type EntryVersion, isPrepared, isSameVersion, tombstoneOf } from "./entry.ts";
 import type { KeyBuffer } from "./key-buffer.ts";
-import { copyWords, Lender } from "./lender.ts";
+import { copyWords, ValueBuffers } from "./lender.ts";
 import { FIRST_OFFSET, Log, MAIN, type Queue } from "./log.ts";
 import { copyValue, type PackedEntry } from "./packed-entry.ts";
 import {
@@ -64,27 +58,21 @@ import { SlotLedger } from "./slot-ledger.ts";
 import type { EntryHead, HashedVersion } from "./store.ts";
 import { readUtf8 } from "./utf8.ts";
 
-/**
- * Values larger than this share of a segment are split into chunks, because the space that a record leaves
- * unused at a segment's end is wasted until the segment is freed.
- */
+/** Values above this share of a segment are split into chunks, to limit waste at the end of segments. */
 const INLINE_SHARE = 1 / 16;
 
 const NO_CHUNKS: readonly number[] = [];
 
-/** An entry to put, and where. */
 export interface Put {
   readonly slot: number;
   readonly hash: number;
-  /** Holds the entry's key. */
   readonly key: KeyBuffer;
-  /** Its value is copied. */
   readonly entry: Entry;
   readonly queue: Queue;
   readonly uses: number;
   /** When a value expires or a tombstone is dropped, in wall ms; 0 for never. */
   readonly dueMs: number;
-  /** The record held under the key; 0 for none. */
+  /** The address of the key's current record, which this write replaces; 0 for none. */
   readonly replaced: number;
 }
 
@@ -94,10 +82,10 @@ export class RecordTable {
   readonly index: SlotIndex;
   readonly ledger = new SlotLedger();
   readonly #pool: SegmentPool;
-  readonly lender = new Lender();
+  readonly lender = new ValueBuffers();
   readonly #inlineBytesMax: number;
   readonly #chunkBytesMax: number;
-  /** Reused by every call of {@link putPacked}, to avoid an allocation. */
+  /** The header fields for {@link putPacked}, reused by every call to avoid an allocation. */
   readonly #place = {
     ...{ slot: 0, generation: 0, hash: 0, keyBytes: 0, uses: 0, dueMs: 0, inlineBytes: 0 },
     ...{ valueBytes: 0, chunkCount: 0 },
@@ -112,7 +100,7 @@ export class RecordTable {
     this.#chunkBytesMax = pool.segmentBytes - FIRST_OFFSET - CHUNK_HEADER_BYTES;
   }
 
-  /** The record held under the key, 0 for none. */
+  /** Returns the address of the key's record, or 0 if there is none. */
   find(slot: number, hash: number, key: KeyBuffer): number {
     const { log, index } = this;
     const generation = this.ledger.generation(slot);
@@ -120,17 +108,14 @@ export class RecordTable {
       const words = log.wordsOf(ref);
       const at = log.wordOf(ref);
       assertHeader(words, at, this.#pool.segmentBytes);
-      assert(
-        isLiveEntryOf(words, at, slot, generation),
-        "a live entry of the slot's generation in the index",
-      );
-      assert(hashAt(words, at) === hash, "an entry of the hash");
+      assert(isLiveEntryOf(words, at, slot, generation), "the index to point at a live record of this slot");
+      assert(hashAt(words, at) === hash, "an index entry whose record has the same key hash");
       if (key.isAt(words, keyAt(words, at), keyBytesAt(words, at))) return ref;
     }
     return 0;
   }
 
-  /** Of the records under the hash: the one with that version, or else the oldest. 0 for none. */
+  /** Among the records with this key hash, finds the wanted version, or else the oldest. 0 for none. */
   findVersion(wanted: HashedVersion): number {
     const { index } = this;
     let oldest = 0;
@@ -146,7 +131,7 @@ export class RecordTable {
     return (this.log.wordsOf(ref)[this.log.wordOf(ref)]! & TOMBSTONE) !== 0;
   }
 
-  /** When a value expires or a tombstone is dropped; 0 for never. */
+  /** When the value expires or the tombstone is dropped, in wall ms; 0 for never. */
   dueOf(ref: number): number {
     return dueAt(this.log.wordsOf(ref), this.log.wordOf(ref));
   }
@@ -235,7 +220,7 @@ export class RecordTable {
   /** The tombstone that would replace the value. The value is not read. */
   tombstoneOf(ref: number): Entry {
     const entry = readEntry(this.log.wordsOf(ref), this.log.wordOf(ref), this.keyOf(ref), undefined);
-    return { ...asTombstone(entry), format: 0 };
+    return { ...tombstoneOf(entry), format: 0 };
   }
 
   #assemble(words: Int32Array, at: number): Uint8Array {
@@ -249,21 +234,17 @@ export class RecordTable {
       const chunkAt = this.log.wordOf(ref);
       assertHeader(chunkWords, chunkAt, this.#pool.segmentBytes);
       assert((chunkWords[chunkAt]! & (CHUNK | DEAD)) === CHUNK, "a live chunk");
-      assert(chunkNumberAt(chunkWords, chunkAt) === number, "the value's next chunk");
-      assert(hashAt(chunkWords, chunkAt) === hashAt(words, at), "a chunk of the value's key");
-      const start = chunkAt * 4 + CHUNK_HEADER_BYTES;
-      const length = chunkLengthAt(chunkWords, chunkAt);
-      value.set(this.log.bytesOf(ref).subarray(start, start + length), offset);
-      offset += length;
+      assert(chunkNumberAt(chunkWords, chunkAt) === number, "a large value's chunks in order");
+      assert(hashAt(chunkWords, chunkAt) === hashAt(words, at), "a chunk with its value's key hash");
+      const bytes = this.#bytesOfChunk(ref);
+      value.set(bytes, offset);
+      offset += bytes.length;
     }
-    assert(offset === value.length, "chunks of the value's length");
+    assert(offset === value.length, "chunk lengths that add up to the value's length");
     return value;
   }
 
-  /**
-   * An upper bound of the bytes that an entry's record and chunks take. `Infinity` if its key or header is
-   * too large for a segment.
-   */
+  /** An upper bound on the entry's stored size; `Infinity` if its key or header cannot fit in a segment. */
   bytesFor(
     entry: Omit<Entry, "key" | "value">,
     { keyBytes, valueBytes: length, dueMs }: Pick<RecordParts, "keyBytes" | "dueMs"> & { valueBytes: number },
@@ -315,7 +296,8 @@ export class RecordTable {
     const isInPlace = replaced !== 0 && !isLarge && this.#canOverwrite(replaced, put.queue, size);
     const ref = isInPlace ? replaced : this.log.append(put.queue, size);
     const words = this.log.wordsOf(ref);
-    const keyWord = writeHeader(words, this.log.wordOf(ref), entry, place);
+    const at = this.log.wordOf(ref);
+    const keyWord = writeHeader(words, at, entry, place);
 
     for (let number = 0; number < chunks.length; number++) {
       words[keyWord - chunks.length + number] = chunks[number]!;
@@ -324,12 +306,7 @@ export class RecordTable {
     if (!isLarge && value !== undefined)
       this.log.bytesOf(ref).set(value, (keyWord + ((key.length + 3) >> 2)) * 4);
     if (put.dueMs !== 0) this.log.noteDue(this.log.segmentOf(ref), put.dueMs);
-    this.ledger.add(
-      slot,
-      hash,
-      entry,
-      value !== undefined && !isTransactionRecordAt(words, this.log.wordOf(ref)),
-    );
+    this.ledger.add(slot, hash, entry, value !== undefined && !isTransactionRecordAt(words, at));
     if (replaced === 0) this.index.insert(slot, hash, ref);
     else if (!isInPlace) {
       this.index.replace(slot, hash, replaced, ref);
@@ -337,10 +314,7 @@ export class RecordTable {
     }
   }
 
-  /**
-   * Stores a value that is not large and whose key is not held, in the main queue. There must be
-   * room, as for {@link put}.
-   */
+  /** Stores an unchunked value under a new key, in the main queue. Needs room as {@link put} does. */
   putPacked(slot: number, key: KeyBuffer, entry: PackedEntry): void {
     const { hash } = key;
     const valueBytes = entry.valueBytes ?? 0;
@@ -363,10 +337,7 @@ export class RecordTable {
     this.index.insert(slot, hash, ref);
   }
 
-  /**
-   * Whether the record can be overwritten in place, which leaves nothing to compact. That is safe because
-   * readers only ever get copies.
-   */
+  /** Whether the record can be overwritten in place. That is safe because readers only get copies. */
   #canOverwrite(ref: number, queue: Queue, size: number): boolean {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
@@ -380,10 +351,8 @@ export class RecordTable {
       // The first chunk fills the rest of the open segment, if that is large enough to justify a header.
       const room = this.log.roomIn(queue) - CHUNK_HEADER_BYTES;
       const isWorthIt = room > this.#inlineBytesMax || room >= value.length - offset + 8;
-      const length = Math.min(
-        value.length - offset,
-        isWorthIt && refs.length === 0 ? room : this.#chunkBytesMax,
-      );
+      const lengthMax = isWorthIt && refs.length === 0 ? room : this.#chunkBytesMax;
+      const length = Math.min(value.length - offset, lengthMax);
       const ref = this.log.append(queue, chunkSize(length));
       const at = this.log.wordOf(ref);
       const chunk = { slot, hash, generation, number: refs.length, length };
@@ -406,13 +375,12 @@ export class RecordTable {
     this.#markDead(ref);
   }
 
-  /** Takes an entry out of the ledger. */
+  /** Subtracts an entry from its slot's counts and digest. */
   #forget(ref: number): void {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
-    const version = { version: versionAt(words, at), origin: originAt(words, at) };
     const isValue = (words[at]! & TOMBSTONE) === 0 && !isTransactionRecordAt(words, at);
-    this.ledger.subtract(slotAt(words, at), hashAt(words, at), version, isValue);
+    this.ledger.subtract(slotAt(words, at), hashAt(words, at), this.versionOf(ref), isValue);
   }
 
   /** Marks an entry and its chunks dead. */
@@ -425,12 +393,12 @@ export class RecordTable {
     this.log.kill(ref);
   }
 
-  /** Whether the record is an orphan: its slot has since been dropped and has a newer generation. */
+  /** Whether the record is left over from a slot that has since been dropped (an older slot generation). */
   isOrphan(words: Int32Array, at: number): boolean {
     return generationAt(words, at) !== this.ledger.generation(slotAt(words, at));
   }
 
-  /** The entry that a live chunk of the present generation belongs to. */
+  /** Returns the address of the entry whose large value includes this live chunk. */
   ownerOf(chunk: number): number {
     const words = this.log.wordsOf(chunk);
     const at = this.log.wordOf(chunk);
@@ -442,7 +410,7 @@ export class RecordTable {
       if (number >= chunkCountAt(ownerWords, ownerAt)) continue;
       if (ownerWords[chunkReferencesAt(ownerWords, ownerAt) + number] === chunk) return ref;
     }
-    assert(false, "the owner of a chunk");
+    assert(false, "every live chunk to belong to an entry");
     return 0;
   }
 
@@ -469,7 +437,7 @@ export class RecordTable {
     return moved;
   }
 
-  /** Drops a slot lazily by orphaning its records, to be reclaimed later. Returns whether it could. */
+  /** Drops a slot lazily by raising its generation; its records are reclaimed later. False if impossible. */
   maybeOrphanSlot(slot: number): boolean {
     if (!this.ledger.canOrphan(slot)) return false;
     this.ledger.orphan(slot);

@@ -34,14 +34,14 @@ export const TOMBSTONE = 1 << 2;
 export const DEAD = 1 << 3;
 const USES_SHIFT = 4;
 export const USES_MAX = 3;
-export const DUE = 1 << 6;
+const DUE = 1 << 6;
 export const LARGE = 1 << 7;
 export const CHUNK = 1 << 8;
-export const WIDE = 1 << 9;
+const WIDE = 1 << 9;
 const SLOT_SHIFT = 10;
 const GENERATION_SHIFT = 24;
 export const GENERATIONS = 64;
-/** The store's report epoch, 1 to 3, in which a read of the entry was last reported; 0 for none. */
+/** Position of the 2 bits that hold the epoch in which a read was last reported to replicas; 0 for none. */
 const REPORTED_SHIFT = 30;
 export const REPORT_EPOCHS = 3;
 const REPORTED_MASK = REPORT_EPOCHS << REPORTED_SHIFT;
@@ -53,7 +53,7 @@ export const CHUNK_HEADER_BYTES = 16;
 const KEY_LENGTH_MASK = 0x7ff;
 /** The longest key that a record can hold, in bytes: twice the wire limit. */
 export const KEY_BYTES_MAX = KEY_LENGTH_MASK;
-/** The longest value that a header can hold in one record. */
+/** The longest value that fits in one record, limited by the header's 16-bit length field. */
 export const INLINE_BYTES_MAX = 0xffff;
 const CHECK_SHIFT = 27;
 const CHECKED_MASK = 2 ** CHECK_SHIFT - 1;
@@ -71,11 +71,11 @@ type Stamp = Omit<Entry, "key" | "value">;
 /** What determines a record's size, besides its entry's numeric fields. */
 export interface RecordParts {
   readonly keyBytes: number;
-  /** Wall ms; 0 for never. */
+  /** When the value expires or the tombstone is dropped, in wall ms; 0 for never. */
   readonly dueMs: number;
-  /** Length of the value in the record: all of it, or 0 for tombstones and large values. */
+  /** The value bytes stored in the record itself; 0 for tombstones and chunked values. */
   readonly inlineBytes: number;
-  /** How many chunks a large value has; 0 for others. */
+  /** The number of chunks of a large value; 0 for other entries. */
   readonly chunkCount: number;
 }
 
@@ -137,11 +137,11 @@ export function writeHeader(words: Int32Array, at: number, entry: Stamp, place: 
   if (dueMs !== 0) next = writePair(words, next, dueMs, Math.floor(dueMs / TWO_32));
   if (wide) next = writePair(words, next, opAttempt, Math.floor(opSeq / TWO_32));
   if (chunkCount > 0) next = writePair(words, next, valueBytes ?? 0, chunkCount);
-  words[at + 1] = words[at + 1]! | (checkOf(words, at) << CHECK_SHIFT);
+  words[at + 1] = words[at + 1]! | (checksumOf(words, at) << CHECK_SHIFT);
   return next + chunkCount;
 }
 
-/** Writes two optional words. The upper one holds at most 21 bits, plus a checksum of both. */
+/** Writes a pair of optional header words. The second holds at most 21 bits, plus a checksum of both. */
 function writePair(words: Int32Array, at: number, low: number, high: number): number {
   words[at] = low;
   words[at + 1] = high | (fold(words[at]! ^ high) << CHECK_SHIFT);
@@ -150,10 +150,8 @@ function writePair(words: Int32Array, at: number, low: number, high: number): nu
 
 function assertPair(words: Int32Array, at: number): void {
   const high = words[at + 1]!;
-  assert(
-    high >>> CHECK_SHIFT === fold(words[at]! ^ (high & CHECKED_MASK)),
-    "optional words with a valid checksum",
-  );
+  const checksum = fold(words[at]! ^ (high & CHECKED_MASK));
+  assert(high >>> CHECK_SHIFT === checksum, "optional words with a valid checksum");
 }
 
 /** Five parity bits of a word: flipping any single bit changes them. */
@@ -163,8 +161,8 @@ function fold(word: number): number {
   return (sum ^ (sum >>> 5)) & 0x1f;
 }
 
-/** The checksum of the fixed words: flipping any single bit changes it. */
-function checkOf(words: Int32Array, at: number): number {
+/** The checksum of a record header's fixed words: flipping any single bit changes it. */
+function checksumOf(words: Int32Array, at: number): number {
   const flags = words[at]!;
   let sum = (flags & ~MUTABLE) ^ (words[at + 1]! & CHECKED_MASK) ^ words[at + 2]! ^ words[at + 3]!;
   if ((flags & CHUNK) === 0) {
@@ -173,11 +171,9 @@ function checkOf(words: Int32Array, at: number): number {
   return fold(sum);
 }
 
-/**
- * The word after the fixed and the optional ones: where a large value's references begin, and otherwise the
- * key.
- */
-function referencesAt(flags: number, at: number): number {
+/** The index of the word after the header: the start of a large value's chunk addresses, else the key. */
+export function chunkReferencesAt(words: Int32Array, at: number): number {
+  const flags = words[at]!;
   let next = at + HEADER_WORDS;
   if ((flags & DUE) !== 0) next += 2;
   if ((flags & WIDE) !== 0) next += 2;
@@ -187,33 +183,27 @@ function referencesAt(flags: number, at: number): number {
 
 /** Asserts that the header at word `at` is intact and that its record ends within its segment. */
 export function assertHeader(words: Int32Array, at: number, segmentBytes: number): void {
-  assert(words[at + 1]! >>> CHECK_SHIFT === checkOf(words, at), "a record header with a valid checksum");
+  assert(words[at + 1]! >>> CHECK_SHIFT === checksumOf(words, at), "a record header with a valid checksum");
   const flags = words[at]!;
   if ((flags & (DUE | WIDE | LARGE)) !== 0) {
-    const end = referencesAt(flags, at);
+    const end = chunkReferencesAt(words, at);
     for (let pair = at + HEADER_WORDS; pair < end; pair += 2) assertPair(words, pair);
   }
   const offset = (at * 4) & (segmentBytes - 1);
   assert(offset + sizeAt(words, at) <= segmentBytes, "a record within its segment");
 }
 
-/** Writes the header of a chunk; its bytes go {@link CHUNK_HEADER_BYTES} after it. */
+/** Writes the header of a large value's chunk. The data follows after {@link CHUNK_HEADER_BYTES}. */
 export function writeChunkHeader(
   words: Int32Array,
   at: number,
-  chunk: {
-    readonly slot: number;
-    readonly generation: number;
-    readonly hash: number;
-    readonly number: number;
-    readonly length: number;
-  },
+  chunk: Pick<Placement, "slot" | "generation" | "hash"> & Readonly<{ number: number; length: number }>,
 ): void {
   words[at] = CHUNK | (chunk.slot << SLOT_SHIFT) | (chunk.generation << GENERATION_SHIFT);
   words[at + 1] = chunk.length;
   words[at + 2] = chunk.hash;
   words[at + 3] = chunk.number;
-  words[at + 1] = words[at + 1]! | (checkOf(words, at) << CHECK_SHIFT);
+  words[at + 1] = words[at + 1]! | (checksumOf(words, at) << CHECK_SHIFT);
 }
 
 /** The size of the record at word `at` in bytes, whatever its kind. */
@@ -249,7 +239,7 @@ export function setUsesAt(words: Int32Array, at: number, uses: number): void {
   words[at] = (words[at]! & ~(USES_MAX << USES_SHIFT)) | (uses << USES_SHIFT);
 }
 
-/** Raises the use count, unless it is saturated. */
+/** Increments the record's S3-FIFO use count, up to {@link USES_MAX}. */
 export function countUseAt(words: Int32Array, at: number): void {
   const uses = usesAt(words, at);
   if (uses < USES_MAX) setUsesAt(words, at, uses + 1);
@@ -271,7 +261,7 @@ export function originAt(words: Int32Array, at: number): number {
   return words[at + 5]! >>> 0;
 }
 
-/** When a value expires or a tombstone is dropped; 0 for never. */
+/** When the value expires or the tombstone is dropped, in wall ms; 0 for never. */
 export function dueAt(words: Int32Array, at: number): number {
   if ((words[at]! & DUE) === 0) return 0;
   return (words[at + HEADER_WORDS + 1]! & CHECKED_MASK) * TWO_32 + (words[at + HEADER_WORDS]! >>> 0);
@@ -285,11 +275,11 @@ export function inlineBytesAt(words: Int32Array, at: number): number {
   return (words[at + 1]! >>> 11) & INLINE_BYTES_MAX;
 }
 
-/** The word at which the key begins. */
+/** The index of the word at which the record's key begins. */
 export function keyAt(words: Int32Array, at: number): number {
   const flags = words[at]!;
   if ((flags & (DUE | WIDE | LARGE)) === 0) return at + HEADER_WORDS;
-  const next = referencesAt(flags, at);
+  const next = chunkReferencesAt(words, at);
   return (flags & LARGE) !== 0 ? next + (words[next - 1]! & CHECKED_MASK) : next;
 }
 
@@ -298,22 +288,18 @@ export function isTransactionRecordAt(words: Int32Array, at: number): boolean {
   return words[keyAt(words, at)] === TRANSACTION_RECORD_KEY;
 }
 
-/** The word at which an inline value begins. */
+/** The index of the word at which an unchunked value begins. */
 export function valueAt(words: Int32Array, at: number): number {
   return keyAt(words, at) + ((keyBytesAt(words, at) + 3) >> 2);
 }
 
-/** Of a large value: its length, the number of its chunks, and the word where their references begin. */
+/** The total length in bytes of a value that is split into chunks. */
 export function valueLengthAt(words: Int32Array, at: number): number {
-  return words[referencesAt(words[at]!, at) - 2]!;
+  return words[chunkReferencesAt(words, at) - 2]!;
 }
 
 export function chunkCountAt(words: Int32Array, at: number): number {
-  return (words[at]! & LARGE) === 0 ? 0 : words[referencesAt(words[at]!, at) - 1]! & CHECKED_MASK;
-}
-
-export function chunkReferencesAt(words: Int32Array, at: number): number {
-  return referencesAt(words[at]!, at);
+  return (words[at]! & LARGE) === 0 ? 0 : words[chunkReferencesAt(words, at) - 1]! & CHECKED_MASK;
 }
 
 export function chunkLengthAt(words: Int32Array, at: number): number {
@@ -324,7 +310,7 @@ export function chunkNumberAt(words: Int32Array, at: number): number {
   return words[at + 3]!;
 }
 
-/** The entry whose header is at word `at`. A tombstone's due time is not reported as `expiresAt`. */
+/** Decodes the entry whose header is at word `at`. A tombstone's `expiresAt` is always 0. */
 export function readEntry(words: Int32Array, at: number, key: string, value: Uint8Array | undefined): Entry {
   return {
     key,
@@ -339,7 +325,7 @@ export function readEntry(words: Int32Array, at: number, key: string, value: Uin
   };
 }
 
-/** The same without the value; `size` is its length, `undefined` for a tombstone. */
+/** Decodes an entry without its value. `size` is the value's length, `undefined` for a tombstone. */
 export function readHead(words: Int32Array, at: number, key: string, size: number | undefined): EntryHead {
   return {
     key,
