@@ -3,12 +3,12 @@
 import type { MemberId, Slot } from "../../base/ids.ts";
 import type { Ring } from "../ring/ring.ts";
 
-/** A live view: its answers change from step to step. */
+/** A live view of membership: results can change between two steps of the node's state machine. */
 export interface ClusterView {
   readonly self: MemberId;
   /** `undefined` until the node knows of a ring. */
   readonly ring: Ring | undefined;
-  /** The ring before it; `undefined` when this node knew none. */
+  /** The ring that was in use before the last ring change; `undefined` if this node knew none. */
   readonly previousRing: Ring | undefined;
   /**
    * Whether every member has confirmed the current ring. From then on no write is acknowledged under the
@@ -17,10 +17,7 @@ export interface ClusterView {
   readonly isSettled: boolean;
   /** Whether the member is not dead and its data link answers. Always true for this node itself. */
   isUsable(member: MemberId): boolean;
-  /**
-   * Whether the member has answered very recently. If it was not probed, this call probes it for the next
-   * call.
-   */
+  /** Whether the member has replied very recently. If not, this call schedules a heartbeat to it. */
   answers(member: MemberId): boolean;
   /** Whether the member can be an in-sync replica: it is in the ring and not warming after a start. */
   mayCount(member: MemberId): boolean;
@@ -28,12 +25,9 @@ export interface ClusterView {
   newcomers(slot: Slot): readonly MemberId[];
   /** Whether the member can still come back to this ring. False once it left, was evicted, or is unknown. */
   isMember(member: MemberId): boolean;
-  /** Whether the member has been dead for so long that the planned ring excludes it. */
+  /** Whether the member has been dead for so long that it is about to be evicted from the ring. */
   isCondemned(member: MemberId): boolean;
-  /**
-   * Whether the member has left the ring while its process may still run. It may not know all that the others
-   * knew when it left.
-   */
+  /** Whether the member has left the ring. Its process may still run, with an outdated view of the ring. */
   hasLeft(member: MemberId): boolean;
   /**
    * Ring members that lack the capability or have not announced their capabilities yet. Features that need it
@@ -45,9 +39,7 @@ export interface ClusterView {
    * is assumed to have it: it may be unreachable for long, and nodes of one build must agree on this answer.
    */
   canAll(capability: string): boolean;
-  /**
-   * Converts a local instant to the member's monotonic clock, erring early; 0 while that clock is unknown.
-   */
+  /** Converts a local time to the member's monotonic clock, erring early; 0 if that clock is unknown. */
   toPeerMono(member: MemberId, monoMs: number): number;
 }
 
@@ -59,7 +51,7 @@ export function toPeerBegunAt(view: ClusterView, member: MemberId, begunAt: numb
   return begunAt <= 1 ? begunAt : view.toPeerMono(member, begunAt);
 }
 
-/** Replicas that make a majority of a preference list. */
+/** The size of a majority quorum among that many replicas. */
 export function majorityOf(replicas: number): number {
   return Math.floor(replicas / 2) + 1;
 }

@@ -20,7 +20,7 @@ export function stampOf(wallMs: number): number {
   return Math.max(0, Math.floor(wallMs) - EPOCH_MS) * STAMPS_PER_MS;
 }
 
-/** The wall-clock time a stamp stands for, in milliseconds since 1970. */
+/** The wall-clock time of a hybrid clock stamp, in milliseconds since 1970. */
 export function wallMsOf(stamp: number): number {
   return Math.floor(stamp / STAMPS_PER_MS) + EPOCH_MS;
 }
@@ -29,16 +29,16 @@ export function wallMsOf(stamp: number): number {
  * No healthy clock produces a stamp more than this many allowed skews ahead: the writer may be one skew
  * ahead, a node that accepted its stamp another, and this node one behind.
  */
-const CREDIBLE_SKEWS = 3;
+const PLAUSIBLE_SKEWS = 3;
 
-/** Longer than it takes to measure this node's clock against the others' and to correct it. */
+/** How long stamps may stay too far ahead before the clock resets. Correcting skew takes less time. */
 const IMPLAUSIBLE_MS_MAX = 1_000;
 
 /** Issues and observes stamps. One per node. */
 export class HybridClock {
   readonly #skewMsMax: number;
   #last = 0;
-  /** Since when the last stamp has been implausibly far ahead; Infinity while it is plausible. */
+  /** When the last stamp was first seen too far ahead of wall time; Infinity while it is not. */
   #implausibleSinceMs = Number.POSITIVE_INFINITY;
 
   /** @param skewMsMax The largest difference between a healthy node's clock and cluster time. */
@@ -57,12 +57,12 @@ export class HybridClock {
 
   /** Whether new stamps would be too far ahead of the wall clock for other nodes to accept. */
   isBeyondBelief(wallMs: number): boolean {
-    return this.#last > this.#credibleMax(wallMs);
+    return this.#last > this.#plausibleMax(wallMs);
   }
 
   /** Makes later stamps newer than `stamp`, unless it is so far ahead that a clock must be wrong. */
   observe(stamp: number, wallMs: number): void {
-    if (stamp > this.#last && stamp <= this.#credibleMax(wallMs)) this.#last = stamp;
+    if (stamp > this.#last && stamp <= this.#plausibleMax(wallMs)) this.#last = stamp;
   }
 
   /**
@@ -71,19 +71,19 @@ export class HybridClock {
    * cluster wall time.
    */
   review(now: Now): void {
-    if (this.#last <= this.#credibleMax(now.wallMs)) this.#implausibleSinceMs = Number.POSITIVE_INFINITY;
+    if (this.#last <= this.#plausibleMax(now.wallMs)) this.#implausibleSinceMs = Number.POSITIVE_INFINITY;
     else if (this.#implausibleSinceMs === Number.POSITIVE_INFINITY) this.#implausibleSinceMs = now.monoMs;
     else if (now.monoMs - this.#implausibleSinceMs > IMPLAUSIBLE_MS_MAX) this.#last = stampOf(now.wallMs);
   }
 
-  #credibleMax(wallMs: number): number {
-    return stampOf(wallMs + CREDIBLE_SKEWS * this.#skewMsMax);
+  #plausibleMax(wallMs: number): number {
+    return stampOf(wallMs + PLAUSIBLE_SKEWS * this.#skewMsMax);
   }
 }
 
 /**
- * Whether `stamp` is more than `skewMsMax` ahead of both the wall clock and `held`. The held version was
- * accepted once, by whatever clock, and any write that replaces it must exceed it.
+ * Whether `stamp` is more than `skewMsMax` ahead of both the wall clock and the stored version `held`. Any
+ * write that replaces the stored version must exceed it, even if a wrong clock produced that version.
  */
 export function isTooFarAhead(
   stamp: number,

@@ -41,7 +41,6 @@ export class MemberSet {
     }
   }
 
-  /** Returns whether the member was in the set. */
   delete(member: MemberId): boolean {
     if (this.#size === 0) return false;
     if (this.#first === member) this.#first = undefined;

@@ -8,7 +8,6 @@ import type { GossipMessage } from "../messages/members.ts";
 import type { PeerMessage } from "../messages/message.ts";
 import type { ClientReply } from "../messages/replies.ts";
 
-/** Collects the effects of one step, in order. */
 export class Outbox {
   /** Members that were sent a message other than a heartbeat while {@link notesReceivers} was set. */
   readonly receivers = new Set<MemberId>();
@@ -20,12 +19,12 @@ export class Outbox {
     this.#addressOf = addressOf;
   }
 
-  /** The list being filled, for parts that append effects themselves. */
+  /** The effects collected so far, for components that append to the list directly. */
   get effects(): Effect[] {
     return this.#effects;
   }
 
-  /** To another node's data path; dropped when its address is unknown. */
+  /** Sends a message on the peer's data link. Drops the message if the peer's address is unknown. */
   peer(to: MemberId, message: PeerMessage): void {
     if (this.notesReceivers) this.receivers.add(to);
     this.heartbeat(to, message);
@@ -46,7 +45,7 @@ export class Outbox {
     this.#effects.push({ kind: "reply", client, message });
   }
 
-  /** Sends one of several replies that the client waits for; another node sends the main one. */
+  /** Sends a reply that the call metrics skip, because another node replies too and records the call. */
   replyInPart(client: ClientHandle, message: ClientReply): void {
     this.#effects.push({ kind: "reply", client, message, isPart: true });
   }
@@ -55,7 +54,6 @@ export class Outbox {
     this.#effects.push({ kind: "event", event });
   }
 
-  /** Returns the collected effects and empties the outbox. */
   take(): readonly Effect[] {
     const taken = this.#effects;
     this.#effects = [];

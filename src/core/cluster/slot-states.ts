@@ -38,15 +38,12 @@ const FORMER = 3;
 const FLAGGED = 1;
 const COMPARED = 2;
 
-/** The state of every slot on this node. */
 export class SlotStates {
   readonly #states = new Uint8Array(SLOT_COUNT);
   readonly #repairStates = new Uint8Array(SLOT_COUNT);
   /** For an in-sync slot: since when it has been in sync, in monotonic time. */
   readonly #inSyncSinceMs = new Float64Array(SLOT_COUNT).fill(Number.NEGATIVE_INFINITY);
-  /**
-   * For slots that the current ring took from this node: since when they were in sync. Otherwise Infinity.
-   */
+  /** For each slot lost in the last ring change: since when it had been in sync. Otherwise Infinity. */
   readonly #heldSinceMs = new Float64Array(SLOT_COUNT).fill(Number.POSITIVE_INFINITY);
   /** Slots that this node gained in a ring change, as opposed to slots that it refills after a restart. */
   readonly #gained = new Uint8Array(SLOT_COUNT);
@@ -83,23 +80,21 @@ export class SlotStates {
   }
 
   /**
-   * Whether the slot has been in sync since `sinceMs`. Entries copied before then say nothing about writes
-   * that were already overwritten.
+   * Whether this node has been an in-sync replica of the slot since `sinceMs`. If not, it may not know of
+   * writes that were overwritten before it copied the slot.
    */
   countsSince(slot: Slot, sinceMs: number): boolean {
     return this.counts(slot) && this.#inSyncSinceMs[slot]! <= sinceMs;
   }
 
-  /**
-   * Whether the slot is in sync and was gained in a ring change, so that this node has never lost its data.
-   */
+  /** Whether the slot is in sync and came to this node by a ring change, not by refill after a restart. */
   isNewcomer(slot: Slot): boolean {
     return this.counts(slot) && this.#gained[slot] === 1;
   }
 
   /** Whether this node has been refilling the slot after a restart ever since `sinceMs`, under one ring. */
   isRefillingSince(slot: Slot, sinceMs: number): boolean {
-    // 1 stands for any instant before this process began.
+    // A `sinceMs` of 1 means "before this process started".
     return this.isWarming(slot) && !this.isGained(slot) && Math.max(1, this.adoptedMs) < sinceMs;
   }
 
@@ -118,8 +113,8 @@ export class SlotStates {
   }
 
   /**
-   * Whether the slot was gained and is not filled yet. This node knows the former replicas, so it waits for
-   * no other new replica.
+   * Whether this node gained the slot in a ring change and is still copying it. It knows the former replicas,
+   * so it waits for no other new replica.
    */
   isFilling(slot: Slot): boolean {
     return this.isWarming(slot) && this.isGained(slot);
@@ -134,17 +129,16 @@ export class SlotStates {
     return this.#repairStates[slot] === COMPARED;
   }
 
-  /** Whether this node may answer for the slot alone. */
+  /** Whether the slot is in sync and needs no anti-entropy, so that reads need no other replica. */
   isTrusted(slot: Slot): boolean {
     return this.#states[slot] === IN_SYNC && this.#repairStates[slot] === 0;
   }
 
-  /** Whether others may copy the slot from here. */
+  /** Whether other nodes may copy the slot from this node: it is in sync, or a former replica. */
   isEntitled(slot: Slot): boolean {
     return this.#states[slot] === IN_SYNC || this.#states[slot] === FORMER;
   }
 
-  /** Whether this node is not a replica of the slot. */
   isForeign(slot: Slot): boolean {
     return this.#states[slot] === NONE || this.#states[slot] === FORMER;
   }
@@ -193,7 +187,7 @@ export class SlotStates {
     return added;
   }
 
-  /** Makes this node a replica of nothing. */
+  /** Drops this node's replica state for all slots. */
   reset(): void {
     for (let index = 0; index < SLOT_COUNT; index++) this.#set(index as Slot, NONE);
     this.#heldSinceMs.fill(Number.POSITIVE_INFINITY);
@@ -212,7 +206,7 @@ export class SlotStates {
     }
   }
 
-  /** Resets the slot's in-sync time to now, so that this node no longer vouches for earlier operations. */
+  /** Resets the slot's in-sync time: this node can no longer tell whether an earlier write was applied. */
   countAnew(slot: Slot, nowMs: number): void {
     if (this.counts(slot)) this.#inSyncSinceMs[slot] = nowMs;
   }
@@ -227,10 +221,7 @@ export class SlotStates {
    * writes that this node lacks.
    */
   flagShared(ring: Ring, member: MemberId): void {
-    for (let index = 0; index < SLOT_COUNT; index++) {
-      const slot = index as Slot;
-      if (ring.isReplica(slot, member)) this.flagForRepair(slot);
-    }
+    for (const slot of this.where((each) => ring.isReplica(each, member))) this.flagForRepair(slot);
   }
 
   /**
@@ -238,10 +229,8 @@ export class SlotStates {
    * have missed writes that the previous first replica acknowledged. In other slots its duties do not grow.
    */
   flagInherited(from: Ring, to: Ring, self: MemberId): void {
-    for (let index = 0; index < SLOT_COUNT; index++) {
-      const slot = index as Slot;
-      if (to.ownerOf(slot) === self && from.ownerOf(slot) !== self) this.flagForRepair(slot);
-    }
+    const inherited = this.where((slot) => to.ownerOf(slot) === self && from.ownerOf(slot) !== self);
+    for (const slot of inherited) this.flagForRepair(slot);
   }
 
   /** Notes that anti-entropy starts to compare a flagged slot. */
@@ -249,7 +238,7 @@ export class SlotStates {
     if (this.#repairStates[slot] === FLAGGED) this.#setRepairState(slot, COMPARED);
   }
 
-  /** Ends this node's role as a source for slots of an earlier ring. */
+  /** Stops serving as a copy source for a slot that this node held under an earlier ring. */
   releaseFormer(slot: Slot): void {
     if (this.#states[slot] === FORMER) this.#set(slot, NONE);
   }

@@ -26,7 +26,6 @@ import { DirectWrites } from "../write/direct-writes.ts";
 import { writeLoadPlaceholder } from "./load-placeholder.ts";
 import { WriteRouter } from "./write-router.ts";
 
-/** Owns the tasks of the requests that this node coordinates, and delivers replies and events to them. */
 export class Coordinator {
   readonly #context: TaskContext;
   readonly #tasks: Tasks;
@@ -74,14 +73,11 @@ export class Coordinator {
     return this.#requestContext.total;
   }
 
-  // ---- requests
-
-  /** Coordinates or forwards a write: see {@link WriteRouter.write}. */
   write(request: WriteRequest, replyTo: ReplyTo, isForwarded: boolean, now: Now): void {
     this.#writes.write(request, replyTo, isForwarded, now);
   }
 
-  /** Runs one of this node's own requests, forwarding it if needed. `then` is called at the end of a step. */
+  /** Runs a get or write that this node itself issues. `then` is called at the end of a step. */
   call(own: OwnRequest, then: (reply: OwnReply, now: Now) => void, now: Now): void {
     // A get or a write has no other kinds of reply.
     const replyTo: ReplyTo = { type: "own", id: 0, tell: (reply, at) => then(reply as OwnReply, at) };
@@ -106,7 +102,6 @@ export class Coordinator {
     this.write(request, replyTo, false, now);
   }
 
-  /** Stores a load placeholder for a missing key: see {@link writeLoadPlaceholder}. */
   mark(key: string, now: Now, then: (version: number | undefined, now: Now) => void): void {
     writeLoadPlaceholder({ requestContext: this.#requestContext, writes: this.#writes }, key, now, then);
   }
@@ -117,8 +112,6 @@ export class Coordinator {
     do this.#writes.flush(now);
     while (this.#requestContext.replies.flush(now) || this.#context.quota.flush(now));
   }
-
-  // ---- forwarded requests
 
   /** Forwards a query about slots that this node does not store to the member that should answer it. */
   ask(request: ForwardedRequest, replyTo: ReplyTo, member: MemberId, now: Now): void {
@@ -137,8 +130,6 @@ export class Coordinator {
   forwardAnswered(from: MemberId, message: Forwarded): void {
     this.#forwards.answered(from, message);
   }
-
-  // ---- replies from peers, timers, membership changes
 
   readReplied(from: MemberId, reply: ReadReplicaReply | PromiseReply, now: Now): void {
     this.#tasks.byId(reply.id)?.readReplied?.(from, reply, now);
@@ -165,7 +156,7 @@ export class Coordinator {
     this.#forwards.memberLost(member);
   }
 
-  /** The member has restarted and lost its data. */
+  /** Tells the tasks in flight that the member has restarted and lost its data. */
   memberRestarted(member: MemberId, now: Now): void {
     this.#tasks.memberRestarted(member, now);
   }

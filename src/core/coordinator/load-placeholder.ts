@@ -35,15 +35,7 @@ export function writeLoadPlaceholder(
   const expiresAt = Math.ceil(now.wallMs + LOAD_MS_MAX);
   const change = { type: "put", value, format: 0, expiresAt, condition: "absent", ifVersion: 0 } as const;
   const operation = { opClient, opSeq: opSeq - SEVERAL_FROM, attempt: 1, begunAt: now.monoMs };
-  const request = {
-    kind: "write",
-    id: 0,
-    key,
-    change,
-    write: "quorum",
-    notAfter: 0,
-    isDecidedHere: true,
-  } as const;
+  const request = { kind: "write", id: 0, key, change, write: "quorum", ...operation } as const;
   const answer = (result: WriteResult, at: Now) => {
     requestContext.pending--;
     const held = result.status === "ok" ? store.peek(slot, key) : undefined;
@@ -51,8 +43,6 @@ export function writeLoadPlaceholder(
     then(isStored ? held.version : undefined, at);
   };
   const deadlineMs = now.monoMs + options.requestMsMax;
-  writes.run(
-    { request: { ...request, ...operation }, slot, deadlineMs, notAfter: 0, wasSent: false, answer },
-    now,
-  );
+  const local = { ...request, notAfter: 0, isDecidedHere: true };
+  writes.run({ request: local, slot, deadlineMs, notAfter: 0, wasSent: false, answer }, now);
 }

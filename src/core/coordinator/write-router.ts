@@ -52,15 +52,16 @@ import { QuorumWrite, type Recheck } from "../write/quorum-write.ts";
 import { type RunningWrite, RunningWrites } from "../write/running-writes.ts";
 import { failure, type WriteResult } from "../write/write-result.ts";
 
-/**
- * Keys whose last write here may not have reached a majority. Past the bound all keys are treated as such.
- */
+/** Bound on tracked keys whose last write may lack a majority. Past it, every key is assumed to. */
 const UNCERTAIN_KEYS_MAX = 10_000;
 
 /** Retries that may join one in-flight write. Further ones are rejected. */
 const REPEATS_MAX = 64;
 
-/** A write without its reply routing: a client's, or this node's own. */
+const NO_REPLICA = "No replica of the key can be reached from here";
+const TOO_FEW_REPLICAS = "Too few replicas of the key can be reached";
+
+/** A write that this node coordinates, without the fields that say where its reply goes. */
 export type OwnWrite = Omit<RunningWrite, "replyTo" | "repeats" | "next">;
 
 export interface WriteRouterParts {
@@ -75,12 +76,10 @@ export interface WriteRouterParts {
 export class WriteRouter {
   readonly #context: TaskContext;
   readonly #requestContext: RequestContext;
-  readonly #forwards: Forwards;
-  readonly #transactions: Transactions;
-  readonly #call: TransactionsParts["call"];
-  /** Per-key queues: `#changes` for Paxos writes, `#queues` for conditional writes without Paxos. */
-  readonly #changes: ChangeQueues;
-  readonly #queues = new KeyQueues();
+  readonly #parts: WriteRouterParts;
+  /** Per-key queues that serialize Paxos writes, and conditional writes without Paxos. */
+  readonly #paxosQueues: ChangeQueues;
+  readonly #plainQueues = new KeyQueues();
   /** In-flight writes by operation ID, so that retries that arrive at the same node can join them. */
   readonly #running = new RunningWrites();
   readonly #uncertain = new Set<string>();
@@ -88,14 +87,12 @@ export class WriteRouter {
   /** When this node adopted its current ring. */
   #ringSinceMs = Number.NEGATIVE_INFINITY;
 
-  constructor({ requestContext, forwards, transactions, call }: WriteRouterParts) {
-    this.#context = requestContext.context;
-    this.#requestContext = requestContext;
-    this.#forwards = forwards;
-    this.#transactions = transactions;
-    this.#call = call;
+  constructor(parts: WriteRouterParts) {
+    this.#context = parts.requestContext.context;
+    this.#requestContext = parts.requestContext;
+    this.#parts = parts;
     const isUsualProposer = (slot: Slot) => this.#isActingPrimary(slot);
-    this.#changes = new ChangeQueues({ context: this.#context, isUsualProposer });
+    this.#paxosQueues = new ChangeQueues({ context: this.#context, isUsualProposer });
   }
 
   /**
@@ -104,53 +101,38 @@ export class WriteRouter {
    * @param isForwarded Whether another node forwarded it. It is then never forwarded again.
    */
   write(request: WriteRequest, replyTo: ReplyTo, isForwarded: boolean, now: Now): void {
-    const { view } = this.#context;
+    const { view, outbox } = this.#context;
+    const { replies, state } = this.#requestContext;
     const slot = slotOfKey(request.key);
-    const obstacle = this.#obstacle(request, now) ?? this.#protocolViolation(request, replyTo);
+    const obstacle = this.#rejectionOf(request, now) ?? this.#protocolViolation(request, replyTo);
     if (obstacle !== undefined) {
-      this.#requestContext.replies.fail(replyTo, obstacle.code, obstacle.message, obstacle);
+      replies.fail(replyTo, obstacle.code, obstacle.message, obstacle);
       return;
     }
     if (this.#requestContext.isOverloaded(replyTo)) return;
     const coordinator = this.#coordinatorFor(request, slot, isForwarded);
     if (coordinator === undefined) {
-      this.#requestContext.replies.fail(
-        replyTo,
-        "ERR_NO_QUORUM",
-        "No replica of the key can be reached from here",
-        {
-          elsewhere: true,
-        },
-      );
+      replies.fail(replyTo, "ERR_NO_QUORUM", NO_REPLICA, { elsewhere: true });
     } else if (coordinator !== view.self) {
-      this.#forwards.send(request, replyTo, coordinator, now);
+      this.#parts.forwards.send(request, replyTo, coordinator, now);
     } else if (!this.#hasQuorum(request, slot)) {
-      this.#context.outbox.event({ type: "noQuorum", write: true });
-      this.#requestContext.replies.fail(
-        replyTo,
-        "ERR_NO_QUORUM",
-        "Too few replicas of the key can be reached",
-        {
-          elsewhere: true,
-        },
-      );
-    } else if (request.write !== "async" && !this.#requestContext.state.hasLease(now)) {
-      this.#context.outbox.event({ type: "noQuorum", write: true });
-      this.#requestContext.replies.fail(replyTo, "ERR_NO_QUORUM", OUT_OF_TOUCH, { elsewhere: true });
+      outbox.event({ type: "noQuorum", write: true });
+      replies.fail(replyTo, "ERR_NO_QUORUM", TOO_FEW_REPLICAS, { elsewhere: true });
+    } else if (request.write !== "async" && !state.hasLease(now)) {
+      outbox.event({ type: "noQuorum", write: true });
+      replies.fail(replyTo, "ERR_NO_QUORUM", OUT_OF_TOUCH, { elsewhere: true });
     } else {
       this.#coordinate(request, slot, replyTo, now);
     }
   }
 
-  #obstacle(
+  #rejectionOf(
     request: WriteRequest,
     now: Now,
   ): { readonly code: ErrorCode; readonly message: string; readonly elsewhere: boolean } | undefined {
     const obstacle = this.#requestContext.state.writeObstacle(now);
-    if (this.#context.view.ring === undefined) {
-      return { code: "ERR_NO_QUORUM", message: NOT_IN_RING, elsewhere: true };
-    }
-    if (obstacle !== undefined) return { code: "ERR_NO_QUORUM", message: obstacle, elsewhere: true };
+    if (this.#context.view.ring === undefined) return failure("ERR_NO_QUORUM", NOT_IN_RING, false);
+    if (obstacle !== undefined) return failure("ERR_NO_QUORUM", obstacle, false);
     if (isTooLate(request.notAfter, now) || isFromAhead(request.begunAt, now)) return TOO_LATE;
     const { change } = request;
     const size = changeBytes(change);
@@ -236,7 +218,7 @@ export class WriteRouter {
       repeats: undefined,
       next: undefined,
       wasSent: request.begunAt > 0 && request.begunAt < this.#ringSinceMs,
-      answer: (result, at) => this.#answerUnderLease(running, result, at),
+      answer: (result, at) => this.#answer(running, result, at),
     };
     this.#running.add(running);
     this.run(running, now);
@@ -260,20 +242,16 @@ export class WriteRouter {
       };
       this.#dispatch(running, at);
     };
-    quota.add({
-      slot,
-      bytes,
-      admitted,
-      refused: (member, at) => running.answer(pinnedFull(member, running), at),
-    });
+    const refused = (member: MemberId, at: Now) => running.answer(pinnedFull(member, running), at);
+    quota.add({ slot, bytes, admitted, refused });
   }
 
   /** Chooses among a transaction (path 7), Paxos (5, 6) and a write without Paxos (2 to 4). */
   #dispatch(running: OwnWrite, now: Now): void {
     const { change, key } = running.request;
     if (change.type === "commit") this.#commit(running, change.items, now);
-    else if (this.#usesPaxos(running)) this.#changes.add(running);
-    else if (needsCurrent(change)) this.#queues.enter(key, (at) => this.#begin(running, at), now);
+    else if (this.#usesPaxos(running)) this.#paxosQueues.add(running);
+    else if (needsCurrent(change)) this.#plainQueues.enter(key, (at) => this.#begin(running, at), now);
     else this.#begin(running, now);
   }
 
@@ -281,7 +259,7 @@ export class WriteRouter {
     const { request, deadlineMs } = running;
     const untilMs = Math.min(deadlineMs, request.notAfter || Number.POSITIVE_INFINITY);
     const plan = { record: request.key, items, isRepeat: request.attempt > 1, untilMs };
-    new Transaction(this.#transactions, this.#call, plan, running.answer).start(now);
+    new Transaction(this.#parts.transactions, this.#parts.call, plan, running.answer).start(now);
   }
 
   /**
@@ -292,7 +270,7 @@ export class WriteRouter {
     const { change, key, write } = running.request;
     if (!this.#context.view.canAll(EXACT)) return false;
     if (write === "async") return needsCurrent(change) && this.#isHeldPrepared(running);
-    return needsCurrent(change) || this.#changes.has(key) || mayBeDone(this.#context, running);
+    return needsCurrent(change) || this.#paxosQueues.has(key) || mayBeDone(this.#context, running);
   }
 
   #isHeldPrepared({ slot, request }: OwnWrite): boolean {
@@ -300,14 +278,13 @@ export class WriteRouter {
     return held !== undefined && isPrepared(held);
   }
 
-  /** Starts the Paxos batches that were queued during a step. */
   flush(now: Now): void {
-    this.#changes.flush(now);
+    this.#paxosQueues.flush(now);
   }
 
   /** Whether Paxos writes of the key are queued or in flight. */
   isChanging(key: string): boolean {
-    return this.#changes.has(key);
+    return this.#paxosQueues.has(key);
   }
 
   /**
@@ -322,23 +299,23 @@ export class WriteRouter {
   /** Starts a blind write (path 2) or, if the write must read first, a write without Paxos (3, 4). */
   #begin(running: OwnWrite, now: Now): void {
     const { request, slot, deadlineMs } = running;
-    // Its deadline may have expired in the queue.
+    // The write's deadline may have expired while it was queued.
     if (isTooLate(running.notAfter, now) || now.monoMs >= deadlineMs) {
       running.answer(TOO_LATE, now);
-      if (needsCurrent(request.change)) this.#queues.leave(request.key, now);
+      if (needsCurrent(request.change)) this.#plainQueues.leave(request.key, now);
       return;
     }
     const hasPaxos = this.#context.view.canAll(EXACT);
     const contested = () => {
       running.wasSent = true;
-      this.#changes.add(running);
+      this.#paxosQueues.add(running);
     };
     const answer = (result: WriteResult, at: Now) => {
       running.answer(result, at);
-      this.#noteCertainty(request.key, result);
-      if (needsCurrent(request.change)) this.#queues.leave(request.key, at);
+      this.#trackUncertain(request.key, result);
+      if (needsCurrent(request.change)) this.#plainQueues.leave(request.key, at);
     };
-    // A blind write gets one only if it is rejected and must read.
+    // Created lazily: a blind write needs this read step only after a replica has rejected it.
     let noPaxos: NoPaxosWrite | undefined;
     const recheck = (what: Recheck, at: Now) => {
       noPaxos ??= new NoPaxosWrite(this.#context, write);
@@ -351,17 +328,12 @@ export class WriteRouter {
     noPaxos.start(this.#canDecideAlone(slot, request.key), now);
   }
 
-  #answerUnderLease(running: RunningWrite, result: WriteResult, now: Now): void {
-    const { write } = running.request;
-    const isOutlived =
-      result.status === "ok" && write !== "async" && !this.#requestContext.state.hasLease(now);
-    this.#answer(running, isOutlived ? LEASE_OUTLIVED : result, now);
-  }
-
-  #answer(running: RunningWrite, result: WriteResult, now: Now): void {
+  #answer(running: RunningWrite, written: WriteResult, now: Now): void {
+    const needsLease = written.status === "ok" && running.request.write !== "async";
+    const result = needsLease && !this.#requestContext.state.hasLease(now) ? LEASE_OUTLIVED : written;
     this.#requestContext.pending--;
     this.#running.delete(running);
-    this.#written(running.replyTo, result);
+    this.#sendResult(running.replyTo, result);
     const { repeats, slot } = running;
     if (repeats === undefined) return;
     // Replicas do not remember an attempt that wrote nothing, and an attempt at another node may have applied
@@ -371,13 +343,11 @@ export class WriteRouter {
     const isNothingDone =
       result.status === "ok" ? result.outcome === false : result.applied === "no" && !result.elsewhere;
     const isOpen = isNothingDone && latest.request.attempt > running.request.attempt;
-    for (const repeat of repeats) if (!isOpen || repeat !== latest) this.#written(repeat.replyTo, result);
+    for (const repeat of repeats) if (!isOpen || repeat !== latest) this.#sendResult(repeat.replyTo, result);
     if (isOpen) this.#coordinate(latest.request, slot, latest.replyTo, now);
   }
 
-  /**
-   * Whether this node is the slot's acting primary: the first reachable replica, in sync and not catching up.
-   */
+  /** Whether this node is the slot's first reachable replica, is in sync, and is not catching up. */
   #isActingPrimary(slot: Slot): boolean {
     const { view, slots } = this.#context;
     if (!slots.counts(slot) || this.#requestContext.state.isBehind()) return false;
@@ -404,40 +374,32 @@ export class WriteRouter {
   }
 
   /** Tracks keys whose last write may not have reached a majority, so that no write is based on it yet. */
-  #noteCertainty(key: string, result: WriteResult): void {
+  #trackUncertain(key: string, result: WriteResult): void {
     if (result.status === "ok") this.#uncertain.delete(key);
     else if (result.applied === "maybe" && this.#uncertain.size < UNCERTAIN_KEYS_MAX)
       this.#uncertain.add(key);
     else if (result.applied === "maybe") this.#isAllUncertain = true;
   }
 
-  #written(replyTo: ReplyTo, result: WriteResult): void {
+  #sendResult(replyTo: ReplyTo, result: WriteResult): void {
+    const { replies } = this.#requestContext;
     if (result.status === "ok") {
-      this.#requestContext.replies.send(replyTo, {
-        kind: "written",
-        id: replyTo.id,
-        outcome: result.outcome,
-      });
+      replies.send(replyTo, { kind: "written", id: replyTo.id, outcome: result.outcome });
       return;
     }
     if (result.code === "ERR_NO_QUORUM") this.#context.outbox.event({ type: "noQuorum", write: true });
-    this.#requestContext.replies.fail(replyTo, result.code, result.message, result);
+    replies.fail(replyTo, result.code, result.message, result);
   }
 }
 
 /** The failure for an exceeded pinned quota. An earlier attempt may have been admitted at another node. */
 function pinnedFull(member: MemberId, { request }: OwnWrite): WriteResult {
   const message = `Pinned entries fill half of the memory of node ${member}: delete some, or give the nodes more memory`;
-  return {
-    status: "failed",
-    code: "ERR_FULL",
-    message,
-    applied: request.attempt > 1 ? "maybe" : "no",
-    elsewhere: false,
-  };
+  const applied = request.attempt > 1 ? "maybe" : "no";
+  return { status: "failed", code: "ERR_FULL", message, applied, elsewhere: false };
 }
 
-/** A quorum stored the write, but the lease has expired: its replicas and this node may have been evicted. */
+/** A quorum stored the write, but this node's membership lease expired: it may have been evicted. */
 const LEASE_OUTLIVED = Object.freeze(failure("ERR_TIMEOUT", OUT_OF_TOUCH, true));
 
 const NO_SUCH_WRITE = Object.freeze({

@@ -1,16 +1,16 @@
-// How many bytes a write adds to the pinned entries of a replica: what `pinned-quota.ts` admits.
+// Computes how many bytes a write adds to a replica's pinned (never evicted) entries, for `pinned-quota.ts`.
 
 import type { Change, Content, Entry } from "../messages/values.ts";
 import { isPinned } from "../metadata.ts";
 import { readPrepared } from "../replica/prepared.ts";
 import { isPrepared } from "../store/entry.ts";
 
-/** A record's header and padding, at most. */
+/** Upper bound on the bytes of a stored record's header and padding. */
 const RECORD_BYTES = 64;
-/** A counter with its metadata, at most. */
+/** Upper bound on the bytes of a counter with its metadata. */
 const COUNTER_BYTES = 64;
 
-/** Whether the change itself asks for a pinned entry. */
+/** Whether the write explicitly asks to pin its entry, which protects the entry from eviction. */
 export function isPinning(change: Change): boolean {
   if (change.type === "commit") return change.items.some(isPinned);
   if (change.type === "increment") return change.isPinned === true;
@@ -18,10 +18,10 @@ export function isPinning(change: Change): boolean {
 }
 
 /**
- * 0 or less for a write that needs no admission: one that pins nothing, or replaces a pinned entry that is at
- * least as large. So a counter can be changed and a session renewed while the quota is used up.
+ * The bytes that the write adds to pinned entries. 0 or less if it pins nothing, or replaces a pinned entry
+ * that is at least as large: a counter or session can be updated even when the quota is used up.
  *
- * @param peek The entry under the key on this node
+ * @param peek Returns this node's current entry for the key.
  */
 export function pinnedGrowth(key: string, change: Change, peek: () => Entry | undefined): number {
   // A compare-and-set edit keeps the entry's metadata, and with it the pin.

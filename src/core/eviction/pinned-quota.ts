@@ -23,7 +23,7 @@ const CHANGE_SHARE = 1 / 16;
 /** While less than this fraction of the quota is free, the report is repeated periodically. */
 const SHORT_SHARE = 1 / 4;
 const REPEAT_MS = 1_000;
-/** An older report is ignored: its sender has room again, or is gone. */
+/** A peer's quota report is ignored after this time: the peer has free quota again, or is gone. */
 const REPORT_LIFE_MS = 5_000;
 
 export interface PinnedQuotaParts {
@@ -36,19 +36,19 @@ export interface PinnedQuotaParts {
 export interface PinnedWrite {
   readonly slot: Slot;
   readonly bytes: number;
-  /** The write may start. It must call `release` when it has ended. */
+  /** Called when the write may start. The write must call `release` when it ends. */
   admitted(release: () => void, now: Now): void;
-  /** The member has no room for it. */
+  /** Called when the write would exceed the member's quota for pinned entries. */
   refused(member: MemberId, now: Now): void;
 }
 
-/** Waiting writes are bounded by the coordinator's requests in flight. */
+/** Admits or refuses writes of pinned entries. Its queue is bounded by the requests in flight. */
 export class PinnedQuota {
   readonly #parts: PinnedQuotaParts;
   readonly #rooms = new Map<MemberId, { readonly bytes: number; readonly atMs: number }>();
   #waiting: PinnedWrite[] = [];
   #inFlightBytes = 0;
-  /** Whether a write has come or ended since the last flush. */
+  /** Whether a write was queued or has finished since the last flush. */
   #isDue = false;
   #reported: { readonly bytes: number; readonly atMs: number } | undefined;
 
@@ -56,13 +56,13 @@ export class PinnedQuota {
     this.#parts = parts;
   }
 
-  /** The write is admitted or refused by a later {@link flush}, in the order of arrival. */
+  /** Queues the write. A later {@link flush} admits or refuses writes in arrival order. */
   add(write: PinnedWrite): void {
     this.#waiting.push(write);
     this.#isDue = true;
   }
 
-  /** To be called at the end of each step. Returns whether any write was admitted or refused. */
+  /** Admits or refuses queued writes, at the end of each step. Returns whether it decided any. */
   flush(now: Now): boolean {
     if (!this.#isDue) return false;
     this.#isDue = false;
@@ -75,7 +75,7 @@ export class PinnedQuota {
   }
 
   #maybeDecide(write: PinnedWrite, now: Now): boolean {
-    const { member, bytes: room } = this.#tightest(write.slot, now);
+    const { member, bytes: room } = this.#fullestReplica(write.slot, now);
     const coordinators = this.#parts.view.ring?.members.length ?? 1;
     const isWithinShare = (this.#inFlightBytes + write.bytes) * coordinators <= room * IN_FLIGHT_SHARE;
     if (write.bytes > room) {
@@ -94,28 +94,26 @@ export class PinnedQuota {
     this.#isDue = true;
   }
 
-  /** The replica of the slot with the least room. */
-  #tightest(slot: Slot, now: Now): { readonly member: MemberId; readonly bytes: number } {
+  /** The replica of the slot with the least free quota for pinned entries. */
+  #fullestReplica(slot: Slot, now: Now): { readonly member: MemberId; readonly bytes: number } {
     const { view } = this.#parts;
-    let tightest = { member: view.self, bytes: this.#own().room };
+    let fullest = { member: view.self, bytes: this.#ownQuota().room };
     for (const member of view.ring?.preferenceList(slot) ?? []) {
       const room = this.#rooms.get(member);
-      if (room !== undefined && now.monoMs - room.atMs < REPORT_LIFE_MS && room.bytes < tightest.bytes)
-        tightest = { member, bytes: room.bytes };
+      if (room !== undefined && now.monoMs - room.atMs < REPORT_LIFE_MS && room.bytes < fullest.bytes)
+        fullest = { member, bytes: room.bytes };
     }
-    return tightest;
+    return fullest;
   }
 
   received(from: MemberId, bytes: number, now: Now): void {
     this.#rooms.set(from, { bytes, atMs: now.monoMs });
   }
 
-  /**
-   * Tells the other members this node's room, if that is due. To be called often, and after a pinned write.
-   */
+  /** Sends this node's free quota to its peers if due. Call it often, and after each pinned write. */
   maybeReport(now: Now): void {
     const { view, outbox } = this.#parts;
-    const { room, quota } = this.#own();
+    const { room, quota } = this.#ownQuota();
     const { bytes, atMs } = this.#reported ?? { bytes: quota, atMs: now.monoMs };
     const isRepeatDue = room < quota * SHORT_SHARE && now.monoMs - atMs >= REPEAT_MS;
     if ((Math.abs(room - bytes) <= bytes * CHANGE_SHARE && !isRepeatDue) || !view.canAll(PURGES)) return;
@@ -125,7 +123,7 @@ export class PinnedQuota {
     for (const member of this.#rooms.keys()) if (!view.isMember(member)) this.#rooms.delete(member);
   }
 
-  #own(): { readonly room: number; readonly quota: number } {
+  #ownQuota(): { readonly room: number; readonly quota: number } {
     const { bytesMax, pinnedBytes = 0 } = this.#parts.store.stats();
     const quota = Math.floor(bytesMax * PINNED_SHARE_MAX);
     return { room: Math.max(0, quota - pinnedBytes), quota };

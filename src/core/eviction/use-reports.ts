@@ -28,7 +28,7 @@ export interface UseReportsParts {
   readonly outbox: Outbox;
 }
 
-/** What is pending is bounded by the reads and evictions between two ticks. */
+/** Batches key-access reports per peer. Bounded by the reads and evictions between two ticks. */
 export class UseReports {
   readonly #parts: UseReportsParts;
   readonly #pending = { used: new Map<MemberId, PackedKeys>(), idle: new Map<MemberId, PackedKeys>() };
@@ -37,17 +37,17 @@ export class UseReports {
     this.#parts = parts;
   }
 
-  /** See `StoreListener.used`. */
+  /** Queues a report to the other replicas that the key was read here. */
   used(slot: Slot, hash: number): void {
     this.#add("used", slot, hash);
   }
 
-  /** See `StoreListener.idle`. A slot that is being copied gets its counts with the copy. */
+  /** Queues a report that the key's use count fell to 0. Skipped while the slot is being copied. */
   idle(slot: Slot, hash: number): void {
     if (this.#parts.slots.counts(slot)) this.#add("idle", slot, hash);
   }
 
-  /** A client's near cache has served these keys: each counts as a read here. */
+  /** Counts a read for each key that a client has served from its near cache. */
   usedNear(keys: Uint8Array): void {
     const { store } = this.#parts;
     forEachKey(keys, (slot, hash) => store.countRead(slot, hash));
@@ -66,7 +66,7 @@ export class UseReports {
     this.#send("used", member, keys);
   }
 
-  /** Sends what is pending. To be called every few tens of milliseconds. */
+  /** Sends the queued access reports. Call it every few tens of milliseconds. */
   tick(): void {
     for (const kind of ["used", "idle"] as const) {
       for (const [peer, keys] of this.#pending[kind]) this.#send(kind, peer, keys);

@@ -25,8 +25,8 @@ import type { Registration, Task, TaskContext } from "../quorum/tasks.ts";
 import { FIRST_REPLICA_MS } from "../quorum/write-round.ts";
 
 /**
- * Calls `done` exactly once: true when all slots are cleared on a majority. It may then keep waiting for the
- * remaining replicas.
+ * Coordinates one clear of whole slots. Calls `done` exactly once, with true when a majority has cleared each
+ * slot. It may then keep waiting for the remaining replicas.
  */
 export class ClearTask implements Task {
   registration: Registration | undefined;
@@ -36,12 +36,10 @@ export class ClearTask implements Task {
   readonly #done: (isCleared: boolean, now: Now) => void;
   /** The clear's version; 0 during the first phase. */
   #version = 0;
-  /**
-   * The newest version that any replica of the slots holds, and the version under which any of them knows
-   * this very operation.
-   */
+  /** The newest version that any replica holds in the slots to clear. */
   #newest = 0;
-  #known = 0;
+  /** The version that an earlier attempt of this clear used, if a replica reports one. */
+  #earlierVersion = 0;
   #acknowledged = new Map<Slot, Set<MemberId>>();
   #byMember = new Map<MemberId, Slot[]>();
   readonly #waiting = new Set<MemberId>();
@@ -49,8 +47,8 @@ export class ClearTask implements Task {
   readonly #cleared = new Set<MemberId>();
   readonly #clearedSlots = new Set<Slot>();
   #sentMs = 0;
-  /** A later attempt has fenced this one. It may use another version, so this attempt leaves no hints. */
-  #isTakenOver = false;
+  /** Whether a retry has fenced this attempt. The retry may use another version, so no hints are left. */
+  #isFenced = false;
   #isAnswered = false;
   #isOver = false;
 
@@ -66,7 +64,6 @@ export class ClearTask implements Task {
     this.#done = done;
   }
 
-  /** The answer to the request, once the task has succeeded. */
   reply(): ClearReply {
     return { kind: "cleared", id: this.#request.id };
   }
@@ -120,18 +117,16 @@ export class ClearTask implements Task {
     const begun = knownBegunAt(this.#request.begunAt, now);
     const begunAt = member === view.self ? begun : toPeerBegunAt(view, member, begun);
     const ringId = view.ring?.id ?? ("" as RingId);
-    return {
-      ...{ kind: "clearReplica", id, ringId, slots, version: this.#version },
-      ...{ opClient, opSeq, attempt, begunAt },
-    };
+    const version = this.#version;
+    return { kind: "clearReplica", id, ringId, slots, version, opClient, opSeq, attempt, begunAt };
   }
 
-  /** In the first phase, queries the local copies. In the second, clears those that rule 3 allows. */
+  /** Phase 1 queries this node's copies. Phase 2 clears those that another replica has cleared (rule 3). */
   #clearOwn(slots: readonly Slot[], now: Now): void {
     const { view, replica } = this.#context;
     const own = this.#version === 0 ? slots : slots.filter((slot) => this.#mayClearOwn(slot));
     if (own.length > 0)
-      this.#take(view.self, own, replica.clear(this.#messageTo(view.self, own, 0, now), now), now);
+      this.#recordReply(view.self, own, replica.clear(this.#messageTo(view.self, own, 0, now), now), now);
   }
 
   #mayClearOwn(slot: Slot): boolean {
@@ -142,13 +137,13 @@ export class ClearTask implements Task {
 
   clearReplied(from: MemberId, reply: ClearReplicaReply, now: Now): void {
     if (!this.#waiting.delete(from)) return;
-    this.#take(from, this.#byMember.get(from) ?? [], reply, now);
+    this.#recordReply(from, this.#byMember.get(from) ?? [], reply, now);
     this.#progress(now);
   }
 
-  #take(from: MemberId, slots: readonly Slot[], reply: ClearReplicaReply, now: Now): void {
+  #recordReply(from: MemberId, slots: readonly Slot[], reply: ClearReplicaReply, now: Now): void {
     if (reply.status === "fenced" && !this.#isAnswered) {
-      this.#isTakenOver = true;
+      this.#isFenced = true;
       this.#giveUp(now);
     }
     if (reply.status !== "ok") return;
@@ -157,7 +152,7 @@ export class ClearTask implements Task {
     }
     if (this.#version === 0) {
       this.#newest = Math.max(this.#newest, reply.newest);
-      this.#known = Math.max(this.#known, reply.known);
+      this.#earlierVersion = Math.max(this.#earlierVersion, reply.known);
       this.#context.clock.observe(reply.newest, now.wallMs);
     } else if (from !== this.#context.view.self) {
       this.#cleared.add(from);
@@ -173,11 +168,14 @@ export class ClearTask implements Task {
     if (!this.#isAnswered && this.#hasQuorum() && !this.#waitsForAll(now)) {
       if (this.#version === 0) {
         // The client has moved on to another node. Writes made since then must survive.
-        if (this.#known === 0 && isTooLate(this.#request.notAfter, now)) {
+        if (this.#earlierVersion === 0 && isTooLate(this.#request.notAfter, now)) {
           this.#giveUp(now);
           return;
         }
-        this.#version = this.#known > 0 ? this.#known : this.#context.clock.next(now.wallMs, this.#newest);
+        this.#version =
+          this.#earlierVersion > 0
+            ? this.#earlierVersion
+            : this.#context.clock.next(now.wallMs, this.#newest);
         this.ringChanged(now);
         return;
       }
@@ -219,27 +217,18 @@ export class ClearTask implements Task {
   }
 
   timer(now: Now): void {
-    if (this.#isAnswered) {
-      this.#end();
-    } else if (now.monoMs >= this.#deadlineMs) {
-      this.#giveUp(now);
-    } else if (
-      this.#waiting.size === 0 ||
-      now.monoMs - this.#sentMs > this.#context.options.replicaTimeoutMs
-    ) {
-      this.#send(now);
-    } else {
-      this.#progress(now);
-    }
+    const isSilent = now.monoMs - this.#sentMs > this.#context.options.replicaTimeoutMs;
+    if (this.#isAnswered) this.#end();
+    else if (now.monoMs >= this.#deadlineMs) this.#giveUp(now);
+    else if (this.#waiting.size === 0 || isSilent) this.#send(now);
+    else this.#progress(now);
   }
 
   memberLost(member: MemberId, now: Now): void {
     if (this.#waiting.delete(member)) this.#progress(now);
   }
 
-  /**
-   * As with writes, a restart voids the member's acknowledgement. The next round sends it the clear again.
-   */
+  /** A restarted member has lost the clear, so its acknowledgement is dropped and the clear is resent. */
   memberRestarted(member: MemberId): void {
     if (this.#isAnswered || this.#version === 0) return;
     this.#cleared.delete(member);
@@ -257,7 +246,7 @@ export class ClearTask implements Task {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#context.forget(this);
-    if (this.#version > 0 && !this.#isTakenOver) this.#keepHints();
+    if (this.#version > 0 && !this.#isFenced) this.#keepHints();
   }
 
   /**

@@ -11,8 +11,7 @@
 // Clients request the two steps separately (`invalidateUpTo`). Otherwise an attempt at a slow node could
 // choose its version after the call has returned through another node, and invalidate newer values.
 
-import type { MemberId, Slot } from "../../base/ids.ts";
-import { SLOT_COUNT } from "../../base/ids.ts";
+import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import type { Now } from "../machine.ts";
 import type { Invalidated } from "../messages/replicas.ts";
@@ -25,7 +24,7 @@ import type { InvalidationRules } from "../store/invalidations.ts";
 
 const NO_RULES: InvalidationRules = Object.freeze({ tags: [], prefixes: [], taggedVersion: 0 });
 
-/** Calls `done` exactly once: true when the steps that were asked for are done. */
+/** Coordinates one invalidation by tag or prefix. Calls `done` exactly once, with true on success. */
 export class InvalidateTask implements Task {
   registration: Registration | undefined;
 
@@ -56,11 +55,10 @@ export class InvalidateTask implements Task {
 
   start(now: Now): void {
     if (this.#request.kind === "invalidateUpTo" && this.#request.version > 0)
-      this.#tell(this.#request.version, now);
-    else this.#ask(now);
+      this.#sendRules(this.#request.version, now);
+    else this.#sendStep(now);
   }
 
-  /** The answer to the request, once the task has succeeded. */
   reply(): ClearReply | WriteReply {
     const { kind, id } = this.#request;
     return kind === "invalidateAll"
@@ -69,7 +67,7 @@ export class InvalidateTask implements Task {
   }
 
   /** Sends the current step (the version query or the rules) to each ring member that has not answered it. */
-  #ask(now: Now): void {
+  #sendStep(now: Now): void {
     const { view, outbox, store } = this.#context;
     const id = this.#context.register(this);
     this.#sentMs = now.monoMs;
@@ -108,10 +106,10 @@ export class InvalidateTask implements Task {
     clock.observe(this.#newest, now.wallMs);
     this.#version = clock.next(now.wallMs, this.#newest);
     if (this.#request.kind === "invalidateUpTo") this.#end(true, now);
-    else this.#tell(this.#version, now);
+    else this.#sendRules(this.#version, now);
   }
 
-  #tell(version: number, now: Now): void {
+  #sendRules(version: number, now: Now): void {
     this.#version = version;
     const { tags, prefixes } = this.#request;
     this.#rules = {
@@ -120,13 +118,13 @@ export class InvalidateTask implements Task {
       taggedVersion: 0,
     };
     this.#answered.clear();
-    this.#ask(now);
+    this.#sendStep(now);
   }
 
   timer(now: Now): void {
     const isSilent = now.monoMs - this.#sentMs >= this.#context.options.replicaTimeoutMs;
     if (now.monoMs >= this.#deadlineMs) this.#end(false, now);
-    else if (this.#waiting.size === 0 || isSilent) this.#ask(now);
+    else if (this.#waiting.size === 0 || isSilent) this.#sendStep(now);
     else this.#progress(now);
   }
 
@@ -143,7 +141,7 @@ export class InvalidateTask implements Task {
   }
 
   ringChanged(now: Now): void {
-    this.#ask(now);
+    this.#sendStep(now);
   }
 
   #end(isKnown: boolean, now: Now): void {

@@ -10,9 +10,9 @@ import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { Store } from "../store/store.ts";
 
-/** Rules in one message. */
+/** Maximum number of invalidation rules in one message. */
 const BATCH_MAX = 1_000;
-/** Messages that await confirmation. Past the bound the oldest is forgotten, and its rules are sent again. */
+/** Bound on unconfirmed messages. Past it the oldest is forgotten, and its rules are sent again. */
 const UNCONFIRMED_MAX = 10_000;
 
 export interface InvalidationSyncParts {
@@ -45,10 +45,8 @@ export class InvalidationSync {
     }
     // Messages arrive in order, so confirming the last one confirms them all.
     this.#unconfirmed.set(id, { member, seq });
-    if (this.#unconfirmed.size > UNCONFIRMED_MAX) {
-      const [oldest] = this.#unconfirmed.keys();
-      this.#unconfirmed.delete(oldest!);
-    }
+    if (this.#unconfirmed.size > UNCONFIRMED_MAX)
+      this.#unconfirmed.delete(this.#unconfirmed.keys().next().value!);
   }
 
   /** Records a confirmation. Returns whether it answers a message that {@link tell} sent. */
@@ -60,15 +58,13 @@ export class InvalidationSync {
     return true;
   }
 
-  /**
-   * A link to the member opened. Messages on the previous link may be lost, so unconfirmed rules are resent.
-   */
+  /** Resends unconfirmed invalidations on a new link: messages on the previous link may be lost. */
   linked(member: MemberId): void {
     this.#forget(member);
     this.tell(member);
   }
 
-  /** The member has restarted and lost all invalidations. */
+  /** Forgets what the member has confirmed: it has restarted and lost all invalidations. */
   restarted(member: MemberId): void {
     this.#forget(member);
     this.#confirmed.delete(member);

@@ -21,13 +21,13 @@ export class Removals {
   }
 
   clear(request: ClearRequest, replyTo: ReplyTo, now: Now): void {
-    const tooFew = "Not enough replicas cleared the slots in time";
+    const timeoutMessage = "Not enough replicas cleared the slots in time";
     if (isFromAhead(request.begunAt, now)) {
       const message = "Clear deadline may have expired: its start time is ahead of this node's clock";
       this.#requestContext.replies.fail(replyTo, "ERR_TIMEOUT", message, { elsewhere: true });
       return;
     }
-    this.#run(replyTo, now, tooFew, (...plan) => new ClearTask(this.#context, request, ...plan));
+    this.#run(replyTo, now, timeoutMessage, (...plan) => new ClearTask(this.#context, request, ...plan));
   }
 
   invalidate(request: InvalidateRequest | InvalidateUpToRequest, replyTo: ReplyTo, now: Now): void {
@@ -36,29 +36,28 @@ export class Removals {
       this.#requestContext.replies.fail(replyTo, older.code, older.message, older);
       return;
     }
-    if (request.kind === "invalidateUpTo" && !this.#isCredible(request.version, now)) {
+    if (request.kind === "invalidateUpTo" && !this.#isPlausible(request.version, now)) {
       // The client falls back to an invalidation in one step.
       const message = "The version of the invalidation is ahead of this node's clock";
       this.#requestContext.replies.fail(replyTo, "ERR_UNSUPPORTED", message, { elsewhere: false });
       return;
     }
-    const tooFew = "Not enough nodes acknowledged the invalidation in time";
-    this.#run(replyTo, now, tooFew, (...plan) => new InvalidateTask(this.#context, request, ...plan));
+    const timeoutMessage = "Not enough nodes acknowledged the invalidation in time";
+    this.#run(replyTo, now, timeoutMessage, (...plan) => new InvalidateTask(this.#context, request, ...plan));
   }
 
   /** Whether the version is not too far ahead. A future version would invalidate values not yet written. */
-  #isCredible(version: number, { wallMs }: Now): boolean {
+  #isPlausible(version: number, { wallMs }: Now): boolean {
     const { options, store } = this.#context;
     const limits = { wallMs, skewMsMax: options.clockSkewMsMax };
     if (!isTooFarAhead(version, { ...limits, held: 0 })) return true;
     return !isTooFarAhead(version, { ...limits, held: newestOf(store) });
   }
 
-  /** `tooFew` is the error message for a task that ends without a majority. */
   #run(
     replyTo: ReplyTo,
     now: Now,
-    tooFew: string,
+    timeoutMessage: string,
     taskFor: (deadlineMs: number, done: (isDone: boolean, at: Now) => void) => ClearTask | InvalidateTask,
   ): void {
     const { state, replies } = this.#requestContext;
@@ -76,7 +75,7 @@ export class Removals {
     const task = taskFor(now.monoMs + options.requestMsMax, (isDone, at) => {
       this.#requestContext.pending--;
       if (isDone && state.hasLease(at)) replies.send(replyTo, task.reply());
-      else replies.fail(replyTo, "ERR_TIMEOUT", tooFew, { elsewhere: true, applied: "maybe" });
+      else replies.fail(replyTo, "ERR_TIMEOUT", timeoutMessage, { elsewhere: true, applied: "maybe" });
     });
     task.start(now);
   }

@@ -27,19 +27,16 @@ import { isFresh as isFreshAt } from "../store/entry.ts";
 
 /** A client that is silent for this long loses its leases. It sends four heartbeats in that time. */
 const SILENCE_MS_MAX = 1_000;
-/**
- * Keys being loaded. Past the bound the oldest lease is dropped, and another client may load that key too.
- */
+/** Bound on keys being loaded. Past it the oldest lease is dropped, so a key may be loaded twice. */
 const LOADS_MAX = 100_000;
-/** Clients that wait for a value. Past the bound a claim is told at once that the lease is taken. */
+/** Bound on clients waiting for a load. Past it a client is told at once that the lease is taken. */
 const WAITERS_MAX = 50_000;
-/** The longest that a claim may wait, and that a failed load may delay the next one. */
+/** The longest that a client may wait for another's load, and the longest backoff after a failed load. */
 const WAIT_MS_MAX = 10_000;
 
-/** An abandoned load's placeholder is reused for this long: a new one would fail its compare-and-set. */
+/** An abandoned load's placeholder is reused for this long, so that the load can still store its value. */
 const ABANDONED_MS = 10_000;
 
-/** What the leases need from the rest of the node. */
 export interface LoadLeasesParts {
   readonly outbox: Outbox;
   /**
@@ -47,7 +44,7 @@ export interface LoadLeasesParts {
    * by now, or the write fails.
    */
   mark(key: string, now: Now, then: (version: number | undefined, now: Now) => void): void;
-  /** Reads as mode `one` does, but includes stale values. `then` gets `undefined` when the read fails. */
+  /** Reads the key in mode `one`, including a stale value. `then` gets `undefined` if the read fails. */
   find(key: string, now: Now, then: (found: Found | undefined, now: Now) => void): void;
 }
 
@@ -61,17 +58,15 @@ interface Load {
   /** The lease holder; `undefined` while the lease is free. */
   holder: { readonly client: ClientHandle } | undefined;
   /**
-   * The version to replace; 0 while the placeholder is being written. Without a holder: that of an abandoned
-   * load.
+   * The version that the loaded value must replace by compare-and-set; 0 while the placeholder is being
+   * written. Kept after a load is abandoned.
    */
   version: number;
-  /** Whether that is a value's version, and not a placeholder's. */
-  isRenewal: boolean;
-  /**
-   * Backoff: until then a stale value is served and not reloaded. A load without a holder is then dropped.
-   */
+  /** Whether the load refreshes an existing value, as opposed to replacing a placeholder. */
+  isRefresh: boolean;
+  /** Until this time a stale value is served without a reload. Then a load without a holder is dropped. */
   backoffUntilMs: number;
-  readonly waiters: Waiter[];
+  waiters: Waiter[];
 }
 
 /** Grants load leases, and queues the clients that wait for a loaded value. */
@@ -86,17 +81,16 @@ export class LoadLeases {
     this.#parts = parts;
   }
 
-  /** Keys that are being loaded. */
   get count(): number {
     return this.#loads.size;
   }
 
   claim(client: ClientHandle, request: ClaimRequest, now: Now): void {
     this.#heardMs.set(client, now.monoMs);
-    this.#look(client, request, now);
+    this.#readAndDecide(client, request, now);
   }
 
-  #look(client: ClientHandle, request: ClaimRequest, now: Now): void {
+  #readAndDecide(client: ClientHandle, request: ClaimRequest, now: Now): void {
     this.#parts.find(request.key, now, (found, at) => this.#decide(client, request, found, at));
   }
 
@@ -105,7 +99,7 @@ export class LoadLeases {
     const load = this.#loads.get(request.key);
     const isFresh = entry !== undefined && isFreshAt(entry, now.wallMs);
     // If the value being refreshed is gone, the holder's compare-and-set will fail, so the lease is free.
-    const isFree = load === undefined || !this.#isHeld(load, now) || (load.isRenewal && entry === undefined);
+    const isFree = load === undefined || !this.#isHeld(load, now) || (load.isRefresh && entry === undefined);
     const isTakeover = request.isEarly && request.waitMs > 0 && entry === undefined && load?.version !== 0;
     const isBackingOff = entry !== undefined && load !== undefined && now.monoMs < load.backoffUntilMs;
     if (isFresh && !(request.isEarly && isFree && !isBackingOff)) {
@@ -134,15 +128,15 @@ export class LoadLeases {
     const load = this.#loads.get(key) ?? {
       holder,
       version: 0,
-      isRenewal: false,
+      isRefresh: false,
       backoffUntilMs: 0,
       waiters: [],
     };
     load.holder = holder;
-    load.version = entry?.version ?? (load.isRenewal ? 0 : load.version);
-    load.isRenewal = entry !== undefined;
+    load.version = entry?.version ?? (load.isRefresh ? 0 : load.version);
+    load.isRefresh = entry !== undefined;
     this.#loads.set(key, load);
-    if (this.#loads.size > LOADS_MAX) this.#forgetOldest(now);
+    if (this.#loads.size > LOADS_MAX) this.#end(...this.#loads.entries().next().value!, now); // the oldest
     if (load.version > 0) {
       this.#answer(client, request, "yours", entry, load.version);
       return;
@@ -150,15 +144,10 @@ export class LoadLeases {
     this.#parts.mark(key, now, (version, at) => {
       const isHeld = load.holder === holder;
       if (isHeld && version !== undefined) load.version = version;
-      // The client asks again.
+      // If the placeholder could not be written, the reply is "taken" and the client claims again.
       this.#answer(client, request, version === undefined ? "taken" : "yours", undefined, version);
       if (isHeld && version === undefined) this.#end(key, load, at);
     });
-  }
-
-  #forgetOldest(now: Now): void {
-    const [oldest] = this.#loads;
-    if (oldest !== undefined) this.#end(oldest[0], oldest[1], now);
   }
 
   #answer(
@@ -168,7 +157,7 @@ export class LoadLeases {
     entry: Entry | undefined,
     version = 0,
   ): void {
-    const reply: ClaimReply = {
+    this.#parts.outbox.reply(client, {
       kind: "claimed",
       id,
       key,
@@ -178,8 +167,7 @@ export class LoadLeases {
       value: entry?.value ?? NO_BYTES,
       expiresAt: entry?.expiresAt ?? 0,
       version,
-    };
-    this.#parts.outbox.reply(client, reply);
+    });
   }
 
   /**
@@ -197,7 +185,7 @@ export class LoadLeases {
   release(client: ClientHandle, { key, version, restMs }: ReleaseRequest, now: Now): void {
     const load = this.#loads.get(key);
     if (load?.holder?.client !== client || load.version !== version) return;
-    const isPlaceholderUnused = !load.isRenewal && restMs > 0;
+    const isPlaceholderUnused = !load.isRefresh && restMs > 0;
     if (isPlaceholderUnused && restMs === ABANDONED_REST_MS) {
       load.holder = undefined;
       load.backoffUntilMs = now.monoMs + ABANDONED_MS;
@@ -205,7 +193,7 @@ export class LoadLeases {
     } else if (isPlaceholderUnused && load.waiters.length > 0) {
       this.#grantToAll(load);
     } else {
-      load.backoffUntilMs = load.isRenewal ? now.monoMs + Math.min(restMs, WAIT_MS_MAX) : 0;
+      load.backoffUntilMs = load.isRefresh ? now.monoMs + Math.min(restMs, WAIT_MS_MAX) : 0;
       this.#end(key, load, now);
     }
   }
@@ -231,7 +219,7 @@ export class LoadLeases {
     const waiters = load.waiters.splice(0);
     this.#waiterCount -= waiters.length;
     for (const { client, request, untilMs } of waiters) {
-      this.#look(client, { ...request, waitMs: Math.max(0, untilMs - now.monoMs) }, now);
+      this.#readAndDecide(client, { ...request, waitMs: Math.max(0, untilMs - now.monoMs) }, now);
     }
   }
 
@@ -240,15 +228,12 @@ export class LoadLeases {
     if (this.#heardMs.has(client)) this.#heardMs.set(client, now.monoMs);
   }
 
-  /** The client's connection has ended. */
   closed(client: ClientHandle, now: Now): void {
     if (!this.#heardMs.delete(client)) return;
     for (const [key, load] of this.#loads) {
-      for (let index = load.waiters.length - 1; index >= 0; index--) {
-        if (load.waiters[index]!.client !== client) continue;
-        load.waiters.splice(index, 1);
-        this.#waiterCount--;
-      }
+      const staying = load.waiters.filter((waiter) => waiter.client !== client);
+      this.#waiterCount -= load.waiters.length - staying.length;
+      load.waiters = staying;
       if (load.holder?.client === client) this.#end(key, load, now);
     }
   }

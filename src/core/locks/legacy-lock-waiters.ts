@@ -12,9 +12,8 @@ import type { Entry } from "../messages/values.ts";
 import { bareValue, hasMetadata, tagHashesOf } from "../metadata.ts";
 import type { Store } from "../store/store.ts";
 
-/** Waiting requests. Past the bound a new one is answered at once. */
+/** Bound on waiting lock requests. Past it a new request is answered at once. */
 const WAITS_MAX = 50_000;
-/** The longest wait. */
 const WAIT_MS_MAX = 10_000;
 
 interface Wait {
@@ -27,7 +26,7 @@ interface Wait {
 export class LegacyLockWaiters {
   readonly #store: Store;
   readonly #outbox: Outbox;
-  /** By key, in arrival order. */
+  /** Waiting requests by lock key, in arrival order. */
   readonly #waits = new Map<string, Wait[]>();
   #count = 0;
 
@@ -44,9 +43,9 @@ export class LegacyLockWaiters {
       return;
     }
     const untilMs = now.monoMs + Math.min(waitMs, WAIT_MS_MAX);
-    const waits = this.#waits.get(key);
-    if (waits === undefined) this.#waits.set(key, [{ client, request, untilMs }]);
-    else waits.push({ client, request, untilMs });
+    const waits = this.#waits.get(key) ?? [];
+    waits.push({ client, request, untilMs });
+    this.#waits.set(key, waits);
     this.#count++;
   }
 
@@ -57,7 +56,6 @@ export class LegacyLockWaiters {
     for (const { client, request } of this.#end(entry.key, isOver)) this.#answer(client, request, entry);
   }
 
-  /** The client's connection has ended. */
   closed(client: ClientHandle): void {
     for (const key of [...this.#waits.keys()]) this.#end(key, (wait) => wait.client === client);
   }
@@ -75,26 +73,17 @@ export class LegacyLockWaiters {
     const over = waits.filter(isOver);
     if (over.length === 0) return over;
     this.#count -= over.length;
-    if (over.length === waits.length) this.#waits.delete(key);
-    else
-      this.#waits.set(
-        key,
-        waits.filter((wait) => !isOver(wait)),
-      );
+    const rest = waits.filter((wait) => !isOver(wait));
+    if (rest.length === 0) this.#waits.delete(key);
+    else this.#waits.set(key, rest);
     return over;
   }
 
   #answer(client: ClientHandle, { id, tag }: AwaitRequest, entry: Entry | undefined): void {
     const isTurn = entry !== undefined && isTagged(entry, tag);
-    const { format, value } = isTurn ? bareValue(entry) : NOTHING;
-    this.#outbox.reply(client, {
-      kind: "awaited",
-      id,
-      isTurn,
-      format,
-      value: value ?? NOTHING.value,
-      version: isTurn ? entry.version : 0,
-    });
+    const { format, value = NOTHING.value } = isTurn ? bareValue(entry) : NOTHING;
+    const version = isTurn ? entry.version : 0;
+    this.#outbox.reply(client, { kind: "awaited", id, isTurn, format, value, version });
   }
 }
 

@@ -11,7 +11,7 @@ import type { QueueReply } from "../messages/replies.ts";
 import type { QueueRequest } from "../messages/requests.ts";
 import type { Store } from "../store/store.ts";
 
-/** Past the bound a new waiter is answered at once, and polls. */
+/** Bound on lock waiters. Past it a new waiter is answered at once, and falls back to polling. */
 const WAITERS_MAX = 50_000;
 const WAIT_MS_MAX = 10_000;
 /** A waiter that was answered keeps its place for this long, to take the lock or to ask again. */
@@ -25,14 +25,14 @@ interface Waiter {
   requestId: number | undefined;
   /** The end of the request's wait, or of the grace period after it. */
   untilMs: number;
-  /** It was told that the lock is free. */
+  /** Whether the waiter was told that the lock is free. */
   isOffered: boolean;
 }
 
 export class LockQueues {
   readonly #store: Pick<Store, "peek">;
   readonly #outbox: Outbox;
-  /** By key; never empty. A client has one waiter for a lock, and queues its other callers itself. */
+  /** Non-empty queues by lock key. A client has one waiter per lock and queues its other callers itself. */
   readonly #queues = new Map<string, Waiter[]>();
   #count = 0;
 

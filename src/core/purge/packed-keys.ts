@@ -9,10 +9,10 @@ import type { HashedVersion } from "../store/store.ts";
 
 export const PACKED_KEY_BYTES = 6;
 export const PACKED_VERSION_BYTES = 18;
-/** Items in one message: applying as many takes about a millisecond. */
+/** Maximum keys or versions in one message. Applying that many takes about a millisecond. */
 export const PACKED_ITEMS_MAX = 2_048;
 
-/** A list of keys that grows as keys are added. */
+/** A growable byte buffer of (slot, key hash) pairs. */
 export class PackedKeys {
   #view = new DataView(new ArrayBuffer(64 * PACKED_KEY_BYTES));
   #length = 0;
@@ -60,7 +60,7 @@ export function packVersions(versions: readonly HashedVersion[]): Uint8Array {
   return bytes;
 }
 
-/** The inverse of {@link packVersions}. A number that is no version reads as 0, which is older than any. */
+/** The inverse of {@link packVersions}. An invalid version decodes as 0, older than any real version. */
 export function unpackVersions(bytes: Uint8Array): HashedVersion[] {
   const view = viewOf(bytes);
   const versions: HashedVersion[] = [];

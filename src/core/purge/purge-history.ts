@@ -1,7 +1,8 @@
-// Explains why this node lacks a key: it purged the version, or never received it.
+// Explains why this node lacks a version of a key: it purged the version (evicted the value or dropped the
+// tombstone), or never received it.
 //
-// The purge log covers this process's own purges. Purges from before this node held the slot are known only
-// as a floor that came with a snapshot or a copy: the *inherited floor*.
+// The purge log covers this process's own purges. Of purges from before this node held the slot, only the
+// highest version is known, from a snapshot or a slot copy: the *inherited floor*.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
@@ -23,12 +24,12 @@ export type AbsenceQuestion = Omit<AbsenceQuery, "kind" | "id">;
 
 export class PurgeHistory {
   readonly #parts: PurgeHistoryParts;
-  /** Up to this version the store's floor may stand for purges that are not in the log. */
+  /** Per slot: the version up to which purges may be missing from this node's purge log. */
   readonly #inheritedMax = new Float64Array(SLOT_COUNT);
-  /** The newest asynchronous write that this node coordinated: it may be acknowledged without a majority. */
+  /** Per slot: the newest `async` write coordinated here, which may be acknowledged without a majority. */
   readonly #asyncMax = new Float64Array(SLOT_COUNT);
 
-  /** @param isLoaded Whether the store holds a snapshot */
+  /** @param isLoaded Whether the store was loaded from a snapshot. */
   constructor(parts: PurgeHistoryParts, isLoaded: boolean) {
     this.#parts = parts;
     const { store } = parts;
@@ -45,7 +46,7 @@ export class PurgeHistory {
     if (others.length > 0) log.add(purged, others);
   }
 
-  /** A source of this node's copy of the slot has purged up to that version. */
+  /** Records that a member from which this node copies the slot has purged versions up to `version`. */
   inherit(slot: Slot, version: number): void {
     this.#parts.store.raiseFloor(slot, version);
     this.#inheritedMax[slot] = Math.max(this.#inheritedMax[slot]!, version);
@@ -67,14 +68,14 @@ export class PurgeHistory {
     if (!slots.isEntitled(slot) || (held !== undefined && compareVersions(held, question) > 0))
       return "retry";
     if (held !== undefined || version > store.floor(slot)) return "aboveFloor";
-    // A holder that is sent no notices has confirmed nothing.
+    // Only the slot's peers receive purge notices, so no other holder can have confirmed one.
     const others = peers.of(slot);
     const holders =
       version <= this.inheritedFloor(slot) ? [] : question.holders.filter((id) => others.includes(id));
     return this.loggedCauseOf(slot, { ...question, holders });
   }
 
-  /** Like {@link causeOf}, from the log alone. For a warming node, whose sources answer for older purges. */
+  /** Like {@link causeOf}, using only the purge log. For a node that is still copying the slot. */
   loggedCauseOf(slot: Slot, question: AbsenceQuestion): AbsenceCause {
     const { log, store } = this.#parts;
     const { key, version, isUnevictable, holders, askedAt } = question;

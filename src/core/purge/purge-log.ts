@@ -15,39 +15,39 @@ import { compareVersions, type EntryVersion } from "../store/entry.ts";
 import type { HashedVersion } from "../store/store.ts";
 
 /**
- * Versions in the log, 3 MB. Past it the oldest is dropped, and raises the unconfirmed floors of the peers
- * that have not confirmed it. At 10,000 evictions a second that is a peer that was away for six seconds.
+ * Capacity of the purge log (3 MB). Past it the oldest version is dropped, which raises the unconfirmed
+ * floors of the peers that have not confirmed it. At 10,000 evictions a second the log covers six seconds.
  */
 const PURGES_MAX = 65_536;
 
-/** A ring buffer. Versions are numbered in the order of their purge, from 1. */
+/** A circular buffer of purged versions, with sequence numbers from 1 in purge order. */
 export class PurgeLog {
-  // The system provides the memory of these as it is written to.
+  // The OS commits the pages of these arrays only when they are first written.
   readonly #slots = new Uint16Array(PURGES_MAX);
   readonly #hashes = new Int32Array(PURGES_MAX);
   readonly #versions = new Float64Array(PURGES_MAX);
   readonly #origins = new Uint32Array(PURGES_MAX);
   readonly #peers: (readonly MemberId[])[] = [];
-  /** A bit for each of the peers that has not confirmed. */
-  readonly #waiting = new Uint16Array(PURGES_MAX);
+  /** Per purged version: a bit mask of the peers that have not confirmed it. */
+  readonly #unconfirmedMasks = new Uint16Array(PURGES_MAX);
   readonly #confirmedMs = new Float64Array(PURGES_MAX);
-  /** The versions of a slot are chained from the newest to the oldest, by their numbers. */
+  /** Per purged version: the sequence number of the previous purge in the same slot (a linked list). */
   readonly #previous = new Float64Array(PURGES_MAX);
   readonly #lastOfSlot = new Float64Array(SLOT_COUNT);
   readonly #unconfirmedFloors = new Map<MemberId, Map<Slot, number>>();
-  /** The slots whose unconfirmed floor has risen since {@link takeOverflowed}. */
+  /** Per peer: the slots whose unconfirmed purges were dropped since the last {@link takeOverflowed}. */
   #overflowed = new Map<MemberId, Set<Slot>>();
   #end = 1;
-  /** The number of the oldest version in the log. */
+  /** The sequence number of the oldest version in the log. */
   #start = 1;
   #droppedConfirmedMs = Number.NEGATIVE_INFINITY;
 
-  /** The number that the next version gets. */
+  /** The sequence number that the next purged version gets. */
   get end(): number {
     return this.#end;
   }
 
-  /** @param peers At most 16 */
+  /** Appends a purged version. @param peers The members that must confirm it; at most 16. */
   add({ slot, hash, version, origin }: HashedVersion, peers: readonly MemberId[]): void {
     const at = (this.#end - 1) % PURGES_MAX;
     if (this.#end > PURGES_MAX) this.#drop(at);
@@ -56,7 +56,7 @@ export class PurgeLog {
     this.#versions[at] = version;
     this.#origins[at] = origin;
     this.#peers[at] = peers;
-    this.#waiting[at] = (1 << peers.length) - 1;
+    this.#unconfirmedMasks[at] = (1 << peers.length) - 1;
     this.#confirmedMs[at] = Number.NEGATIVE_INFINITY;
     this.#previous[at] = this.#lastOfSlot[slot]!;
     this.#lastOfSlot[slot] = this.#end++;
@@ -65,10 +65,10 @@ export class PurgeLog {
   #drop(at: number): void {
     this.#start++;
     this.#droppedConfirmedMs = Math.max(this.#droppedConfirmedMs, this.#confirmedMs[at]!);
-    if (this.#waiting[at] === 0) return;
+    if (this.#unconfirmedMasks[at] === 0) return;
     const slot = this.#slots[at] as Slot;
     for (const [index, peer] of this.#peers[at]!.entries()) {
-      if ((this.#waiting[at]! & (1 << index)) === 0) continue;
+      if ((this.#unconfirmedMasks[at]! & (1 << index)) === 0) continue;
       const floors = this.#unconfirmedFloors.get(peer) ?? new Map<Slot, number>();
       floors.set(slot, Math.max(floors.get(slot) ?? 0, this.#versions[at]!));
       this.#unconfirmedFloors.set(peer, floors);
@@ -76,39 +76,37 @@ export class PurgeLog {
     }
   }
 
-  /** The numbers, from `from` on, of at most `countMax` versions that the peer has not confirmed. */
+  /** Sequence numbers of up to `countMax` purges that the peer has not confirmed, starting at `from`. */
   unconfirmed(
     peer: MemberId,
     { from, countMax }: { readonly from: number; readonly countMax: number },
   ): number[] {
     const numbers: number[] = [];
-    for (
-      let number = Math.max(from, this.#start);
-      number < this.#end && numbers.length < countMax;
-      number++
-    ) {
+    const start = Math.max(from, this.#start);
+    for (let number = start; number < this.#end && numbers.length < countMax; number++) {
       const at = (number - 1) % PURGES_MAX;
-      if (this.#waiting[at] !== 0 && (this.#waiting[at]! & this.#bitOf(peer, at)) !== 0) numbers.push(number);
+      if (this.#unconfirmedMasks[at] !== 0 && (this.#unconfirmedMasks[at]! & this.#bitOf(peer, at)) !== 0)
+        numbers.push(number);
     }
     return numbers;
   }
 
-  /** The version with that number, which must still be in the log. */
+  /** The purged version with that sequence number, which must still be in the log. */
   at(number: number): HashedVersion {
     const at = (number - 1) % PURGES_MAX;
     const slot = this.#slots[at] as Slot;
     return { slot, hash: this.#hashes[at]!, version: this.#versions[at]!, origin: this.#origins[at]! };
   }
 
-  /** Does nothing for a version that the log has dropped. */
+  /** Records the peer's confirmation of a purge. Does nothing if the log has dropped that purge. */
   confirm(peer: MemberId, number: number, nowMs: number): void {
     if (number < this.#start) return;
     const at = (number - 1) % PURGES_MAX;
-    this.#waiting[at]! &= ~this.#bitOf(peer, at);
+    this.#unconfirmedMasks[at]! &= ~this.#bitOf(peer, at);
     this.#confirmedMs[at] = nowMs;
   }
 
-  /** The newest version in the log under the hash. Cost: the slot's versions in the log. */
+  /** The newest logged purge of the key hash. Linear in the number of the slot's logged purges. */
   newestOf(slot: Slot, hash: number): EntryVersion | undefined {
     const start = this.#start;
     let newest: EntryVersion | undefined;
@@ -122,7 +120,7 @@ export class PurgeLog {
     return newest;
   }
 
-  /** By peer: the slots of which it has lost notices since the last call. */
+  /** Per peer: the slots with purges that were dropped from the log unconfirmed since the last call. */
   takeOverflowed(): ReadonlyMap<MemberId, ReadonlySet<Slot>> {
     const overflowed = this.#overflowed;
     this.#overflowed = new Map();
@@ -135,14 +133,14 @@ export class PurgeLog {
   }
 
   /**
-   * Whether the log still has every version that was confirmed since then. If not, what a peer held at that
-   * moment may be stale although the peer has confirmed everything by now.
+   * Whether the log still has every purge that was confirmed since `sinceMs`. If not, a value that a peer
+   * held at that time may be stale, although the peer has confirmed all purges by now.
    */
   covers(sinceMs: number): boolean {
     return sinceMs > this.#droppedConfirmedMs;
   }
 
-  /** Forgets the floors of the peers that are gone for good: they come back empty, if at all. */
+  /** Drops the state of members that are no longer peers: if they ever return, they return empty. */
   retainPeers(isPeer: (member: MemberId) => boolean): void {
     for (const member of this.#unconfirmedFloors.keys())
       if (!isPeer(member)) this.#unconfirmedFloors.delete(member);

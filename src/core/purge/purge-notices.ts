@@ -1,4 +1,5 @@
-// Purge notices: each replica tells the others which versions it has purged, in batches, until they confirm.
+// Purge notices: each replica tells the others which versions it has purged (evicted values and dropped
+// tombstones), in batches, until they confirm.
 //
 // A receiver that holds the same version evicts it, so a key is evicted on all of its replicas or on none. A
 // receiver that holds an older value disputes the notice and has the key repaired by a quorum read; the
@@ -15,7 +16,7 @@ import type { Store } from "../store/store.ts";
 import { PACKED_ITEMS_MAX, packVersions, unpackVersions } from "./packed-keys.ts";
 import type { PurgeLog } from "./purge-log.ts";
 
-/** A batch that is not confirmed, and a notice that is disputed, are sent again after this. */
+/** Interval for resending an unconfirmed batch of purge notices, or a notice that a peer disputed. */
 const RESEND_MS = 500;
 
 export interface PurgeNoticesParts {
@@ -25,22 +26,22 @@ export interface PurgeNoticesParts {
   readonly slots: SlotStates;
   readonly outbox: Outbox;
   readonly nextId: () => number;
-  /** This node's value of the key may be stale. */
+  /** Schedules a read repair of a key whose local value may be stale. */
   suspect(key: string): void;
-  /** The member has lost notices of the slot, and has to compare it. */
+  /** Makes the member run anti-entropy on the slot, because it has missed purge notices. */
   mayBeStale(member: MemberId, slot: Slot, now: Now): void;
 }
 
-/** One batch is in flight to a peer at a time. */
+/** The send state for one peer, which has at most one batch of purge notices in flight. */
 interface Channel {
-  /** The number in the log from which on nothing was sent. */
+  /** The purge log sequence number at which the next batch starts. */
   next: number;
   inFlight: { readonly id: number; readonly numbers: readonly number[]; readonly sentMs: number } | undefined;
   /** The first notice that was disputed since the last resend, and when. */
   disputed: { readonly number: number; readonly atMs: number } | undefined;
 }
 
-/** Both ends of the exchange. Bounded by the members of two rings. */
+/** Sends and receives purge notices. Its state is bounded by the members of two rings. */
 export class PurgeNotices {
   readonly #parts: PurgeNoticesParts;
   readonly #channels = new Map<MemberId, Channel>();
@@ -49,7 +50,7 @@ export class PurgeNotices {
     this.#parts = parts;
   }
 
-  /** Sends what is due. To be called every few tens of milliseconds. */
+  /** Sends the purge notices that are due. Call it every few tens of milliseconds. */
   tick(now: Now): void {
     const { log, view, mayBeStale } = this.#parts;
     if (log.end === 1) return;
@@ -107,7 +108,7 @@ export class PurgeNotices {
     const disputed: number[] = [];
     for (const [index, purged] of unpackVersions(versions).entries()) {
       const result = store.applyPurge(purged, id === 0);
-      // Having confirmed, this node must not take an older version that is still in flight.
+      // Raise the floor: after confirming the purge, this node must reject older versions still in flight.
       if (result.status === "absent" && !slots.isForeign(purged.slot))
         store.raiseFloor(purged.slot, purged.version);
       if (result.status !== "disputed") continue;

@@ -8,7 +8,7 @@ import type { Ring } from "../ring/ring.ts";
 
 const NONE: readonly MemberId[] = Object.freeze([]);
 
-/** Slots with the same peers share one array. */
+/** Lists the other holders of each slot. Slots with the same peers share one array. */
 export class SlotPeers {
   readonly #view: ClusterView;
   #ring: Ring | undefined;
@@ -18,17 +18,20 @@ export class SlotPeers {
     this.#view = view;
   }
 
-  /** Without this node, and without repeats. Empty while there is no ring. */
+  /** The slot's holders other than this node, without duplicates. Empty while there is no ring. */
   of(slot: Slot): readonly MemberId[] {
     const { ring, previousRing, isSettled, self } = this.#view;
     if (ring === undefined) return NONE;
     if (ring !== this.#ring) {
       this.#ring = ring;
-      this.#join = rememberByLists((list, former) =>
-        [...new Set([...list, ...former])].filter((id) => id !== self),
-      );
+      this.#join = othersThan(self);
     }
     const former = isSettled || previousRing === undefined ? NONE : previousRing.preferenceList(slot);
     return this.#join(ring.preferenceList(slot), former);
   }
+}
+
+/** Returns a memoized function that merges two replica lists, without `self` and without duplicates. */
+export function othersThan(self: MemberId) {
+  return rememberByLists((list, former) => [...new Set([...list, ...former])].filter((id) => id !== self));
 }

@@ -3,11 +3,11 @@
 
 import type { Now } from "../machine.ts";
 
-/** Past it the key's slot is compared again, which finds the key later. */
+/** Bound on possibly stale keys. Past it the key's slot is flagged for anti-entropy instead. */
 const SUSPECTS_MAX = 65_536;
-/** Repairs in flight. */
+/** Maximum number of read repairs in flight. */
 const SUSPECT_REPAIRS_MAX = 64;
-/** After a repair that found no quorum, no new one starts for so long. */
+/** Pause before the next read repair, after one has failed to reach a quorum. */
 const PAUSE_MS = 500;
 
 /** Repairs one key. Calls `then` once, with whether the key needs no further repair. */
@@ -16,9 +16,9 @@ export type RepairKey = (key: string, now: Now, then: (isRepaired: boolean, now:
 export class SuspectKeys {
   readonly #repair: RepairKey;
   readonly #keys = new Set<string>();
-  /** The keys that are not being repaired. The last one is next. */
+  /** A stack of the keys whose read repair has not started. */
   #waiting: string[] = [];
-  /** Their repair failed: they come again when all others have had their turn. */
+  /** Keys whose read repair failed. They are retried after all other keys. */
   #failed: string[] = [];
   #running = 0;
   #resumeMs = Number.NEGATIVE_INFINITY;
@@ -35,7 +35,7 @@ export class SuspectKeys {
     return this.#keys.size > 0 && this.#keys.has(key);
   }
 
-  /** Returns false when there is no room for the key. */
+  /** Queues the key for read repair. Returns false if the queue is full. */
   add(key: string): boolean {
     if (this.#keys.has(key)) return true;
     if (this.#keys.size >= SUSPECTS_MAX) return false;
@@ -44,7 +44,7 @@ export class SuspectKeys {
     return true;
   }
 
-  /** Starts the repairs that there is room for. To be called at the end of each step. */
+  /** Starts queued read repairs, up to the concurrency limit. Call it at the end of each step. */
   flush(now: Now): void {
     if (this.#keys.size === 0 || now.monoMs < this.#resumeMs) return;
     if (this.#waiting.length === 0) [this.#waiting, this.#failed] = [this.#failed, []];

@@ -1,7 +1,8 @@
 // Anti-entropy's decision on values that this node holds and a copy source lacks: missed write, or stale?
 //
-// A source's floor alone proves nothing about a key, so nothing is decided before all sources of the slot are
-// copied. A value that no source's floor covers stays. For the others:
+// A source's floor (the highest version that it purged in the slot) proves nothing about a single key, so
+// nothing is decided before all sources of the slot are copied. A value above every source's floor stays. For
+// the others:
 //
 // 1. So many sources lack it that no majority can hold it: it is discarded.
 // 2. Otherwise the sources that lack it are asked why (`purge-history.ts`). If all have missed it, it stays.
@@ -23,7 +24,7 @@ import { entryHash } from "../store/digest.ts";
 import { isKept, isSameVersion, isUnevictable } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 
-/** Queries in flight. The others wait, and so does the copy. */
+/** Bound on absence queries in flight. Further queries wait, and the slot copy pauses meanwhile. */
 const QUERIES_IN_FLIGHT_MAX = 256;
 const QUERY_TIMEOUT_MS = 1_000;
 
@@ -35,11 +36,11 @@ export interface UnmatchedValuesParts {
   readonly nextId: () => number;
   /** Whether this node still has to hand the key over to another replica. */
   hasHint(key: string): boolean;
-  /** This node's value of the key may be stale. */
+  /** Schedules a read repair of a key whose local value may be stale. */
   suspect(key: string): void;
 }
 
-/** What one source has said of a slot. */
+/** A member from which a slot was copied, and the highest version that it has purged in that slot. */
 export interface SourceState {
   readonly member: MemberId;
   readonly floor: number;
@@ -54,17 +55,17 @@ interface CopiedSource extends SourceState {
   readonly lacked: number[];
 }
 
-/** Called once for each slot. @param isSettled False when the slot has to be copied again */
+/** Called once per slot. `isSettled` is false if the slot must be copied again. */
 export type OnResolved = (slot: Slot, isSettled: boolean, now: Now) => void;
 
 interface Query {
   readonly slot: Slot;
   readonly to: MemberId;
-  /** With `askedAt` in this node's clock. */
+  /** The query's fields, with `askedAt` in this node's clock. */
   readonly question: Omit<AbsenceQuery, "kind" | "id">;
 }
 
-/** Belongs to one copy. Bounded by the entries of the slots that are in progress. */
+/** Keeps or discards the local values that a copy job's sources lack. Bounded by the slots in progress. */
 export class UnmatchedValues {
   readonly #parts: UnmatchedValuesParts;
   readonly #onResolved: OnResolved;
@@ -78,30 +79,30 @@ export class UnmatchedValues {
     this.#onResolved = onResolved;
   }
 
-  /** Whether queries wait for their turn. */
+  /** Whether absence queries are queued because too many are in flight. */
   get isBacklogged(): boolean {
     return this.#queued.length > 0;
   }
 
-  /** A source has sent all that it holds of the slot. */
+  /** Records that a source has sent the whole slot, and which local versions the source lacks. */
   sourceCopied(slot: Slot, source: SourceState, lacked: readonly KeyVersion[]): void {
     const sources = this.#sources.get(slot) ?? [];
     sources.push({ ...source, lacked: lacked.map((each) => this.#idOf(each)) });
     this.#sources.set(slot, sources);
   }
 
-  /** A source has brought a version that the sources before it did not. */
+  /** Records a newly copied version as missing from the sources that were copied earlier. */
   added(slot: Slot, entry: KeyVersion): void {
     for (const { lacked } of this.#sources.get(slot) ?? []) lacked.push(this.#idOf(entry));
   }
 
-  /** All sources of the slot are copied. @param hasLogs Whether the sources can be asked */
+  /** Decides the slot once all sources are copied. `hasLogs`: whether they have purge logs to query. */
   resolve(slot: Slot, hasLogs: boolean, now: Now): void {
     const sources = this.#sources.get(slot) ?? [];
     this.#sources.delete(slot);
     const isInQuestion = sources.some(({ floor, lacked }) => floor > 0 && lacked.length > 0);
     const queries = isInQuestion
-      ? this.#judge(slot, sources, hasLogs && this.#parts.view.canAll(PURGES), now)
+      ? this.#discardOrQuery(slot, sources, hasLogs && this.#parts.view.canAll(PURGES), now)
       : [];
     if (queries.length === 0) {
       this.#onResolved(slot, true, now);
@@ -112,8 +113,8 @@ export class UnmatchedValues {
     this.#pump(now);
   }
 
-  /** Discards what can be decided here. Returns the queries for the rest. */
-  #judge(slot: Slot, sources: readonly CopiedSource[], canAsk: boolean, now: Now): Query[] {
+  /** Discards the values that are certainly stale. Returns absence queries for the doubtful ones. */
+  #discardOrQuery(slot: Slot, sources: readonly CopiedSource[], canAsk: boolean, now: Now): Query[] {
     const { store } = this.#parts;
     const lackedBy = sources.map(({ lacked }) => new Set(lacked));
     const queries: Query[] = [];
@@ -128,13 +129,8 @@ export class UnmatchedValues {
         store.discard(slot, key);
         continue;
       }
-      const question = {
-        key,
-        version,
-        origin,
-        isUnevictable: isUnevictable(entry),
-        ...this.#evidence(slot, holders, now),
-      };
+      const evidence = this.#evidence(slot, holders, now);
+      const question = { key, version, origin, isUnevictable: isUnevictable(entry), ...evidence };
       for (const { member } of lacking) queries.push({ slot, to: member, question });
     }
     return queries;
@@ -153,7 +149,7 @@ export class UnmatchedValues {
     return replicasLacking >= Math.max(2, sourcesNeeded(list.length)) && !hasHint(key);
   }
 
-  /** An in-sync replica vouches for its own copy; a node that is still copying names its sources. */
+  /** Who held the value, and when: this node if it is in sync, otherwise the sources that sent the value. */
   #evidence(
     slot: Slot,
     holders: readonly SourceState[],
@@ -174,16 +170,12 @@ export class UnmatchedValues {
       const { to, question } = query;
       const id = nextId();
       this.#inFlight.set(id, { ...query, sentMs: now.monoMs });
-      outbox.peer(to, {
-        kind: "absenceQuery",
-        id,
-        ...question,
-        askedAt: view.toPeerMono(to, question.askedAt),
-      });
+      const askedAt = view.toPeerMono(to, question.askedAt);
+      outbox.peer(to, { kind: "absenceQuery", id, ...question, askedAt });
     }
   }
 
-  /** Returns false when the reply is not to a query of this copy. */
+  /** Handles the reply to an absence query. Returns false if another copy job sent the query. */
   replied(from: MemberId, { id, cause }: AbsenceReply, now: Now): boolean {
     const query = this.#inFlight.get(id);
     if (query?.to !== from) return false;

@@ -30,7 +30,7 @@ import type { Registration, Task, TaskContext } from "../quorum/tasks.ts";
 import { NO_OPERATION } from "../replica/operations.ts";
 import { compareVersions, isOfSeveral } from "../store/entry.ts";
 
-/** Read rounds before the read fails. Each was lost to a concurrent write. */
+/** Maximum read rounds. A read fails after concurrent writes have overtaken it this many times. */
 const ROUNDS_MAX = 8;
 
 export interface ReadRequest {
@@ -47,23 +47,23 @@ export type ReadResult =
   | { readonly status: "ok"; readonly entry: Entry | undefined }
   | { readonly status: "noQuorum" };
 
-/** Runs until `done` is called, exactly once. */
+/** One quorum read with read repair. Calls `done` exactly once. */
 export class ReadTask implements Task {
   registration: Registration | undefined;
   readonly #context: TaskContext;
   readonly #request: ReadRequest;
   readonly #done: (result: ReadResult, now: Now) => void;
-  /** The dead versions found so far, each with its entry. */
+  /** Entries written by abandoned attempts ("dead" versions), by version. */
   readonly #dead = new Map<number, Entry>();
   /** Replicas that reported no entry, yet rejected the write-back as too old. */
   readonly #refusedEmpty = new Set<MemberId>();
-  /** Replicas that cannot store the newest version, and whether a floor was the reason for any. */
+  /** Replicas that cannot store the newest version, because they are full or purged a newer one. */
   readonly #refusing = new Set<MemberId>();
   #isBelowFloor = false;
   #rounds = 0;
   #newest: Entry | undefined;
-  /** Whether the newest version is one that this read has written again, above a dead one. */
-  #isWrittenAgain = false;
+  /** Whether this read has rewritten the entry under a new version, to supersede an abandoned write. */
+  #isRewritten = false;
   #answers: readonly Answer[] = [];
   #holders = 0;
   readonly #waiting = new Set<MemberId>();
@@ -79,16 +79,8 @@ export class ReadTask implements Task {
     this.#rounds++;
     this.#waiting.clear();
     const { key, slot, mode, deadlineMs, patienceMs } = this.#request;
-    const except = this.#refusing;
-    const request = {
-      key,
-      slot,
-      mode,
-      deadlineMs,
-      ...NO_OPERATION,
-      except,
-      ...(patienceMs === undefined ? {} : { wantsAll: true, patienceMs }),
-    } as const;
+    const patience = patienceMs === undefined ? {} : { wantsAll: true, patienceMs };
+    const request = { key, slot, mode, deadlineMs, ...NO_OPERATION, except: this.#refusing, ...patience };
     const plan = { request, dead: this.#dead, isRepair: patienceMs !== undefined };
     new CheckedRead(this.#context, plan, (result, needsNewVersion, at) => {
       if (needsNewVersion && mode === "quorum") this.#prepare(at);
@@ -132,35 +124,32 @@ export class ReadTask implements Task {
    * @param over The version to replace, if this read assigned a new one. Otherwise the entry is sent as is.
    */
   #writeBack(newest: Entry | undefined, over: number | undefined, now: Now): void {
-    const { view, outbox, replica } = this.#context;
+    const { view, outbox, replica, options } = this.#context;
     const ring = view.ring;
     const list = ring?.preferenceList(this.#request.slot) ?? [];
-    const spread = newest ?? clearedAs(this.#request.key, this.#answers);
-    this.#newest = spread;
-    this.#isWrittenAgain = over !== undefined;
+    const toRepair = newest ?? clearedAs(this.#request.key, this.#answers);
+    this.#newest = toRepair;
+    this.#isRewritten = over !== undefined;
     const inSync = this.#answers.filter(({ member, reply }) => reply.counts && !this.#refusing.has(member));
-    const lacking = spread === undefined ? [] : inSync.filter((answer) => lacks(answer, spread));
+    const lacking = toRepair === undefined ? [] : inSync.filter((answer) => lacks(answer, toRepair));
     this.#holders = inSync.length - lacking.length;
-    if (spread === undefined || ring === undefined || this.#holders >= majorityOf(list.length)) {
+    if (toRepair === undefined || ring === undefined || this.#holders >= majorityOf(list.length)) {
       this.#finish({ status: "ok", entry: newest }, now);
       return;
     }
-    if (isOfSeveral(spread) && view.canAll(EXACT)) {
+    if (isOfSeveral(toRepair) && view.canAll(EXACT)) {
       this.#prepare(now);
       return;
     }
     const id = this.#context.register(this);
-    this.#context.wake(
-      this,
-      Math.min(now.monoMs + this.#context.options.replicaTimeoutMs, this.#request.deadlineMs),
-    );
+    this.#context.wake(this, Math.min(now.monoMs + options.replicaTimeoutMs, this.#request.deadlineMs));
     const message = {
       kind: "replicate",
       id,
       ringId: ring.id,
       purpose: over === undefined ? "repair" : "client",
-      entry: spread,
-      over: over ?? spread.version - 1,
+      entry: toRepair,
+      over: over ?? toRepair.version - 1,
       notAfter: 0,
     } as const;
     outbox.event({ type: "readRepaired", replicas: lacking.length });
@@ -175,36 +164,24 @@ export class ReadTask implements Task {
 
   replicated(from: MemberId, reply: ReplicateReply, now: Now): void {
     if (this.#isOver || !this.#waiting.delete(from)) return;
-    switch (reply.status) {
-      case "stored":
-        if (reply.counts) this.#holders++;
-        break;
-      case "fenced":
-        // A version that this read rewrote is also rejected while a retry asks about its operation. That does
-        // not make it dead.
-        if (this.#newest !== undefined && !this.#isWrittenAgain) {
-          this.#dead.set(this.#newest.version, this.#newest);
-          this.#context.clock.observe(this.#newest.version, now.wallMs);
-        }
-        this.#again(now);
-        return;
-      case "newer":
-        this.#newer(from, reply.heldVersion, now);
-        return;
-      case "full":
-        this.#refusing.add(from);
-        this.#again(now);
-        return;
-      case "ring":
-        if (this.#rounds > 1 && this.#context.view.canAll(EXACT)) this.#prepare(now);
-        else this.#again(now);
-        return;
-      default:
-        this.#again(now);
-        return;
+    const { view, clock } = this.#context;
+    const { status } = reply;
+    if (status === "stored") {
+      if (reply.counts) this.#holders++;
+      const list = view.ring?.preferenceList(this.#request.slot) ?? [];
+      if (this.#holders >= majorityOf(list.length)) this.#finish({ status: "ok", entry: this.#newest }, now);
+      return;
     }
-    const list = this.#context.view.ring?.preferenceList(this.#request.slot) ?? [];
-    if (this.#holders >= majorityOf(list.length)) this.#finish({ status: "ok", entry: this.#newest }, now);
+    // Replicas also answer "fenced" to a version that this read rewrote, while a retry of its operation is in
+    // progress. Such a version is not abandoned.
+    if (status === "fenced" && this.#newest !== undefined && !this.#isRewritten) {
+      this.#dead.set(this.#newest.version, this.#newest);
+      clock.observe(this.#newest.version, now.wallMs);
+    }
+    if (status === "full") this.#refusing.add(from);
+    if (status === "newer") this.#newer(from, reply.heldVersion, now);
+    else if (status === "ring" && this.#rounds > 1 && view.canAll(EXACT)) this.#prepare(now);
+    else this.#retry(now);
   }
 
   /**
@@ -212,17 +189,10 @@ export class ReadTask implements Task {
    * even a crashed one. A batch's version also needs this, since it is replicated with its operation list.
    */
   #prepare(now: Now): void {
-    const { key, slot, deadlineMs } = this.#request;
+    const { key, slot, deadlineMs, patienceMs } = this.#request;
     this.#context.forget(this);
     const dead = this.#dead.size > 0 ? { dead: this.#dead } : {};
-    const plan = {
-      key,
-      slot,
-      deadlineMs,
-      asked: undefined,
-      isRepair: this.#request.patienceMs !== undefined,
-      ...dead,
-    };
+    const plan = { key, slot, deadlineMs, asked: undefined, isRepair: patienceMs !== undefined, ...dead };
     const above = Math.max(this.#newest?.version ?? 0, ...this.#dead.keys());
     new PrepareRound(this.#context, plan, above, (promised, at) => {
       if (promised.status === "ok") this.#finish({ status: "ok", entry: promised.entry }, at);
@@ -244,10 +214,10 @@ export class ReadTask implements Task {
       }
       this.#refusedEmpty.add(from);
     }
-    this.#again(now);
+    this.#retry(now);
   }
 
-  #again(now: Now): void {
+  #retry(now: Now): void {
     if (this.#rounds >= ROUNDS_MAX || now.monoMs >= this.#request.deadlineMs) {
       this.#finish({ status: "noQuorum" }, now);
       return;
@@ -260,7 +230,7 @@ export class ReadTask implements Task {
     this.start(now);
   }
 
-  /** Whether the replicas that can be reached and do not refuse are a majority. */
+  /** Whether the reachable replicas that can store the newest version form a majority. */
   #canOthersHold(): boolean {
     const { view } = this.#context;
     const list = view.ring?.preferenceList(this.#request.slot) ?? [];
@@ -269,15 +239,15 @@ export class ReadTask implements Task {
   }
 
   memberLost(member: MemberId, now: Now): void {
-    if (this.#waiting.delete(member)) this.#again(now);
+    if (this.#waiting.delete(member)) this.#retry(now);
   }
 
   ringChanged(now: Now): void {
-    this.#again(now);
+    this.#retry(now);
   }
 
   timer(now: Now): void {
-    this.#again(now);
+    this.#retry(now);
   }
 
   #finish(result: ReadResult, now: Now): void {

@@ -9,7 +9,6 @@ import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
 import type { Now } from "../machine.ts";
-import type { GetReply } from "../messages/replies.ts";
 import type { CountRequest, GetRequest, ScanRequest } from "../messages/requests.ts";
 import type { Entry, ReadScope } from "../messages/values.ts";
 import { isLoadPlaceholder } from "../metadata.ts";
@@ -21,14 +20,13 @@ import type { TaskContext } from "../quorum/tasks.ts";
 import type { Standing } from "../store/change-log.ts";
 import { isKept, isLive, isPrepared } from "../store/entry.ts";
 import { type ReadResult, ReadTask } from "./read-task.ts";
-import { countSlots, scanSlots } from "./slot-queries.ts";
+import { scanSlots } from "./slot-queries.ts";
 
-/** How long a repair waits for the last replica. */
-const REPAIR_PATIENCE_MS = 1_000;
-/** Keys repaired at one time. */
+/** How long a background read repair waits for the slowest replica. */
+const REPAIR_WAIT_MS = 1_000;
+/** Maximum background read repairs in flight. Past it the key's slot is flagged for anti-entropy. */
 const REPAIRS_MAX = 256;
 
-/** The result of {@link Reads.find}. */
 export interface Found {
   readonly entry: Entry | undefined;
 }
@@ -46,27 +44,20 @@ export class Reads {
   }
 
   get(request: GetRequest, replyTo: ReplyTo, now: Now): void {
-    const { store } = this.#context;
+    const { store, options } = this.#context;
+    const { state } = this.#requestContext;
     const slot = slotOfKey(request.key);
     if (isTooLate(request.notAfter, now)) {
-      this.#requestContext.replies.fail(
-        replyTo,
-        "ERR_TIMEOUT",
-        "Read deadline expired while the request was queued",
-        {
-          elsewhere: true,
-        },
-      );
+      this.#fail(replyTo, "ERR_TIMEOUT", "Read deadline expired while the request was queued");
       return;
     }
-    const obstacle = this.#obstacle(now);
+    const obstacle = this.#unavailableReason(now);
     if (obstacle !== undefined) {
-      this.#requestContext.replies.fail(replyTo, "ERR_NO_QUORUM", obstacle, { elsewhere: true });
+      this.#fail(replyTo, "ERR_NO_QUORUM", obstacle);
       return;
     }
-    if (request.read === "quorum" && !this.#requestContext.state.hasLease(now)) {
-      this.#context.outbox.event({ type: "noQuorum", write: false });
-      this.#requestContext.replies.fail(replyTo, "ERR_NO_QUORUM", OUT_OF_TOUCH, { elsewhere: true });
+    if (request.read === "quorum" && !state.hasLease(now)) {
+      this.#failRead(replyTo, OUT_OF_TOUCH);
       return;
     }
     if (this.#mayAnswerAlone(slot, request.read) && !this.suspects.has(request.key)) {
@@ -78,19 +69,13 @@ export class Reads {
     }
     if (this.#requestContext.isOverloaded(replyTo)) return;
     this.#requestContext.pending++;
-    const read = {
-      key: request.key,
-      slot,
-      mode: request.read === "quorum" ? "quorum" : "degraded",
-      // The client stops waiting at `notAfter`.
-      deadlineMs: Math.min(
-        now.monoMs + this.#context.options.requestMsMax,
-        request.notAfter || Number.POSITIVE_INFINITY,
-      ),
-    } as const;
-    new ReadTask(this.#context, read, (result, at) => {
+    const mode = request.read === "quorum" ? "quorum" : "degraded";
+    // The client stops waiting at `notAfter`.
+    const notAfter = request.notAfter || Number.POSITIVE_INFINITY;
+    const deadlineMs = Math.min(now.monoMs + options.requestMsMax, notAfter);
+    new ReadTask(this.#context, { key: request.key, slot, mode, deadlineMs }, (result, at) => {
       this.#requestContext.pending--;
-      if (result.status === "ok" && (request.read !== "quorum" || this.#requestContext.state.hasLease(at))) {
+      if (result.status === "ok" && (request.read !== "quorum" || state.hasLease(at))) {
         this.#found(replyTo, request, liveOf(result.entry, at), at);
       } else {
         this.#failRead(replyTo);
@@ -98,30 +83,27 @@ export class Reads {
     }).start(now);
   }
 
-  /** Replies with the entry. For a prepared value, that is the old value or the transaction's outcome. */
+  /** Replies with the entry. A transaction's write intent is first resolved to the old or the new value. */
   #found(replyTo: ReplyTo, request: GetRequest, entry: Entry | undefined, now: Now): void {
     if (entry === undefined || !isPrepared(entry)) {
-      this.#got(replyTo, request, entry);
+      this.#replyWith(replyTo, request, entry);
       return;
     }
     this.#requestContext.pending++;
     this.#context.transactions.read(entry, now, (found, at) => {
       this.#requestContext.pending--;
       if (found === undefined) this.#failRead(replyTo);
-      else this.#got(replyTo, request, liveOf(found.entry, at));
+      else this.#replyWith(replyTo, request, liveOf(found.entry, at));
     });
   }
 
-  #failRead(replyTo: ReplyTo): void {
+  #failRead(replyTo: ReplyTo, message = "Not enough replicas of the key can be reached"): void {
     this.#context.outbox.event({ type: "noQuorum", write: false });
-    this.#requestContext.replies.fail(
-      replyTo,
-      "ERR_NO_QUORUM",
-      "Not enough replicas of the key can be reached",
-      {
-        elsewhere: true,
-      },
-    );
+    this.#fail(replyTo, "ERR_NO_QUORUM", message);
+  }
+
+  #fail(replyTo: ReplyTo, code: "ERR_NO_QUORUM" | "ERR_TIMEOUT", message: string): void {
+    this.#requestContext.replies.fail(replyTo, code, message, { elsewhere: true });
   }
 
   /**
@@ -130,7 +112,11 @@ export class Reads {
    */
   getAlone(key: string, read: ReadScope, now: Now): Entry | undefined | typeof NOT_ALONE {
     const slot = slotOfKey(key);
-    if (this.#obstacle(now) !== undefined || !this.#mayAnswerAlone(slot, read) || this.suspects.has(key))
+    if (
+      this.#unavailableReason(now) !== undefined ||
+      !this.#mayAnswerAlone(slot, read) ||
+      this.suspects.has(key)
+    )
       return NOT_ALONE;
     if (read === "quorum" && !this.#requestContext.state.hasLease(now)) return NOT_ALONE;
     const entry = liveOf(this.#context.store.get(slot, key, now.wallMs), now);
@@ -138,7 +124,7 @@ export class Reads {
     return this.#isFloorAhead(slot, now) ? NOT_ALONE : undefined;
   }
 
-  /** Reads as mode `one` does, but includes stale values. `then` gets `undefined` when the read fails. */
+  /** Reads the key in mode `one`, including a stale value. `then` gets `undefined` if the read fails. */
   find(key: string, now: Now, then: (found: Found | undefined, now: Now) => void): void {
     const { store, options, transactions } = this.#context;
     const slot = slotOfKey(key);
@@ -149,7 +135,7 @@ export class Reads {
           then(seen && { entry: keptOf(seen.entry, later) }, later),
         );
     };
-    if (this.#obstacle(now) !== undefined) {
+    if (this.#unavailableReason(now) !== undefined) {
       then(undefined, now);
       return;
     }
@@ -170,16 +156,16 @@ export class Reads {
   }
 
   /**
-   * How current this node is for the slots of which it is the first replica. Other replicas may acknowledge a
-   * write while it is unreachable. It finds out by their next heartbeat reply: the writes that they sent
-   * arrive before the reply, and for those that they could not send it is told that it is behind.
+   * Bounds this node's staleness for the slots of which it is the first replica, for near caches. Other
+   * replicas may acknowledge a write while this node is unreachable. It finds out by their next heartbeat
+   * reply: writes that they sent arrive before the reply, and the reply reports any that they could not send.
    */
   standing(now: Now): Standing {
     const { view, slots, transactions } = this.#context;
     const isWhole = slots.repairCount === 0 && slots.warmingCount === 0 && this.suspects.size === 0;
     const { state } = this.#requestContext;
-    // Without the lease the others may have evicted this node, and changed everything since.
-    const isFit = this.#obstacle(now) === undefined && !state.isBehind() && state.hasLease(now);
+    // Without its membership lease this node may have been evicted, and have missed any number of writes.
+    const isFit = this.#unavailableReason(now) === undefined && !state.isBehind() && state.hasLease(now);
     return {
       ringId: view.ring?.id ?? "",
       ageMs: isWhole && isFit ? state.silenceMs(now) : Number.POSITIVE_INFINITY,
@@ -188,8 +174,8 @@ export class Reads {
     };
   }
 
-  /** The guard shared by all reads: why this node must not answer any now; `undefined` when it may. */
-  #obstacle(now: Now): string | undefined {
+  /** The reason why this node cannot serve any read now; `undefined` if it can. */
+  #unavailableReason(now: Now): string | undefined {
     return this.#context.view.ring === undefined ? NOT_IN_RING : this.#requestContext.state.readObstacle(now);
   }
 
@@ -206,18 +192,18 @@ export class Reads {
   }
 
   /**
-   * Whether a fast clock has left the slot's floor in the future. This node then rejects new writes of keys
-   * that it does not hold, so a local miss proves nothing.
+   * Whether a fast clock has left the slot's floor (its highest purged version) in the future. This node then
+   * rejects new writes of keys that it does not hold, so a local miss proves nothing.
    */
   #isFloorAhead(slot: Slot, { wallMs }: Now): boolean {
     const { store, options } = this.#context;
     return isTooFarAhead(store.floor(slot), { wallMs, skewMsMax: options.clockSkewMsMax, held: 0 });
   }
 
-  #got(replyTo: ReplyTo, request: GetRequest, entry: Entry | undefined): void {
+  #replyWith(replyTo: ReplyTo, request: GetRequest, entry: Entry | undefined): void {
     const wantsBytes = entry?.value !== undefined && request.want !== "exists";
     const isEntry = entry !== undefined && request.want === "entry";
-    const reply: GetReply = {
+    this.#requestContext.replies.send(replyTo, {
       kind: "got",
       id: replyTo.id,
       found: entry !== undefined,
@@ -225,22 +211,17 @@ export class Reads {
       value: wantsBytes ? entry.value! : NO_BYTES,
       version: isEntry ? entry.version : 0,
       expiresAt: isEntry ? entry.expiresAt : 0,
-    };
-    this.#requestContext.replies.send(replyTo, reply);
+    });
   }
 
   scan(request: ScanRequest, replyTo: ReplyTo, now: Now): void {
     const { slots, store } = this.#context;
-    const isFit = this.#obstacle(now) === undefined;
+    const isFit = this.#unavailableReason(now) === undefined;
     const mayAnswer = (slot: Slot) =>
       isFit && (request.isAlone ? this.#mayListAlone(slot, now) : slots.counts(slot));
     const found = scanSlots(request, { store, wallMs: now.wallMs }, mayAnswer);
-    if (found !== undefined)
-      this.#requestContext.replies.send(replyTo, { kind: "scanned", id: replyTo.id, ...found });
-    else
-      this.#requestContext.replies.fail(replyTo, "ERR_NO_QUORUM", "This node cannot answer for the slot", {
-        elsewhere: true,
-      });
+    if (found === undefined) this.#fail(replyTo, "ERR_NO_QUORUM", "This node cannot answer for the slot");
+    else this.#requestContext.replies.send(replyTo, { kind: "scanned", id: replyTo.id, ...found });
   }
 
   /**
@@ -254,14 +235,13 @@ export class Reads {
     return this.#mayAnswerAlone(slot, "one") && list.every((member) => view.answers(member));
   }
 
-  count(request: CountRequest, replyTo: ReplyTo): void {
-    const count = countSlots(request, this.#context.store);
+  /** Counts the local live entries of the slots, whether or not this node is in sync for them. */
+  count({ slots }: CountRequest, replyTo: ReplyTo): void {
+    const count = slots.reduce((sum, slot) => sum + this.#context.store.count(slot), 0);
     this.#requestContext.replies.send(replyTo, { kind: "counted", id: replyTo.id, count });
   }
 
-  /**
-   * Starts a background read repair of the key. Past the bound the slot is flagged for anti-entropy instead.
-   */
+  /** Starts a background read repair of the key or, if too many run, flags its slot for anti-entropy. */
   repair(key: string, now: Now): void {
     const slot = slotOfKey(key);
     if (this.#repairs.has(key)) return;
@@ -273,7 +253,7 @@ export class Reads {
     this.#readAll(key, now, () => this.#repairs.delete(key));
   }
 
-  /** This node's value of the key may be stale: see {@link SuspectKeys}. */
+  /** Queues a key whose local value may be stale for read repair: see {@link SuspectKeys}. */
   suspect(key: string): void {
     const { slots } = this.#context;
     const slot = slotOfKey(key);
@@ -287,15 +267,10 @@ export class Reads {
   }
 
   #readAll(key: string, now: Now, then: (result: ReadResult, now: Now) => void): void {
+    const slot = slotOfKey(key);
     const deadlineMs = now.monoMs + this.#context.options.requestMsMax;
     // A majority may already agree, while the stale copy is on the slowest replica.
-    const request = {
-      key,
-      slot: slotOfKey(key),
-      mode: "quorum",
-      deadlineMs,
-      patienceMs: REPAIR_PATIENCE_MS,
-    } as const;
+    const request = { key, slot, mode: "quorum", deadlineMs, patienceMs: REPAIR_WAIT_MS } as const;
     new ReadTask(this.#context, request, then).start(now);
   }
 }

@@ -1,12 +1,12 @@
-// Key scans and counts over whole slots, which one replica answers from its own copy.
+// Key scans over whole slots, which one replica answers from its own copy.
 
 import type { Slot } from "../../base/ids.ts";
 import type { ScanReply } from "../messages/replies.ts";
-import type { CountRequest, ScanRequest } from "../messages/requests.ts";
+import type { ScanRequest } from "../messages/requests.ts";
 import { isExpired, isRecordKey } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 
-/** Bytes of keys in one answer to a scan. */
+/** Maximum bytes of keys in one scan reply. */
 const SCAN_BYTES_MAX = 256 * 1024;
 /**
  * Entries examined for one scan reply, not counting the first slot: about 5 ms. The client resumes from the
@@ -15,10 +15,8 @@ const SCAN_BYTES_MAX = 256 * 1024;
 const SCAN_HEADS_MAX = 20_000;
 
 /**
- * The keys of the slots asked for, in their order, up to the request's limit. `undefined` when this node may
- * not answer for the first.
- *
- * @param mayAnswer Whether this node's copy of the slot is good enough.
+ * Lists the keys of the requested slots, in slot order, up to the request's limit. Returns `undefined` if
+ * `mayAnswer` rejects the first slot, because this node's copy of it may be out of date.
  */
 export function scanSlots(
   request: ScanRequest,
@@ -46,7 +44,7 @@ export function scanSlots(
       keys.push(found[taken++]!);
     }
     if (taken < found.length) {
-      // The limit may have been reached before this slot: then nothing of it has been taken.
+      // If the limit was reached before this slot's first key, the cursor stays where it was.
       after = taken === 0 ? cursor : keys.at(-1)!;
       break;
     }
@@ -54,9 +52,4 @@ export function scanSlots(
   }
   if (slotsDone === 0 && after === "" && request.slots.length > 0) return undefined;
   return { keys, slotsDone, after };
-}
-
-/** Counts the local live entries of the slots, whether or not this node is in sync for them. */
-export function countSlots({ slots }: CountRequest, store: Store): number {
-  return slots.reduce((count, slot) => count + store.count(slot), 0);
 }

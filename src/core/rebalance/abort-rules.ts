@@ -9,27 +9,24 @@
 // A leaving member waits for a majority to take over its slots. If no majority has answered for long, it
 // exits as if it had been stopped, and the others detect it as dead.
 
-/** A joiner without any progress for this long withdraws. Longer than any pause that heals itself. */
+/** A joining node withdraws after this long without copy progress. Transient pauses are shorter. */
 const PROGRESS_MS_MAX = 60_000;
-/** How long it stays out at first; doubles each time. */
-const OUT_MS_MIN = 30_000;
-const OUT_MS_MAX = 480_000;
-/**
- * A leaving member without a majority goes after this: twice the time after which the dead are evicted by
- * default.
- */
+/** How long a withdrawn node waits before it first rejoins. The wait doubles with each withdrawal. */
+const BACKOFF_MS_MIN = 30_000;
+const BACKOFF_MS_MAX = 480_000;
+/** A leaving member without a majority exits after this: twice the default delay for evicting a node. */
 const LEAVE_MS_MAX = 120_000;
 
 /** Decides when a joining node whose pre-copy is stuck withdraws, and when it returns. */
 export class JoinPatience {
   #progress = "";
   #sinceMs = 0;
-  #outMs = OUT_MS_MIN;
-  #backAtMs: number | undefined;
+  #backoffMs = BACKOFF_MS_MIN;
+  #rejoinAtMs: number | undefined;
 
-  /** Whether the node has withdrawn and not come back yet. */
+  /** Whether the joining node has withdrawn and is waiting to rejoin. */
   get isOut(): boolean {
-    return this.#backAtMs !== undefined;
+    return this.#rejoinAtMs !== undefined;
   }
 
   /**
@@ -38,9 +35,9 @@ export class JoinPatience {
    * @param progress Changes whenever the pre-copy advances; `undefined` while there is no pre-copy.
    */
   look(progress: string | undefined, nowMs: number): "withdraw" | "return" | undefined {
-    if (this.#backAtMs !== undefined) {
-      if (nowMs < this.#backAtMs) return undefined;
-      this.#backAtMs = undefined;
+    if (this.#rejoinAtMs !== undefined) {
+      if (nowMs < this.#rejoinAtMs) return undefined;
+      this.#rejoinAtMs = undefined;
       this.#progress = "";
       return "return";
     }
@@ -50,8 +47,8 @@ export class JoinPatience {
       return undefined;
     }
     if (nowMs - this.#sinceMs < PROGRESS_MS_MAX) return undefined;
-    this.#backAtMs = nowMs + this.#outMs;
-    this.#outMs = Math.min(OUT_MS_MAX, 2 * this.#outMs);
+    this.#rejoinAtMs = nowMs + this.#backoffMs;
+    this.#backoffMs = Math.min(BACKOFF_MS_MAX, 2 * this.#backoffMs);
     return "withdraw";
   }
 }
@@ -61,12 +58,12 @@ export class LeavePatience {
   #aloneSinceMs: number | undefined;
 
   /**
-   * Whether to exit without handing over.
+   * Whether to exit without handing over the slots.
    *
-   * @param isHopeful Whether a majority of the ring answers, or this node is not leaving.
+   * @param canProceed Whether a majority of the ring answers, or this node is not leaving.
    */
-  isOver(isHopeful: boolean, nowMs: number): boolean {
-    if (isHopeful) this.#aloneSinceMs = undefined;
+  isOver(canProceed: boolean, nowMs: number): boolean {
+    if (canProceed) this.#aloneSinceMs = undefined;
     else this.#aloneSinceMs ??= nowMs;
     return this.#aloneSinceMs !== undefined && nowMs - this.#aloneSinceMs >= LEAVE_MS_MAX;
   }

@@ -19,16 +19,15 @@ export interface ChangeStatus {
   readonly going: readonly MemberId[];
   /** The members whose weight or zone changes. */
   readonly moving: readonly MemberId[];
-  /** Members alive that are not done with the phase, in the order of the records. */
+  /** Live members that have not finished the current phase, in the order of their records. */
   readonly waitingFor: readonly MemberId[];
-  /** Slots that this node copies in this phase: done, and in all. */
+  /** How many slots this node has copied in this phase, and how many it must copy in total. */
   readonly slotsDone: number;
   readonly slotsTotal: number;
-  /** Milliseconds since this node began with them; 0 when it has nothing to copy. */
+  /** Milliseconds since this node began copying in this phase; 0 if it has nothing to copy. */
   readonly elapsedMs: number;
 }
 
-/** What a change's status is made from. */
 export interface ChangeStatusInput {
   readonly records: readonly MemberRecord[];
   readonly ringId: RingId | "";
@@ -39,8 +38,6 @@ export interface ChangeStatusInput {
   readonly monoMs: number;
 }
 
-const NO_MEMBERS: readonly MemberId[] = Object.freeze([]);
-
 /** Computes the status. Settling takes precedence: no change is enacted before all members have settled. */
 export function changeStatus(input: ChangeStatusInput): ChangeStatus {
   const { records, ringId, plan, plannedRingId, preCopy, warming } = input;
@@ -49,29 +46,23 @@ export function changeStatus(input: ChangeStatusInput): ChangeStatus {
       isInRing(ringState) && liveness !== "dead" && settledRingId !== ringId,
   );
   const changes = plan?.changes ?? [];
+  const idsOf = (holds: (change: RingStateChange) => boolean) => changes.filter(holds).map(({ id }) => id);
   const planned = {
-    entering: idsOf(changes, ({ ringState, place }) => place === undefined && ringState === "warming"),
-    going: idsOf(changes, ({ ringState, place }) => place === undefined && ringState !== "warming"),
-    moving: idsOf(changes, ({ place }) => place !== undefined),
+    entering: idsOf(({ ringState, place }) => place === undefined && ringState === "warming"),
+    going: idsOf(({ ringState, place }) => place === undefined && ringState !== "warming"),
+    moving: idsOf(({ place }) => place !== undefined),
   };
   if (ringId !== "" && (unsettled.length > 0 || warming !== undefined)) {
     const waitingFor = unsettled.map(({ id }) => id);
     return { phase: "settling", ...planned, waitingFor, ...progressOf(warming, input.monoMs) };
   }
   if (plan === undefined) {
-    return { phase: "none", ...planned, waitingFor: NO_MEMBERS, ...progressOf(undefined, input.monoMs) };
+    return { phase: "none", ...planned, waitingFor: [], ...progressOf(undefined, input.monoMs) };
   }
   const waitingFor = plan.members
     .filter(({ liveness, preparedRingId }) => liveness !== "dead" && preparedRingId !== plannedRingId)
     .map(({ id }) => id);
   return { phase: "rehearsing", ...planned, waitingFor, ...progressOf(preCopy, input.monoMs) };
-}
-
-function idsOf(
-  changes: readonly RingStateChange[],
-  predicate: (change: RingStateChange) => boolean,
-): readonly MemberId[] {
-  return changes.filter(predicate).map(({ id }) => id);
 }
 
 function progressOf(

@@ -48,25 +48,24 @@ import { RING_MEMBERS_MAX } from "../ring/ring.ts";
 /** One member's transition in a ring change. */
 export interface RingStateChange {
   readonly id: MemberId;
-  /** The current state when only the member's place changes. */
+  /** The member's next state; unchanged if only its weight or zone changes. */
   readonly ringState: RingState;
   readonly place?: Place;
 }
 
-/** A change of the ring. */
 export interface RingPlan {
   /** The members of the planned ring, with their future weights and zones. */
   readonly members: readonly MemberRecord[];
   readonly changes: readonly RingStateChange[];
 }
 
-/** What a decision needs to see. */
+/** The membership state from which a node decides the next step of a ring change. */
 export interface RingChangeView {
   readonly self: MemberRecord;
   readonly records: readonly MemberRecord[];
   readonly ringId: RingId | "";
   readonly plan: RingPlan | undefined;
-  /** The ring that the plan makes; "" without one. */
+  /** The ID of the ring that the plan would produce; "" if there is no plan. */
   readonly plannedRingId: RingId | "";
   /** Whether all slots of this node are in sync. */
   readonly isFilled: boolean;
@@ -77,10 +76,10 @@ export interface RingChangeView {
 }
 
 /**
- * The change that the records ask for; `undefined` when they ask for none.
+ * Plans the ring change that the member records call for; `undefined` if none is needed.
  *
- * @param replicas Copies wanted of each key.
- * @param ringId The current ring, as the records have it.
+ * @param replicas The replication factor.
+ * @param ringId The ID of the current ring.
  */
 export function planOf(
   records: readonly MemberRecord[],
@@ -96,7 +95,7 @@ export function planOf(
   );
   const isAnyGone = leaving.some(({ liveness }) => liveness === "dead");
   const isWhole = staying.every(({ liveness }) => liveness !== "dead") && !(isFilling && isAnyGone);
-  // New members that find no room wait.
+  // Joining members beyond the maximum ring size have to wait.
   const room = Math.max(0, RING_MEMBERS_MAX - staying.length);
   const joining = records
     .filter(({ ringState, liveness }) => isWhole && ringState === "joining" && liveness === "alive")
@@ -108,8 +107,7 @@ export function planOf(
     const place = moving.find(({ id }) => id === record.id)?.place;
     return place === undefined ? record : placed(record, place);
   });
-  // When all live members leave, the lowest id stays until it is alone. A ring needs at least one live
-  // member.
+  // A ring needs a live member, so when all live members leave, the lowest ID stays until it is alone.
   const last = members.every(({ liveness }) => liveness === "dead") ? lowestAlive(leaving) : undefined;
   if (last !== undefined) members.push(last);
   if (members.length === 0) return undefined;
@@ -123,7 +121,7 @@ export function planOf(
   return changes.length === 0 ? undefined : { members, changes };
 }
 
-/** The ring state that this node moves to without the arbiter, if any. */
+/** The ring state that this node may enter on its own, without a cluster-wide ring change, if any. */
 export function ownNextState({ self, records, ringId, isFilled }: RingChangeView): RingState | undefined {
   if (self.ringState === "warming" && isFilled && ringId !== "") return "active";
   // The last member has no peer to hand over to.
@@ -131,17 +129,17 @@ export function ownNextState({ self, records, ringId, isFilled }: RingChangeView
   return self.ringState === "leaving" && isAlone ? "left" : undefined;
 }
 
-/** The changes to enact now; empty unless this node is the arbiter and all members are ready. */
+/** The changes to apply now; empty unless this node has the lowest live ID and all members are ready. */
 export function changesToEnact(view: RingChangeView): readonly RingStateChange[] {
   const { self, records, ringId, plan, plannedRingId } = view;
   if (plan === undefined || ringId === "" || arbiterOf(records) !== self.id) return [];
-  // A dead member that stays may be back in time. It must not have missed a whole ring in which slots were
-  // not its own.
+  // A dead member that stays in the ring must confirm it too. Otherwise it could return without having
+  // noticed a ring in which it lost slots.
   const concerned = records.filter(
     (record) => isInRing(record.ringState) && (record.liveness !== "dead" || isStaying(record)),
   );
-  // A member that fills its slots may be waiting for the very members that are to be evicted, and never be
-  // settled.
+  // A member that is copying its slots may be waiting for the very members that are to be evicted, so an
+  // eviction does not wait for that member.
   const isEviction = plan.changes.every(({ ringState }) => ringState === "evicted");
   const isSettled = concerned.every(
     ({ settledRingId, ringState, liveness }) =>
@@ -160,7 +158,7 @@ export function hasMajority(view: Pick<RingChangeView, "records" | "isReachable"
   return 2 * answering.length > ring.length;
 }
 
-/** The lowest id alive in the ring. */
+/** The arbiter, which applies ring changes: the live ring member with the lowest ID. */
 export function arbiterOf(records: readonly MemberRecord[]): MemberId | undefined {
   return lowestAlive(records.filter(({ ringState }) => isInRing(ringState)))?.id;
 }
@@ -184,10 +182,5 @@ function isStaying({ ringState, liveness }: MemberRecord): boolean {
 }
 
 function lowestAlive(records: readonly MemberRecord[]): MemberRecord | undefined {
-  let lowest: MemberRecord | undefined;
-  for (const record of records) {
-    if (record.liveness !== "alive") continue;
-    if (lowest === undefined || compareIds(record.id, lowest.id) < 0) lowest = record;
-  }
-  return lowest;
+  return records.filter(({ liveness }) => liveness === "alive").sort((a, b) => compareIds(a.id, b.id))[0];
 }

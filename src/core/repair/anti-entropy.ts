@@ -13,15 +13,12 @@ import type { Ring } from "../ring/ring.ts";
 import { Copy, type CopyParts } from "./copy.ts";
 import type { FormerHolders } from "./former-holders.ts";
 
-/** Runs the copy job that compares the flagged slots. */
 export class AntiEntropy {
   readonly #parts: CopyParts;
   readonly #holders: FormerHolders;
-  #copy: Copy | undefined;
-  /**
-   * By member: slots that were compared while it could not be reached. Bounded by the members of the ring
-   * times the slots.
-   */
+  /** The copy job in progress, if any. */
+  copy: Copy | undefined;
+  /** Per member: the slots compared while it was unreachable. Bounded by members times slots. */
   readonly #notCompared = new Map<MemberId, Set<Slot>>();
   /** Slots that were compared before the ring had settled. */
   readonly #early = new Set<Slot>();
@@ -31,19 +28,9 @@ export class AntiEntropy {
     this.#holders = holders;
   }
 
-  /** The copy job in progress. */
-  get copy(): Copy | undefined {
-    return this.#copy;
-  }
-
   /** Whether slots are to be compared once more when the ring has settled. */
   get isAwaitingOthers(): boolean {
     return this.#early.size > 0;
-  }
-
-  /** Drops the job in progress. Finished slots stay finished. */
-  restart(): void {
-    this.#copy = undefined;
   }
 
   advance(now: Now): void {
@@ -53,32 +40,28 @@ export class AntiEntropy {
       for (const slot of this.#early) slots.flagForRepair(slot);
       this.#early.clear();
     }
-    const isDue = (this.#copy?.isStuck ?? true) && slots.repairCount > 0;
+    const isDue = (this.copy?.isStuck ?? true) && slots.repairCount > 0;
     const wanted = isDue ? slots.where((slot) => slots.needsRepair(slot) && slots.counts(slot)) : [];
     // Newly flagged slots do not wait for a job that is stuck on unavailable sources.
-    const isNew = this.#copy === undefined || wanted.some((slot) => !slots.isCompared(slot));
+    const isNew = this.copy === undefined || wanted.some((slot) => !slots.isCompared(slot));
     if (ring !== undefined && isNew && wanted.length > 0) {
       for (const slot of wanted) slots.compare(slot);
       // The other replicas may all be new with this ring and still warming. Then the previous ring's replicas
       // have the data.
       const earlier = view.isSettled ? ring : (this.#holders.previous ?? ring);
-      this.#copy = new Copy(this.#parts, {
+      this.copy = new Copy(this.#parts, {
         ringId: ring.id,
-        isRehearsal: false,
         isComparison: true,
         slots: wanted,
         candidates: (slot) => this.#holders.of(slot, ring, earlier),
-        isOwing: () => true,
         // All reachable replicas: any of them may be the one with the missed write.
         needed: (slot) => ring.preferenceList(slot).length,
-        // With this node itself they are N - W + 1. At least one, because not all writes wait for a majority.
+        // Together with this node that makes N - W + 1. At least 1, because `async` writes need no majority.
         enough: (slot) => {
           const replicas = Math.max(ring.preferenceList(slot).length, earlier.preferenceList(slot).length);
           return Math.max(1, sourcesNeeded(replicas) - 1);
         },
         waitsForFilling: () => true,
-        waitsForLeft: () => false,
-        isUrgent: () => false,
         done: (slot, _sources, at) => {
           slots.settle(slot, at.monoMs);
           if (!view.isSettled) this.#early.add(slot);
@@ -86,8 +69,8 @@ export class AntiEntropy {
         },
       });
     }
-    this.#copy?.advance(now);
-    if (this.#copy?.isDone === true) this.#copy = undefined;
+    this.copy?.advance(now);
+    if (this.copy?.isDone === true) this.copy = undefined;
   }
 
   /** Notes the members that were unreachable while the slot was compared. They are asked when they return. */
@@ -95,9 +78,7 @@ export class AntiEntropy {
     const { view } = this.#parts;
     for (const member of this.#holders.of(slot, ring, ring)) {
       if (view.isUsable(member) || !view.isMember(member)) continue;
-      const slots = this.#notCompared.get(member);
-      if (slots === undefined) this.#notCompared.set(member, new Set([slot]));
-      else slots.add(slot);
+      this.#notCompared.set(member, (this.#notCompared.get(member) ?? new Set<Slot>()).add(slot));
     }
   }
 

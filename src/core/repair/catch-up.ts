@@ -16,9 +16,9 @@ import type { Now } from "../machine.ts";
 import type { CatchUpReply } from "../messages/replicas.ts";
 
 const ASK_SPACING_MS = 50;
-/** A peer that has not been reachable for this long is given up as a source of hints. */
-const PATIENCE_MS = 2_000;
-/** Requests to one member whose late replies are still accepted. */
+/** After a peer has been unreachable for this long, this node stops waiting for its hints. */
+const UNREACHABLE_MS_MAX = 2_000;
+/** How many of the latest catch-up requests to one member are remembered, to accept late replies. */
 const REQUESTS_MAX = 64;
 
 /** A member that has not yet confirmed that its hints are drained. */
@@ -33,15 +33,12 @@ export interface CatchUpParts {
   readonly view: ClusterView;
   readonly outbox: Outbox;
   readonly nextId: () => number;
-  /**
-   * Flags for anti-entropy the slots shared with a member, or those that it names, because it cannot hand off
-   * their hints.
-   */
+  /** Flags the slots shared with the member for anti-entropy, because it cannot hand off its hints. */
   flagShared(member: MemberId): void;
   flagForRepair(slots: CatchUpReply["slots"]): void;
 }
 
-/** The members that are still to be asked. Bounded by the number of members. */
+/** Polls members until each has handed off its hints for this node. Bounded by the number of members. */
 export class CatchUp {
   readonly #parts: CatchUpParts;
   readonly #pending = new Map<MemberId, Pending>();
@@ -61,7 +58,7 @@ export class CatchUp {
     return this.#pending.has(member);
   }
 
-  /** Asks these members, except this node itself. */
+  /** Starts polling these members, except this node itself, for hints that they keep for this node. */
   begin(members: readonly MemberId[], now: Now): void {
     if (this.#pending.size === 0) this.#sinceMs = now.monoMs;
     for (const member of members) {
@@ -74,16 +71,14 @@ export class CatchUp {
   replied(from: MemberId, reply: CatchUpReply, now: Now): void {
     if (reply.slots.length > 0) this.#parts.flagForRepair(reply.slots);
     if (!reply.isDrained || this.#pending.get(from)?.requestIds.includes(reply.id) !== true) return;
-    this.#pending.delete(from);
-    this.#maybeFinish(now);
+    this.#stopAsking(from, now);
   }
 
   tick(now: Now): void {
     const { view, outbox, nextId } = this.#parts;
     for (const [member, state] of this.#pending) {
       if (!view.isMember(member)) {
-        this.#pending.delete(member);
-        this.#maybeFinish(now);
+        this.#stopAsking(member, now);
       } else if (view.isUsable(member)) {
         if (now.monoMs - state.askedMs < ASK_SPACING_MS) continue;
         state.askedMs = now.monoMs;
@@ -91,15 +86,15 @@ export class CatchUp {
         state.requestIds.push(id);
         if (state.requestIds.length > REQUESTS_MAX) state.requestIds.shift();
         outbox.peer(member, { kind: "catchUp", id });
-      } else if (now.monoMs - state.sinceMs > PATIENCE_MS) {
+      } else if (now.monoMs - state.sinceMs > UNREACHABLE_MS_MAX) {
         this.#parts.flagShared(member);
-        this.#pending.delete(member);
-        this.#maybeFinish(now);
+        this.#stopAsking(member, now);
       }
     }
   }
 
-  #maybeFinish(now: Now): void {
+  #stopAsking(member: MemberId, now: Now): void {
+    this.#pending.delete(member);
     if (this.#pending.size > 0) return;
     this.#parts.outbox.event({ type: "caughtUp", ms: Math.round(now.monoMs - this.#sinceMs) });
   }

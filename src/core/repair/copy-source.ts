@@ -19,11 +19,11 @@ import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
  */
 const SLOTS_START = 64;
 const SLOTS_MAX = 256;
-/** Some answers hold part of a slot, the next one several. */
+/** Minimum slots per pull: one reply may hold only part of a slot, and the next reply several slots. */
 const SLOTS_USEFUL_MIN = 4;
-/** A delay up to this is noise: timers and garbage collections cause as much. */
+/** A reply delay up to this is noise: timers and garbage collection cause as much. */
 const DELAY_MS_QUIET = 4;
-/** A delay above this lengthens the rests. */
+/** A reply delay above this lengthens the pause between pulls. */
 const DELAY_MS_BUSY = 12;
 const PAUSE_MS_MAX = 250;
 /**
@@ -36,16 +36,15 @@ const REST_SHARE_MIN = 5;
 const REST_SHARE_MAX = 12;
 const REST_SHARE_STEP = 0.9;
 
-/** The status of a slot at a source. */
+/** The source has not been asked for the slot yet. This and the next constants are a slot's status. */
 export const SLOT_UNKNOWN = 0;
 export const SLOT_COPIED = 1;
 export const SLOT_NO_AUTHORITY = 2;
-/** The slot is queued or being pulled. */
-export const SLOT_QUEUED = 3;
+/** The slot is queued for a pull from the source, or is being pulled. */
+const SLOT_QUEUED = 3;
 /** The source is not in sync for the slot yet, or has sent entries that cannot be stored here yet. */
 export const SLOT_LATER = 4;
 
-/** A pull in flight. */
 export interface Asked {
   readonly id: number;
   readonly slots: readonly Slot[];
@@ -59,18 +58,17 @@ export class CopySource {
   /** Whether the source is reachable, and whether it may return if not. Refreshed by the copy job. */
   isUsable = false;
   isMember = false;
-  /** The pull in flight. */
   asked: Asked | undefined;
-  /** For the first queued slot: the last key that came, "" for none, and the keys that came so far. */
+  /** Cursor within the first queued slot: the last key received ("" for none), and all keys so far. */
   after = "";
   partialKeys = new Set<string>();
-  /** While that slot comes in parts: when the first was asked for, and the newest version held here then. */
+  /** For a slot that spans replies: the time of its first pull, and the newest local version back then. */
   partialStart: { readonly askedMs: number; readonly newest: number } | undefined;
   /** Slots with a received entry that could not be stored yet. */
   readonly refused = new Set<Slot>();
   /** The next pull may be sent from this instant on (monotonic ms). */
   nextMs = Number.NEGATIVE_INFINITY;
-  /** How long to rest after the last answer while callers are served. */
+  /** The pause after the last reply that applies while clients are being served. */
   restMs = 0;
   readonly #isUrgent: (slot: Slot) => boolean;
   #restShare = REST_SHARE_MAX;
@@ -81,7 +79,7 @@ export class CopySource {
   #slotsUseful = SLOTS_MAX;
   #quickestMs = Number.POSITIVE_INFINITY;
 
-  /** @param isUrgent Whether callers wait for a slot. */
+  /** @param isUrgent Whether client requests are waiting for the slot. */
   constructor(member: MemberId, isUrgent: (slot: Slot) => boolean = () => false) {
     this.member = member;
     this.#isUrgent = isUrgent;
@@ -110,7 +108,7 @@ export class CopySource {
     let end = head + 1;
     while (end < endMax && this.#isUrgent(todo[end]!) === isUrgent) end++;
     const slots = todo.slice(head, end).sort((a, b) => a - b);
-    // A part of the first slot has come, so it stays the first.
+    // A partly received slot must stay first, because the cursor refers to it.
     const from = this.after === "" ? 0 : slots.indexOf(first);
     const ordered = [...slots.slice(from), ...slots.slice(0, from)];
     for (const [index, slot] of ordered.entries()) todo[head + index] = slot;
@@ -122,7 +120,7 @@ export class CopySource {
     if (this.status[slot] === SLOT_LATER) this.status[slot] = SLOT_UNKNOWN;
   }
 
-  /** The first `count` queued slots are dealt with. */
+  /** Removes the first `count` slots from the queue. */
   taken(count: number): void {
     this.#head += count;
     if (count > 0) this.#forgetPartial();

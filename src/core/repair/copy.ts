@@ -35,15 +35,15 @@ import {
 } from "./copy-source.ts";
 
 const PULL_TIMEOUT_MS = 2_000;
-/** After a source failed to answer, it rests for this long. */
+/** Pause before the next pull from a source that failed to answer. */
 const SOURCE_REST_MS = 100;
-/** A member that is filling a slot is asked for it again after this. */
+/** Interval for asking a source again for a slot that the source itself is still copying. */
 const ASK_AGAIN_MS = 1_000;
 
 export interface CopyParts extends UnmatchedValuesParts {
   readonly clock: HybridClock;
   readonly purges: PurgeHistory;
-  /** Whether this node serves callers at the moment. */
+  /** Whether this node is currently serving client requests. */
   isServing(now: Now): boolean;
   /** Called when a member turns out to lack the key's version that this node holds. */
   lags(member: MemberId, key: string, slot: Slot, now: Now): void;
@@ -51,11 +51,11 @@ export interface CopyParts extends UnmatchedValuesParts {
   mayBeStale(member: MemberId, slot: Slot, now: Now): void;
   /** Whether this node knows that the entry's operation completed under another version. */
   isDead(entry: Entry): boolean;
-  /** The entry was stored, or was held already. */
+  /** Called for each copied entry that was stored, or that this node already held. */
   copied(entry: Entry, slot: Slot, now: Now): void;
   readonly promises: Promises;
   readonly transactions: Pick<PreparedValues, "keeps">;
-  /** Counts what all copies of this node receive. */
+  /** Totals of the data received by all copy jobs of this node. */
   readonly received: CopyCounts;
 }
 
@@ -63,14 +63,10 @@ export interface CopyParts extends UnmatchedValuesParts {
 export interface CopyCounts {
   entriesTotal: number;
   bytesTotal: number;
-  /**
-   * The finished copy that received the most entries, as a measure of how fast this node copies. Zeros before
-   * the first.
-   */
+  /** The finished copy job with the most entries, as a measure of copy speed. Initially all zeros. */
   largest: CopyPace;
 }
 
-/** What one copy received and how long it took. */
 export interface CopyPace {
   readonly entries: number;
   readonly bytes: number;
@@ -84,83 +80,86 @@ export interface FillProgress {
   readonly sinceMs: number;
 }
 
-/** The counts of a node that has copied nothing yet. */
 export function noCopies(): CopyCounts {
   return { entriesTotal: 0, bytesTotal: 0, largest: { entries: 0, bytes: 0, ms: 0 } };
 }
 
-/** What to copy, from whom, and what to do with a slot that is done. */
+/** Specifies a copy job: which slots to copy, from which members, and when a slot is complete. */
 export interface CopyJob {
   readonly ringId: RingId;
-  readonly isRehearsal: boolean;
+  /** Whether this is a pre-copy for a planned ring. */
+  readonly isPreCopy?: boolean;
   /** Whether to pull copies loaded from snapshots, from members that need not be in sync. */
   readonly isOfLoaded?: boolean;
   /** Pulls only entries above this version, and ignores the source's floors and clears. @default 0 */
   readonly since?: number;
-  /**
-   * Whether this is anti-entropy: this node already holds the slots and compares them with other replicas.
-   */
-  readonly isComparison: boolean;
+  /** Whether this is anti-entropy: this node already holds the slots and compares them with its peers. */
+  readonly isComparison?: boolean;
   readonly slots: readonly Slot[];
   /** Members that may hold the slot, best first, without this node. */
   candidates(slot: Slot): readonly MemberId[];
-  /** Whether the member counts towards `needed`. Other candidates are pulled too when these are too few. */
-  isOwing(slot: Slot, member: MemberId): boolean;
-  /** How many such members must be copied to complete the slot; at least 1. */
+  /** Whether a copy from the member counts towards `needed`. By default every candidate's does. */
+  isRequired?(slot: Slot, member: MemberId): boolean;
+  /** How many sources must be copied to complete the slot; at least 1. */
   needed(slot: Slot): number;
   /**
-   * After this many are copied, unavailable candidates are no longer awaited. 0: wait for one reply, whatever
-   * it says.
+   * After this many sources are copied, unavailable ones are no longer awaited. With 0, any one reply
+   * suffices.
    */
   enough(slot: Slot): number;
-  /**
-   * Whether members that gained the slot are waited for until they hold it. They must not be waiting for this
-   * node.
-   */
-  waitsForFilling(slot: Slot): boolean;
-  /** Whether members that left and cannot be reached are waited for as if they had not left. */
-  waitsForLeft(): boolean;
-  /** Whether callers wait for the slot. Then it is copied without regard for other callers. */
-  isUrgent(slot: Slot): boolean;
-  /**
-   * Called for each finished slot.
-   *
-   * @param sources How many members that count towards `needed` were copied or had never held the slot.
-   */
-  done(slot: Slot, sources: number, now: Now): void;
+  /** Whether to wait for new replicas that are still copying the slot. They must not wait for this node. */
+  waitsForFilling?(slot: Slot): boolean;
+  /** Whether to wait for unreachable members that have left the ring, as if they were still members. */
+  waitsForLeft?(): boolean;
+  /** Whether client requests are waiting for the slot. Such a slot is copied without throttling. */
+  isUrgent?(slot: Slot): boolean;
+  /** Called per finished slot. `sources` counts the required sources that were copied or never held it. */
+  done?(slot: Slot, sources: number, now: Now): void;
 }
+
+const JOB_DEFAULTS = Object.freeze({
+  isPreCopy: false,
+  isOfLoaded: false,
+  since: 0,
+  isComparison: false,
+  isRequired: () => true,
+  waitsForFilling: () => false,
+  waitsForLeft: () => false,
+  isUrgent: () => false,
+  done: () => {},
+});
 
 /** What a source has sent of one slot. */
 interface SlotAnswer {
   readonly reply: PullReply;
-  /** Of the slot in the reply. */
+  /** The slot's index in the reply's per-slot arrays. */
   readonly index: number;
-  /** The keys that came, those of other slots among them. */
+  /** The keys received from the source, which may include keys of other slots. */
   readonly keys: ReadonlySet<string>;
   readonly askedMs: number;
-  /** A newer version may have been written while the slot came in parts, behind the source's cursor. */
+  /** Versions above this may have been written behind the source's cursor, between two replies. */
   readonly newest: number;
 }
 
 /** Runs one {@link CopyJob}. Its state is bounded by the number of members times slots. */
 export class Copy {
   readonly #parts: CopyParts;
-  readonly #job: CopyJob;
+  readonly #job: Required<CopyJob>;
   readonly #unmatched: UnmatchedValues;
   readonly #sources = new Map<MemberId, CopySource>();
-  /** Sources by list of candidates. The lists are few, because slots share them. */
+  /** Cache of the sources for each candidate list. The lists are few, because slots share them. */
   readonly #byCandidates = new Map<readonly MemberId[], readonly CopySource[]>();
-  /** For each slot: how many sources were copied, and at how many it is queued. */
+  /** Per slot: how many sources it was copied from, and at how many sources it is queued. */
   readonly #copied = new Uint8Array(SLOT_COUNT);
   readonly #inFlight = new Uint8Array(SLOT_COUNT);
   /** For each slot: how many required sources are still filling it and have never been in sync. */
   readonly #blank = new Uint8Array(SLOT_COUNT);
-  /** Slots that have been queued nowhere yet: all of them, until the first {@link advance}. */
-  #fresh: readonly Slot[];
-  /** Slots that are queued nowhere any more, and slots whose candidates cannot be reached. */
+  /** Slots not yet assigned to any source: all of the job's slots, until the first {@link advance}. */
+  #unassigned: readonly Slot[];
+  /** Unfinished slots that are not queued at any source, for example because none is reachable. */
   readonly #idle = new Set<Slot>();
   /** Whether this node is serving clients. Then only one pull is in flight, with a rest after each reply. */
-  #asksOne = false;
+  #isThrottled = false;
   #restUntilMs = Number.NEGATIVE_INFINITY;
   /** Whether clients are waiting for the slots of the last pull. */
   #isUrgent = false;
@@ -171,12 +170,10 @@ export class Copy {
 
   constructor(parts: CopyParts, job: CopyJob) {
     this.#parts = parts;
-    this.#job = job;
-    this.#unmatched = new UnmatchedValues(parts, (slot, isSettled, now) =>
-      this.#resolved(slot, isSettled, now),
-    );
-    this.#fresh = job.slots;
-    this.#isUrgent = job.slots.length > 0 && job.isUrgent(job.slots[0]!);
+    this.#job = { ...JOB_DEFAULTS, ...job };
+    this.#unmatched = new UnmatchedValues(parts, (...resolution) => this.#resolved(...resolution));
+    this.#unassigned = job.slots;
+    this.#isUrgent = job.slots.length > 0 && this.#job.isUrgent(job.slots[0]!);
     this.#remaining = job.slots.length;
   }
 
@@ -184,12 +181,11 @@ export class Copy {
     return this.#remaining === 0;
   }
 
-  /** Whether all slots that are not done wait for members that cannot answer now. */
+  /** Whether every unfinished slot is waiting for a source that cannot answer now. */
   get isStuck(): boolean {
     return this.#remaining > 0 && this.#idle.size === this.#remaining;
   }
 
-  /** Slots that are not done. */
   get remaining(): number {
     return this.#remaining;
   }
@@ -198,60 +194,51 @@ export class Copy {
     return this.#entriesReceived;
   }
 
-  /** Of keys and values. */
-  get bytesReceived(): number {
-    return this.#bytesReceived;
-  }
-
-  /** When {@link pump} has something to send. */
+  /** The monotonic time at which {@link pump} can send the next pull. */
   deadline(): number {
     if (this.#unmatched.isBacklogged) return Number.POSITIVE_INFINITY;
     const atMs = this.#nextSource()?.nextMs ?? Number.POSITIVE_INFINITY;
-    if (!this.#asksOne) return atMs;
-    return this.#askedCount() > 0 ? Number.POSITIVE_INFINITY : Math.max(atMs, this.#restUntilMs);
+    if (!this.#isThrottled) return atMs;
+    return this.#isAnyAsked() ? Number.POSITIVE_INFINITY : Math.max(atMs, this.#restUntilMs);
   }
 
-  #askedCount(): number {
-    let count = 0;
-    for (const source of this.#sources.values()) if (source.asked !== undefined) count++;
-    return count;
+  #isAnyAsked(): boolean {
+    for (const source of this.#sources.values()) if (source.asked !== undefined) return true;
+    return false;
   }
 
   /** Handles timeouts, retries the slots that had no available source, and sends the pulls that are due. */
   advance(now: Now): void {
     for (const source of this.#sources.values()) {
       const isLost = source.asked !== undefined && now.monoMs - source.asked.sentMs >= PULL_TIMEOUT_MS;
-      if (isLost || !this.#parts.view.isUsable(source.member)) this.#giveBack(source, now);
+      if (isLost || !this.#parts.view.isUsable(source.member)) this.#requeue(source, now);
     }
-    this.#lookAtSources();
+    this.#refreshSources();
     this.#unmatched.tick(now);
     const asksAgain = now.monoMs >= this.#askAgainMs;
     if (asksAgain) this.#askAgainMs = now.monoMs + ASK_AGAIN_MS;
     for (const slot of this.#idle) {
       if (asksAgain) for (const source of this.#sourcesOf(this.#job.candidates(slot))) source.askAgain(slot);
-      this.#place(slot, now);
+      this.#assign(slot, now);
     }
-    const fresh = this.#fresh;
-    this.#fresh = [];
-    for (const slot of fresh) this.#place(slot, now);
+    const unassigned = this.#unassigned;
+    this.#unassigned = [];
+    for (const slot of unassigned) this.#assign(slot, now);
     this.pump(now);
   }
 
   /** Sends the pulls that are due: one per source, or one in total while this node serves clients. */
   pump(now: Now): void {
-    this.#asksOne = this.#parts.isServing(now) && !this.#isUrgent;
-    while (!this.#isResting(now) && !this.#unmatched.isBacklogged) {
+    this.#isThrottled = this.#parts.isServing(now) && !this.#isUrgent;
+    while (!this.#unmatched.isBacklogged) {
+      if (this.#isThrottled && (this.#isAnyAsked() || this.#restUntilMs > now.monoMs)) return;
       const source = this.#nextSource();
       if (source === undefined || source.nextMs > now.monoMs) return;
       this.#ask(source, now);
     }
   }
 
-  #isResting(now: Now): boolean {
-    return this.#asksOne && (this.#askedCount() > 0 || this.#restUntilMs > now.monoMs);
-  }
-
-  /** The source that may be asked first. */
+  /** The source with queued slots and no pull in flight whose pause ends first. */
   #nextSource(): CopySource | undefined {
     let next: CopySource | undefined;
     for (const source of this.#sources.values()) {
@@ -266,7 +253,7 @@ export class Copy {
    * pulled in turn, so that the second one's digests match the data from the first. Pulled in parallel, both
    * would send everything.
    */
-  #place(slot: Slot, now: Now): void {
+  #assign(slot: Slot, now: Now): void {
     const needed = this.#job.needed(slot);
     const enough = this.#job.enough(slot);
     const candidates = this.#sourcesOf(this.#job.candidates(slot));
@@ -288,15 +275,15 @@ export class Copy {
       return;
     }
     // A job with `enough` of 0 still needs one reply. Otherwise a partitioned node would finish at once.
-    const isAnsweredOrVain = heard > 0 || candidates.every((source) => !source.isMember);
-    const isExhausted = !isAnyAwaited && (enough > 0 || isAnsweredOrVain);
+    const isAnsweredOrGone = heard > 0 || candidates.every((source) => !source.isMember);
+    const isExhausted = !isAnyAwaited && (enough > 0 || isAnsweredOrGone);
     if (this.#copied[slot]! >= needed || isExhausted) this.#finish(slot, now);
     else this.#idle.add(slot);
   }
 
   #finish(slot: Slot, now: Now): void {
     this.#idle.delete(slot);
-    this.#unmatched.resolve(slot, this.#job.isOfLoaded !== true && !this.#job.isRehearsal, now);
+    this.#unmatched.resolve(slot, !this.#job.isOfLoaded && !this.#job.isPreCopy, now);
   }
 
   #resolved(slot: Slot, isSettled: boolean, now: Now): void {
@@ -318,12 +305,12 @@ export class Copy {
 
   #ask(source: CopySource, now: Now): void {
     const { store, outbox, nextId } = this.#parts;
-    const { ringId, isRehearsal, isOfLoaded = false, since = 0 } = this.#job;
+    const { ringId, isPreCopy, isOfLoaded, since } = this.#job;
     const slots = source.next();
     const id = nextId();
     const digests = slots.map((slot) => store.digest(slot));
     const question = { id, ringId, slots, digests, after: source.after };
-    let pull: Pull | PullLoaded | PullNewer = { kind: "pull", ...question, isRehearsal };
+    let pull: Pull | PullLoaded | PullNewer = { kind: "pull", ...question, isRehearsal: isPreCopy };
     if (isOfLoaded) pull = { kind: "pullLoaded", ...question };
     else if (since > 0) pull = { kind: "pullNewer", ...question, since };
     source.asked = { id, slots, sentMs: now.monoMs };
@@ -337,18 +324,15 @@ export class Copy {
     if (source === undefined || asked?.id !== reply.id) return false;
     const hasMoved = reply.slotsDone > 0 || reply.after !== "";
     if (reply.status !== "ok" || reply.slotsDone > asked.slots.length || !hasMoved) {
-      this.#giveBack(source, now);
+      this.#requeue(source, now);
       return true;
     }
     source.asked = undefined;
     this.#isUrgent = this.#job.isUrgent(asked.slots[0]!);
-    source.answered(
-      asked,
-      { slotsDone: reply.slotsDone, rests: reply.isBusy && !this.#isUrgent },
-      now.monoMs,
-    );
+    const rests = reply.isBusy && !this.#isUrgent;
+    source.answered(asked, { slotsDone: reply.slotsDone, rests }, now.monoMs);
     this.#restUntilMs = now.monoMs + source.restMs;
-    this.#lookAtSources();
+    this.#refreshSources();
     this.#merge(source, reply.entries, asked.sentMs, now);
     this.#slotsDone(source, asked, reply, now);
     if (reply.after !== "") {
@@ -366,7 +350,7 @@ export class Copy {
   notePace(ms: number): void {
     const { received } = this.#parts;
     if (this.entriesReceived <= received.largest.entries) return;
-    received.largest = { entries: this.entriesReceived, bytes: this.bytesReceived, ms: Math.round(ms) };
+    received.largest = { entries: this.entriesReceived, bytes: this.#bytesReceived, ms: Math.round(ms) };
   }
 
   #merge(source: CopySource, entries: readonly Entry[], askedMs: number, now: Now): void {
@@ -379,21 +363,17 @@ export class Copy {
       // Accepted however far it is ahead of this node's clock. Other replicas accepted it, and without it
       // this replica would become in sync with an entry missing.
       clock.observe(entry.version, now.wallMs);
-      // The local entry that the dead version would hide may be acknowledged. The repair that follows the
-      // hint rewrites it above the dead version.
+      // The copied version is from an abandoned attempt, and would hide a local entry that may be
+      // acknowledged. Leave a hint: the resulting repair rewrites the local entry under a higher version.
       if (isDead(entry) && store.head(slot, entry.key) !== undefined) {
-        this.#tell(source, entry.key, slot, now);
+        this.#hintSource(source, entry.key, slot, now);
         continue;
       }
       // A version that a Paxos round did not see must not appear after the promise. The slot is compared
       // again: by then the other replicas have a newer version, or the promise has expired.
       const isKept = () => transactions.keeps(store.head(slot, entry.key), entry, now);
-      if (!promises.mayStore(slot, entry.key, entry) || isKept()) {
-        slots.flagForRepair(slot);
-        source.refused.add(slot);
-        continue;
-      }
-      const status = this.#store(source, entry, { slot, askedMs }, now);
+      const isBlocked = !promises.mayStore(slot, entry.key, entry) || isKept();
+      const status = isBlocked ? "retry" : this.#store(source, entry, { slot, askedMs }, now);
       // A replica that lacks a lock or a pinned entry must not take part in quorums.
       if (status === "retry" || (status === "full" && !slots.counts(slot) && isUnevictable(entry))) {
         slots.flagForRepair(slot);
@@ -402,12 +382,13 @@ export class Copy {
       }
       if (status === "stored") this.#parts.copied(entry, slot, now);
       if (status === "newer" && store.head(slot, entry.key) !== undefined) {
-        this.#tellUncopied(entry.key, slot, now);
+        this.#hintUncopied(entry.key, slot, now);
       } else if (status === "stored" && store.digest(slot).sum !== before) {
-        // The sources that were copied before do not hold this.
+        // The sources that were copied earlier lack this version, so they get hints.
         this.#unmatched.added(slot, entry);
         for (const other of this.#sources.values()) {
-          if (other !== source && other.status[slot] === SLOT_COPIED) this.#tell(other, entry.key, slot, now);
+          if (other !== source && other.status[slot] === SLOT_COPIED)
+            this.#hintSource(other, entry.key, slot, now);
         }
       }
     }
@@ -418,7 +399,8 @@ export class Copy {
   }
 
   /**
-   * Stores a copied entry; below the floor too, if this node has only missed it. `retry`: it cannot tell now.
+   * Stores a copied entry. An entry below the slot's floor is stored only if this node missed the write, as
+   * opposed to purging it. Returns `retry` if that cannot be determined yet.
    */
   #store(
     { member }: CopySource,
@@ -433,15 +415,9 @@ export class Copy {
       return status;
     const isInSync = slots.counts(slot);
     if (isInSync && !isKept(entry, now.wallMs)) return status;
-    if (this.#job.isOfLoaded === true && version <= purges.inheritedFloor(slot)) return status;
-    const question = {
-      key,
-      version,
-      origin,
-      isUnevictable: isUnevictable(entry),
-      holders: [member],
-      askedAt: askedMs,
-    };
+    if (this.#job.isOfLoaded && version <= purges.inheritedFloor(slot)) return status;
+    const evidence = { holders: [member], askedAt: askedMs };
+    const question = { key, version, origin, isUnevictable: isUnevictable(entry), ...evidence };
     const cause = isInSync ? purges.causeOf(slot, question) : purges.loggedCauseOf(slot, question);
     if (cause === "missed")
       return store.merge(slot, entry, now.wallMs, { cold: true, belowFloor: true }).status;
@@ -454,18 +430,18 @@ export class Copy {
    * A source holds an older version than this node, so the replicas not yet copied get a hint too. They may
    * also be behind, and if this node loses the slot before it has compared them, only that source would know.
    */
-  #tellUncopied(key: string, slot: Slot, now: Now): void {
+  #hintUncopied(key: string, slot: Slot, now: Now): void {
     const { view, lags } = this.#parts;
-    if (this.#job.isRehearsal) return;
+    if (this.#job.isPreCopy) return;
     for (const member of view.ring?.preferenceList(slot) ?? []) {
       const isCopied = this.#sources.get(member)?.status[slot] === SLOT_COPIED;
       if (member !== view.self && !isCopied) lags(member, key, slot, now);
     }
   }
 
-  #tell({ member }: CopySource, key: string, slot: Slot, now: Now): void {
+  #hintSource({ member }: CopySource, key: string, slot: Slot, now: Now): void {
     const { view, lags } = this.#parts;
-    if (!this.#job.isRehearsal && view.ring?.isReplica(slot, member) === true) lags(member, key, slot, now);
+    if (!this.#job.isPreCopy && view.ring?.isReplica(slot, member) === true) lags(member, key, slot, now);
   }
 
   #slotsDone(source: CopySource, { slots, sentMs }: Asked, reply: PullReply, now: Now): void {
@@ -477,36 +453,29 @@ export class Copy {
     for (let index = 0; index < reply.slotsDone; index++) {
       const slot = slots[index]!;
       const isEntitled = reply.entitled[index] === true;
-      source.status[slot] = isEntitled
-        ? SLOT_COPIED
-        : this.#statusWithout(slot, reply.isSame[index] === true);
+      // Without an in-sync copy, a source sets `isSame` to say that it is still copying the slot itself.
+      const isBlank = !isEntitled && reply.isSame[index] === true;
+      if (isEntitled) source.status[slot] = SLOT_COPIED;
+      else source.status[slot] = isBlank && this.#job.waitsForFilling(slot) ? SLOT_LATER : SLOT_NO_AUTHORITY;
       this.#inFlight[slot]! -= 1;
       // The refused entry may be acknowledged, so this node must have it before it is in sync.
       if (source.refused.delete(slot) && isEntitled && !this.#parts.slots.counts(slot)) {
         source.status[slot] = SLOT_LATER;
-        if (this.#inFlight[slot] === 0) this.#place(slot, now);
+        if (this.#inFlight[slot] === 0) this.#assign(slot, now);
         continue;
       }
-      const isBlank = !isEntitled && reply.isSame[index] === true;
-      if (isBlank && source.status[slot] !== SLOT_LATER && this.#job.isOwing(slot, source.member))
+      if (isBlank && source.status[slot] !== SLOT_LATER && this.#job.isRequired(slot, source.member))
         this.#blank[slot]! += 1;
       if (isEntitled) {
-        if (this.#job.isOwing(slot, source.member)) this.#copied[slot]! += 1;
-        this.#takeOver(source, slot, { reply, index, keys, ...(index === 0 ? first : whole) }, now);
+        if (this.#job.isRequired(slot, source.member)) this.#copied[slot]! += 1;
+        this.#adoptSlotState(source, slot, { reply, index, keys, ...(index === 0 ? first : whole) }, now);
       }
-      if (this.#inFlight[slot] === 0) this.#place(slot, now);
+      if (this.#inFlight[slot] === 0) this.#assign(slot, now);
     }
   }
 
-  /** The status of a slot that the source cannot serve: whether to pull it again later. */
-  #statusWithout(slot: Slot, isFilling: boolean): number {
-    return isFilling && this.#job.waitsForFilling(slot) ? SLOT_LATER : SLOT_NO_AUTHORITY;
-  }
-
-  /**
-   * Adopts the source's floor and clear version for the slot, and notes the entries that the source lacks.
-   */
-  #takeOver(
+  /** Adopts the source's floor and clear version for the slot, and notes which entries the source lacks. */
+  #adoptSlotState(
     source: CopySource,
     slot: Slot,
     { reply, index, keys, askedMs, newest }: SlotAnswer,
@@ -514,32 +483,29 @@ export class Copy {
   ): void {
     const { store, slots, purges } = this.#parts;
     // An entry that the source did not send may just be older than `since`.
-    if ((this.#job.since ?? 0) > 0) return;
+    if (this.#job.since > 0) return;
     const floor = reply.floors[index] ?? 0;
     const unsent =
       reply.isSame[index] === true ? [] : [...store.heads(slot)].filter(({ key }) => !keys.has(key));
-    this.#unmatched.sourceCopied(
-      slot,
-      { member: source.member, floor, askedMs },
-      unsent.filter(({ version }) => version <= newest),
-    );
-    // The source gets a hint for each entry that it lacks above its floor.
+    const lacked = unsent.filter(({ version }) => version <= newest);
+    this.#unmatched.sourceCopied(slot, { member: source.member, floor, askedMs }, lacked);
+    // The source gets a hint for each entry that it lacks and that is too new for it to have purged.
     if (this.#job.isComparison)
-      for (const { key, version } of unsent) if (version > floor) this.#tell(source, key, slot, now);
+      for (const { key, version } of unsent) if (version > floor) this.#hintSource(source, key, slot, now);
     if (slots.counts(slot)) store.raiseFloor(slot, floor);
     else purges.inherit(slot, floor);
     const cleared = reply.cleared[index] ?? 0;
     if (cleared > store.clearedVersion(slot)) store.clear(slot, cleared);
   }
 
-  /** The member's link is down, and its pending reply is lost. */
+  /** Requeues the slots assigned to a member whose link went down: its pending reply is lost. */
   memberLost(member: MemberId, now: Now): void {
     const source = this.#sources.get(member);
-    if (source !== undefined) this.#giveBack(source, now);
+    if (source !== undefined) this.#requeue(source, now);
   }
 
   /** Requeues the source's slots: at another source, or at the same one after a rest. */
-  #giveBack(source: CopySource, now: Now): void {
+  #requeue(source: CopySource, now: Now): void {
     source.nextMs = Math.max(source.nextMs, now.monoMs + SOURCE_REST_MS);
     for (const slot of source.giveBack()) {
       this.#inFlight[slot]! -= 1;
@@ -548,7 +514,7 @@ export class Copy {
   }
 
   /** Refreshes the sources' reachability, once for all the slots of a step. */
-  #lookAtSources(): void {
+  #refreshSources(): void {
     const { view } = this.#parts;
     for (const source of this.#sources.values()) {
       source.isUsable = view.isUsable(source.member);
@@ -559,7 +525,7 @@ export class Copy {
   #mayComeBack(member: MemberId): boolean {
     const { view } = this.#parts;
     // The planned ring excludes this member. If it returns, the plan changes.
-    if (this.#job.isRehearsal && view.isCondemned(member)) return false;
+    if (this.#job.isPreCopy && view.isCondemned(member)) return false;
     return view.isMember(member) || (this.#job.waitsForLeft() && view.hasLeft(member));
   }
 

@@ -24,12 +24,11 @@ import { Warming, type WarmingParts } from "./warming.ts";
 const ADVANCE_MS = 100;
 const ADVANCE_MS_MAX = 1_600;
 
-/** Drives the warming, anti-entropy and pre-copy jobs, and routes replies to them. */
 export class Fill {
   readonly #parts: WarmingParts;
   readonly #holders: FormerHolders;
   readonly #warming: Warming;
-  readonly #comparison: AntiEntropy;
+  readonly #antiEntropy: AntiEntropy;
   readonly #preCopy: PreCopy;
   readonly #jobs: readonly { readonly copy: Copy | undefined }[];
   #advanceAtMs = Number.POSITIVE_INFINITY;
@@ -42,9 +41,9 @@ export class Fill {
     this.#parts = parts;
     this.#holders = holders;
     this.#warming = new Warming(parts, holders);
-    this.#comparison = new AntiEntropy(parts, holders);
+    this.#antiEntropy = new AntiEntropy(parts, holders);
     this.#preCopy = new PreCopy(parts, holders);
-    this.#jobs = [this.#warming, this.#comparison, this.#preCopy];
+    this.#jobs = [this.#warming, this.#antiEntropy, this.#preCopy];
   }
 
   /** The planned ring whose pre-copy is complete; "" for none. */
@@ -52,17 +51,15 @@ export class Fill {
     return this.#preCopy.preparedRingId;
   }
 
-  /** The pre-copy's progress; `undefined` without a planned ring. */
   get preCopyProgress(): FillProgress | undefined {
     return this.#preCopy.progress;
   }
 
-  /** The progress of warming; `undefined` when no slots are being warmed. */
   get warmingProgress(): FillProgress | undefined {
     return this.#warming.progress;
   }
 
-  /** Whether a slot that is not this node's now is kept for a planned ring. */
+  /** Whether this node pre-copies the slot, which it would gain under the planned ring. */
   isRehearsed(slot: Slot): boolean {
     return this.#preCopy.includes(slot);
   }
@@ -72,10 +69,7 @@ export class Fill {
     return this.#preCopy.keepsFor(ring, slot);
   }
 
-  /**
-   * Restarts the jobs after a ring change or, without `previous`, after a start. Finished slots stay
-   * finished.
-   */
+  /** Restarts the copy jobs after a ring change or, without `previous`, a node start. Progress is kept. */
   restart(previous: Ring | undefined, now: Now): void {
     const { slots, view } = this.#parts;
     if (previous === undefined) {
@@ -88,9 +82,9 @@ export class Fill {
       this.#warming.ringChanged(now);
     }
     this.#warming.restart();
-    this.#comparison.restart();
+    this.#antiEntropy.copy = undefined;
     const preCopiedRingId = this.#preCopy.ringChanged(now);
-    if (preCopiedRingId !== undefined) this.#warming.notePreCopied(preCopiedRingId);
+    if (preCopiedRingId !== undefined) this.#warming.preCopiedRingId = preCopiedRingId;
     this.advance(now);
   }
 
@@ -99,7 +93,7 @@ export class Fill {
     if (this.#preCopy.begin(target, now)) this.advance(now);
   }
 
-  /** Takes a write to a slot that is being pre-copied. */
+  /** Stores a write to a slot that is being pre-copied. */
   written(entry: Entry, now: Now): void {
     if (this.#parts.isTimeKnown(now)) this.#preCopy.written(entry, now);
   }
@@ -110,10 +104,10 @@ export class Fill {
       return;
     }
     this.#warming.advance(now);
-    this.#comparison.advance(now);
+    this.#antiEntropy.advance(now);
     this.#preCopy.advance(now);
     const copies = this.#copies();
-    const isWaiting = this.#parts.slots.warmingCount > 0 || this.#comparison.isAwaitingOthers;
+    const isWaiting = this.#parts.slots.warmingCount > 0 || this.#antiEntropy.isAwaitingOthers;
     const isIdle = copies.length === 0 && !isWaiting;
     const remaining = copies.reduce((sum, copy) => sum + copy.remaining, 0);
     this.#pauseMs = remaining === this.#remaining ? Math.min(ADVANCE_MS_MAX, this.#pauseMs * 2) : ADVANCE_MS;
@@ -126,22 +120,22 @@ export class Fill {
     if (copy?.isDone === true) this.advance(now);
   }
 
-  /** Returns false when the reply is not to a query of a copy. */
+  /** Routes an absence reply to its copy job. Returns false if no copy job sent the query. */
   absenceReplied(from: MemberId, reply: AbsenceReply, now: Now): boolean {
     const copy = this.#copies().find((job) => job.absenceReplied(from, reply, now));
     if (copy?.isDone === true) this.advance(now);
     return copy !== undefined;
   }
 
-  /** The member can be reached again. */
+  /** Resumes the copy work that was waiting for a member that is reachable again. */
   memberBack(member: MemberId, now: Now): void {
-    this.#comparison.memberBack(member);
+    this.#antiEntropy.memberBack(member);
     this.wake(now);
   }
 
   memberLost(member: MemberId, now: Now): void {
     for (const copy of this.#copies()) copy.memberLost(member, now);
-    this.#advanceAtMs = Math.min(this.#advanceAtMs, now.monoMs);
+    this.wake(now);
   }
 
   tick(now: Now): void {

@@ -5,20 +5,18 @@
 // have not copied the slot when G gains it, only A, B and C have it.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
+import { othersThan } from "../purge/slot-peers.ts";
 import { rememberByLists } from "../ring/list-pairs.ts";
 import type { Ring } from "../ring/ring.ts";
 
-/**
- * Rings remembered while changes follow each other without settling. Replicas of older rings are no longer
- * asked.
- */
+/** Bound on remembered rings that never settled. Replicas of older rings are no longer copied from. */
 const OLDER_RINGS_MAX = 8;
 
 /** The members that kept a slot under earlier rings, the latest first, without repeats. */
 interface EarlierLists {
   /** The slot's replicas in the ring before this node gained it, and in later rings. */
-  readonly owing: readonly MemberId[];
-  /** These, and members of the rings before. */
+  readonly required: readonly MemberId[];
+  /** The members in `required`, plus the slot's replicas in still older rings. */
   readonly all: readonly MemberId[];
 }
 
@@ -28,12 +26,9 @@ export class FormerHolders {
   #previous: Ring | undefined;
   /** The rings before the previous one, back to the last settled ring; the latest first. */
   #olderRings: readonly Ring[] = [];
-  /** Of the slots that are being filled. */
+  /** The earlier replicas of each slot that this node is still copying. */
   readonly #earlier = new Map<Slot, EarlierLists>();
-  /**
-   * The members of two lists, without this node and without repeats. Made anew with each ring, because it
-   * remembers the lists.
-   */
+  /** Merges two replica lists, without this node. Memoized, so it is replaced with each ring. */
   #others: (list: readonly MemberId[], earlier: readonly MemberId[]) => readonly MemberId[];
 
   constructor(self: MemberId) {
@@ -41,7 +36,6 @@ export class FormerHolders {
     this.#others = othersThan(self);
   }
 
-  /** The ring before the current one. */
   get previous(): Ring | undefined {
     return this.#previous;
   }
@@ -60,7 +54,7 @@ export class FormerHolders {
     this.#others = othersThan(this.#self);
   }
 
-  /** This node has started, and knows of no ring before. */
+  /** Forgets all earlier rings, when the node starts. */
   started(): void {
     this.#earlier.clear();
     this.#olderRings = [];
@@ -79,9 +73,9 @@ export class FormerHolders {
       const list = previous.preferenceList(slot);
       const known = before.get(slot);
       const older = this.#olderRings.map((ring) => ring.preferenceList(slot));
-      const owing = known === undefined ? list : joined(list, known.owing);
+      const required = known === undefined ? list : joined(list, known.required);
       const all = known === undefined ? older.reduce(joined, list) : joined(list, known.all);
-      this.#earlier.set(slot, { owing, all });
+      this.#earlier.set(slot, { required, all });
     }
   }
 
@@ -93,12 +87,12 @@ export class FormerHolders {
   }
 
   /** Whether the member may be the only one with an acknowledged write of a slot that is being filled. */
-  isOwing(slot: Slot, member: MemberId, ring: Ring): boolean {
-    const owing = this.#earlier.get(slot)?.owing;
-    return owing === undefined || owing.includes(member) || ring.preferenceList(slot).includes(member);
+  isRequired(slot: Slot, member: MemberId, ring: Ring): boolean {
+    const required = this.#earlier.get(slot)?.required;
+    return required === undefined || required.includes(member) || ring.preferenceList(slot).includes(member);
   }
 
-  /** The slot is filled. */
+  /** Forgets the earlier replicas of a slot that this node has finished copying. */
   filled(slot: Slot): void {
     this.#earlier.delete(slot);
   }
@@ -111,10 +105,4 @@ export class FormerHolders {
     const list = ring?.preferenceList(slot) ?? [];
     return this.#others(list, earlier?.preferenceList(slot) ?? list);
   }
-}
-
-function othersThan(self: MemberId) {
-  return rememberByLists((list, earlier) =>
-    [...new Set([...list, ...earlier])].filter((member) => member !== self),
-  );
 }

@@ -38,12 +38,9 @@ import { NO_OPERATION } from "../replica/operations.ts";
 import { isOfSeveral } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 
-/**
- * Accounted bytes of a hint beside its key: its entry in the map, its object, its numbers. Measured, with the
- * map's room to grow.
- */
+/** Measured heap bytes of a hint, excluding its key: the object, its map entry and the map's slack. */
 const HINT_OVERHEAD_BYTES = 320;
-/** An unanswered hint is sent again after this. */
+/** Timeout after which an unacknowledged hint is sent again. */
 const REPLAY_TIMEOUT_MS = 1_000;
 const CLEAR_SLOTS_MAX = 1_024;
 /** Hints in flight to one target while client requests are queueing. Replay continues at negligible load. */
@@ -60,7 +57,7 @@ interface Hint {
   sentMs: number;
 }
 
-/** A clear and its attempt. The operation fields are 0 when a replica passes on a clear that it holds. */
+/** A missed clear and its operation ID, which is 0 when a replica relays a clear that it has applied. */
 export type ClearHint = Pick<ClearReplica, "version" | "opClient" | "opSeq" | "attempt">;
 
 interface Target {
@@ -81,43 +78,29 @@ interface Target {
   replayed: number;
 }
 
-/** The hints this node keeps for others. */
+export interface HintsParts {
+  readonly store: Store;
+  readonly view: ClusterView;
+  readonly outbox: Outbox;
+  readonly options: ReplicationOptions;
+  readonly nextId: () => number;
+  /** Whether client requests are queueing on this node. Then fewer hints are sent at a time. */
+  givesWay(now: Now): boolean;
+  /** Starts a read repair of the key. */
+  repair(key: string, now: Now): void;
+  /** Applies a clear to this node's own copies of the slots. */
+  clearOwn(message: ClearReplica, now: Now): void;
+  readonly acceptor: Pick<Acceptor, "operationsOf">;
+}
+
+/** Stores the hints that this node keeps for unreachable replicas, and replays them. */
 export class Hints {
   readonly #targets = new Map<MemberId, Target>();
-  readonly #store: Store;
-  readonly #view: ClusterView;
-  readonly #outbox: Outbox;
-  readonly #options: ReplicationOptions;
-  readonly #nextId: () => number;
-  readonly #givesWay: (now: Now) => boolean;
-  readonly #repair: (key: string, now: Now) => void;
-  readonly #clearOwn: (message: ClearReplica, now: Now) => void;
-  readonly #acceptor: Pick<Acceptor, "operationsOf">;
+  readonly #parts: HintsParts;
   #bytes = 0;
 
-  constructor(parts: {
-    readonly store: Store;
-    readonly view: ClusterView;
-    readonly outbox: Outbox;
-    readonly options: ReplicationOptions;
-    readonly nextId: () => number;
-    /** Whether client requests are queueing on this node. Then fewer hints are sent at a time. */
-    givesWay(now: Now): boolean;
-    /** Starts a read repair of the key. */
-    repair(key: string, now: Now): void;
-    /** Clears this node's own copies. */
-    clearOwn(message: ClearReplica, now: Now): void;
-    readonly acceptor: Pick<Acceptor, "operationsOf">;
-  }) {
-    this.#store = parts.store;
-    this.#view = parts.view;
-    this.#outbox = parts.outbox;
-    this.#options = parts.options;
-    this.#nextId = parts.nextId;
-    this.#givesWay = parts.givesWay;
-    this.#repair = parts.repair;
-    this.#clearOwn = parts.clearOwn;
-    this.#acceptor = parts.acceptor;
+  constructor(parts: HintsParts) {
+    this.#parts = parts;
   }
 
   get bytes(): number {
@@ -130,7 +113,7 @@ export class Hints {
     return count;
   }
 
-  /** Remembers that `member` lacks the version of `key`. Past the bounds the whole slot is marked instead. */
+  /** Records that `member` missed a write of the key. If hints overflow, it must pull the whole slot. */
   add(member: MemberId, hint: { readonly key: string; readonly slot: Slot }, now: Now): void {
     const target = this.#target(member);
     if (target.slotsToSync.has(hint.slot)) {
@@ -140,18 +123,18 @@ export class Hints {
     }
     if (target.hints.has(hint.key)) return;
     const bytes = bytesOf(hint.key);
-    const { hintsPerTargetMax, hintBytesPerTargetMax } = this.#options;
+    const { hintsPerTargetMax, hintBytesPerTargetMax } = this.#parts.options;
     const isFull = target.hints.size >= hintsPerTargetMax || target.bytes + bytes > hintBytesPerTargetMax;
     const isOver = this.#bytes + bytes > 4 * hintBytesPerTargetMax;
-    // Hints share the budget of entries, and may not push out more than a part of them.
-    if (isFull || isOver || !this.#store.reserve(this.#bytes + bytes)) {
+    // Hints share the store's memory budget, and may displace only a limited share of the entries.
+    if (isFull || isOver || !this.#parts.store.reserve(this.#bytes + bytes)) {
       this.#overflow(member, target, hint.slot, "overflow", now);
       return;
     }
     target.hints.set(hint.key, { storedMs: now.monoMs, sentMs: Number.NEGATIVE_INFINITY, ...hint });
     target.bytes += bytes;
     this.#bytes += bytes;
-    this.#outbox.event({ type: "hintStored", target: member });
+    this.#parts.outbox.event({ type: "hintStored", target: member });
   }
 
   /** Marks the slot for `member` to pull: it missed a write that this node does not hold either. */
@@ -159,13 +142,13 @@ export class Hints {
     this.#markForSync(this.#target(member), slot, now);
   }
 
-  /** Whether some member still has to be sent the key. */
+  /** Whether this node has an undelivered hint for the key. */
   has(key: string): boolean {
     for (const { hints } of this.#targets.values()) if (hints.has(key)) return true;
     return false;
   }
 
-  /** The member is pulling these slots from their first key on: it need not be told to any more. */
+  /** Stops reminding the member to pull these slots, because it has begun to pull them. */
   pulling(member: MemberId, slots: readonly Slot[]): void {
     const slotsToSync = this.#targets.get(member)?.slotsToSync;
     for (const slot of slots) slotsToSync?.delete(slot);
@@ -178,11 +161,11 @@ export class Hints {
   }
 
   /**
-   * This node has just cleared these slots because `from` said so. Tells the other replicas of those slots
-   * that `from` does not replicate: it may have missed them, and be gone before they answer.
+   * Relays a clear from the coordinator `from` to the other replicas, for the slots of which `from` is not a
+   * replica. The coordinator may have missed a replica, and may fail before it retries.
    */
   keepClears(from: MemberId, slots: readonly Slot[], version: number): void {
-    const { ring, self } = this.#view;
+    const { ring, self } = this.#parts.view;
     for (const slot of slots) {
       const list = ring?.preferenceList(slot) ?? [];
       if (list.includes(from) || !list.includes(self)) continue;
@@ -191,7 +174,7 @@ export class Hints {
     }
   }
 
-  /** Whether nothing is left for the member, and which slots it must pull itself. */
+  /** Whether all hints for the member are delivered, and which slots it must pull by anti-entropy. */
   drain(member: MemberId): { readonly isDrained: boolean; readonly slots: readonly Slot[] } {
     const target = this.#targets.get(member);
     if (target === undefined) return { isDrained: true, slots: [] };
@@ -205,58 +188,51 @@ export class Hints {
     return target === undefined || (this.drain(member).isDrained && !hasUntoldWrites(target));
   }
 
-  /**
-   * Sends as many hints as the window allows to every target that can be reached. Drops those for members
-   * that are gone.
-   */
+  /** Sends a window of hints to each reachable target. Drops the hints for members that are gone. */
   replay(now: Now): void {
     for (const [member, target] of this.#targets) {
-      if (!this.#view.isMember(member)) {
+      if (!this.#parts.view.isMember(member)) {
         this.#forget(member, target);
         continue;
       }
       this.#expire(member, target, now);
-      if (!this.#view.isUsable(member)) continue;
-      this.#tellSlots(member, target, now);
+      if (!this.#parts.view.isUsable(member)) continue;
+      this.#requestPull(member, target, now);
       this.#replayTo(member, target, now);
     }
   }
 
-  /**
-   * Tells the target which slots it must pull. It may not know that it missed anything, so it does not ask.
-   */
-  #tellSlots(member: MemberId, target: Target, now: Now): void {
+  /** Tells the target which slots it must pull: it may not know that it missed any writes. */
+  #requestPull(member: MemberId, target: Target, now: Now): void {
     const spacingMs = hasUntoldWrites(target) ? TELL_NEW_WRITES_MS : TELL_AGAIN_MS;
     if (target.slotsToSync.size === 0 || now.monoMs - target.toldMs < spacingMs) return;
     target.toldMs = now.monoMs;
     const { isDrained, slots } = this.drain(member);
-    this.#outbox.peer(member, { kind: "catchUpReply", id: 0, isDrained, slots });
+    this.#parts.outbox.peer(member, { kind: "catchUpReply", id: 0, isDrained, slots });
   }
 
   #replayTo(member: MemberId, target: Target, now: Now): void {
-    const ring = this.#view.ring;
+    const ring = this.#parts.view.ring;
     if (ring === undefined) return;
     for (const [id, sent] of target.inFlight) {
       if (now.monoMs - sent.sentMs > REPLAY_TIMEOUT_MS) target.inFlight.delete(id);
     }
     if (target.cleared.size > 0) this.#replayClears(member, target, ring.id, now);
-    const { hintsInFlightMax } = this.#options;
-    const inFlightMax = this.#givesWay(now)
-      ? Math.min(BUSY_IN_FLIGHT_MAX, hintsInFlightMax)
-      : hintsInFlightMax;
+    const { hintsInFlightMax: usualMax } = this.#parts.options;
+    const inFlightMax = this.#parts.givesWay(now) ? Math.min(BUSY_IN_FLIGHT_MAX, usualMax) : usualMax;
     for (const hint of target.hints.values()) {
       if (target.inFlight.size >= inFlightMax) break;
       if (now.monoMs - hint.sentMs <= REPLAY_TIMEOUT_MS) continue;
-      const entry = this.#store.peek(hint.slot, hint.key);
+      const entry = this.#parts.store.peek(hint.slot, hint.key);
       if (entry === undefined || !ring.isReplica(hint.slot, member)) {
         this.#remove(target, hint.key);
         if (ring.isReplica(hint.slot, member)) this.#markForSync(target, hint.slot, now);
         continue;
       }
       hint.sentMs = now.monoMs;
-      const id = this.#nextId();
+      const id = this.#parts.nextId();
       target.inFlight.set(id, { key: hint.key, version: entry.version, sentMs: now.monoMs });
-      this.#outbox.peer(member, this.#messageWith(entry, { id, ringId: ring.id }));
+      this.#parts.outbox.peer(member, this.#messageWith(entry, { id, ringId: ring.id }));
     }
     this.#maybeForget(member, target);
   }
@@ -264,7 +240,7 @@ export class Hints {
   #messageWith(entry: Entry, ids: Pick<Replicate, "id" | "ringId">): Replicate | Decide {
     const { version } = entry;
     return (
-      this.#explained(entry, ids) ??
+      this.#batchMessage(entry, ids) ??
       ({ kind: "replicate", purpose: "hint", entry, over: version - 1, notAfter: 0, ...ids } as const)
     );
   }
@@ -274,23 +250,22 @@ export class Hints {
    * replica cannot tell a retrying client whether its operation was applied.
    */
   explain(member: MemberId, entry: Entry): void {
-    const ringId = this.#view.ring?.id;
-    const message = ringId && isOfSeveral(entry) && this.#explained(entry, { id: this.#nextId(), ringId });
-    if (message) this.#outbox.peer(member, message);
+    const ringId = this.#parts.view.ring?.id;
+    const message =
+      ringId && isOfSeveral(entry) && this.#batchMessage(entry, { id: this.#parts.nextId(), ringId });
+    if (message) this.#parts.outbox.peer(member, message);
   }
 
-  /**
-   * A message with the entry and its operation list; `undefined` for a single operation or an unknown list.
-   */
-  #explained(entry: Entry, ids: Pick<Replicate, "id" | "ringId">): Decide | undefined {
-    const operations = this.#view.canAll(EXACT) ? this.#acceptor.operationsOf(entry) : [];
+  /** A message with a batch's entry and its operation list; `undefined` if there is no such list. */
+  #batchMessage(entry: Entry, ids: Pick<Replicate, "id" | "ringId">): Decide | undefined {
+    const operations = this.#parts.view.canAll(EXACT) ? this.#parts.acceptor.operationsOf(entry) : [];
     if (operations.length === 0) return undefined;
     const { version: baseVersion, origin: baseOrigin, value } = entry;
     const base = { baseVersion, baseOrigin, hadValue: value !== undefined };
     return { kind: "decide", basis: "again", entry, operations, notAfter: 0, ...base, ...ids };
   }
 
-  /** Sends one message for each version and at most 1,024 slots, again until it is acknowledged. */
+  /** Sends the missed clears, one message per version with up to 1,024 slots, until acknowledged. */
   #replayClears(member: MemberId, target: Target, ringId: RingId, now: Now): void {
     for (const [id, sent] of target.clearsInFlight) {
       if (now.monoMs - sent.sentMs > REPLAY_TIMEOUT_MS) target.clearsInFlight.delete(id);
@@ -299,22 +274,22 @@ export class Hints {
     const byVersion = new Map<number, { readonly clear: ClearHint; readonly slots: Slot[] }>();
     for (const [slot, clear] of target.cleared) {
       const group = byVersion.get(clear.version) ?? { clear, slots: [] };
-      // The clear of another attempt goes with the next round.
+      // A clear with the same version from another attempt is sent in the next round.
       if (group.slots.length < CLEAR_SLOTS_MAX && isSameClear(group.clear, clear)) group.slots.push(slot);
       byVersion.set(clear.version, group);
     }
     for (const { clear, slots } of byVersion.values()) {
       slots.sort((a, b) => a - b);
-      const id = this.#nextId();
+      const id = this.#parts.nextId();
       const { version, opClient, opSeq, attempt } = clear;
       const operation = { opClient, opSeq, attempt, begunAt: 0 };
       const message = { kind: "clearReplica", id, ringId, slots, version, ...operation } as const;
       target.clearsInFlight.set(id, { message, sentMs: now.monoMs });
-      this.#outbox.peer(member, message);
+      this.#parts.outbox.peer(member, message);
     }
   }
 
-  /** Takes an answer to a replayed clear. Returns false when the message was not one of ours. */
+  /** Handles the reply to a replayed clear. Returns false if the reply is not for a hint. */
   clearReplied(from: MemberId, reply: ClearReplicaReply, now: Now): boolean {
     const target = this.#targets.get(from);
     const message = target?.clearsInFlight.get(reply.id)?.message;
@@ -326,7 +301,7 @@ export class Hints {
         if (clear !== undefined && isSameClear(clear, message)) target.cleared.delete(slot);
       }
     }
-    if (reply.status === "fenced") this.#tellOwn(from, message);
+    if (reply.status === "fenced") this.#rehintOwnClear(from, message);
     else if (reply.status === "ok") this.#followClear(message, now);
     this.#maybeForget(from, target);
     return true;
@@ -336,25 +311,24 @@ export class Hints {
    * A later attempt has fenced this clear. Its hint may have replaced that of an earlier clear which this
    * node applied, so the earlier one is hinted again.
    */
-  #tellOwn(member: MemberId, { slots, version }: ClearReplica): void {
+  #rehintOwnClear(member: MemberId, { slots, version }: ClearReplica): void {
     for (const slot of slots) {
-      const own = this.#store.clearedVersion(slot);
+      const own = this.#parts.store.clearedVersion(slot);
       if (own > 0 && own < version) this.addClear(member, slot, { version: own, ...NO_OPERATION });
     }
   }
 
-  /**
-   * Applies the clear to this node's own copy, if it had held back because no other replica had confirmed.
-   */
+  /** Applies the clear to this node's own copies, which wait until another replica has confirmed it. */
   #followClear(message: ClearReplica, now: Now): void {
-    const { ring, self } = this.#view;
+    const { ring, self } = this.#parts.view;
     const slots = message.slots.filter(
-      (slot) => ring?.isReplica(slot, self) === true && message.version > this.#store.clearedVersion(slot),
+      (slot) =>
+        ring?.isReplica(slot, self) === true && message.version > this.#parts.store.clearedVersion(slot),
     );
-    if (slots.length > 0) this.#clearOwn({ ...message, slots }, now);
+    if (slots.length > 0) this.#parts.clearOwn({ ...message, slots }, now);
   }
 
-  /** Takes an answer to a replayed hint. Returns false when the message was not one of ours. */
+  /** Handles the reply to a replayed write. Returns false if the reply is not for a hint. */
   replicated(from: MemberId, reply: ReplicateReply, now: Now): boolean {
     const target = this.#targets.get(from);
     const sent = target?.inFlight.get(reply.id);
@@ -363,15 +337,15 @@ export class Hints {
     const hint = target.hints.get(sent.key);
     if (hint !== undefined) {
       hint.sentMs = Number.NEGATIVE_INFINITY;
-      // The target holds something that this node has never seen, though it kept the hint.
-      if (reply.status === "newer" && reply.heldVersion > sent.version) this.#repair(sent.key, now);
+      // The target has a newer version than the hinted one, which this node may lack: start a read repair.
+      if (reply.status === "newer" && reply.heldVersion > sent.version) this.#parts.repair(sent.key, now);
       const isDone = reply.status !== "clock" && reply.status !== "late" && reply.status !== "ring";
-      const held = this.#store.head(hint.slot, hint.key);
+      const held = this.#parts.store.head(hint.slot, hint.key);
       if (isDone && (held === undefined || held.version <= sent.version)) {
         this.#remove(target, sent.key);
         target.replayed++;
       } else {
-        // When the key was written again meanwhile, or refused for now, it goes out with the next window.
+        // The key was written again or the target refused it for now, so the hint is kept and resent.
         hint.sentMs = isDone ? Number.NEGATIVE_INFINITY : now.monoMs;
       }
     }
@@ -380,12 +354,13 @@ export class Hints {
   }
 
   #expire(member: MemberId, target: Target, now: Now): void {
-    // What the target was told may have been lost with its link.
-    const isTold = !hasUntoldWrites(target) && this.#view.isUsable(member);
-    if (isTold && now.monoMs - target.overflowMs > this.#options.hintWindowMs) target.slotsToSync.clear();
-    // Hints are in the order of their age, so the first young one ends the search.
+    // The notice to pull slots may have been lost if the target's link went down.
+    const isTold = !hasUntoldWrites(target) && this.#parts.view.isUsable(member);
+    if (isTold && now.monoMs - target.overflowMs > this.#parts.options.hintWindowMs)
+      target.slotsToSync.clear();
+    // Hints are ordered oldest first, so the first unexpired hint ends the search.
     for (const hint of target.hints.values()) {
-      if (now.monoMs - hint.storedMs <= this.#options.hintWindowMs) return;
+      if (now.monoMs - hint.storedMs <= this.#parts.options.hintWindowMs) return;
       this.#remove(target, hint.key);
       this.#overflow(member, target, hint.slot, "expired", now);
     }
@@ -393,7 +368,7 @@ export class Hints {
 
   #overflow(member: MemberId, target: Target, slot: Slot, reason: "overflow" | "expired", now: Now): void {
     this.#markForSync(target, slot, now);
-    this.#outbox.event({ type: "hintsDropped", target: member, count: 1, reason });
+    this.#parts.outbox.event({ type: "hintsDropped", target: member, count: 1, reason });
   }
 
   #markForSync(target: Target, slot: Slot, now: Now): void {
@@ -402,28 +377,33 @@ export class Hints {
   }
 
   #forget(member: MemberId, target: Target): void {
-    this.#giveBack(target.bytes);
+    this.#releaseBytes(target.bytes);
     this.#targets.delete(member);
     if (target.hints.size === 0) return;
-    this.#outbox.event({ type: "hintsDropped", target: member, count: target.hints.size, reason: "gone" });
+    this.#parts.outbox.event({
+      type: "hintsDropped",
+      target: member,
+      count: target.hints.size,
+      reason: "gone",
+    });
   }
 
   #maybeForget(member: MemberId, target: Target): void {
     if (target.hints.size > 0 || target.cleared.size > 0 || target.slotsToSync.size > 0) return;
     if (target.replayed > 0)
-      this.#outbox.event({ type: "hintsReplayed", target: member, count: target.replayed });
+      this.#parts.outbox.event({ type: "hintsReplayed", target: member, count: target.replayed });
     this.#targets.delete(member);
   }
 
   #remove(target: Target, key: string): void {
     if (!target.hints.delete(key)) return;
     target.bytes -= bytesOf(key);
-    this.#giveBack(bytesOf(key));
+    this.#releaseBytes(bytesOf(key));
   }
 
-  #giveBack(bytes: number): void {
+  #releaseBytes(bytes: number): void {
     this.#bytes -= bytes;
-    this.#store.reserve(this.#bytes);
+    this.#parts.store.reserve(this.#bytes);
   }
 
   #target(member: MemberId): Target {
@@ -445,7 +425,7 @@ export class Hints {
     return target;
   }
 
-  /** The members that have pending hints, sorted. For status pages. */
+  /** The members for which this node keeps hints, sorted by ID. */
   targets(): readonly MemberId[] {
     return [...this.#targets.keys()].sort(compareIds);
   }

@@ -15,7 +15,8 @@ import type { FormerHolders } from "./former-holders.ts";
 export class PreCopy {
   readonly #parts: CopyParts;
   readonly #holders: FormerHolders;
-  #copy: Copy | undefined;
+  /** The copy job in progress, if any. */
+  copy: Copy | undefined;
   #ring: Ring | undefined;
   /** The planned ring last pre-copied under the current ring, even if that pre-copy was abandoned. */
   #latestRingId: RingId | "" = "";
@@ -28,11 +29,6 @@ export class PreCopy {
     this.#holders = holders;
   }
 
-  /** The copy job in progress. */
-  get copy(): Copy | undefined {
-    return this.#copy;
-  }
-
   /** The planned ring whose pre-copy is complete; "" for none. */
   get preparedRingId(): RingId | "" {
     return this.#preparedRingId;
@@ -41,11 +37,11 @@ export class PreCopy {
   /** The pre-copy's progress; `undefined` without a planned ring. */
   get progress(): FillProgress | undefined {
     if (this.#ring === undefined) return undefined;
-    const slotsDone = this.#slots - (this.#copy?.remaining ?? 0);
+    const slotsDone = this.#slots - (this.copy?.remaining ?? 0);
     return { slotsDone, slotsTotal: this.#slots, sinceMs: this.#sinceMs };
   }
 
-  /** Whether a slot that is not this node's now is kept for the planned ring. */
+  /** Whether this node is a replica of the slot under the planned ring. */
   includes(slot: Slot): boolean {
     return this.#ring?.isReplica(slot, this.#parts.view.self) ?? false;
   }
@@ -63,7 +59,7 @@ export class PreCopy {
   begin(ring: Ring | undefined, now: Now): boolean {
     if (ring?.id === this.#ring?.id) return false;
     this.#ring = ring;
-    this.#copy = undefined;
+    this.copy = undefined;
     this.#preparedRingId = "";
     if (ring === undefined) return false;
     this.#latestRingId = ring.id;
@@ -74,19 +70,13 @@ export class PreCopy {
       .filter((slot) => !slots.counts(slot) && !slots.isWarming(slot));
     this.#slots = wanted.length;
     this.#sinceMs = now.monoMs;
-    this.#copy = new Copy(this.#parts, {
+    this.copy = new Copy(this.#parts, {
       ringId: ring.id,
-      isRehearsal: true,
-      isComparison: false,
+      isPreCopy: true,
       slots: wanted,
       candidates: (slot) => this.#holders.of(slot, view.ring, view.ring),
-      isOwing: () => true,
       needed: (slot) => sourcesNeeded(view.ring?.preferenceList(slot).length ?? 1),
       enough: () => 0,
-      waitsForFilling: () => false,
-      waitsForLeft: () => false,
-      isUrgent: () => false,
-      done: () => {},
     });
     return true;
   }
@@ -113,11 +103,11 @@ export class PreCopy {
   }
 
   advance(now: Now): void {
-    if (this.#copy === undefined) return;
-    this.#copy.advance(now);
-    if (!this.#copy.isDone) return;
-    this.#copy.notePace(now.monoMs - this.#sinceMs);
-    this.#copy = undefined;
+    if (this.copy === undefined) return;
+    this.copy.advance(now);
+    if (!this.copy.isDone) return;
+    this.copy.notePace(now.monoMs - this.#sinceMs);
+    this.copy = undefined;
     this.#preparedRingId = this.#ring?.id ?? "";
   }
 }

@@ -2,26 +2,19 @@
 // sent, in key order, so a lost answer or a restart of either side costs one message.
 
 import type { Slot } from "../../base/ids.ts";
-import type { ClusterView } from "../cluster/cluster-view.ts";
-import type { SlotStates } from "../cluster/slot-states.ts";
 import type { Pull, PullLoaded, PullNewer, PullReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
-import type { PurgeHistory } from "../purge/purge-history.ts";
 import type { Store } from "../store/store.ts";
+import type { CopyParts } from "./copy.ts";
 
-/** An answer stops after the entry that reaches one of these: a step must stay short, and a frame small. */
+/** A pull reply ends with the entry that reaches either limit, to keep steps short and frames small. */
 const ANSWER_BYTES_MAX = 128 * 1024;
 const ANSWER_ENTRIES_MAX = 128;
 
-/** Answers one pull. `isBusy`: whether callers are served here. */
+/** Builds the reply to one pull. `isBusy`: whether this node is serving client requests. */
 export function answerPull(
   pull: Pull | PullLoaded | PullNewer,
-  parts: {
-    readonly store: Store;
-    readonly slots: SlotStates;
-    readonly view: ClusterView;
-    readonly purges: PurgeHistory;
-  },
+  parts: Pick<CopyParts, "store" | "slots" | "view" | "purges">,
   isBusy: boolean,
 ): PullReply {
   const { store, slots, view, purges } = parts;
@@ -69,7 +62,7 @@ export function answerPull(
     status: "ok",
     entries,
     slotsDone: done.length,
-    // A loaded copy is incomplete: what it has purged since its snapshot says nothing about other keys.
+    // A copy loaded from a snapshot is incomplete, so purges since the load are left out of its floor.
     floors: done.map(({ slot }) => (slots.isWarming(slot) ? purges.inheritedFloor(slot) : store.floor(slot))),
     cleared: done.map(({ slot }) => store.clearedVersion(slot)),
     entitled: done.map(({ isEntitled }) => isEntitled),
@@ -78,11 +71,7 @@ export function answerPull(
   };
 }
 
-function keysAfter(
-  store: Store,
-  slot: Slot,
-  { after, since }: { readonly after: string; readonly since: number },
-): string[] {
+function keysAfter(store: Store, slot: Slot, { after, since }: { after: string; since: number }): string[] {
   const keys: string[] = [];
   for (const { key, version } of store.heads(slot)) if (key > after && version > since) keys.push(key);
   return keys.sort();

@@ -5,8 +5,8 @@
 // An unreachable member that left may not know that it left, and may have acknowledged writes together with
 // another one that left. So it is awaited as long as a dead member is.
 //
-// If more members than that were down, no in-sync source has all acknowledged writes. Then nodes with
-// snapshots merge the loaded copies of all reachable replicas, and the newest version of each key wins. No
+// If too many members were down, no in-sync source has all acknowledged writes. Then nodes with snapshots
+// merge the copies that all reachable replicas loaded from disk, and the newest version of each key wins. No
 // replica is in sync before that merge, so a delete that only some of them know is not lost.
 
 import type { RingId, Slot } from "../../base/ids.ts";
@@ -19,16 +19,10 @@ import type { Ring } from "../ring/ring.ts";
 import { Copy, type CopyParts, type FillProgress } from "./copy.ts";
 import type { FormerHolders } from "./former-holders.ts";
 
-/** The parts of a copy job, and those that warming needs in addition. */
 export interface WarmingParts extends CopyParts {
-  /**
-   * Whether this node's clock can be trusted. It cannot just after a start, and nothing is copied until then.
-   */
+  /** Whether this node's clock can be trusted. Just after a start it cannot, and copying waits. */
   isTimeKnown(now: Now): boolean;
-  /**
-   * Milliseconds for which members that left with the present ring are waited for when they cannot be
-   * reached.
-   */
+  /** How long to wait for an unreachable member that left in the last ring change. */
   readonly leftGraceMs: number;
   /** When this process started, in its monotonic clock. */
   readonly startedMs: number;
@@ -43,11 +37,12 @@ export interface WarmingParts extends CopyParts {
 export class Warming {
   readonly #parts: WarmingParts;
   readonly #holders: FormerHolders;
-  #copy: Copy | undefined;
+  /** The copy job in progress, if any. */
+  copy: Copy | undefined;
   /** Whether the current job only brings the loaded snapshot up to date. */
   #isRefreshing = false;
-  /** Slots without enough in-sync sources. Their replicas' loaded copies are merged next. */
-  #orphans: Slot[] = [];
+  /** Slots without enough in-sync sources. They are restored by merging their replicas' snapshots. */
+  #unsourcedSlots: Slot[] = [];
   /**
    * When copying may start. A restarted ring member waits until its earlier Paxos promises have expired
    * (`replica/promises.ts`).
@@ -56,26 +51,20 @@ export class Warming {
   #slots = 0;
   #sinceMs = 0;
   #filledFromFew = 0;
-  /** Until when members that left with the current ring are awaited. */
+  /** The time until which unreachable members that left in the last ring change are awaited. */
   #leftUntilMs = Number.NEGATIVE_INFINITY;
   #isLeftAwaited = false;
-  /** The current ring, if its pre-copy was complete before it took effect. */
-  #preCopiedRingId: RingId | "" = "";
+  /** The ID of the last ring whose pre-copy was complete when it took effect; otherwise "". */
+  preCopiedRingId: RingId | "" = "";
 
   constructor(parts: WarmingParts, holders: FormerHolders) {
     this.#parts = parts;
     this.#holders = holders;
   }
 
-  /** The copy job in progress. */
-  get copy(): Copy | undefined {
-    return this.#copy;
-  }
-
-  /** The progress of warming; `undefined` when no slots are being warmed. */
   get progress(): FillProgress | undefined {
-    if (this.#copy === undefined) return undefined;
-    return { slotsDone: this.#slots - this.#copy.remaining, slotsTotal: this.#slots, sinceMs: this.#sinceMs };
+    if (this.copy === undefined) return undefined;
+    return { slotsDone: this.#slots - this.copy.remaining, slotsTotal: this.#slots, sinceMs: this.#sinceMs };
   }
 
   /** Notes that the slots are warming because the node started, not because the ring changed. */
@@ -88,28 +77,23 @@ export class Warming {
     this.#leftUntilMs = now.monoMs + this.#parts.leftGraceMs;
   }
 
-  /** Notes that the current ring was pre-copied. @param ringId "" if the pre-copy was incomplete */
-  notePreCopied(ringId: RingId | ""): void {
-    this.#preCopiedRingId = ringId;
-  }
-
-  /** Drops the job in progress. Finished slots stay finished. */
+  /** Cancels the copy job in progress. Slots that are already copied are kept. */
   restart(): void {
-    this.#copy = undefined;
+    this.copy = undefined;
     this.#isRefreshing = false;
-    this.#orphans = [];
+    this.#unsourcedSlots = [];
   }
 
   advance(now: Now): void {
     const { slots, view } = this.#parts;
     const isDue = slots.warmingCount > 0 && now.monoMs >= this.#fromMs;
     this.#isLeftAwaited = now.monoMs < this.#leftUntilMs;
-    if (this.#copy === undefined && isDue && view.ring !== undefined) this.#begin(view.ring, now);
-    if (this.#copy === undefined) return;
-    this.#copy.advance(now);
-    if (this.#copy.isDone && this.#isRefreshing) this.#copyAll(view.ring!, now); // a copy has a ring
-    if (this.#copy.isDone && this.#orphans.length > 0) this.#mergeLoaded(view.ring!, now); // as above
-    if (this.#copy.isDone) this.#finish(this.#copy, now);
+    if (this.copy === undefined && isDue && view.ring !== undefined) this.#begin(view.ring, now);
+    if (this.copy === undefined) return;
+    this.copy.advance(now);
+    if (this.copy.isDone && this.#isRefreshing) this.#copyAll(view.ring!, now); // a copy has a ring
+    if (this.copy.isDone && this.#unsourcedSlots.length > 0) this.#mergeLoaded(view.ring!, now); // as above
+    if (this.copy.isDone) this.#finish(this.copy, now);
   }
 
   #begin(ring: Ring, now: Now): void {
@@ -129,22 +113,15 @@ export class Warming {
   #refresh(ring: Ring, now: Now): void {
     const { slots, loadedVersion = 0 } = this.#parts;
     this.#isRefreshing = true;
-    this.#copy = new Copy(this.#parts, {
+    this.copy = new Copy(this.#parts, {
       ringId: ring.id,
-      isRehearsal: false,
-      isComparison: false,
       since: loadedVersion,
       slots: slots.where((slot) => slots.isWarming(slot)),
       candidates: (slot) => this.#holders.ofFilling(slot, ring),
-      isOwing: () => true,
       needed: () => 1,
       enough: () => 0,
-      waitsForFilling: () => false,
-      waitsForLeft: () => false,
-      isUrgent: () => false,
-      done: () => {},
     });
-    this.#copy.advance(now);
+    this.copy.advance(now);
   }
 
   #copyAll(ring: Ring, now: Now): void {
@@ -160,16 +137,14 @@ export class Warming {
     const [urgent, others]: [Slot[], Slot[]] = [[], []];
     for (const slot of slots.where((each) => slots.isWarming(each)))
       (isUrgent(slot) ? urgent : others).push(slot);
-    this.#copy = new Copy(this.#parts, {
+    this.copy = new Copy(this.#parts, {
       ringId: ring.id,
-      isRehearsal: false,
-      isComparison: false,
       slots: [...urgent, ...others],
       candidates: (slot) => holders.ofFilling(slot, ring),
-      isOwing: (slot, member) => holders.isOwing(slot, member, ring),
+      isRequired: (slot, member) => holders.isRequired(slot, member, ring),
       needed,
       enough: needed,
-      // A member that gained the slot as well knows no more than this node, and asks the same members.
+      // A member that also gained the slot has no more data than this node, and copies from the same sources.
       waitsForFilling: (slot) => !slots.isGained(slot),
       waitsForLeft: () => this.#isLeftAwaited,
       isUrgent,
@@ -178,44 +153,38 @@ export class Warming {
           if (sources < owed(slot)) this.#filledFromFew++;
           holders.filled(slot);
           slots.settle(slot, at.monoMs);
-        } else this.#orphans.push(slot);
+        } else this.#unsourcedSlots.push(slot);
       },
     });
-    this.#copy.advance(now);
+    this.copy.advance(now);
   }
 
-  /** Whether loaded copies can be merged. Older builds cannot serve them, and would be awaited for ever. */
+  /** Whether replicas can merge their snapshots. Older builds cannot, and would be awaited for ever. */
   #hasSnapshots(): boolean {
     return this.#parts.loadedVersion !== undefined && this.#parts.view.canAll(SNAPSHOTS);
   }
 
-  /** Merges the copies that the replicas of the orphaned slots have loaded from snapshots. */
+  /** For the slots without enough in-sync sources, merges the data that replicas loaded from snapshots. */
   #mergeLoaded(ring: Ring, now: Now): void {
     const { slots } = this.#parts;
     const holders = this.#holders;
-    const orphans = this.#orphans;
-    this.#orphans = [];
-    this.#copy = new Copy(this.#parts, {
+    const unsourced = this.#unsourcedSlots;
+    this.#unsourcedSlots = [];
+    this.copy = new Copy(this.#parts, {
       ringId: ring.id,
-      isRehearsal: false,
       isOfLoaded: true,
-      isComparison: false,
-      slots: orphans,
+      slots: unsourced,
       candidates: (slot) => holders.ofFilling(slot, ring),
-      isOwing: () => true,
       needed: (slot) => ring.preferenceList(slot).length,
-      // With this node's own copy they are N - W + 1: one of these has each write that was acknowledged
-      // before all of the snapshots were taken.
+      // Together with this node's copy that makes N - W + 1, so one of them has each write that was
+      // acknowledged before all the snapshots were taken.
       enough: (slot) => sourcesNeeded(ring.preferenceList(slot).length) - 1,
-      waitsForFilling: () => false,
-      waitsForLeft: () => false,
-      isUrgent: () => false,
       done: (slot, _sources, at) => {
         holders.filled(slot);
         slots.settle(slot, at.monoMs);
       },
     });
-    this.#copy.advance(now);
+    this.copy.advance(now);
   }
 
   #finish(copy: Copy, now: Now): void {
@@ -224,7 +193,7 @@ export class Warming {
     outbox.event({ type: "fillFinished", slots: this.#slots, entries: copy.entriesReceived, ms });
     copy.notePace(ms);
     if (this.#filledFromFew > 0) outbox.event({ type: "filledFromFew", slots: this.#filledFromFew });
-    this.#copy = undefined;
+    this.copy = undefined;
   }
 
   /**
@@ -236,7 +205,7 @@ export class Warming {
     const previous = this.#holders.previous;
     if (previous === undefined) return () => false;
     const { slots } = this.#parts;
-    if (this.#preCopiedRingId === ring.id) return (slot) => slots.isGained(slot);
+    if (this.preCopiedRingId === ring.id) return (slot) => slots.isGained(slot);
     const keepsMajority = rememberByLists(
       (list, earlier) => list.filter((member) => earlier.includes(member)).length >= majorityOf(list.length),
     );

@@ -42,9 +42,9 @@ import { ABOVE_HELD, PLAIN } from "./operations.ts";
 import { isSettledFrom } from "./prepared.ts";
 import { isDead, mayBeRepeated, type Replica, type ReplicaParts, wasStored } from "./replica.ts";
 
-/** Operation lists kept, the latest for each key. Past it the oldest are dropped. */
+/** Bound on stored operation lists (one per key, of its latest batch). Past it the oldest are dropped. */
 const LISTS_MAX = 10_000;
-/** How long a client may retry an operation of a list. */
+/** How long a batch's operation list is kept: as long as a client may retry one of its operations. */
 const LIST_MS_MAX = 10_000;
 
 interface DecidedList {
@@ -57,7 +57,7 @@ interface DecidedList {
 export class Acceptor {
   readonly #parts: ReplicaParts;
   readonly #replica: Replica;
-  /** By key; insertion order is age order. */
+  /** The operation list of each key's latest batch, oldest first. */
   readonly #lists = new Map<string, DecidedList>();
 
   constructor(parts: ReplicaParts, replica: Replica) {
@@ -76,7 +76,7 @@ export class Acceptor {
     const slot = slotOfKey(key);
     const floor = store.floor(slot);
     const others = read.status === "ok" ? this.#rememberedOf(request, slot) : NONE;
-    const marks = this.#marksOf(request, read.entry);
+    const marks = this.#flagsOf(request, read.entry);
     const told = { refusedBy: 0, floor, operations: NONE, others };
     const reply = { ...told, ...marks, ...read, kind: "promised" } as const;
     if (read.status !== "ok") return reply;
@@ -93,7 +93,7 @@ export class Acceptor {
     return { ...reply, operations: this.operationsOf(read.entry) };
   }
 
-  #marksOf(
+  #flagsOf(
     { opClient, opSeq }: PromiseRequest,
     held: Entry | undefined,
   ): Pick<PromiseReply, "isPlain" | "wasAboveHeld"> {
@@ -128,9 +128,7 @@ export class Acceptor {
     return this.#parts.promises.of(slot, key);
   }
 
-  /**
-   * Promises the version to this node's own proposer, so that older versions from other nodes are refused.
-   */
+  /** Promises the version to this node's own proposer, so that other nodes' older versions are refused. */
   promiseSelf(slot: Slot, key: string, version: EntryVersion, now: Now): void {
     this.#parts.promises.make(slot, key, version, now.monoMs);
   }
@@ -148,7 +146,7 @@ export class Acceptor {
     const held = message.basis === "held" ? undefined : store.head(slot, entry.key);
     const merged = store.merge(slot, entry, now.wallMs);
     if (merged.status === "full") return { ...reply, status: "full" };
-    // Only the floor can have refused what was judged newer: anti-entropy can tell whether it is stale.
+    // The slot's floor (its highest purged version) refused the entry. Anti-entropy can tell if it is stale.
     if (merged.status === "newer" && store.head(slot, entry.key) === undefined) slots.flagForRepair(slot);
     if (merged.status === "newer" && !this.#wasStored(entry, reply.counts))
       return { ...reply, status: "newer", heldVersion: merged.heldVersion };
@@ -171,7 +169,7 @@ export class Acceptor {
       operations.retract(opClient, opSeq, held.version);
   }
 
-  /** What {@link decide} would answer before it touches the store. */
+  /** The reply that {@link decide} would give, computed without changing the store. */
   judge(
     message: Decide,
     { from, slot }: { readonly from: MemberId; readonly slot: Slot },
@@ -188,8 +186,8 @@ export class Acceptor {
     const refusal = this.#replica.refusalOf(request, { from, slot }, now);
     if (refusal !== undefined) return reply(refusal);
     const held = store.head(slot, entry.key);
-    const passedBy = this.#passedBy(message, slot, held);
-    if (passedBy > 0) return reply("newer", passedBy);
+    const supersededBy = this.#supersededBy(message, slot, held);
+    if (supersededBy > 0) return reply("newer", supersededBy);
     if (held !== undefined && isSameVersion(held, entry)) return reply("stored");
     if (this.#wasStored(entry, counts)) return reply("stored");
     const isAbandoned = purpose === "client" && this.#isAbandoned(message, held);
@@ -203,8 +201,8 @@ export class Acceptor {
     const isCleared = message.hadValue && message.baseVersion <= cleared && !isBaseStillHeld(message, held);
     const isFitting = !isCleared && (basis !== "held" || this.#isBase(message, held, now));
     const isAbove = isNewer && entry.version > cleared;
-    // A version that is only stored again was not checked against a transaction prepared here, unless the
-    // prepared entry is its base.
+    // A re-proposed version was not checked against a transaction's write intent on this replica, unless that
+    // intent is its base.
     const isBlind = basis === "again" && held !== undefined && message.baseVersion !== held.version;
     const isKept = isBlind && transactions.keeps(held, entry, now);
     const mayStore = !isKept && promises.mayStore(slot, entry.key, entry);
@@ -222,7 +220,7 @@ export class Acceptor {
    * was told that the operation is unknown. Returns that newer version; 0 for none, and for all other
    * messages.
    */
-  #passedBy({ entry, operations }: Decide, slot: Slot, held: EntryHead | undefined): number {
+  #supersededBy({ entry, operations }: Decide, slot: Slot, held: EntryHead | undefined): number {
     if (operations.length === 0 || isOfSeveral(entry)) return 0;
     const { store, promises } = this.#parts;
     if (!promises.mayStore(slot, entry.key, entry)) return promises.of(slot, entry.key);
@@ -236,7 +234,7 @@ export class Acceptor {
    */
   #isBase(message: Decide, held: EntryHead | undefined, now: Now): boolean {
     const { baseVersion: version, baseOrigin: origin, hadValue, entry } = message;
-    // This replica has not heard yet how the transaction ended.
+    // This replica holds a write intent, and has not yet learned the outcome of its transaction.
     if (held !== undefined && isPrepared(held)) return isSettledFrom({ version, origin }, held);
     const isSame = held !== undefined && isSameVersion(held, { version, origin });
     if (hadValue) return isSame;
@@ -246,15 +244,15 @@ export class Acceptor {
     return value === undefined || !isKept(value, now.wallMs);
   }
 
-  /** Stored before, and overwritten since: the answer was lost. */
+  /** Whether this replica stored the entry earlier, so that the message is a retry after a lost reply. */
   #wasStored(entry: Entry, countsNow: boolean): boolean {
     const known = this.#parts.operations.find(entry.opClient, entry.opSeq);
     return entry.opClient > 0 && wasStored(entry, known, countsNow);
   }
 
   /**
-   * Whether a later attempt of one of the operations has fenced this one. A version that is stored again is
-   * not an attempt: it may have been stored long ago.
+   * Whether a later attempt of one of the operations has fenced this proposal. A re-proposed version is
+   * exempt, because it may have been stored long ago.
    */
   #isFenced({ entry, operations, basis }: Decide): boolean {
     if (basis === "again") return false;
@@ -311,7 +309,7 @@ function isHint({ basis, notAfter }: Decide, isOwn: boolean): boolean {
   return basis === "again" && notAfter === 0 && !isOwn;
 }
 
-/** Like `rememberedOf` in `decide.ts`; for a batch, the attempt number. */
+/** The result recorded for retries of the entry's operation; for a batch, the attempt number. */
 export function rememberedOfAny(entry: Entry): number {
   return isOfSeveral(entry) ? entry.opAttempt : rememberedOf(entry);
 }

@@ -29,6 +29,9 @@ export type Decision =
     }
   | { readonly type: "refuse"; readonly code: ErrorCode; readonly message: string };
 
+const KEEP: Decision = { type: "keep", outcome: false };
+const DELETE: Decision = { type: "write", outcome: true, value: undefined, format: 0, expiresAt: 0 };
+
 /** The fields of the current entry that a decision may depend on. */
 export type Current = Pick<Entry, "value" | "format" | "expiresAt" | "version">;
 
@@ -59,21 +62,23 @@ export function needsCurrent(change: Change): boolean {
 }
 
 /**
+ * Computes the effect of a write on the key's current value.
+ *
  * @param current See {@link currentFor}.
- * @param wallMs Cluster wall time, from which a ttl counts.
+ * @param wallMs Cluster wall time, from which a TTL counts.
  */
 export function decide(change: Change, current: Current | undefined, wallMs: number): Decision {
   switch (change.type) {
     case "set": {
-      if (!conditionHolds(change, current)) return { type: "keep", outcome: false };
+      if (!conditionHolds(change, current)) return KEEP;
       const expiresAt = instantAfter(change.ttlMs, wallMs);
       return { type: "write", outcome: true, value: change.value, format: change.format, expiresAt };
     }
     case "delete":
-      if (current === undefined) return { type: "keep", outcome: false };
-      return { type: "write", outcome: true, value: undefined, format: 0, expiresAt: 0 };
+      if (current === undefined) return KEEP;
+      return DELETE;
     case "touch": {
-      if (current === undefined) return { type: "keep", outcome: false };
+      if (current === undefined) return KEEP;
       // The entry keeps its stale-while-revalidate period.
       const staleMs = current.expiresAt - freshUntil(current);
       const expiresAt = instantAfter(change.ttlMs === 0 ? 0 : change.ttlMs + staleMs, wallMs);
@@ -82,35 +87,27 @@ export function decide(change: Change, current: Current | undefined, wallMs: num
     case "increment":
       return increment(change, current, wallMs);
     case "put": {
-      if (!conditionHolds(change, current)) return { type: "keep", outcome: false };
+      if (!conditionHolds(change, current)) return KEEP;
       const { value, format, expiresAt } = change;
       if (isPrepared(change)) return { type: "write", outcome: true, ...preparedOver(value, current) };
-      if (value === undefined)
-        return { type: "write", outcome: true, value: undefined, format: 0, expiresAt: 0 };
+      if (value === undefined) return DELETE;
       if (change.condition !== "version" || hasMetadata(format, value) || standsForNothing(current!))
         return { type: "write", outcome: true, value, format, expiresAt };
       // A compare-and-set edit keeps the entry's tags, unless it brings its own.
       const staleMs = current!.expiresAt - freshUntil(current!);
       const edited = withMetadataOf(current!, { value, format });
-      return {
-        type: "write",
-        outcome: true,
-        ...edited,
-        expiresAt: expiresAt === 0 ? 0 : expiresAt + staleMs,
-      };
+      const keptUntil = expiresAt === 0 ? 0 : expiresAt + staleMs;
+      return { type: "write", outcome: true, ...edited, expiresAt: keptUntil };
     }
     case "commit":
       // A transaction is not decided on the value of one key (`transactions/transaction.ts`).
-      return { type: "keep", outcome: false };
+      return KEEP;
     default:
       return assertNever(change);
   }
 }
 
-/**
- * The expiry instant; 0 for no ttl. Capped at the largest safe integer, because peers refuse a frame with a
- * larger one.
- */
+/** The expiry time; 0 for no TTL. Capped at the largest safe integer, which is the limit on the wire. */
 function instantAfter(ttlMs: number, wallMs: number): number {
   return ttlMs === 0 ? 0 : Math.min(Number.MAX_SAFE_INTEGER, Math.ceil(wallMs + ttlMs));
 }
@@ -140,11 +137,8 @@ function increment(
 ): Decision {
   const base = current === undefined ? 0 : numberIn(current);
   if (base === undefined || (integersOnly && !Number.isSafeInteger(base))) {
-    return {
-      type: "refuse",
-      code: "ERR_NOT_A_NUMBER",
-      message: "Cannot increment: the value is not a number",
-    };
+    const message = "Cannot increment: the value is not a number";
+    return { type: "refuse", code: "ERR_NOT_A_NUMBER", message };
   }
   const sum = base + by;
   const isExact = !Number.isInteger(base) || !Number.isInteger(by) || Number.isSafeInteger(sum);
@@ -176,18 +170,12 @@ export function numberIn(entry: Pick<Entry, "value" | "format">): number | undef
 /** The `format` of a tombstone whose delete found nothing, so that retries get the same answer. */
 export const FOUND_NOTHING: ValueFormat = 1;
 
-/**
- * The result that replicas record to answer an operation's retries: an increment's number, {@link
- * FOUND_NOTHING}, or 0.
- */
+/** The result recorded to answer a write's retries: a counter's value, {@link FOUND_NOTHING}, or 0. */
 export function rememberedOf(entry: Entry): number {
   return entry.value === undefined ? entry.format : (numberIn(entry) ?? 0);
 }
 
-/**
- * An operation's outcome, from the results that replicas recorded. A replica on which the value has expired
- * reports 0.
- */
+/** A retried write's outcome, from the results that replicas recorded (0 where the value has expired). */
 export function outcomeOf(change: Change, remembered: readonly number[]): Outcome {
   const number = remembered.find((each) => each !== 0) ?? 0;
   if (change.type === "increment") return number;

@@ -18,19 +18,16 @@
 
 import { mix32 } from "../../base/hash.ts";
 
-/** One remembered operation. */
+/** A replica's deduplication record for one client write. */
 export interface KnownOperation {
-  /** Attempts below this are refused. */
+  /** The fence: attempts with a lower number are refused. */
   readonly fence: number;
   /** The version stored here, 0 when only the fence is known; and the latest attempt that wrote it. */
   readonly version: number;
   readonly attempt: number;
   /** The result that answers retries (`rememberedOf` in decide.ts). */
   readonly number: number;
-  /**
-   * Whether this replica was in sync when it stored the version. If so, it knew of no newer acknowledged
-   * write.
-   */
+  /** Whether this replica was in sync when it stored the version, and so knew of no newer write. */
   readonly isCounted: boolean;
 }
 
@@ -46,7 +43,7 @@ const NOTHING: KnownOperation = Object.freeze({
 // (`quorum/retry-outcome.ts`).
 /** An unconditional client write, not a copy or repair of one. */
 export const PLAIN = 1;
-/** A coordinator chose the version above everything it held. A client cannot do that on the fast path. */
+/** A coordinator chose the version above all that it held. Not set for direct writes from clients. */
 export const ABOVE_HELD = 2;
 
 /** The operation fields of a message that belongs to no client operation. */
@@ -55,19 +52,19 @@ export const NO_OPERATION = Object.freeze({ opClient: 0, opSeq: 0, attempt: 0, b
 /** Records are numbered from 1, so that zeroed memory means "no record". */
 const NONE = 0;
 
-// The fields of a record, side by side: those that need a double, and those that have 32 bits.
+// Record layout: field offsets in the array of doubles, and in the array of 32-bit words.
 const DOUBLES = 4;
 const CLIENT = 0;
 const SEQ = 1;
-/** Negative if this replica was not in sync. */
+/** Offset of the stored version, which is negated if this replica was not in sync at the time. */
 const VERSION = 2;
 const NUMBER = 3;
 const WORDS = 3;
 const FENCE = 0;
 const ATTEMPT = 1;
-const BEFORE = 2;
+const PREVIOUS = 2;
 
-/** Bounded memory of operations. Clients are numbered above 0. */
+/** A bounded table of recent writes, by client ID and sequence number. Client IDs are above 0. */
 export class OperationTable {
   readonly #countMax: number;
   // Allocated in full: the OS commits pages on first write, and growing the arrays would cause a pause.
@@ -91,7 +88,7 @@ export class OperationTable {
     return this.#size;
   }
 
-  /** What is known of an operation: all zeros when nothing is. */
+  /** The operation's record; all zeros if the operation is unknown. */
   find(client: number, seq: number): KnownOperation {
     const record = this.#find(client, seq);
     if (record === NONE) return NOTHING;
@@ -124,26 +121,26 @@ export class OperationTable {
   record(client: number, seq: number, stored: Omit<KnownOperation, "fence">, marks = 0): void {
     if (client === 0) return;
     const record = this.#findOrAdd(client, seq);
-    if (!this.#isStoredAs(record, stored.version)) this.#unstore(record);
+    if (!this.#isStoredAs(record, stored.version)) this.#clearVersion(record);
     this.#raise(record * WORDS + FENCE, stored.attempt);
     this.#raise(record * WORDS + ATTEMPT, stored.attempt);
     this.#doubles[record * DOUBLES + VERSION] = stored.isCounted ? stored.version : -stored.version;
     this.#marks[record]! |= marks;
-    // An entry that has expired in the meantime arrives without its number.
+    // An increment whose entry has expired in the meantime arrives without its result, so keep the old one.
     if (stored.number !== 0) this.#doubles[record * DOUBLES + NUMBER] = stored.number;
   }
 
   /** Forgets the operation's version, which turned out never to have been chosen. The fence stays. */
   retract(client: number, seq: number, version: number): void {
     const record = this.#find(client, seq);
-    if (record !== NONE && this.#isStoredAs(record, version)) this.#unstore(record);
+    if (record !== NONE && this.#isStoredAs(record, version)) this.#clearVersion(record);
   }
 
   #isStoredAs(record: number, version: number): boolean {
     return Math.abs(this.#doubles[record * DOUBLES + VERSION]!) === version;
   }
 
-  #unstore(record: number): void {
+  #clearVersion(record: number): void {
     this.#doubles[record * DOUBLES + VERSION] = 0;
     this.#doubles[record * DOUBLES + NUMBER] = 0;
     this.#words[record * WORDS + ATTEMPT] = 0;
@@ -154,19 +151,19 @@ export class OperationTable {
     if (attempt > this.#words[word]!) this.#words[word] = attempt;
   }
 
-  /** The number of the record. */
+  /** The position of the operation's record in the buffer, or `NONE`. */
   #find(client: number, seq: number): number {
-    let record = this.#index[this.#homeOf(client, seq)]!;
+    let record = this.#index[this.#bucketOf(client, seq)]!;
     while (record !== NONE) {
       const at = record * DOUBLES;
       if (this.#doubles[at + SEQ] === seq && this.#doubles[at + CLIENT] === client) break;
-      const before = this.#words[record * WORDS + BEFORE]!;
+      const before = this.#words[record * WORDS + PREVIOUS]!;
       record = this.#ageOf(before) > this.#ageOf(record) ? before : NONE;
     }
     return record;
   }
 
-  /** 0 for the newest. */
+  /** How many records were added after this record. */
   #ageOf(record: number): number {
     return this.#newest - record + (record > this.#newest ? this.#countMax : 0);
   }
@@ -176,27 +173,27 @@ export class OperationTable {
     if (known !== NONE) return known;
     const record = this.#newest === this.#countMax ? 1 : this.#newest + 1;
     if (this.#size === this.#countMax) this.#forget(record);
-    const home = this.#homeOf(client, seq);
+    const bucket = this.#bucketOf(client, seq);
     this.#doubles[record * DOUBLES + CLIENT] = client;
     this.#doubles[record * DOUBLES + SEQ] = seq;
-    this.#words[record * WORDS + BEFORE] = this.#index[home]!;
-    this.#index[home] = record;
+    this.#words[record * WORDS + PREVIOUS] = this.#index[bucket]!;
+    this.#index[bucket] = record;
     this.#newest = record;
     this.#size++;
     return record;
   }
 
-  /** The oldest of all is the last of its chain. */
+  /** Evicts the oldest record. It is the last in its hash chain, so only the index can need an update. */
   #forget(record: number): void {
     const at = record * DOUBLES;
-    const home = this.#homeOf(this.#doubles[at + CLIENT]!, this.#doubles[at + SEQ]!);
-    if (this.#index[home] === record) this.#index[home] = NONE;
-    this.#unstore(record);
+    const bucket = this.#bucketOf(this.#doubles[at + CLIENT]!, this.#doubles[at + SEQ]!);
+    if (this.#index[bucket] === record) this.#index[bucket] = NONE;
+    this.#clearVersion(record);
     this.#words[record * WORDS + FENCE] = 0;
     this.#size--;
   }
 
-  #homeOf(client: number, seq: number): number {
+  #bucketOf(client: number, seq: number): number {
     return hashOf(client, seq) & (this.#index.length - 1);
   }
 }

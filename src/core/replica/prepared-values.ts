@@ -5,7 +5,7 @@ import type { Now } from "../machine.ts";
 import type { Entry } from "../messages/values.ts";
 import type { EntryHead } from "../store/store.ts";
 
-/** Resolves entries that a transaction has prepared (`prepared.ts`). */
+/** Resolves write intents: entries that a transaction has prepared for two-phase commit (`prepared.ts`). */
 export interface PreparedValues {
   /** The keys that are prepared on this node and whose transaction is undecided. */
   unsettled(): readonly string[];

@@ -17,32 +17,27 @@ import {
   VALUE_FORMAT,
   type ValueFormat,
 } from "../messages/values.ts";
-import { PREPARED_UNTIL, RECORD_PREFIX } from "../store/entry.ts";
+import { type EntryVersion, PREPARED_UNTIL, RECORD_PREFIX } from "../store/entry.ts";
 
-/**
- * How a transaction ended. `lost`: the outcome is unknown for good, and its values are gone as if evicted.
- */
+/** How a transaction ended. `lost`: the outcome can never be known, and its values count as evicted. */
 export type TransactionOutcome = "lost" | "aborted" | "committed";
 
-/** How much each outcome raises the origin, so that the better-informed replica wins. */
-const ORIGIN_STEPS = { lost: 1, aborted: 2, committed: 3 } as const satisfies Record<
-  TransactionOutcome,
-  number
->;
-/** The highest origin of a node's versions: there must be room above it. */
+/** Added to an entry's origin (the version tie-breaker) per outcome, so that a known outcome beats `lost`. */
+const ORIGIN_STEPS: Readonly<Record<TransactionOutcome, number>> = { lost: 1, aborted: 2, committed: 3 };
+/** The highest origin (version tie-breaker) that a node may use, leaving room for `ORIGIN_STEPS`. */
 export const ORIGIN_MAX = 0xffff_ffff - ORIGIN_STEPS.committed;
 
 /** The decoded value of a prepared entry. */
 export interface Prepared {
   /** The key of the transaction's record. */
   readonly record: string;
-  /** Cluster wall time. */
+  /** When the transaction prepared the key, in cluster wall time. */
   readonly preparedMs: number;
   readonly before: Content & { readonly version: number };
   readonly after: Content;
 }
 
-/** The key of a transaction's record. `id`: a name in ASCII that no other transaction has. */
+/** The key of a transaction's record. `id` must be ASCII and unique to the transaction. */
 export function recordKeyOf(id: string): string {
   return RECORD_PREFIX + id;
 }
@@ -70,14 +65,8 @@ export function prepareChange(
   const after = isRead ? NOTHING : { value, format, expiresAt };
   const before = { ...NOTHING, version: 0 };
   const bytes = pack({ record, preparedMs: Math.floor(wallMs), before, after }, isRead);
-  return {
-    type: "put",
-    value: bytes,
-    format: VALUE_FORMAT.msgpack,
-    expiresAt: PREPARED_UNTIL,
-    condition,
-    ifVersion,
-  };
+  const content = { value: bytes, format: VALUE_FORMAT.msgpack, expiresAt: PREPARED_UNTIL };
+  return { type: "put", ...content, condition, ifVersion };
 }
 
 /** The prepared value, with the current entry filled in as the old value. */
@@ -121,7 +110,7 @@ function pack({ record, preparedMs, before, after }: Prepared, isRead: boolean):
   return bytes;
 }
 
-/** Stands in for a prepared value that cannot be decoded. */
+/** The fallback for a prepared value that cannot be decoded. */
 const BROKEN: Prepared = Object.freeze({
   record: `${RECORD_PREFIX}broken`,
   preparedMs: 0,
@@ -164,11 +153,8 @@ export function settledEntry(entry: Entry, outcome: TransactionOutcome): Entry {
   return { ...entry, value, format, expiresAt, origin };
 }
 
-/** Whether the version is one that takes the place of the prepared one. */
-export function isSettledFrom(
-  { version, origin }: Pick<Entry, "version" | "origin">,
-  prepared: Pick<Entry, "version" | "origin">,
-): boolean {
+/** Whether the version is the result of committing, aborting or losing the `prepared` entry. */
+export function isSettledFrom({ version, origin }: EntryVersion, prepared: EntryVersion): boolean {
   const steps = origin - prepared.origin;
   return version === prepared.version && steps > 0 && steps <= ORIGIN_STEPS.committed;
 }

@@ -22,7 +22,7 @@ import { type EntryVersion, isSameVersion } from "../store/entry.ts";
  */
 export const PROMISE_MS = 1_000;
 
-/** Promises kept by key. Each is a write in flight, or one whose proposer died before it was stored. */
+/** Bound on per-key promises (invariant 4). Each is for a write in flight, or one whose proposer died. */
 const PROMISES_MAX = 10_000;
 
 interface Promised extends EntryVersion {
@@ -30,9 +30,9 @@ interface Promised extends EntryVersion {
   readonly untilMs: number;
 }
 
-/** One replica's promises. Instants are monotonic. */
+/** One replica's Paxos promises. All times are from the monotonic clock. */
 export class Promises {
-  /** Insertion order is age order, in both. */
+  /** Promises per key and per slot. Both maps are ordered oldest first. */
   readonly #byKey = new Map<string, Promised>();
   readonly #bySlot = new Map<Slot, { readonly version: number; readonly untilMs: number }>();
 
@@ -49,21 +49,17 @@ export class Promises {
     return promised === undefined || entry.version > promised.version || isSameVersion(entry, promised);
   }
 
-  /** Promises the version. It must be above all that was promised for the key. */
+  /** Promises the version, which must exceed all earlier promises for the key. */
   make(slot: Slot, key: string, { version, origin }: EntryVersion, nowMs: number): void {
     this.#byKey.delete(key);
     this.#byKey.set(key, { slot, version, origin, untilMs: nowMs + PROMISE_MS });
     if (this.#byKey.size <= PROMISES_MAX) return;
     const [oldest, promised] = this.#byKey.entries().next().value!; // there is one: it was just added
     this.#byKey.delete(oldest);
-    this.#makeForSlot(promised.slot, promised.version, nowMs);
-  }
-
-  /** Promises the version for every key of the slot. */
-  #makeForSlot(slot: Slot, version: number, nowMs: number): void {
-    const before = this.#bySlot.get(slot)?.version ?? 0;
-    this.#bySlot.delete(slot);
-    this.#bySlot.set(slot, { version: Math.max(version, before), untilMs: nowMs + PROMISE_MS });
+    const before = this.#bySlot.get(promised.slot)?.version ?? 0;
+    const widened = { version: Math.max(promised.version, before), untilMs: nowMs + PROMISE_MS };
+    this.#bySlot.delete(promised.slot);
+    this.#bySlot.set(promised.slot, widened);
   }
 
   /** Notes that the key now holds the version, which ends any promise up to it. */

@@ -48,7 +48,6 @@ import { ABOVE_HELD, type KnownOperation, type OperationTable, PLAIN } from "./o
 import type { PreparedValues } from "./prepared-values.ts";
 import type { Promises } from "./promises.ts";
 
-/** What a replica works with. */
 export interface ReplicaParts {
   readonly store: Store;
   readonly clock: HybridClock;
@@ -62,7 +61,7 @@ export interface ReplicaParts {
   /** Whether this node's clock can be trusted. It cannot in the first moments after a start. */
   isTimeKnown(now: Now): boolean;
   readonly transactions: Pick<PreparedValues, "keeps">;
-  /** The entry was stored, now or before. */
+  /** Called when a write is accepted, including a duplicate of a write that was stored earlier. */
   onStored(entry: Entry, now: Now): void;
 }
 
@@ -100,7 +99,7 @@ export class Replica {
     const known = operations.find(request.opClient, request.opSeq);
     if (request.opClient > 0) operations.fence(request.opClient, request.opSeq, request.attempt);
     const entry = store.peek(slot, request.key);
-    // The read goes to every replica, so it needs no use report.
+    // A quorum read reaches every replica, so each counts the access itself, without an access report.
     if (entry?.value !== undefined) store.countUse(slot, store.hashOf(request.key));
     const knowledge = known.version > 0 ? { version: known.version, outcome: known.number } : undefined;
     if (isFormer) {
@@ -124,9 +123,7 @@ export class Replica {
     };
   }
 
-  /**
-   * Explains why this replica lacks a version that others hold. A missed write triggers anti-entropy.
-   */
+  /** Explains why this replica lacks a version that others hold. A missed write triggers anti-entropy. */
   explainAbsence(question: AbsenceQuestion): AbsenceCause {
     const slot = slotOfKey(question.key);
     const cause = this.#parts.purges.causeOf(slot, question);
@@ -144,7 +141,7 @@ export class Replica {
     return this.#parts.operations.find(opClient, opSeq).number;
   }
 
-  /** Whether the entry's version is dead, as far as this replica knows (invariant 3b). */
+  /** Whether the entry is from an attempt that a retry superseded under another version (invariant 3b). */
   isDead(entry: Entry): boolean {
     return isDead(entry, this.#parts.operations.find(entry.opClient, entry.opSeq));
   }
@@ -157,13 +154,13 @@ export class Replica {
     const { operations, slots } = this.#parts;
     const { version, opClient, opSeq, opAttempt: attempt } = entry;
     if (!mayBeRepeated(version, now) || opClient === 0 || !slots.counts(slot)) return;
-    // The entry of a batch does not name its operations.
+    // A batch's entry does not list its operations, so this replica can no longer rule out any earlier write.
     if (isOfSeveral(entry)) slots.countAnew(slot, now.monoMs);
     else if (operations.find(opClient, opSeq).version === 0)
       operations.record(opClient, opSeq, { version, attempt, number: rememberedOf(entry), isCounted: false });
   }
 
-  /** @param now With cluster wall time. @param slot of the entry's key */
+  /** Stores a replicated write unless it must be refused. `now` must carry cluster wall time. */
   replicate(
     request: Replicate,
     from: MemberId,
@@ -184,10 +181,11 @@ export class Replica {
     if (merged.status === "full") return { ...reply, status: "full" };
     const { version, opClient, opSeq, opAttempt: attempt } = entry;
     if (merged.status === "newer" && !isHeldAsFloor) {
-      // The floor may have refused a write that the others acknowledge: anti-entropy can tell.
+      // The slot's floor (its highest purged version) may have refused a write that the other replicas
+      // acknowledge. Anti-entropy can tell.
       if (store.head(slot, entry.key) === undefined && version > store.clearedVersion(slot))
         slots.flagForRepair(slot);
-      // A repair asks whether something newer is here: "stored" would say that nothing is.
+      // A read repair must learn that a newer version exists, so only a client write is answered "stored".
       const known = operations.find(opClient, opSeq);
       const isKept = request.purpose === "client" && wasStored(entry, known, slots.counts(slot));
       if (!isKept) return { ...reply, status: "newer", heldVersion: merged.heldVersion };
@@ -206,8 +204,8 @@ export class Replica {
   }
 
   /**
-   * What {@link replicate} would answer before it touches the store. There `stored` may still turn into
-   * `newer` or `full`.
+   * The reply that {@link replicate} would give, computed without changing the store. The store may still
+   * turn `stored` into `newer` or `full`.
    */
   judge(
     request: Replicate,
@@ -223,14 +221,14 @@ export class Replica {
     const known = operations.find(entry.opClient, entry.opSeq);
     const held = store.head(slot, entry.key);
     const isAgain = isWrittenAgain(request, held, known);
-    const isSuperseded = purpose === "client" ? !isAgain && isFenced(entry, known) : isDead(entry, known);
+    const isFenced = !isAgain && entry.opAttempt < known.fence; // invariant 3a
+    const isSuperseded = purpose === "client" ? isFenced : isDead(entry, known);
     const refusal = this.refusalOf(request, { from, slot }, now) ?? (isSuperseded ? "fenced" : undefined);
     if (refusal !== undefined) return { ...reply, status: refusal };
     const otherVersion = purpose === "client" && !isAgain ? otherVersionOf(request, held, known) : 0;
     if (otherVersion > 0)
       return { ...reply, status: "newer", heldVersion: Math.max(otherVersion, held?.version ?? 0) };
-    // A write that was decided on an absent key (0) is not outdated by a later clear: the key is still
-    // absent.
+    // A write decided on an absent key (`over` is 0) survives a later clear: the key is still absent.
     const heldVersion = held?.version ?? (request.over > 0 ? store.clearedVersion(slot) : 0);
     const isSame = held !== undefined && (isSameWrite(held, entry) || isEarlierRound(held, entry));
     const isKept = wasStored(entry, known, slots.counts(slot)) && !isHidden(entry, held);
@@ -258,9 +256,9 @@ export class Replica {
   }
 
   /**
-   * A tombstone that was dropped for space has left its version as the slot's floor, so the delete is still
-   * held. The same is true under any higher floor. But a client's delete must also be newer than what was
-   * acknowledged before it.
+   * Whether the slot's floor (its highest purged version) already represents this delete. That holds if the
+   * floor equals the tombstone's version. A higher floor also suffices, except for a client's delete, which
+   * must be newer than all writes acknowledged before it.
    */
   #isHeldAsFloor({ entry, purpose }: Replicate, heldVersion: number): boolean {
     if (entry.value !== undefined) return false;
@@ -276,13 +274,13 @@ export class Replica {
   ): ReplicateStatus | undefined {
     const { view, outbox, isTimeKnown } = this.#parts;
     const { entry, purpose } = request;
-    // `ring` means "retry later": by a clock that is far ahead, the value would count as expired.
+    // `ring` makes the sender retry. An unchecked clock may be far ahead, and would expire the value early.
     if (view.ring === undefined || !isTimeKnown(now)) return "ring";
     if (purpose === "client" && request.ringId !== view.ring.id) return "ring";
     if (!view.ring.isReplica(slot, view.self)) return "notReplica";
     if (request.notAfter > 0 && now.monoMs > request.notAfter) return "late";
-    // This node's own writes are excepted. They follow what the others accepted, and then it is this node's
-    // wall clock that is slow.
+    // This node's own writes are exempt from the skew check. Their versions follow those that other nodes
+    // accepted, so if they look too far ahead, this node's wall clock is slow.
     if (from !== view.self && purpose === "client" && this.#isTooFarAhead(slot, entry, now)) {
       const aheadMs = Math.round((entry.version - stampOf(now.wallMs)) / 4096);
       outbox.event({ type: "versionRefused", member: from, aheadMs });
@@ -291,7 +289,7 @@ export class Replica {
     return undefined;
   }
 
-  /** Invariant 5. */
+  /** Whether the version is too far ahead of both the wall clock and the held version (invariant 5). */
   #isTooFarAhead(slot: Slot, { key, version }: Entry, { wallMs }: Now): boolean {
     const { store, clockSkewMsMax: skewMsMax } = this.#parts;
     if (!isTooFarAhead(version, { wallMs, skewMsMax, held: 0 })) return false;
@@ -299,7 +297,7 @@ export class Replica {
     return isTooFarAhead(version, { wallMs, skewMsMax, held });
   }
 
-  /** A version from a clock too far ahead is answered with `ring` as well, which means "not now". */
+  /** Handles either phase of a clear. A version too far ahead gets the status `ring`, meaning "retry". */
   clear(request: ClearReplica, now: Now): ClearReplicaReply {
     const { store, view, clock, clockSkewMsMax: skewMsMax, operations, slots: states } = this.#parts;
     const { slots, version, opClient, opSeq, attempt } = request;
@@ -326,8 +324,8 @@ export class Replica {
   }
 
   /**
-   * For each slot, whether this replica's answer counts (invariant 4). For a first attempt the invariant
-   * matters only in slots gained by a ring change: the former replicas may know a later attempt.
+   * For each slot, whether this replica's answer counts towards the quorum (invariant 4). For a first attempt
+   * the invariant matters only in slots gained by a ring change: former replicas may know a later attempt.
    */
   #countsForClear({ slots, version, attempt, begunAt }: ClearReplica, known: number): boolean[] {
     const { slots: states } = this.#parts;
@@ -350,13 +348,7 @@ function marksOf({ purpose, entry, over, notAfter }: Replicate, from: MemberId):
   return (entry.value === undefined ? 0 : PLAIN) | (from === NO_MEMBER ? 0 : ABOVE_HELD);
 }
 
-// The functions below inspect the record of an entry's operation. For client 0 (no operation) the record is
-// all zeros.
-
-/** A later attempt has asked about the operation here, so this one is not to be stored (invariant 3a). */
-function isFenced({ opAttempt }: Entry, known: KnownOperation): boolean {
-  return opAttempt < known.fence;
-}
+// In the functions below, `known` is the deduplication record of the entry's operation; all zeros if none.
 
 /**
  * Whether read repair is rewriting the operation's stored version above a dead one (invariant 3d). Every
@@ -370,7 +362,7 @@ function isWrittenAgain(
   return known.version > 0 && known.version === over && held?.version === over && entry.version > over;
 }
 
-/** A later attempt completed under another version (invariant 3b). */
+/** Whether a later attempt of the operation completed under another version (invariant 3b). */
 export function isDead(
   { version, opAttempt }: Pick<Entry, "version" | "opAttempt">,
   known: KnownOperation,
@@ -413,7 +405,7 @@ function isHidden(entry: Entry, held: EntryHead | undefined): boolean {
   return held !== undefined && isOf(held, entry) && held.version > entry.version;
 }
 
-/** Whether some replica may hold the version, after this answer. */
+/** Whether another replica may store a version that this replica answers with `status`. */
 function mayBeHeld(status: ReplicateStatus): boolean {
   return status === "stored" || status === "newer" || status === "fenced";
 }
@@ -421,9 +413,7 @@ function mayBeHeld(status: ReplicateStatus): boolean {
 const HOT = Object.freeze({ cold: false });
 const COLD = Object.freeze({ cold: true });
 
-/**
- * Compares the operation too: a node that restarts after its clock was set back may issue a version twice.
- */
+/** Whether version and operation ID both match. A node whose clock was set back may reuse a version. */
 function isSameWrite(held: EntryHead, entry: Entry): boolean {
   return isOf(held, entry) && compareVersions(held, entry) === 0;
 }

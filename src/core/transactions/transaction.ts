@@ -9,14 +9,14 @@
 import type { Now } from "../machine.ts";
 import type { TransactionItem } from "../messages/values.ts";
 import { prepareChange, type TransactionOutcome } from "../replica/prepared.ts";
-import type { WriteResult } from "../write/write-result.ts";
+import { failure, type WriteResult } from "../write/write-result.ts";
 import type { OwnReply, Transactions, TransactionsParts } from "./transactions.ts";
 
 export interface TransactionPlan {
-  /** The key of its record. */
+  /** The key of the transaction record, which stores the commit or abort decision. */
   readonly record: string;
   readonly items: readonly TransactionItem[];
-  /** Whether another attempt may have been made. */
+  /** Whether this is a retry, so that an earlier attempt may already have run the transaction. */
   readonly isRepeat: boolean;
   readonly untilMs: number;
 }
@@ -27,7 +27,7 @@ export class Transaction {
   readonly #call: TransactionsParts["call"];
   readonly #plan: TransactionPlan;
   readonly #answer: (result: WriteResult, now: Now) => void;
-  /** Prepare requests that are not answered yet. */
+  /** The number of prepare requests that have not been answered yet. */
   #left: number;
   #isDeciding = false;
 
@@ -89,10 +89,6 @@ export class Transaction {
 
 const DONE: WriteResult = Object.freeze({ status: "ok", outcome: true });
 const CONFLICT: WriteResult = Object.freeze({ status: "ok", outcome: false });
-const UNKNOWN: WriteResult = Object.freeze({
-  status: "failed",
-  code: "ERR_TIMEOUT",
-  message: "The record of the transaction could not be reached in time",
-  applied: "maybe",
-  elsewhere: true,
-});
+const UNKNOWN: WriteResult = Object.freeze(
+  failure("ERR_TIMEOUT", "The record of the transaction could not be reached in time", true),
+);

@@ -8,7 +8,7 @@
 // An operation that finds a prepared value follows these rules:
 // 1. A read looks up the record. Without one the transaction is undecided, and the read returns the old
 //    value.
-// 2. A conditional write waits for the decision. After `PATIENCE_MS` one of the key's replicas forces it: it
+// 2. A conditional write waits for the decision. After `ABORT_AFTER_MS` a replica of the key forces it: it
 //    writes "aborted" to the record, or learns the existing outcome.
 // 3. Another transaction gets a conflict instead of waiting, which prevents deadlock.
 // 4. No plain write, hint or slot copy is stored over the prepared value (`keeps`). So no key changes between
@@ -20,7 +20,7 @@
 // record gives the outcome, and without a record it is aborted.
 
 import { slotOfKey } from "../../base/hash.ts";
-import type { MemberId, Slot } from "../../base/ids.ts";
+import type { MemberId } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { Now } from "../machine.ts";
@@ -43,8 +43,8 @@ import type { EntryHead, Store } from "../store/store.ts";
  * much longer. A shorter time would abort every transaction on a busy machine, and each would be retried. The
  * second value applies when the record's first replica, the likely coordinator, is unreachable.
  */
-const PATIENCE_MS = 1_000;
-const PATIENCE_UNREACHABLE_MS = 200;
+const ABORT_AFTER_MS = 1_000;
+const ABORT_UNREACHABLE_MS = 200;
 /**
  * TTL of a transaction record. A node that cannot reach the record's replicas for a minute is evicted, and
  * its data is copied again.
@@ -56,9 +56,9 @@ const LOST_MS = 90_000;
 const LOADED_RECORD_MS = 900_000;
 /** For this long after a restart of all nodes, a missing record still means that none was written. */
 const RESTART_GRACE_MS = 600_000;
-/** Cached outcomes. Past the bound the oldest is dropped, and its record is read again when needed. */
+/** Bound on cached outcomes. Past it the oldest is dropped, and its record is read again when needed. */
 const OUTCOMES_MAX = 20_000;
-/** Undecided transactions that this node tracks. The others' values are settled when they are accessed. */
+/** Bound on tracked undecided transactions. Further ones are resolved when their keys are accessed. */
 const OPEN_MAX = 20_000;
 
 const COMMITTED = Uint8Array.of(1);
@@ -70,11 +70,14 @@ export type OwnRequest =
   | { readonly kind: "write"; readonly key: string; readonly change: Change; readonly notAfter: number };
 export type OwnReply = GetReply | WriteReply | Failure;
 
+/** Receives a record's outcome: `undefined` if there is no record, "unknown" if it cannot be read. */
+type OnRecord = (outcome: TransactionOutcome | undefined | "unknown", now: Now) => void;
+
 export interface TransactionsParts {
   readonly store: Store;
   readonly view: ClusterView;
   readonly outbox: Outbox;
-  /** Longest time for one request. */
+  /** The timeout for one request. */
   readonly requestMsMax: number;
   /** Routes a request to its key's replicas. `then` is called once, never synchronously. */
   call(request: OwnRequest, then: (reply: OwnReply, now: Now) => void, now: Now): void;
@@ -99,7 +102,7 @@ interface Open {
 /** Tracks prepared values and transaction outcomes on this node, and aborts stalled transactions. */
 export class Transactions implements PreparedValues {
   readonly #parts: TransactionsParts;
-  /** By the key of the record; insertion order is age order, in both. */
+  /** Decided and undecided transactions by record key. Both maps are ordered oldest first. */
   readonly #outcomes = new Map<string, TransactionOutcome>();
   readonly #open = new Map<string, Open>();
   /** One long-lived iterator: a new one would have to skip over all deleted entries each time. */
@@ -114,14 +117,11 @@ export class Transactions implements PreparedValues {
     return this.#outcomes.get(record);
   }
 
-  /** The keys that tracked transactions have prepared on this node. */
   unsettled(): readonly string[] {
     return [...this.#open.values()].flatMap(({ keys }) => [...keys]);
   }
 
-  // ---- prepared values
-
-  /** A prepared value was stored here. */
+  /** Tracks a write intent that was just stored, or resolves it if its transaction is already decided. */
   prepared(entry: Entry, now: Now): void {
     const { record, preparedMs } = readPrepared(entry.value);
     const outcome = this.#outcomes.get(record);
@@ -151,7 +151,6 @@ export class Transactions implements PreparedValues {
     return this.#outcomes.get(readPrepared(whole.value).record) === undefined;
   }
 
-  /** Returns the entry, with a prepared value replaced by its outcome if this node knows it. */
   seen(entry: Entry): Entry;
   seen(entry: Entry | undefined): Entry | undefined;
   seen(entry: Entry | undefined): Entry | undefined {
@@ -160,9 +159,7 @@ export class Transactions implements PreparedValues {
     return outcome === undefined ? entry : settledEntry(entry, outcome);
   }
 
-  /**
-   * Resolves a prepared entry for a reader (rule 1). `then` gets `undefined` if the record cannot be read.
-   */
+  /** Resolves a write intent for a reader (rule 1). `then` gets `undefined` if the record is unreadable. */
   read(entry: Entry, now: Now, then: (found: { readonly entry: Entry } | undefined, now: Now) => void): void {
     const known = this.seen(entry);
     if (!isPrepared(known)) {
@@ -170,14 +167,13 @@ export class Transactions implements PreparedValues {
       return;
     }
     const prepared = readPrepared(entry.value?.slice());
-    this.#look(prepared, now, (outcome, at) => {
+    this.#readRecordOrLost(prepared, now, (outcome, at) => {
       if (outcome === "unknown") then(undefined, at);
       else if (outcome !== undefined) then({ entry: settledEntry(entry, outcome) }, at);
       else then({ entry: { ...entry, ...prepared.before } }, at);
     });
   }
 
-  /** Calls `then` once the transaction is decided, or `untilMs` has passed. */
   whenSettled(entry: Entry, untilMs: number, then: (now: Now) => void, now: Now): void {
     this.#openFor(readPrepared(entry.value), now).waiting.push({ untilMs, then });
   }
@@ -190,11 +186,7 @@ export class Transactions implements PreparedValues {
     return open;
   }
 
-  // ---- the record
-
-  /**
-   * Writes the record unless it exists. `then` gets the actual outcome, or `undefined` if that is unknown.
-   */
+  /** Writes the transaction record unless it exists. `then` gets the outcome, or `undefined` if unknown. */
   decide(
     record: string,
     { isCommitted, untilMs }: { readonly isCommitted: boolean; readonly untilMs: number },
@@ -207,47 +199,37 @@ export class Transactions implements PreparedValues {
     const change = { type: "put", value, ...fields } as const;
     const answered = (reply: OwnReply, at: Now) => {
       if (reply.kind === "written" && reply.outcome === true) then(isCommitted ? "committed" : "aborted", at);
-      else this.#ask(record, at, (found, later) => then(found === "unknown" ? undefined : found, later));
+      else
+        this.#readRecord(record, at, (found, later) => then(found === "unknown" ? undefined : found, later));
     };
     this.#parts.call({ kind: "write", key: record, change, notAfter: untilMs }, answered, now);
   }
 
-  /** Reads the record. `then` gets `undefined` when there is none, and "unknown" when the read fails. */
-  #ask(
-    record: string,
-    now: Now,
-    then: (outcome: TransactionOutcome | undefined | "unknown", now: Now) => void,
-  ): void {
+  /** Looks up the transaction's outcome: in the cache, or else by a quorum read of its record. */
+  #readRecord(record: string, now: Now, then: OnRecord): void {
     const known = this.#outcomes.get(record);
     if (known !== undefined) {
       then(known, now);
       return;
     }
-    this.#parts.call(
-      { kind: "get", key: record },
-      (reply, at) => {
-        if (reply.kind !== "got") then("unknown", at);
-        else if (!reply.found) then(undefined, at);
-        else then(reply.value[0] === COMMITTED[0] ? "committed" : "aborted", at);
-      },
-      now,
-    );
+    const answered = (reply: OwnReply, at: Now) => {
+      if (reply.kind !== "got") then("unknown", at);
+      else if (!reply.found) then(undefined, at);
+      else then(reply.value[0] === COMMITTED[0] ? "committed" : "aborted", at);
+    };
+    this.#parts.call({ kind: "get", key: record }, answered, now);
   }
 
-  /**
-   * Like {@link #ask}, but reports "lost" when the prepared value is so old that its record may have expired.
-   */
-  #look(
+  /** Like {@link #readRecord}, but reports "lost" if the record is missing and may have expired. */
+  #readRecordOrLost(
     { record, preparedMs }: Pick<Prepared, "record" | "preparedMs">,
     now: Now,
-    then: (outcome: TransactionOutcome | undefined | "unknown", now: Now) => void,
+    then: OnRecord,
   ): void {
-    this.#ask(record, now, (outcome, at) =>
+    this.#readRecord(record, now, (outcome, at) =>
       then(outcome === undefined && this.#isLost(preparedMs, at) ? "lost" : outcome, at),
     );
   }
-
-  // ---- settling
 
   /** Sends the outcome to every current and incoming replica of the keys. */
   end(record: string, isCommitted: boolean, keys: readonly string[], now: Now): void {
@@ -283,7 +265,7 @@ export class Transactions implements PreparedValues {
 
   #settle(record: string, outcome: TransactionOutcome, key: string, now: Now): void {
     const { store, onSettled } = this.#parts;
-    const slot: Slot = slotOfKey(key);
+    const slot = slotOfKey(key);
     const head = store.head(slot, key);
     if (head === undefined || !isPrepared(head)) return;
     const entry = store.peek(slot, key);
@@ -299,39 +281,37 @@ export class Transactions implements PreparedValues {
       const late = open.waiting.filter(({ untilMs }) => untilMs <= now.monoMs);
       for (const waiter of late) open.waiting.splice(open.waiting.indexOf(waiter), 1);
       for (const { then } of late) then(now);
-      const isDue = !open.isAsked && now.monoMs - open.sinceMs >= PATIENCE_UNREACHABLE_MS;
-      if (isDue && now.monoMs - open.sinceMs >= this.#patienceMs(record, open))
-        this.#force(record, open, now);
+      const isDue = !open.isAsked && now.monoMs - open.sinceMs >= ABORT_UNREACHABLE_MS;
+      if (isDue && now.monoMs - open.sinceMs >= this.#abortAfterMs(record, open))
+        this.#forceDecision(record, open, now);
     }
   }
 
-  #patienceMs(record: string, { keys }: Open): number {
+  #abortAfterMs(record: string, { keys }: Open): number {
     const { view } = this.#parts;
     const listOf = (key: string) => view.ring?.preferenceList(slotOfKey(key)) ?? [];
+    const isUsable = (member: MemberId) => member === view.self || view.isUsable(member);
     const [recordOwner] = listOf(record);
-    const isReachable =
-      recordOwner === view.self || (recordOwner !== undefined && view.isUsable(recordOwner));
+    const isReachable = recordOwner !== undefined && isUsable(recordOwner);
     const [key] = keys;
-    const usable =
-      key === undefined ? [] : listOf(key).filter((each) => each === view.self || view.isUsable(each));
-    return (
-      (isReachable ? PATIENCE_MS : PATIENCE_UNREACHABLE_MS) * (1 + Math.max(0, usable.indexOf(view.self)))
-    );
+    const rank = key === undefined ? 0 : listOf(key).filter(isUsable).indexOf(view.self);
+    return (isReachable ? ABORT_AFTER_MS : ABORT_UNREACHABLE_MS) * (1 + Math.max(0, rank));
   }
 
-  #force(record: string, open: Open, now: Now): void {
+  #forceDecision(record: string, open: Open, now: Now): void {
     open.isAsked = true;
     const heard = (outcome: TransactionOutcome | undefined, at: Now) => {
       open.isAsked = false;
       if (outcome === "lost") this.#ended(record, outcome, [], at);
       else if (outcome !== undefined) this.end(record, outcome === "committed", [...open.keys], at);
-      // An operation that found the key prepared may have stored it again on only some replicas.
+      // A read or write that met the write intent may have rewritten it on only some replicas: repair the
+      // keys.
       if (outcome !== undefined) for (const key of open.keys) this.#parts.repair(key, at);
     };
     const untilMs = now.monoMs + this.#parts.requestMsMax;
     if (!this.#isLost(open.preparedMs, now)) this.decide(record, { isCommitted: false, untilMs }, now, heard);
     else
-      this.#look({ record, preparedMs: open.preparedMs }, now, (outcome, at) =>
+      this.#readRecordOrLost({ record, preparedMs: open.preparedMs }, now, (outcome, at) =>
         heard(outcome === "unknown" ? undefined : outcome, at),
       );
   }

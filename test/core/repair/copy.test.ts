@@ -25,14 +25,14 @@ function makeCopy(over: Partial<CopyJob> = {}) {
   const done: [Slot, number][] = [];
   const job: CopyJob = {
     ringId: a.ring.id,
-    isRehearsal: false,
+    isPreCopy: false,
     isComparison: false,
     slots: [SLOT],
     candidates: () => ["b", "c"] as MemberId[],
     needed: () => 2,
     enough: () => 2,
     waitsForFilling: () => true,
-    isOwing: () => true,
+    isRequired: () => true,
     waitsForLeft: () => false,
     isUrgent: () => false,
     done: (slot, sources) => done.push([slot, sources]),
