@@ -25,15 +25,15 @@ const packr = new Packr({ useRecords: false });
 const unpackr = new Unpackr({ useRecords: false, int64AsType: "number" });
 const writer = new PackedWriter();
 
-// The first bytes of values in msgpack, for the parts that are written and read here.
+// msgpack type bytes, for the frame headers that this file writes and reads without the library.
 const ARRAY_32 = 0xdd;
 const ARRAY_OF_2 = 0x92;
 const BYTES_32 = 0xc6;
 const INT_8 = 0xd0;
-const OWN_BYTE_MAX = 32;
-/** Before the groups: the array's header, and the version. */
+const FIXINT_CODE_MAX = 32;
+/** Bytes at the start of a frame: the msgpack array header and the frame version. */
 const HEAD_BYTES = 6;
-/** Before the bytes of a run: the group's header, its kind, and the bytes' header. */
+/** Bytes before a columnar run's data: the group's array header, the message kind and the bin header. */
 const RUN_HEAD_BYTES = 7;
 
 /** The result of {@link decodeFrame}. `reason` says what was wrong and never contains a value. */
@@ -82,7 +82,7 @@ function encode(messages: readonly Message[]): Uint8Array {
     writer.byte(ARRAY_OF_2);
     const code = codeOf(first.kind);
     // A msgpack negative fixint takes one byte; larger codes need an int8 header.
-    if (code > OWN_BYTE_MAX) writer.byte(INT_8);
+    if (code > FIXINT_CODE_MAX) writer.byte(INT_8);
     writer.byte(0x100 - code);
     writer.byte(BYTES_32);
     const lengthAt = writer.reserveUint32();
@@ -118,7 +118,7 @@ export function decodeFrame(frame: Uint8Array, source: Source, limits?: Partial<
   }
 }
 
-/** Fast path: most frames consist of a single run, which needs no header scan. `undefined` for others. */
+/** Fast path: extracts a frame's only columnar run without a header scan; `undefined` for other frames. */
 function onlyRun(frame: Uint8Array): { readonly code: number; readonly bytes: Uint8Array } | undefined {
   const start = HEAD_BYTES + RUN_HEAD_BYTES;
   if (frame.length < start || frame[0] !== ARRAY_32 || readUint32(frame, 1) !== 2) return undefined;
@@ -153,7 +153,7 @@ function parseFrame(frame: unknown, allowed: ReadonlySet<string>): readonly Mess
   return messages;
 }
 
-/** Returns no messages for an unknown kind. @throws {InvalidField} */
+/** Decodes a columnar run of messages. Skips a run of an unknown kind. @throws {InvalidField} */
 function parseRun(
   code: number,
   bytes: Uint8Array,
@@ -172,10 +172,7 @@ export function packValue(value: unknown): Uint8Array {
   return plain(packr.pack(value));
 }
 
-/**
- * The same bytes as a plain Uint8Array. Node's Buffer has a `slice` that does not copy, and its subarrays are
- * Buffers too.
- */
+/** Views the bytes as a plain Uint8Array, because `slice` on a Buffer or its subarrays does not copy. */
 function plain(bytes: Uint8Array): Uint8Array {
   if (bytes.constructor === Uint8Array) return bytes;
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);

@@ -10,40 +10,31 @@ import type { NumberRange, PackedReader, PackedWriter, Scratch } from "./packed.
 
 /** The columnar codec for runs of one message kind. */
 export interface Columns<M> {
-  /** Whether the message can be part of a run. */
+  /** Whether the message can be encoded in columns. Other messages are encoded one by one. */
   takes(message: M): boolean;
-  /** Writes the columns of at least one message. */
+  /** Writes the columns of a non-empty run of messages. */
   write(run: readonly M[], out: PackedWriter): void;
-  /** Reads that many messages. @throws {InvalidField} */
+  /** Decodes `count` messages from their columns. @throws {InvalidField} */
   read(bytes: PackedReader, count: number): M[];
 }
 
-// ---- ranges, matching the fields of `fields.ts`
-
-export const UINT32: NumberRange = { min: 0, max: 0xffff_ffff, expected: "an integer from 0 to 2^32 - 1" };
-export const COUNT: NumberRange = {
-  min: 0,
-  max: Number.MAX_SAFE_INTEGER,
-  expected: "an integer from 0 to 2^53 - 1",
-};
-export const POSITIVE: NumberRange = {
-  min: 1,
-  max: Number.MAX_SAFE_INTEGER,
-  expected: "an integer from 1 to 2^53 - 1",
-};
-export const MILLIS: NumberRange = { min: 0, max: Number.MAX_SAFE_INTEGER, expected: "milliseconds" };
-export const FINITE: NumberRange = {
-  min: -Number.MAX_VALUE,
-  max: Number.MAX_VALUE,
-  expected: "a finite number",
-};
-const KEY: NumberRange = { min: 1, max: KEY_BYTES_MAX, expected: `text of 1 to ${KEY_BYTES_MAX} bytes` };
-const RING_ID: NumberRange = { min: 16, max: 16, expected: "a ring id" };
-export const BYTES: NumberRange = { min: 0, max: 0xffff_ffff, expected: "bytes" };
+export const UINT32 = range(0, 0xffff_ffff, "an integer from 0 to 2^32 - 1");
+export const COUNT = range(0, Number.MAX_SAFE_INTEGER, "an integer from 0 to 2^53 - 1");
+const POSITIVE = range(1, Number.MAX_SAFE_INTEGER, "an integer from 1 to 2^53 - 1");
+const MILLIS = range(0, Number.MAX_SAFE_INTEGER, "milliseconds");
+export const FINITE = range(-Number.MAX_VALUE, Number.MAX_VALUE, "a finite number");
+const KEY = range(1, KEY_BYTES_MAX, `text of 1 to ${KEY_BYTES_MAX} bytes`);
+const RING_ID = range(16, 16, "a ring id");
+export const BYTES = range(0, 0xffff_ffff, "bytes");
 export const BOOL = below(2);
 
+/** The valid values of a column. They must match those of the same field in `fields.ts`. */
+export function range(min: number, max: number, expected: string): NumberRange {
+  return { min, max, expected };
+}
+
 export function below(count: number): NumberRange {
-  return { min: 0, max: count - 1, expected: "a known constant" };
+  return range(0, count - 1, "a known constant");
 }
 
 /** An enumeration as a column of its wire numbers. */
@@ -52,8 +43,6 @@ export function choice<T extends string>({ numbers, values }: Constant<T>) {
 }
 
 export const FORMAT = below(4);
-
-// ---- reading
 
 /** Reusable arrays for decoding, one per column. Their contents are valid only within one group. */
 class ScratchPool {
@@ -94,8 +83,6 @@ export function small(value: number): number {
   return integer === value ? integer : value;
 }
 
-// ---- shared columns
-
 export function keysOf(run: readonly { readonly key: string }[]): string[] {
   const keys = new Array<string>(run.length);
   for (let index = 0; index < run.length; index++) keys[index] = run[index]!.key;
@@ -114,7 +101,7 @@ export function writeNotAfters(run: readonly { readonly notAfter: number }[], ou
   out.numbers(scratch, run.length);
 }
 
-/** One field of every message, as a number. */
+/** Writes a numeric column: the result of `read` for each message of the run. */
 export function write<M>(run: readonly M[], out: PackedWriter, read: (message: M) => number): void {
   const scratch = out.scratch(run.length);
   for (let index = 0; index < run.length; index++) scratch[index] = read(run[index]!);
@@ -160,31 +147,24 @@ export function writeEntries(entries: readonly Entry[], out: PackedWriter): void
 function writeColumns(entries: readonly Entry[], out: PackedWriter): void {
   const count = entries.length;
   out.texts(keysOf(entries));
-  let scratch = out.scratch(count);
+  const scratch = out.scratch(count);
   for (let index = 0; index < count; index++) scratch[index] = entries[index]!.version;
   out.numbers(scratch, count);
-  scratch = out.scratch(count);
   for (let index = 0; index < count; index++) scratch[index] = entries[index]!.origin;
   out.numbers(scratch, count);
-  scratch = out.scratch(count);
   for (let index = 0; index < count; index++) scratch[index] = entries[index]!.expiresAt;
   out.numbers(scratch, count);
-  scratch = out.scratch(count);
   for (let index = 0; index < count; index++) scratch[index] = entries[index]!.format;
   out.numbers(scratch, count);
-  scratch = out.scratch(count);
   for (let index = 0; index < count; index++) scratch[index] = entries[index]!.value === undefined ? 0 : 1;
   out.numbers(scratch, count);
   const values = new Array<Uint8Array>(count);
   for (let index = 0; index < count; index++) values[index] = entries[index]!.value ?? NO_BYTES;
   out.bytes(values);
-  scratch = out.scratch(count);
   for (let index = 0; index < count; index++) scratch[index] = entries[index]!.opClient;
   out.numbers(scratch, count);
-  scratch = out.scratch(count);
   for (let index = 0; index < count; index++) scratch[index] = entries[index]!.opSeq;
   out.numbers(scratch, count);
-  scratch = out.scratch(count);
   for (let index = 0; index < count; index++) scratch[index] = entries[index]!.opAttempt;
   out.numbers(scratch, count);
 }

@@ -66,8 +66,6 @@ const PURPOSE = choice(purpose);
 const STATUS = choice(replicateStatus);
 const BASIS = choice(basis);
 
-// ---- kinds
-
 const always = (): boolean => true;
 
 const get: Columns<GetRequest> = {
@@ -76,10 +74,9 @@ const get: Columns<GetRequest> = {
     const count = run.length;
     writeIds(run, out);
     out.texts(keysOf(run));
-    let scratch = out.scratch(count);
+    const scratch = out.scratch(count);
     for (let index = 0; index < count; index++) scratch[index] = READ.numbers[run[index]!.read];
     out.numbers(scratch, count);
-    scratch = out.scratch(count);
     for (let index = 0; index < count; index++) scratch[index] = WANT.numbers[run[index]!.want];
     out.numbers(scratch, count);
     writeNotAfters(run, out);
@@ -110,19 +107,16 @@ const got: Columns<GetReply> = {
   write(run, out) {
     const count = run.length;
     writeIds(run, out);
-    let scratch = out.scratch(count);
+    const scratch = out.scratch(count);
     for (let index = 0; index < count; index++) scratch[index] = run[index]!.found ? 1 : 0;
     out.numbers(scratch, count);
-    scratch = out.scratch(count);
     for (let index = 0; index < count; index++) scratch[index] = run[index]!.format;
     out.numbers(scratch, count);
     const values = new Array<Uint8Array>(count);
     for (let index = 0; index < count; index++) values[index] = run[index]!.value;
     out.bytes(values);
-    scratch = out.scratch(count);
     for (let index = 0; index < count; index++) scratch[index] = run[index]!.version;
     out.numbers(scratch, count);
-    scratch = out.scratch(count);
     for (let index = 0; index < count; index++) scratch[index] = run[index]!.expiresAt;
     out.numbers(scratch, count);
   },
@@ -160,7 +154,7 @@ function setOf(message: WriteRequest) {
 const WANTS_VERSION = CONDITION.values.length;
 const CONDITION_AND_WANT = below(2 * WANTS_VERSION);
 
-/** Only `set` writes that a replica may forward. Other writes are rare and are encoded singly. */
+/** Columns for `set` requests that a replica may forward. Other writes are rare and are encoded singly. */
 const writeColumns: Columns<WriteRequest> = {
   takes: ({ change, isDecidedHere }) => change.type === "set" && !isDecidedHere,
   write(run, out) {
@@ -226,7 +220,7 @@ const writeColumns: Columns<WriteRequest> = {
   },
 };
 
-// What an outcome is: `false`, `true`, or the number in the column after it.
+// The type of a write's outcome: 0 is `false`, 1 is `true`, and 2 is the number in the next column.
 const OUTCOME = below(3);
 
 const written: Columns<WriteReply> = {
@@ -286,7 +280,7 @@ const read: Columns<ReadReplica> = {
   },
 };
 
-/** Only replies with an entry and no retry outcome. Other replies are short. */
+/** Columns for read replies with an entry and no retry outcome. Other replies are short. */
 const readReply: Columns<ReadReplicaReply> = {
   takes: (message) => message.entry !== undefined && message.known === undefined && !message.isNewcomer,
   write(run, out) {
@@ -295,10 +289,8 @@ const readReply: Columns<ReadReplicaReply> = {
     write(run, out, (message) => (message.counts ? 1 : 0));
     write(run, out, (message) => message.clearedVersion);
     // `takes` guarantees an entry.
-    writeEntries(
-      run.map((message) => message.entry!),
-      out,
-    );
+    const entries = run.map((message) => message.entry!);
+    writeEntries(entries, out);
   },
   read(bytes, count) {
     const ids = readIntegers(bytes, count, UINT32);
@@ -359,16 +351,14 @@ const replicate: Columns<Replicate> = {
   },
 };
 
-/** Only unbatched proposals. Batches carry a list of operations. */
+/** Columns for Paxos accept messages of a single operation. Batches are encoded singly. */
 const decide: Columns<Decide> = {
   takes: ({ operations }) => operations.length === 0,
   write(run, out) {
     writeIds(run, out);
     writeRingIds(run, out);
-    writeEntries(
-      run.map(({ entry }) => entry),
-      out,
-    );
+    const entries = run.map(({ entry }) => entry);
+    writeEntries(entries, out);
     write(run, out, (message) => BASIS.numbers[message.basis]);
     write(run, out, (message) => message.baseVersion);
     write(run, out, (message) => message.baseOrigin);
@@ -408,13 +398,11 @@ const replicated: Columns<ReplicateReply> = {
   write(run, out) {
     const count = run.length;
     writeIds(run, out);
-    let scratch = out.scratch(count);
+    const scratch = out.scratch(count);
     for (let index = 0; index < count; index++) scratch[index] = STATUS.numbers[run[index]!.status];
     out.numbers(scratch, count);
-    scratch = out.scratch(count);
     for (let index = 0; index < count; index++) scratch[index] = run[index]!.counts ? 1 : 0;
     out.numbers(scratch, count);
-    scratch = out.scratch(count);
     for (let index = 0; index < count; index++) scratch[index] = run[index]!.heldVersion;
     out.numbers(scratch, count);
   },

@@ -20,7 +20,7 @@ export interface FrameCost {
 /** The encoder, decoder and size estimate of one field. */
 export interface Field<T> {
   pack(value: T): unknown;
-  /** @throws {InvalidField} when `raw` is no such value */
+  /** @throws {InvalidField} when `raw` has the wrong type or is out of range */
   parse(raw: unknown): T;
   /** Maximum encoded size of a fixed-size field. Defaults to 9, a double. */
   readonly bytesMax?: number;
@@ -29,7 +29,7 @@ export interface Field<T> {
 }
 
 const DOUBLE_BYTES = 9;
-/** The length before a text, bytes or an array. */
+/** The largest msgpack header of a string, byte array or array. */
 const HEADER_BYTES = 5;
 const SLOT_BYTES = 3;
 const RING_ID_BYTES = 17;
@@ -50,7 +50,7 @@ export function check(condition: boolean, expected: string): asserts condition {
   if (!condition) throw new InvalidField(`expected ${expected}`);
 }
 
-/** The `pack` of fields that msgpack carries as they are. */
+/** The `pack` function of fields that msgpack can encode without conversion. */
 export function identity<T>(value: T): T {
   return value;
 }
@@ -71,7 +71,7 @@ export function integer(min: number, max: number): Field<number> {
 }
 
 export const uint32: Field<number> = integer(0, 0xffff_ffff);
-/** Versions, sequence numbers, ids of clients: up to 2^53 - 1. */
+/** A non-negative safe integer, such as a version, sequence number or client ID. */
 export const count: Field<number> = integer(0, Number.MAX_SAFE_INTEGER);
 export const positive: Field<number> = integer(1, Number.MAX_SAFE_INTEGER);
 
@@ -108,17 +108,14 @@ export const outcome: Field<boolean | number> = {
   parse: (raw) => (typeof raw === "boolean" ? raw : finite.parse(raw)),
 };
 
-/** A field that holds one of a closed set. */
+/** The codec of an enumeration: a string from a closed set, sent as a small integer. */
 export interface Constant<T extends string> extends Field<T> {
   readonly numbers: Readonly<Record<T, number>>;
-  /** By their numbers. */
+  /** The enumeration's values, indexed by wire number. */
   readonly values: readonly T[];
 }
 
-/**
- * One of a closed set, as its number. The record must name every member, so a new one does not compile until
- * it has a number.
- */
+/** An enumeration's codec. `numbers` must list every value, so an unnumbered one fails to compile. */
 export function oneOf<T extends string>(numbers: Readonly<Record<T, number>>): Constant<T> {
   const values: T[] = [];
   for (const [value, number] of Object.entries(numbers) as [T, number][]) values[number] = value;
@@ -135,7 +132,7 @@ export function oneOf<T extends string>(numbers: Readonly<Record<T, number>>): C
   };
 }
 
-/** Bytes. Parsed ones are a view of the frame. */
+/** A byte array. A decoded array is a view of the frame, not a copy. */
 export const bytes: Field<Uint8Array> = {
   pack: identity,
   parse(raw) {
@@ -172,7 +169,7 @@ export function text(bytesMax: number, bytesMin = 0): Field<string> {
   };
 }
 
-/** A UTF-16 unit takes at most 3 bytes. */
+/** Adds the text's maximum encoded size to `cost`: a UTF-16 code unit takes at most 3 bytes in UTF-8. */
 function weighText(value: string, cost: FrameCost): void {
   cost.bytes += HEADER_BYTES + 3 * value.length;
   cost.items += 1;
@@ -181,11 +178,7 @@ function weighText(value: string, cost: FrameCost): void {
 /** Human-readable text, which the sender truncates if it is too long. */
 export function clipped(charactersMax: number): Field<string> {
   const field = text(3 * charactersMax);
-  return {
-    pack: (value) => field.pack(value.length > charactersMax ? value.slice(0, charactersMax) : value),
-    parse: (raw) => field.parse(raw),
-    weigh: weighText,
-  };
+  return { ...field, pack: (value) => field.pack(value.slice(0, charactersMax)) };
 }
 
 /** Whether the text has at most `bytesMax` bytes in UTF-8 (a lone surrogate counts 3). */
@@ -211,7 +204,7 @@ function isPaired(value: string, index: number): boolean {
 
 /** A cache key: 1 to {@link KEY_BYTES_MAX} bytes. */
 export const key: Field<string> = text(KEY_BYTES_MAX, 1);
-/** A key or the start of one; "" allowed. */
+/** A key, a key prefix or a scan cursor, which may be empty. */
 export const keyPart: Field<string> = text(KEY_BYTES_MAX);
 
 /** A short ASCII name that matches `pattern`. @param bytesMax For names of nearly fixed length */
@@ -301,7 +294,7 @@ export function slots(lengthMax: number): Field<readonly Slot[]> {
   };
 }
 
-/** `undefined` as nil. */
+/** Makes a field optional: `undefined` is encoded as msgpack nil. */
 export function optional<T>(field: Field<T>): Field<T | undefined> {
   return {
     pack: (value) => (value === undefined ? null : field.pack(value)),

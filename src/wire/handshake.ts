@@ -77,18 +77,18 @@ export const PROTOCOL_MAX = 1;
  * The node supports what Redis (RESP) servers need from peers: their pub/sub and key-tracking messages,
  * `put`, and integer-only increments. None of these is sent to a node without it.
  */
-export const REDIS_SERVER = "redis-door";
+const REDIS_SERVER = "redis-door";
 
-/** Redis servers can ask each other for their pub/sub subscriptions. */
+/** Capability: Redis (RESP) servers can ask each other for their pub/sub subscriptions. */
 const LISTENERS = "listeners";
 
-/** Nodes exchange the fingerprints of their secrets. */
+/** Capability: nodes exchange the fingerprints of their cluster secrets. */
 const SECRETS = "secrets";
 
 /** Gossip may share the data link while that has little traffic (`server/links/peer-links.ts`). */
 export const ONE_LINK = "one-link";
 
-/** Nodes send status reports for the dashboard. */
+/** Capability: nodes send status reports for the dashboard. */
 const REPORTS = "reports";
 
 /** The node can bootstrap a new cluster jointly with other nodes (core/membership/formation.ts). */
@@ -128,86 +128,41 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   INVALIDATE_UP_TO,
 ]);
 
+/** The message kinds that a receiver understands only if it has the capability. */
+const KINDS_BY_CAPABILITY: Readonly<Record<string, readonly Message["kind"][]>> = {
+  [REDIS_SERVER]: ["doorAddress", "publish", "watch", "watching", "changed"],
+  [LISTENERS]: ["listeners", "listening"],
+  [SECRETS]: ["secrets"],
+  [ABOUT]: ["about"],
+  [REPORTS]: ["askReport", "report"],
+  [LOADS]: ["claim", "release", "invalidateAll", "invalidate", "invalidated"],
+  [SNAPSHOTS]: ["pullLoaded", "pullNewer", "snapshot"],
+  [EXACT]: ["promise", "promised", "decide"],
+  [TRANSACTIONS]: ["settle"],
+  [FOLLOW]: ["follow", "followed"],
+  [TURNS]: ["await", "awaited"],
+  [LOCK_QUEUES]: ["queue", "queued"],
+  [INVALIDATE_UP_TO]: ["invalidateUpTo"],
+  [DIRECT]: ["confirm"],
+  [DEPARTED]: ["departed"],
+  [TOPOLOGY_NEWS]: ["topologyNews"],
+  [PURGES]: ["purged", "purgeAck", "absenceQuery", "absenceReply", "used", "idle", "pinnedRoom", "use"],
+  [SAFETY]: ["safetyQuery", "safetyReply"],
+};
+const CAPABILITY_BY_KIND = new Map(
+  Object.entries(KINDS_BY_CAPABILITY).flatMap(([name, kinds]) => kinds.map((kind) => [kind, name] as const)),
+);
+
 /** The capability that a receiver needs for this message; `undefined` if every version understands it. */
 export function capabilityFor(message: Message): string | undefined {
-  switch (message.kind) {
-    case "doorAddress":
-    case "publish":
-    case "watch":
-    case "watching":
-    case "changed":
-      return REDIS_SERVER;
-    case "listeners":
-    case "listening":
-      return LISTENERS;
-    case "secrets":
-      return SECRETS;
-    case "about":
-      return ABOUT;
-    case "askReport":
-    case "report":
-      return REPORTS;
-    case "claim":
-    case "release":
-    case "invalidateAll":
-    case "invalidate":
-    case "invalidated":
-      return LOADS;
-    case "pullLoaded":
-    case "pullNewer":
-    case "snapshot":
-      return SNAPSHOTS;
-    case "promise":
-    case "promised":
-    case "decide":
-      return EXACT;
-    case "settle":
-      return TRANSACTIONS;
-    case "follow":
-    case "followed":
-      return FOLLOW;
-    case "await":
-    case "awaited":
-      return TURNS;
-    case "queue":
-    case "queued":
-      return LOCK_QUEUES;
-    case "invalidateUpTo":
-      return INVALIDATE_UP_TO;
-    case "confirm":
-      return DIRECT;
-    case "departed":
-      return DEPARTED;
-    case "topologyNews":
-      return TOPOLOGY_NEWS;
-    case "purged":
-    case "purgeAck":
-    case "absenceQuery":
-    case "absenceReply":
-    case "used":
-    case "idle":
-    case "pinnedRoom":
-    case "use":
-      return PURGES;
-    case "safetyQuery":
-    case "safetyReply":
-      return SAFETY;
-    case "forward": {
-      const { request } = message;
-      if (request.kind !== "write") return undefined;
-      const { change } = request;
-      const needed = capabilityOfChange(change);
-      if (needed !== undefined) return needed;
-      const isRedisOnly =
-        change.type === "put" || (change.type === "increment" && change.integersOnly === true);
-      return isRedisOnly ? REDIS_SERVER : undefined;
-    }
-    default:
-      return undefined;
-  }
+  if (message.kind !== "forward") return CAPABILITY_BY_KIND.get(message.kind);
+  if (message.request.kind !== "write") return undefined;
+  const { change } = message.request;
+  const isRedisOnly = change.type === "put" || (change.type === "increment" && change.integersOnly === true);
+  return capabilityOfChange(change) ?? (isRedisOnly ? REDIS_SERVER : undefined);
 }
 
-/** Bytes of a nonce: as many as SHA-256 yields, so that none ever repeats. */
+/** The length of a handshake nonce: that of a SHA-256 hash, so that nonces never repeat. */
 export const NONCE_BYTES = 32;
 
 /** How one side identifies itself. `LocalIdentity` in `io/link.ts` documents the fields. */
@@ -222,18 +177,16 @@ export interface Identity {
   readonly ring: RingIdentity;
 }
 
-/**
- * What two nodes must have in common to compute the same table. A client takes `replicas` from the topology.
- */
+/** The ring parameters on which two nodes must agree to compute the same slot assignment. */
 export interface RingIdentity {
   readonly slotCount: number;
   readonly capPercent: number;
   readonly hashVersion: number;
-  /** Copies of each key; 0 from a client. */
+  /** The replication factor. A client sends 0, and learns the factor from the topology. */
   readonly replicas: number;
 }
 
-/** The ring of this build with that many copies. */
+/** The ring parameters of this build for the given replication factor. */
 export function ringIdentity(replicas: number): RingIdentity {
   const { capPercent } = ringParameters(replicas);
   return { slotCount: SLOT_COUNT, capPercent, hashVersion: HASH_VERSION, replicas };
@@ -264,9 +217,9 @@ export interface Proof {
 
 export interface Ready {
   readonly type: "ready";
-  /** The encoded {@link Welcome}: kept as bytes because the proof is over them. */
+  /** The encoded {@link Welcome}, kept as bytes because the HMAC proof covers exactly these bytes. */
   readonly welcome: Uint8Array;
-  /** Empty without a secret. */
+  /** The acceptor's HMAC proof; empty if the cluster has no secret. */
   readonly proof: Uint8Array;
 }
 
@@ -287,7 +240,7 @@ export interface Refused {
 
 export type HandshakeMessage = Hello | Challenge | Proof | Ready | Refused;
 
-/** Leaves room for the capabilities of later versions. The first release accepts 32, of 32 bytes each. */
+/** Leaves room for the capabilities of later versions. The first release accepts 32 names of 32 bytes. */
 const capabilities = list(text(64, 1), 128);
 const version = integer(1, 0xffff);
 const identity: Field<Identity> = struct<Identity>({
@@ -312,14 +265,10 @@ const grants = struct<Grants>({
   ),
   prefixes: list(text(PREFIX_BYTES_MAX), PREFIXES_MAX),
 });
-const welcome = struct<Omit<Welcome, "grants">>({ protocol: version, capabilities, identity });
-/** Only a dialer that named a user is sent more than the fields above. */
-const userWelcome = struct<Omit<Welcome, "grants"> & { readonly grants: Grants }>({
-  protocol: version,
-  capabilities,
-  identity,
-  grants,
-});
+const welcomeFields = { protocol: version, capabilities, identity };
+const welcome = struct<Omit<Welcome, "grants">>(welcomeFields);
+/** The welcome for a dialer that authenticated as a user, which also carries the user's permissions. */
+const userWelcome = struct<Welcome & { readonly grants: Grants }>({ ...welcomeFields, grants });
 
 const nonce: Field<Uint8Array> = {
   pack: (value) => value,
@@ -345,7 +294,7 @@ const MESSAGES = {
   refused: struct<Omit<Refused, "type">>({ code: errorCode, reason: clipped(FAILURE_TEXT_MAX) }),
 } as const;
 
-/** Positions are numbers on the wire. */
+/** The handshake message types. A type's index is its number on the wire. */
 const TYPES = ["hello", "challenge", "proof", "ready", "refused"] as const;
 const HELLO_FIELDS = 6;
 const WELCOME_FIELDS = 3;
@@ -358,7 +307,7 @@ export function encodeHandshake(message: HandshakeMessage): Uint8Array {
   return packValue([TYPES.indexOf(message.type), fields]);
 }
 
-/** A handshake message, checked; `undefined` for anything else. Never throws. */
+/** Decodes and validates a handshake message; `undefined` if the frame is invalid. Never throws. */
 export function decodeHandshake(frame: Uint8Array): HandshakeMessage | undefined {
   if (frame.length > HANDSHAKE_BYTES_MAX) return undefined;
   const unpacked = unpackValue(frame);
@@ -366,17 +315,11 @@ export function decodeHandshake(frame: Uint8Array): HandshakeMessage | undefined
   const [number, fields] = unpacked.value as readonly unknown[];
   const type = typeof number === "number" ? TYPES[number] : undefined;
   if (type === undefined || !Array.isArray(fields)) return undefined;
-  if (type !== "hello") return typed(type, parsed<object>(MESSAGES[type], fields));
-  // `user` was appended to the original layout, and is omitted unless the dialer is a user.
-  const user = parsed(shortName, fields[HELLO_FIELDS] ?? "");
-  const values = parsed<object>(MESSAGES.hello, fields);
-  return user === undefined
-    ? undefined
-    : typed("hello", values && (user === "" ? values : { ...values, user }));
-}
-
-function typed(type: HandshakeMessage["type"], values: object | undefined): HandshakeMessage | undefined {
-  return values === undefined ? undefined : ({ type, ...values } as HandshakeMessage);
+  const values = parsed<object>(MESSAGES[type], fields);
+  // A hello's `user` was appended to the original layout, and is omitted unless the dialer is a user.
+  const user = type === "hello" ? parsed(shortName, fields[HELLO_FIELDS] ?? "") : "";
+  if (values === undefined || user === undefined) return undefined;
+  return { type, ...values, ...(user === "" ? {} : { user }) } as HandshakeMessage;
 }
 
 export function encodeWelcome(value: Welcome): Uint8Array {
@@ -384,7 +327,7 @@ export function encodeWelcome(value: Welcome): Uint8Array {
   return packValue(grants === undefined ? welcome.pack(value) : userWelcome.pack({ ...value, grants }));
 }
 
-/** The opposite of {@link encodeWelcome}; `undefined` for anything else. Never throws. */
+/** The inverse of {@link encodeWelcome}; `undefined` if the frame is invalid. Never throws. */
 export function decodeWelcome(frame: Uint8Array): Welcome | undefined {
   const unpacked = unpackValue(frame);
   if (!unpacked.ok || !Array.isArray(unpacked.value)) return undefined;
@@ -406,7 +349,7 @@ export interface Transcript {
   readonly path: Path;
   readonly hello: Uint8Array;
   readonly challenge: Uint8Array;
-  /** Of the acceptor's proof; empty for the dialer's. */
+  /** The encoded welcome for the acceptor's proof; empty for the dialer's proof. */
   readonly welcome: Uint8Array;
   /** The TLS channel binding (RFC 9266); empty without TLS. */
   readonly binding?: Uint8Array | undefined;
@@ -424,20 +367,12 @@ export interface Mismatch {
   readonly code: ErrorCode;
   /** The reason reported locally. */
   readonly reason: string;
-  /**
-   * The reason sent to the peer, if it must reveal less: a process of another cluster learns nothing about
-   * this one.
-   * @default `reason`
-   */
+  /** The reason sent to the peer, if not `reason`: a process of another cluster learns nothing about ours. */
   readonly told?: string;
 }
 
 /** The fields that {@link checkHello} compares, taken from a hello or a welcome. */
-export interface Introduction {
-  readonly protocolMin: number;
-  readonly protocolMax: number;
-  readonly identity: Identity;
-}
+export type Introduction = Pick<Hello, "protocolMin" | "protocolMax" | "identity">;
 
 /**
  * Why `mine` and `theirs` cannot share a link on `path`; `undefined` when they can. The reason names both
@@ -497,14 +432,9 @@ function clusterMismatch(mine: Identity, theirs: Identity): string | undefined {
 
 function ringMismatch(mine: Identity, theirs: Identity): string | undefined {
   const areNodes = mine.role === "node" && theirs.role === "node";
-  const names = [
-    "slotCount",
-    "capPercent",
-    "hashVersion",
-    ...(areNodes ? (["replicas"] as const) : []),
-  ] as const;
+  const names = ["slotCount", "capPercent", "hashVersion", "replicas"] as const;
   const name = names.find((name) => mine.ring[name] !== theirs.ring[name]);
-  if (name === undefined) return undefined;
+  if (name === undefined || (name === "replicas" && !areNodes)) return undefined;
   return (
     `Ring parameter ${name} differs: ${mine.ring[name]} at ${nameOf(mine)}, ` +
     `${theirs.ring[name]} at ${nameOf(theirs)}`
@@ -526,8 +456,11 @@ export function reachedItself(identity: Pick<Identity, "role" | "id" | "address"
 }
 
 /** `node n1 (127.0.0.1:7400)` or `client 77`. */
-function nameOf(identity: Pick<Identity, "role" | "id" | "address" | "clientId">): string {
-  return identity.role === "node"
-    ? `node ${identity.id} (${identity.address})`
-    : `client ${identity.clientId}`;
+function nameOf({
+  role,
+  id,
+  address,
+  clientId,
+}: Pick<Identity, "role" | "id" | "address" | "clientId">): string {
+  return role === "node" ? `node ${id} (${address})` : `client ${clientId}`;
 }

@@ -14,8 +14,8 @@ export const KEY_BYTES_MAX = 1_024;
 export const FRAME_DEPTH_MAX = 16;
 
 /**
- * Values in one frame. Decoding one costs up to 100 bytes and 50 ns, so this many are 6 MB and a few
- * milliseconds. A sender splits its batch before it gets here; a frame with more is invalid.
+ * Maximum msgpack values in one frame. Decoding a value costs up to 100 bytes and 50 ns, so this many cost 6
+ * MB and a few milliseconds. Senders split larger batches; a frame with more values is invalid.
  */
 export const FRAME_ITEMS_MAX = 65_536;
 
@@ -25,45 +25,42 @@ export const FRAME_ITEMS_MAX = 65_536;
  */
 export const HANDSHAKE_BYTES_MAX = 4 * 1024;
 
-/** Members in one message, be it a topology or a full sync. A message with more is invalid. */
+/** Maximum members in one topology or full-sync message. A message with more is invalid. */
 export const MEMBERS_MAX = 4_096;
 
-/** Secret fingerprints in one message: as many as a node may accept. A message with more is invalid. */
+/** Maximum secret fingerprints in one message: the number of secrets that a node may accept at once. */
 export const FINGERPRINTS_MAX = 4;
 
-/**
- * Slots that one request may name (`catchUpReply` names up to all of them). A message with more is invalid.
- */
+/** Maximum slots in one request; more make it invalid. Only `catchUpReply` may name all slots. */
 export const SLOTS_MAX = 1_024;
 
 /** Keys in one scan reply, and the largest limit a scan may ask for. */
 export const SCAN_KEYS_MAX = 1_000;
 
-/** Tags, and prefixes, in one invalidation message; the sender splits longer lists. */
+/** Maximum tags, and maximum prefixes, in one invalidation message. The sender splits longer lists. */
 export const RULES_MAX = 1_000;
 
 /** Keys in one change notification; the sender splits longer lists. */
 export const CHANGED_KEYS_MAX = 1_000;
-/** Changes in one reply to a near cache's poll. */
+/** Maximum changed keys in one reply to a near cache's poll. */
 export const FOLLOWED_MAX = 16_384;
-/** Direct writes that a client's `confirm` may list as missing on some replica. */
+/** Maximum direct (fast-path) writes that a client's `confirm` may list as missing on some replica. */
 export const LACKING_MAX = 1_024;
-/** Channels or patterns in one message between Redis servers. */
+/** Maximum pub/sub channels or patterns in one message between Redis servers. */
 export const LISTENED_MAX = 10_000;
 
-/** Operations batched into one version; further ones go into the next version. */
+/** Maximum operations in one Paxos batch. Further operations go into the next batch. */
 export const DECIDED_OPERATIONS_MAX = 1_024;
 
-/** Keys of one transaction. */
 export const TRANSACTION_KEYS_MAX = 100;
 
-/** Entries in one pull reply. The sender stops at 128; four times that is invalid. */
+/** Maximum entries in one slot-copy reply. Senders stop at 128, so this limit leaves headroom. */
 export const PULL_ENTRIES_MAX = 512;
 
 /** Request ids in one `overloaded` message; the sender splits a longer list. */
 export const REFUSED_IDS_MAX = 4_096;
 
-/** Characters of a failure's message; a longer one is cut by the sender. */
+/** Maximum characters of an error message. The sender truncates a longer one. */
 export const FAILURE_TEXT_MAX = 1_024;
 
 /** Default limit on the size of a value. */
@@ -84,9 +81,7 @@ export interface LinkLimits {
    * two seconds are disconnected until there is room.
    */
   readonly unreadBytesMax: number;
-  /**
-   * Milliseconds that a client may read nothing while its requests are held back. Then it is disconnected.
-   */
+  /** How long a client may leave replies unread while its requests are paused, before it is disconnected. */
   readonly readerStallMs: number;
   /**
    * Bytes of partially received frames from all clients of a node together. Past it the client with the
@@ -101,7 +96,7 @@ export interface LinkLimits {
   readonly connectionsMax: number;
 }
 
-/** The limits that go with a largest value of `valueBytesMax` bytes. */
+/** The connection limits for a cluster whose largest value has `valueBytesMax` bytes. */
 export function resolveLinkLimits(valueBytesMax: number = VALUE_BYTES_MAX_DEFAULT): LinkLimits {
   // Twice the largest value: a message that carries it fits with its key and overhead, and so does a batch
   // beside it.

@@ -15,7 +15,7 @@
 // Writing trusts its input. Reading checks every length against the remaining bytes, and never allocates on
 // the strength of a declared length alone.
 
-import { check } from "./fields.ts";
+import { check, InvalidField } from "./fields.ts";
 
 /**
  * Consecutive frames share a block of this size until it is full. Larger than most frames, and small enough
@@ -34,7 +34,7 @@ const SPARE_BYTES_MAX = 4 * 1024 * 1024;
 const SPARE_EXCESS = 4;
 /** Up to this many bytes, a loop is faster than `TypedArray.set`. */
 const LOOP_BYTES_MAX = 24;
-/** The same threshold for texts, such as the key of a single call. */
+/** Up to this many characters, such as a single key, a loop is faster than `TextEncoder`. */
 const LOOP_CHARACTERS_MAX = 64;
 
 const encoder = new TextEncoder();
@@ -43,7 +43,7 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true, fatal: true });
 /** A scratch array for numbers being encoded or decoded, reused from column to column. */
 export type Scratch = Float64Array<ArrayBuffer>;
 
-/** Writes one frame at a time: {@link begin}, anything, {@link finish}. */
+/** Writes one frame at a time: call {@link begin}, then the write methods, then {@link finish}. */
 export class PackedWriter {
   #bytes = new Uint8Array(BLOCK_BYTES);
   #view = new DataView(this.#bytes.buffer);
@@ -92,7 +92,7 @@ export class PackedWriter {
     return isKept ? this.#bytes.subarray(this.#start + start, this.#end) : undefined;
   }
 
-  /** Room for `count` numbers, to be filled and given to {@link numbers} at once. */
+  /** A reused array for `count` numbers, to pass to {@link numbers}. Writing texts or bytes overwrites it. */
   scratch(count: number): Scratch {
     if (this.#scratch.length < count) this.#scratch = new Float64Array(2 * count);
     return this.#scratch;
@@ -126,7 +126,7 @@ export class PackedWriter {
     this.#copy(bytes);
   }
 
-  /** A column of the first `count` of `values`. `widthMin` 1 forces a byte each even if all are equal. */
+  /** Writes a column of `count` numbers. `widthMin` 1 forces a byte per number even if all are equal. */
   numbers(values: Scratch, count: number, widthMin: 0 | 1 = 0): void {
     this.#ensure(9 + 8 * count);
     let least = values[0]!;
@@ -139,18 +139,7 @@ export class PackedWriter {
       if (isWhole && value !== Math.floor(value)) isWhole = false;
     }
     const range = most - least;
-    const width =
-      range === 0
-        ? widthMin
-        : !isWhole
-          ? 8
-          : range < 0x100
-            ? 1
-            : range < 0x1_0000
-              ? 2
-              : range <= 0xffff_ffff
-                ? 4
-                : 8;
+    const width = range === 0 ? widthMin : isWhole ? widthOf(range) : 8;
     if (width === 8) {
       this.#bytes[this.#end++] = 8;
       for (let index = 0; index < count; index++, this.#end += 8)
@@ -190,7 +179,6 @@ export class PackedWriter {
     }
   }
 
-  /** A column of texts. */
   texts(values: readonly string[]): void {
     const count = values.length;
     const lengths = this.scratch(count);
@@ -215,7 +203,7 @@ export class PackedWriter {
     }
   }
 
-  /** Writes nothing unless all of them are ASCII. There must be room. */
+  /** Copies the texts if all are ASCII, and returns whether it did. The caller must have reserved space. */
   #maybeCopyAscii(values: readonly string[]): boolean {
     const bytes = this.#bytes;
     let end = this.#end;
@@ -230,7 +218,7 @@ export class PackedWriter {
     return true;
   }
 
-  /** A column of bytes; they are copied. */
+  /** Writes a column of byte arrays, copying them into the frame. */
   bytes(values: readonly Uint8Array[]): void {
     const count = values.length;
     const lengths = this.scratch(count);
@@ -287,23 +275,27 @@ export class PackedWriter {
   }
 }
 
-/** Reads what a {@link PackedWriter} wrote. Methods throw `InvalidField` for anything else. */
+/** The bytes per number that hold integer offsets up to `range`; 8 means doubles. */
+function widthOf(range: number): number {
+  if (range < 0x100) return 1;
+  if (range < 0x1_0000) return 2;
+  return range <= 0xffff_ffff ? 4 : 8;
+}
+
+/** Decodes the output of {@link PackedWriter}. Its methods throw `InvalidField` on malformed input. */
 export class PackedReader {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
-  #position: number;
-  readonly #end: number;
+  #position = 0;
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-    this.#position = 0;
-    this.#end = bytes.length;
   }
 
   /** Bytes not read yet. */
   get left(): number {
-    return this.#end - this.#position;
+    return this.#bytes.length - this.#position;
   }
 
   uint32(): number {
@@ -314,9 +306,7 @@ export class PackedReader {
     return this.#bytes[this.#take(1)]!;
   }
 
-  /**
-   * Numbers, fractions allowed, all of them from `min` to `max`. Returns `out`, which has room for `count`.
-   */
+  /** Reads a column of `count` numbers within `range` into `out`, and returns it. Allows fractions. */
   numbers(out: Scratch, count: number, range: NumberRange): Scratch {
     this.#column(out, count, range);
     return out;
@@ -342,13 +332,13 @@ export class PackedReader {
       for (let index = 0; index < count; index++, at += 8) out[index] = this.#view.getFloat64(at, true) + 0;
     }
     const most = base + (width === 4 ? 0xffff_ffff : (1 << (8 * width)) - 1);
-    // NaN is in no range.
+    // Check each value unless base and width prove the range. The comparisons also reject NaN.
     if (!(width < 8 && base >= min && most <= max))
       for (let index = 0; index < count; index++) check(out[index]! >= min && out[index]! <= max, expected);
     return width < 8 && Number.isSafeInteger(base) && most <= Number.MAX_SAFE_INTEGER;
   }
 
-  /** As {@link numbers}, without fractions. */
+  /** Like {@link numbers}, but rejects values that are not safe integers. */
   integers(out: Scratch, count: number, range: NumberRange): Scratch {
     if (this.#column(out, count, range)) return out;
     for (let index = 0; index < count; index++) check(Number.isSafeInteger(out[index]), range.expected);
@@ -367,7 +357,7 @@ export class PackedReader {
     return this.#view.getFloat64(this.#take(8), true) + 0;
   }
 
-  /** Texts of `bytesMin` to `bytesMax` bytes each. */
+  /** Reads a column of texts whose lengths in bytes are within `range`. */
   texts(count: number, lengths: Scratch, range: NumberRange): string[] {
     const total = this.#readLengths(lengths, count, range);
     const start = this.#take(total);
@@ -375,7 +365,7 @@ export class PackedReader {
     const texts = new Array<string>(count);
     let at = 0;
     if (all.length === total) {
-      // As many units as bytes: all of it is ASCII.
+      // The text has one UTF-16 code unit per byte, so it is all ASCII and can be sliced by byte lengths.
       for (let index = 0; index < count; index++) {
         const end = at + lengths[index]!;
         texts[index] = all.slice(at, end);
@@ -392,7 +382,7 @@ export class PackedReader {
     return texts;
   }
 
-  /** Byte arrays, as views of the input. */
+  /** Reads a column of byte arrays, as views of the frame. */
   bytes(count: number, lengths: Scratch, range: NumberRange): Uint8Array[] {
     const total = this.#readLengths(lengths, count, range);
     let at = this.#take(total) + this.#bytes.byteOffset;
@@ -413,9 +403,9 @@ export class PackedReader {
     return total;
   }
 
-  /** Moves on by `count` bytes, which must be there; returns where they begin. */
+  /** Advances by `count` bytes and returns their start offset. Throws if the frame is too short. */
   #take(count: number): number {
-    check(count <= this.#end - this.#position, "a length within the frame");
+    check(count <= this.left, "a length within the frame");
     const at = this.#position;
     this.#position += count;
     return at;
@@ -429,14 +419,11 @@ export class PackedReader {
  * @throws {InvalidField}
  */
 function textOf(bytes: Uint8Array): string {
-  let text: string | undefined;
   try {
-    text = decoder.decode(bytes);
+    return decoder.decode(bytes);
   } catch {
-    // Reported by the check below.
+    throw new InvalidField("expected text in UTF-8");
   }
-  check(text !== undefined, "text in UTF-8");
-  return text;
 }
 
 /** The valid range of a column's numbers. */

@@ -13,6 +13,7 @@ import {
   COUNT,
   type Columns,
   choice,
+  range,
   readEntries,
   readIntegers,
   readRingIds,
@@ -30,14 +31,10 @@ import type { NumberRange, PackedReader, PackedWriter, Scratch } from "./packed.
 import { ringStatus } from "./shapes.ts";
 
 const STATUS = choice(ringStatus);
-const SLOT: NumberRange = { min: 0, max: SLOT_COUNT - 1, expected: "a slot" };
-const KEY_PART: NumberRange = {
-  min: 0,
-  max: KEY_BYTES_MAX,
-  expected: `text of at most ${KEY_BYTES_MAX} bytes`,
-};
+const SLOT = range(0, SLOT_COUNT - 1, "a slot");
+const KEY_PART = range(0, KEY_BYTES_MAX, `text of at most ${KEY_BYTES_MAX} bytes`);
 
-/** A column of the values of all lists; nothing when there are none. */
+/** Writes the items of all messages' lists as one column. Writes nothing if all lists are empty. */
 function writeLists<M, T>(
   run: readonly M[],
   out: PackedWriter,
@@ -53,14 +50,9 @@ function writeLists<M, T>(
   out.numbers(scratch, total);
 }
 
-/** How long the list of each message is. Returns the lengths and their sum. */
-function readLengths(
-  bytes: PackedReader,
-  count: number,
-  lengthMax: number,
-): { readonly lengths: Scratch; readonly total: number } {
-  const range = { min: 0, max: lengthMax, expected: `a list of at most ${lengthMax} items` };
-  const lengths = readIntegers(bytes, count, range);
+/** Reads the column with the length of each message's list. Returns the lengths and their sum. */
+function readLengths(bytes: PackedReader, count: number, lengthMax: number) {
+  const lengths = readIntegers(bytes, count, range(0, lengthMax, `a list of at most ${lengthMax} items`));
   let total = 0;
   for (let index = 0; index < count; index++) total += lengths[index]!;
   check(total <= FRAME_ITEMS_MAX, "no more values than a frame may hold");
@@ -71,7 +63,7 @@ function readList(bytes: PackedReader, total: number, range: NumberRange): Scrat
   return total === 0 ? scratchPool.take(0) : readIntegers(bytes, total, range);
 }
 
-/** A text for each message; "" allowed. */
+/** Reads each message's cursor (`after`): a key, or "" at the start of a slot. */
 function readAfters(bytes: PackedReader, count: number): string[] {
   return bytes.texts(count, scratchPool.take(count), KEY_PART);
 }
@@ -85,18 +77,9 @@ export const pull: Columns<Pull> = {
     out.texts(run.map(({ after }) => after));
     write(run, out, ({ slots }) => slots.length);
     writeLists(run, out, ({ slots }) => slots, Number);
-    writeLists(
-      run,
-      out,
-      ({ digests }) => digests,
-      ({ sum }) => sum,
-    );
-    writeLists(
-      run,
-      out,
-      ({ digests }) => digests,
-      ({ count }) => count,
-    );
+    const digestsOf = ({ digests }: Pull) => digests;
+    writeLists(run, out, digestsOf, ({ sum }) => sum);
+    writeLists(run, out, digestsOf, ({ count }) => count);
   },
   read(bytes, count) {
     const ids = readIntegers(bytes, count, UINT32);

@@ -8,15 +8,14 @@
 
 import { FRAME_DEPTH_MAX, FRAME_ITEMS_MAX } from "./limits.ts";
 
-/** Bounds of {@link scanFrame}. */
 export interface ScanLimits {
-  /** Arrays within arrays, from 1 to {@link FRAME_DEPTH_MAX}. */
+  /** Maximum nesting depth of arrays, from 1 to {@link FRAME_DEPTH_MAX}. */
   readonly depthMax: number;
-  /** Values of any kind, arrays included. */
+  /** Maximum number of msgpack values, arrays included. */
   readonly itemsMax: number;
 }
 
-// Scratch, meaningless between two calls: items still to come at each depth.
+// Scratch space for one scan: the number of items still expected at each nesting depth.
 const pending = new Float64Array(FRAME_DEPTH_MAX + 1);
 
 // An item's type is in the high bits of its first byte, or in these tables for 0xc0 to 0xdf.
@@ -55,8 +54,8 @@ for (const [first, kind, size] of [
 }
 
 /**
- * Whether `bytes` are exactly one msgpack value within the limits: `undefined` if so, otherwise why not. Says
- * nothing about what the value means. Linear in the number of items, not in bytes.
+ * Checks that `bytes` are exactly one msgpack value within the limits. Returns the reason if not, otherwise
+ * `undefined`. Linear in the number of items, not in bytes.
  */
 export function scanFrame(bytes: Uint8Array, limits: Partial<ScanLimits> = {}): string | undefined {
   const end = bytes.length;
@@ -103,7 +102,7 @@ export function scanFrame(bytes: Uint8Array, limits: Partial<ScanLimits> = {}): 
   }
 }
 
-/** The big-endian unsigned integer of 1, 2 or 4 bytes at `position`; they must be there. */
+/** Reads the big-endian unsigned integer of `size` bytes at `position`. The caller checks the bounds. */
 function readLength(bytes: Uint8Array, position: number, size: number): number {
   let length = 0;
   for (let index = 0; index < size; index++) length = length * 256 + bytes[position + index]!;

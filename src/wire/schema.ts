@@ -78,6 +78,7 @@ import {
   known,
   listenedTo,
   memberRecord,
+  operation,
   purpose,
   readMode,
   readScope,
@@ -94,7 +95,7 @@ import {
   writeMode,
 } from "./shapes.ts";
 
-/** A message within another: an array, of one of the given kinds. */
+/** The codec of a message nested in another message, restricted to the given kinds. */
 function nested<M extends Message>(kinds: readonly M["kind"][]): Field<M> {
   const allowed = new Set<string>(kinds);
   return {
@@ -117,7 +118,7 @@ function rule<T>(what: Field<T>): Field<readonly [T, number]> {
   };
 }
 
-/** One kind of message. */
+/** The wire number and field codecs of one message kind. */
 interface Schema<M> {
   readonly code: number;
   readonly kind: string;
@@ -125,7 +126,7 @@ interface Schema<M> {
   /** The variable-size fields. */
   readonly varying: readonly (readonly [name: string, field: Field<unknown>])[];
   /** Validates constraints between fields. */
-  agrees(message: M): boolean;
+  isConsistent(message: M): boolean;
 }
 
 type MessageOf<K extends Message["kind"]> = Extract<Message, { kind: K }>;
@@ -134,18 +135,43 @@ function schema<K extends Message["kind"]>(
   kind: K,
   code: number,
   fields: Fields<Omit<MessageOf<K>, "kind">>,
-  agrees: (message: MessageOf<K>) => boolean = () => true,
+  isConsistent: (message: MessageOf<K>) => boolean = () => true,
 ): Schema<MessageOf<K>> {
   const all = Object.entries<Field<unknown>>(fields);
-  return { code, kind, fields: all, varying: all.filter(([, { weigh }]) => weigh !== undefined), agrees };
+  return {
+    code,
+    kind,
+    fields: all,
+    varying: all.filter(([, { weigh }]) => weigh !== undefined),
+    isConsistent,
+  };
 }
 
 function isPackedList({ length }: Uint8Array, itemBytes: number): boolean {
   return length % itemBytes === 0 && length <= PACKED_ITEMS_MAX * itemBytes;
 }
 
+function hasDigestPerSlot({ digests, slots }: Pick<MessageOf<"pull">, "digests" | "slots">): boolean {
+  return digests.length === slots.length;
+}
+
 const id = uint32;
 const notAfter = millis;
+const slotList = slots(SLOTS_MAX);
+
+// Groups of fields that several message kinds share, in wire order.
+const invalidation = { id, tags: list(uint32, RULES_MAX), prefixes: list(keyPart, RULES_MAX) };
+const pulledSlots = { slots: slotList, digests: list(digest, SLOTS_MAX), after: keyPart };
+const read = { id, ringId, key, ...operation, begunAt: millis };
+const readReply = {
+  id,
+  status: readStatus,
+  counts: bool,
+  isNewcomer: bool,
+  entry: optional(entry),
+  clearedVersion: count,
+  known: optional(known),
+};
 
 const replicate = schema("replicate", 19, { id, ringId, purpose, entry, over: count, notAfter });
 const replicated = schema("replicated", 20, {
@@ -166,31 +192,21 @@ const REQUESTS: Schemas<ClientRequest> = {
     key,
     change,
     write: writeMode,
-    opClient: count,
-    opSeq: count,
-    attempt: uint32,
+    ...operation,
     isDecidedHere: bool,
     notAfter,
     begunAt: millis,
   }),
   scan: schema("scan", 3, {
     id,
-    slots: slots(SLOTS_MAX),
+    slots: slotList,
     after: keyPart,
     prefix: keyPart,
     limit: integer(1, SCAN_KEYS_MAX),
     isAlone: bool,
   }),
-  clear: schema("clear", 4, {
-    id,
-    slots: slots(SLOTS_MAX),
-    opClient: count,
-    opSeq: count,
-    attempt: uint32,
-    notAfter,
-    begunAt: millis,
-  }),
-  count: schema("count", 5, { id, slots: slots(SLOTS_MAX) }),
+  clear: schema("clear", 4, { id, slots: slotList, ...operation, notAfter, begunAt: millis }),
+  count: schema("count", 5, { id, slots: slotList }),
   command: schema("command", 6, {
     id,
     command: oneOf<"leave" | "evict">({ leave: 0, evict: 1 }),
@@ -201,21 +217,10 @@ const REQUESTS: Schemas<ClientRequest> = {
   ping: schema("ping", 7, { sentMs: millis }),
   claim: schema("claim", 50, { id, key, isEarly: bool, waitMs: millis, notAfter }),
   release: schema("release", 53, { id, key, version: positive, restMs: millis }),
-  invalidateAll: schema("invalidateAll", 54, {
-    id,
-    tags: list(uint32, RULES_MAX),
-    prefixes: list(keyPart, RULES_MAX),
-    notAfter,
-  }),
+  invalidateAll: schema("invalidateAll", 54, { ...invalidation, notAfter }),
   await: schema("await", 90, { id, key, tag: uint32, waitMs: millis, notAfter }),
   queue: schema("queue", 92, { id, key, tag: uint32, arrivedAt: millis, waitMs: millis, notAfter }),
-  invalidateUpTo: schema("invalidateUpTo", 57, {
-    id,
-    tags: list(uint32, RULES_MAX),
-    prefixes: list(keyPart, RULES_MAX),
-    version: count,
-    notAfter,
-  }),
+  invalidateUpTo: schema("invalidateUpTo", 57, { ...invalidation, version: count, notAfter }),
   follow: schema("follow", 80, { id, ringId: ringIdOrNone, term: uint32, next: count }),
   replicate,
   confirm: schema("confirm", 95, { id, upTo: count, lacking: list(count, LACKING_MAX), namedBefore: count }),
@@ -289,34 +294,16 @@ const REPLIES: Schemas<ClientReply> = {
 const PEER: Schemas<PeerMessage> = {
   ping: REQUESTS.ping,
   pong: REPLIES.pong,
-  read: schema("read", 17, {
-    id,
-    ringId,
-    key,
-    opClient: count,
-    opSeq: count,
-    attempt: uint32,
-    begunAt: millis,
-  }),
-  readReply: schema("readReply", 18, {
-    id,
-    status: readStatus,
-    counts: bool,
-    isNewcomer: bool,
-    entry: optional(entry),
-    clearedVersion: count,
-    known: optional(known),
-  }),
+  read: schema("read", 17, read),
+  readReply: schema("readReply", 18, readReply),
   replicate,
   replicated,
   clearReplica: schema("clearReplica", 21, {
     id,
     ringId,
-    slots: slots(SLOTS_MAX),
+    slots: slotList,
     version: count,
-    opClient: count,
-    opSeq: count,
-    attempt: uint32,
+    ...operation,
     begunAt: millis,
   }),
   clearReplicaReply: schema("clearReplicaReply", 22, {
@@ -334,19 +321,7 @@ const PEER: Schemas<PeerMessage> = {
     id,
     reply: nested<Forwarded["reply"]>(["got", "written", "failed", "scanned", "counted"]),
   }),
-  pull: schema(
-    "pull",
-    25,
-    {
-      id,
-      ringId,
-      isRehearsal: bool,
-      slots: slots(SLOTS_MAX),
-      digests: list(digest, SLOTS_MAX),
-      after: keyPart,
-    },
-    (message) => message.digests.length === message.slots.length,
-  ),
+  pull: schema("pull", 25, { id, ringId, isRehearsal: bool, ...pulledSlots }, hasDigestPerSlot),
   pulled: schema(
     "pulled",
     26,
@@ -365,18 +340,8 @@ const PEER: Schemas<PeerMessage> = {
     ({ floors, cleared, entitled, isSame, slotsDone }) =>
       [floors, cleared, entitled, isSame].every((perSlot) => perSlot.length === slotsDone),
   ),
-  pullLoaded: schema(
-    "pullLoaded",
-    110,
-    { id, ringId, slots: slots(SLOTS_MAX), digests: list(digest, SLOTS_MAX), after: keyPart },
-    (message) => message.digests.length === message.slots.length,
-  ),
-  pullNewer: schema(
-    "pullNewer",
-    112,
-    { id, ringId, slots: slots(SLOTS_MAX), digests: list(digest, SLOTS_MAX), after: keyPart, since: count },
-    (message) => message.digests.length === message.slots.length,
-  ),
+  pullLoaded: schema("pullLoaded", 110, { id, ringId, ...pulledSlots }, hasDigestPerSlot),
+  pullNewer: schema("pullNewer", 112, { id, ringId, ...pulledSlots, since: count }, hasDigestPerSlot),
   catchUp: schema("catchUp", 27, { id }),
   catchUpReply: schema("catchUpReply", 28, { id, isDrained: bool, slots: slots(SLOT_COUNT) }),
   doorAddress: schema("doorAddress", 37, { address }),
@@ -387,7 +352,7 @@ const PEER: Schemas<PeerMessage> = {
     names: list(bytes, LISTENED_MAX),
   }),
   listening: schema("listening", 46, { id, items: list(listenedTo, LISTENED_MAX), isWhole: bool }),
-  watch: schema("watch", 40, { id, round: count, isAll: bool, slots: slots(SLOTS_MAX) }),
+  watch: schema("watch", 40, { id, round: count, isAll: bool, slots: slotList }),
   watching: schema("watching", 41, { id, round: count, seq: count }),
   changed: schema("changed", 42, {
     round: count,
@@ -405,25 +370,13 @@ const PEER: Schemas<PeerMessage> = {
   }),
   invalidated: schema("invalidated", 56, { id, newest: count }),
   promise: schema("promise", 60, {
-    id,
-    ringId,
-    key,
-    opClient: count,
-    opSeq: count,
-    attempt: uint32,
-    begunAt: millis,
+    ...read,
     version: positive,
     origin: uint32,
     others: list(repeatedOperation, DECIDED_OPERATIONS_MAX),
   }),
   promised: schema("promised", 61, {
-    id,
-    status: readStatus,
-    counts: bool,
-    isNewcomer: bool,
-    entry: optional(entry),
-    clearedVersion: count,
-    known: optional(known),
+    ...readReply,
     refusedBy: count,
     floor: count,
     operations: list(decidedOperation, DECIDED_OPERATIONS_MAX),
@@ -478,25 +431,20 @@ const GOSSIP: Schemas<GossipMessage> = {
 };
 
 const BY_KIND: Readonly<Record<string, Schema<Message>>> = { ...REQUESTS, ...REPLIES, ...PEER, ...GOSSIP };
-const BY_CODE: readonly (Schema<Message> | undefined)[] = byCode();
+const BY_CODE: (Schema<Message> | undefined)[] = [];
+for (const each of Object.values(BY_KIND)) BY_CODE[each.code] = each;
 
-function byCode(): (Schema<Message> | undefined)[] {
-  const table: (Schema<Message> | undefined)[] = [];
-  for (const schema of Object.values(BY_KIND)) table[schema.code] = schema;
-  return table;
-}
-
-/** The number of a kind on the wire: 1 to 127. */
+/** The wire number of a message kind: 1 to 127. */
 export function codeOf(kind: Message["kind"]): number {
   return BY_KIND[kind]!.code;
 }
 
-/** The kind with that number on the wire; `undefined` for none. */
+/** The message kind with that wire number; `undefined` if it is unknown. */
 export function kindOf(code: number): Message["kind"] | undefined {
   return BY_CODE[code]?.kind as Message["kind"] | undefined;
 }
 
-/** `[number, ...fields]`. */
+/** Converts a message to the array `[wire number, ...fields]`. */
 export function packMessage(message: Message): unknown[] {
   const { code, fields } = BY_KIND[message.kind]!;
   const packed: unknown[] = [code];
@@ -509,8 +457,8 @@ export function packMessage(message: Message): unknown[] {
 const MESSAGE: Readonly<FrameCost> = { bytes: 192, items: 20 };
 
 /**
- * An upper bound of what the message adds to a frame, by which senders split batches. It bounds the single
- * form, and columns are never larger.
+ * An upper bound on the size that the message adds to a frame, by which senders split batches. It is computed
+ * for the single-message encoding; the columnar encoding is never larger.
  */
 export function costOf(message: Message): Readonly<FrameCost> {
   const cost = { bytes: 0, items: 0 };
@@ -544,11 +492,7 @@ function weighMessage(message: Message, cost: FrameCost): void {
   }
 }
 
-/**
- * The message of `[number, ...fields]`.
- *
- * @throws {InvalidField} when it is no message of an allowed kind
- */
+/** Decodes `[wire number, ...fields]`. @throws {InvalidField} unless it is valid and of an allowed kind */
 export function parseMessage(raw: unknown, allowed: ReadonlySet<string>): Message {
   check(Array.isArray(raw), "a message");
   const code: unknown = raw[0];
@@ -562,13 +506,13 @@ export function parseMessage(raw: unknown, allowed: ReadonlySet<string>): Messag
     const [name, field] = fields[index]!;
     message[name] = parseField(schema.kind, name, field, raw[index + 1]);
   }
-  // Every property that the type names has been parsed by the field that the type demanded.
+  // The cast is safe: the schema's type requires a codec for every property of the message.
   const parsed = message as unknown as Message;
-  check(schema.agrees(parsed), "fields that agree with each other");
+  check(schema.isConsistent(parsed), "fields that agree with each other");
   return parsed;
 }
 
-/** Parses a field and, when it is invalid, says which one it was. */
+/** Parses a field, and adds the message kind and field name to a validation error. */
 function parseField(kind: string, name: string, field: Field<unknown>, raw: unknown): unknown {
   try {
     return field.parse(raw);
@@ -589,7 +533,7 @@ const FROM_CLIENTS = kindsOf(REQUESTS);
 const TO_CLIENTS = kindsOf(REPLIES);
 const BETWEEN_NODES = kindsOf(PEER);
 const OF_MEMBERS = kindsOf(GOSSIP);
-/** Two nodes with little traffic use one link for both: see `ONE_LINK` in `handshake.ts`. */
+/** Two nodes with little traffic send gossip on their data link too: see `ONE_LINK` in `handshake.ts`. */
 const ON_DATA_LINKS = new Set([...BETWEEN_NODES, ...OF_MEMBERS]);
 const NOTHING: ReadonlySet<string> = new Set<string>();
 

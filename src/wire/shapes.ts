@@ -67,17 +67,8 @@ export const readMode = oneOf<ReadMode>({ one: 0, quorum: 1 });
 export const readScope = oneOf<ReadScope>({ one: 0, quorum: 1, any: 2 });
 export const want = oneOf<Want>({ value: 0, entry: 1, exists: 2 });
 export const condition = oneOf<Condition>({ none: 0, absent: 1, present: 2, version: 3 });
-export const readStatus = oneOf<ReadReplicaReply["status"]>({
-  ok: 0,
-  ring: 1,
-  notReplica: 2,
-});
-export const purpose = oneOf<Replicate["purpose"]>({
-  client: 0,
-  repair: 1,
-  hint: 2,
-  rehearsal: 3,
-});
+export const readStatus = oneOf<ReadReplicaReply["status"]>({ ok: 0, ring: 1, notReplica: 2 });
+export const purpose = oneOf<Replicate["purpose"]>({ client: 0, repair: 1, hint: 2, rehearsal: 3 });
 export const replicateStatus = oneOf<ReplicateStatus>({
   stored: 0,
   newer: 1,
@@ -158,13 +149,8 @@ const changeSet = struct<Omit<Extract<Change, { type: "set" }>, "type" | "wantsV
   ifVersion: count,
 });
 const changeTouch = struct<{ ttlMs: number }>({ ttlMs: millis });
-const changePut = struct<Omit<Extract<Change, { type: "put" }>, "type">>({
-  value,
-  format,
-  expiresAt: millis,
-  condition,
-  ifVersion: count,
-});
+const putFields = { value, format, expiresAt: millis, condition, ifVersion: count };
+const changePut = struct<Omit<Extract<Change, { type: "put" }>, "type">>(putFields);
 const changeIncrement = struct<{ by: number; ttlMs: number }>({ by: finite, ttlMs: millis });
 
 const changeTaggedIncrement = struct<{ by: number; ttlMs: number; isPinned: boolean; terms: Uint8Array }>({
@@ -174,20 +160,10 @@ const changeTaggedIncrement = struct<{ by: number; ttlMs: number; isPinned: bool
   terms: bytes,
 });
 
-const transactionItems = list(
-  struct<TransactionItem>({
-    key,
-    value,
-    format,
-    expiresAt: millis,
-    condition,
-    ifVersion: count,
-    isRead: bool,
-  }),
-  TRANSACTION_KEYS_MAX,
-);
+const transactionItem = struct<TransactionItem>({ key, ...putFields, isRead: bool });
+const transactionItems = list(transactionItem, TRANSACTION_KEYS_MAX);
 
-/** An array: the number of the type, then its fields as an array. */
+/** The codec of a write's operation, encoded as `[type number, fields]`. */
 export const change: Field<Change> = {
   pack(value) {
     if (value.type === "set") return [value.wantsVersion ? 7 : 0, changeSet.pack(value)];
@@ -227,18 +203,10 @@ export const change: Field<Change> = {
   },
 };
 
-export const decidedOperation = struct<DecidedOperation>({
-  opClient: count,
-  opSeq: count,
-  attempt: uint32,
-  number: finite,
-});
-
-export const repeatedOperation = struct<RepeatedOperation>({
-  opClient: count,
-  opSeq: count,
-  attempt: uint32,
-});
+/** The fields that identify one attempt of a client's write, in wire order. */
+export const operation = { opClient: count, opSeq: count, attempt: uint32 };
+export const decidedOperation = struct<DecidedOperation>({ ...operation, number: finite });
+export const repeatedOperation = struct<RepeatedOperation>(operation);
 export const rememberedOperation = struct<RememberedOperation>({ version: count, number: finite });
 
 export const changedKey = struct<ChangedKey>({ key, version: count, opClient: count, opSeq: count });
@@ -248,21 +216,12 @@ export const listenedTo = struct<ListenedTo>({ name: bytes, count });
 export const weight = integer(1, 64);
 export const replicas = integer(1, 7);
 
-export const topologyMember = struct<TopologyMember>({
-  id: memberId,
-  address,
-  zone: shortName,
-  weight,
-  liveness,
-  ringState,
-});
+const placedMember = { id: memberId, address, zone: shortName, weight };
+export const topologyMember = struct<TopologyMember>({ ...placedMember, liveness, ringState });
 
 const place = struct<Place>({ seq: positive, zone: shortName, weight });
 const settledRecord = struct<Omit<MemberRecord, "placeSeq" | "wanted">>({
-  id: memberId,
-  address,
-  zone: shortName,
-  weight,
+  ...placedMember,
   generation: positive,
   incarnation: count,
   liveness,
