@@ -141,12 +141,12 @@ function parseFrame(frame: unknown, allowed: ReadonlySet<string>): readonly Mess
     const group: unknown = frame[index];
     check(Array.isArray(group), "a message");
     const code: unknown = group[0];
-    check(typeof code === "number" && Number.isSafeInteger(code) && code !== 0, "the number of a kind");
+    check(typeof code === "number" && Number.isSafeInteger(code) && code !== 0, "a message kind number");
     if (code > 0) {
       if (kindOf(code) !== undefined) messages.push(parseMessage(group, allowed));
       continue;
     }
-    check(group[1] instanceof Uint8Array, "the bytes of columns");
+    check(group[1] instanceof Uint8Array, "column data as bytes");
     const countMax = FRAME_ITEMS_MAX - messages.length;
     for (const message of parseRun(code, group[1], { allowed, countMax })) messages.push(message);
   }
@@ -162,8 +162,8 @@ function parseRun(
   const kind = kindOf(-code);
   if (kind === undefined) return [];
   const columns = columnsOf(kind);
-  check(columns !== undefined, "a kind that has columns");
-  if (!allowed.has(kind)) throw new InvalidField(`no ${kind} here`);
+  check(columns !== undefined, "a message kind with a columnar encoding");
+  if (!allowed.has(kind)) throw new InvalidField(`${kind} is not allowed on this link`);
   return readRun(columns, new PackedReader(bytes), countMax);
 }
 

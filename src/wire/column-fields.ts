@@ -120,7 +120,7 @@ const RING_ID_PATTERN = /^[0-9a-f]{16}$/;
 
 export function readRingIds(bytes: PackedReader, count: number): readonly RingId[] {
   const mode = bytes.byte();
-  check(mode <= 1, "a mode of ring ids");
+  check(mode <= 1, "a ring id column mode of 0 or 1");
   const texts = bytes.texts(mode === 1 ? 1 : count, scratchPool.take(count), RING_ID);
   for (const text of texts) check(RING_ID_PATTERN.test(text), "a ring id");
   return (mode === 1 ? new Array<string>(count).fill(texts[0]!) : texts) as RingId[];

@@ -146,7 +146,7 @@ const got: Columns<GetReply> = {
 /** The change of a write that is known to be a `set`. */
 function setOf(message: WriteRequest) {
   const { change } = message;
-  if (change.type !== "set") throw new TypeError("a column of sets takes only sets");
+  if (change.type !== "set") throw new TypeError("Only set requests can be encoded in columns");
   return change;
 }
 

@@ -391,7 +391,7 @@ export function checkHello(mine: Introduction, theirs: Introduction, path: Path)
   if (foreign === undefined) return mismatch;
   const { clusterName, genesisId } = theirs.identity;
   const asked =
-    mine.identity.clusterName === clusterName ? `genesis ${genesisId}` : `the name "${clusterName}"`;
+    mine.identity.clusterName === clusterName ? `the ID ${genesisId}` : `the name "${clusterName}"`;
   return { ...mismatch, told: `It belongs to another cluster, not the one with ${asked}` };
 }
 
@@ -423,7 +423,7 @@ function clusterMismatch(mine: Identity, theirs: Identity): string | undefined {
   }
   if (mine.genesisId !== theirs.genesisId && mine.genesisId !== "" && theirs.genesisId !== "") {
     return (
-      `Different clusters of the same name "${mine.clusterName}": genesis ${mine.genesisId} at ${nameOf(mine)}, ` +
+      `Different clusters of the same name "${mine.clusterName}": cluster ID ${mine.genesisId} at ${nameOf(mine)}, ` +
       `${theirs.genesisId} at ${nameOf(theirs)}`
     );
   }

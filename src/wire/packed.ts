@@ -346,14 +346,14 @@ export class PackedReader {
   }
 
   #readBase(size: number, width: number): number {
-    check(width === 0 || width === 1 || width === 2 || width === 4 || width === 8, "a width of numbers");
+    check(width === 0 || width === 1 || width === 2 || width === 4 || width === 8, "a valid column width");
     if (width === 8) {
       check(size === 0, "doubles without a base");
       return 0;
     }
     if (size === 1) return this.byte();
     if (size === 4) return this.uint32();
-    check(size === 8, "a base of numbers");
+    check(size === 8, "a column base of 1, 4 or 8 bytes");
     return this.#view.getFloat64(this.#take(8), true) + 0;
   }
 

@@ -498,7 +498,7 @@ export function parseMessage(raw: unknown, allowed: ReadonlySet<string>): Messag
   const code: unknown = raw[0];
   const schema = typeof code === "number" ? BY_CODE[code] : undefined;
   check(schema !== undefined, "a known kind of message");
-  if (!allowed.has(schema.kind)) throw new InvalidField(`no ${schema.kind} here`);
+  if (!allowed.has(schema.kind)) throw new InvalidField(`${schema.kind} is not allowed on this link`);
   const { fields } = schema;
   check(raw.length > fields.length, "all fields");
   const message: Record<string, unknown> = { kind: schema.kind };
@@ -508,7 +508,7 @@ export function parseMessage(raw: unknown, allowed: ReadonlySet<string>): Messag
   }
   // The cast is safe: the schema's type requires a codec for every property of the message.
   const parsed = message as unknown as Message;
-  check(schema.isConsistent(parsed), "fields that agree with each other");
+  check(schema.isConsistent(parsed), "lists of valid and matching lengths");
   return parsed;
 }
 

@@ -173,7 +173,7 @@ describe("dialLink rejects", () => {
       { clusterName: "other" },
       /Cluster names differ: "test" at .*n1.*"other" at client 77/,
     ],
-    ["another genesis", { genesisId: "genesis-2" }, /genesis genesis-1 at .*genesis-2 at/],
+    ["another genesis", { genesisId: "genesis-2" }, /cluster ID genesis-1 at .*genesis-2 at/],
     ["a client without an id", { clientId: 0 }, /without a client id/],
   ])("%s with ERR_PROTOCOL, and the acceptor says why too", async (_name, patch, reason) => {
     const acceptor = await startAcceptor();
@@ -627,8 +627,13 @@ describe("a link", () => {
   test.each([
     ["text", "hello", 1003, "protocol: a text frame"],
     ["bytes that are no frame", new Uint8Array(20).fill(0xdd), 1002, "protocol: cut short"],
-    ["a reply sent as a request", encodeFrame([got(1)]), 1002, "protocol: no got here"],
-    ["a message of another path", encodeFrame([{ kind: "nack", seq: 1 }]), 1002, "protocol: no nack here"],
+    ["a reply sent as a request", encodeFrame([got(1)]), 1002, "protocol: got is not allowed on this link"],
+    [
+      "a message of another path",
+      encodeFrame([{ kind: "nack", seq: 1 }]),
+      1002,
+      "protocol: nack is not allowed on this link",
+    ],
     ["an empty key", encodeFrame([get(1, "")]), 1002, "protocol: expected text of 1 to 1024 bytes"],
   ])("is closed by %s", async (_name, data, code, reason) => {
     const acceptor = await startAcceptor();

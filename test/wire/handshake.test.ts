@@ -118,7 +118,7 @@ describe("checkHello", () => {
     [
       { ...OTHER, genesisId: "g2" },
       "gossip",
-      'Different clusters of the same name "prod": genesis g1 at node n1 (10.0.0.1:7400), g2 at node n2 (10.0.0.2:7400)',
+      'Different clusters of the same name "prod": cluster ID g1 at node n1 (10.0.0.1:7400), g2 at node n2 (10.0.0.2:7400)',
     ],
     [
       { ...OTHER, ring: ringIdentity(2) },

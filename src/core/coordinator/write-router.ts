@@ -144,7 +144,7 @@ export class WriteRouter {
     }
     if (change.type === "commit") return this.#requestContext.olderMembers("run transactions", TRANSACTIONS);
     if (change.type === "set" && change.wantsVersion) {
-      const older = this.#requestContext.olderMembers("tell the version of a value", TURNS);
+      const older = this.#requestContext.olderMembers("return the version of a write", TURNS);
       if (older !== undefined) return older;
     }
     const unpinnable = isPinning(change)

@@ -220,7 +220,7 @@ export class Reads {
     const mayAnswer = (slot: Slot) =>
       isFit && (request.isAlone ? this.#mayListAlone(slot, now) : slots.counts(slot));
     const found = scanSlots(request, { store, wallMs: now.wallMs }, mayAnswer);
-    if (found === undefined) this.#fail(replyTo, "ERR_NO_QUORUM", "This node cannot answer for the slot");
+    if (found === undefined) this.#fail(replyTo, "ERR_NO_QUORUM", "This node's slot copy may be stale");
     else this.#requestContext.replies.send(replyTo, { kind: "scanned", id: replyTo.id, ...found });
   }
 

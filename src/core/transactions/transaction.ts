@@ -90,5 +90,5 @@ export class Transaction {
 const DONE: WriteResult = Object.freeze({ status: "ok", outcome: true });
 const CONFLICT: WriteResult = Object.freeze({ status: "ok", outcome: false });
 const UNKNOWN: WriteResult = Object.freeze(
-  failure("ERR_TIMEOUT", "The record of the transaction could not be reached in time", true),
+  failure("ERR_TIMEOUT", "Transaction outcome unknown: its commit record could not be reached in time", true),
 );
