@@ -1,10 +1,9 @@
 // Parses and formats addresses: `host:port`, `[::1]:7400`, `ringhold://a:7400,b:7400`. Host names are not
 // resolved here, so that a cluster survives DNS changes.
 
-/** The port a node listens on unless told otherwise. */
 export const DEFAULT_PORT = 7400;
 
-/** Most seeds one list may name; a longer one is surely a mistake, and each is dialled. */
+/** Maximum addresses in a seed list. Every seed is dialled, and a longer list is surely a mistake. */
 export const SEEDS_MAX = 256;
 
 /** A host (name, IPv4, or IPv6 without brackets) and a port from 0 to 65,535. */
@@ -13,15 +12,11 @@ export interface Address {
   readonly port: number;
 }
 
-/** The highest port. */
 export const PORT_MAX = 65_535;
 
 const ADDRESS = /^(?:\[([0-9A-Fa-f:.]{2,64})\]|([A-Za-z0-9._-]{1,253}))(?::(\d{1,5}))?$/;
 
-/**
- * Parses `host`, `host:port` or `[ipv6]:port`; without a port it is {@link DEFAULT_PORT}. `undefined` for
- * anything else.
- */
+/** Parses `host`, `host:port` or `[ipv6]:port`; else `undefined`. The port defaults to 7400. */
 export function parseAddress(text: string): Address | undefined {
   const match = ADDRESS.exec(text.trim());
   if (match === null) return undefined;
@@ -29,16 +24,15 @@ export function parseAddress(text: string): Address | undefined {
   return port > PORT_MAX ? undefined : { host: match[1] ?? match[2] ?? "", port };
 }
 
-/** `host:port`, an IPv6 host in brackets. */
+/** Formats an address as `host:port`, with an IPv6 host in brackets. */
 export function formatAddress(address: Address): string {
   const host = address.host.includes(":") ? `[${address.host}]` : address.host;
   return `${host}:${address.port}`;
 }
 
 /**
- * Splits a list of seeds: `"a:7400,b:7400"`, `"ringhold://a,b"`, or an array of such texts. Returns
- * `host:port` texts in the order given, without repeats, or the first part that is no address (or more than
- * {@link SEEDS_MAX} of them).
+ * Parses a seed list: `"a:7400,b:7400"`, `"ringhold://a,b"`, or an array of such strings. Returns distinct
+ * `host:port` strings in the given order, or `bad` for an invalid address or too many ({@link SEEDS_MAX}).
  */
 export function parseSeeds(
   input: string | readonly string[],

@@ -13,8 +13,8 @@
 import { Heap } from "./heap.ts";
 
 /**
- * Time per list. Half would double the lists; double would make `takeDue` visit twice as many alarms that are
- * not due.
+ * Time range of one bucket. Half would double the buckets; double would make `takeDue` visit twice as many
+ * alarms that are not due.
  */
 const SPAN_MS = 16;
 
@@ -34,15 +34,15 @@ interface Span {
   leastMs: number;
 }
 
-/** The alarms of items of one type. An item must not be in two of these. */
+/** A set of timers, at most one per item. An item must not be in two `Alarms` instances. */
 export class Alarms<T extends Alarmed> {
   readonly #spans = new Map<number, Span>();
   readonly #indexes = new Heap<number>((a, b) => a - b);
-  /** The span used last: most alarms are set for about the same time. */
+  /** Caches the last bucket used, because most alarms are set for about the same time. */
   #recent: Span | undefined;
   #order = 0;
 
-  /** Sets the item's alarm, in place of an earlier one. */
+  /** Sets the item's alarm, replacing any earlier one. */
   set(item: T, atMs: number): void {
     if (item.alarmMs !== Number.POSITIVE_INFINITY) this.clear(item);
     const index = Math.floor(atMs / SPAN_MS);
@@ -57,16 +57,16 @@ export class Alarms<T extends Alarmed> {
     if (atMs < span.leastMs) span.leastMs = atMs;
   }
 
-  /** Does nothing when the item has no alarm. */
+  /** Cancels the item's alarm, if it has one. */
   clear(item: T): void {
     if (item.alarmMs === Number.POSITIVE_INFINITY) return;
-    // By invariant 1 the list is there.
+    // The bucket exists, by invariant 1.
     const index = Math.floor(item.alarmMs / SPAN_MS);
     unlink(item, this.#recent?.index === index ? this.#recent : this.#spans.get(index)!);
     item.alarmMs = Number.POSITIVE_INFINITY;
   }
 
-  /** When the next alarm fires, or a little before; `Infinity` for never. */
+  /** The time of the next alarm, or slightly earlier; `Infinity` if no alarm is set. */
   deadline(): number {
     for (let index = this.#indexes.peek(); index !== undefined; index = this.#indexes.peek()) {
       const span = this.#spans.get(index);
@@ -89,7 +89,7 @@ export class Alarms<T extends Alarmed> {
         } else {
           unlink(item, span);
           due ??= [];
-          // Only items of this type are ever set.
+          // `set` accepts only items of type T.
           due.push(item as T);
         }
         item = next;

@@ -1,14 +1,13 @@
 // Converts short ASCII strings, such as numbers and generated names, to bytes and back. A plain loop and
 // `apply` are four to seven times faster than spread arguments or a callback per character.
 
-/** One byte for each character. */
 export function asciiBytes(text: string): Uint8Array {
   const bytes = new Uint8Array(text.length);
   for (let index = 0; index < text.length; index++) bytes[index] = text.charCodeAt(index);
   return bytes;
 }
 
-/** One character for each byte; at most some thousands. */
+/** Decodes ASCII bytes. For at most a few thousand bytes, because each becomes a call argument. */
 export function asciiText(bytes: Uint8Array): string {
   // `apply` accepts any array-like, although its type says otherwise.
   return String.fromCharCode.apply(undefined, bytes as unknown as number[]);

@@ -1,5 +1,5 @@
-// Assertions for bugs. They stay on in production: a machine that has lost an invariant must stop before it
-// corrupts what other members trust. Input from a peer or a caller is never checked with these.
+// Assertions for bugs. They stay on in production: a node with a broken invariant must stop before it
+// corrupts data that other members trust. Never use them to validate input from a peer or a caller.
 
 /** Throws when `condition` is false. For bugs only, never for input. */
 export function assert(condition: boolean, expected: string): asserts condition {

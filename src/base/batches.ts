@@ -1,17 +1,13 @@
 // Groups items by destination into batches of bounded size, for requests about many slots that are spread
 // over the nodes.
 
-/** What goes to one destination. */
 export interface Batch<Item, To> {
   readonly to: To;
-  /** In the order given. */
+  /** The items, in input order. */
   readonly items: readonly Item[];
 }
 
-/**
- * Sorts the items by destination, at most `sizeMax` to a batch. The batches are in the order of their first
- * items.
- */
+/** Groups items by destination, at most `sizeMax` per batch. Batches are ordered by their first item. */
 export function batchesOf<Item, To>(
   items: Iterable<Item>,
   destinationOf: (item: Item) => To,

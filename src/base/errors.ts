@@ -21,16 +21,14 @@ export const ERROR_CODES = [
   "ERR_FULL",
 ] as const;
 
-/** See {@link ERROR_CODES}. */
 export type ErrorCode = (typeof ERROR_CODES)[number];
 
 /** Whether a failed write may have taken effect: `"no"` is certain, `"maybe"` is not. */
 export type Applied = "no" | "maybe";
 
-/** Facts that come with an error, for logs and for programs. Never a value or a secret. */
+/** Structured context of an error, for logs and programs. Never contains a cached value or a secret. */
 export type ErrorDetails = Readonly<Record<string, unknown>>;
 
-/** What {@link CacheError} takes beside its code and message. */
 export interface CacheErrorOptions {
   readonly details?: ErrorDetails;
   readonly cause?: unknown;
@@ -43,13 +41,10 @@ export interface CacheErrorOptions {
  */
 export class CacheError extends Error {
   override readonly name = "CacheError";
-  /** Stable: safe to match on. */
+  /** The error code, which is stable across releases and safe to match on. */
   readonly code: ErrorCode;
   readonly details: ErrorDetails;
-  /**
-   * For writes: whether the write may have been applied. `undefined` for reads and for errors before any
-   * call.
-   */
+  /** Whether a failed write may have been applied. `undefined` if the error is not from a write. */
   readonly applied: Applied | undefined;
 
   constructor(code: ErrorCode, message: string, options: CacheErrorOptions = {}) {
@@ -77,10 +72,7 @@ export function cacheErrorWithoutStack(
   return error;
 }
 
-/**
- * The error for a bad option: names it, what it must be, and what it was. Not for secrets: it shows what it
- * received.
- */
+/** Creates the error for an invalid option. Not for secrets: the message shows the received value. */
 export function invalidOption(option: string, expected: string, received: unknown): CacheError {
   return new CacheError(
     "ERR_INVALID_OPTION",

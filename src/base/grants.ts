@@ -8,10 +8,12 @@
 export const COMMAND_CLASSES = ["read", "write", "delete", "admin", "cluster"] as const;
 
 /**
- * `read`: values, and the names of keys. `write`: sets, touches, increments (which return the new number).
- * `delete`: removing keys.
- * `admin`: status, metrics, and what concerns other connections. `cluster`: taking nodes out of the cluster,
- * weights and zones.
+ * The kinds of command that a user can be granted.
+ * - `read`: get values and list keys.
+ * - `write`: set, touch and increment (which returns the new number).
+ * - `delete`: remove keys.
+ * - `admin`: read status and metrics, and act on other connections.
+ * - `cluster`: remove nodes, and change weights and zones.
  */
 export type CommandClass = (typeof COMMAND_CLASSES)[number];
 
@@ -22,25 +24,24 @@ export type CommandClass = (typeof COMMAND_CLASSES)[number];
 export const PREFIXES_MAX = 16;
 export const PREFIX_BYTES_MAX = 128;
 
-/** What a user may do. */
 export interface Grants {
-  /** Without repeats, in the order of {@link COMMAND_CLASSES}. */
+  /** The granted command classes, without repeats, in the order of {@link COMMAND_CLASSES}. */
   readonly classes: readonly CommandClass[];
   /** The permitted key prefixes; "" permits every key. */
   readonly prefixes: readonly string[];
 }
 
-/** Whether the class is granted, ignoring keys. Here and below, `undefined` grants permit everything. */
+/** Whether the command class is granted, ignoring key prefixes. `undefined` grants permit everything. */
 export function mayUse(grants: Grants | undefined, commandClass: CommandClass): boolean {
   return grants === undefined || grants.classes.includes(commandClass);
 }
 
-/** Whether the class is granted for this key. */
+/** Whether the command class is granted for this key. */
 export function mayUseKey(grants: Grants | undefined, commandClass: CommandClass, key: string): boolean {
   return grants === undefined || (grants.classes.includes(commandClass) && isWithin(grants, key));
 }
 
-/** Whether the class is granted for all keys. */
+/** Whether the command class is granted for all keys. */
 export function mayUseAllKeys(grants: Grants | undefined, commandClass: CommandClass): boolean {
   return grants === undefined || (grants.classes.includes(commandClass) && grants.prefixes.includes(""));
 }
@@ -50,7 +51,6 @@ export function isWithin(grants: Grants | undefined, keyOrPrefix: string): boole
   return grants === undefined || grants.prefixes.some((prefix) => keyOrPrefix.startsWith(prefix));
 }
 
-/** Whether two grants are the same. */
 export function equalGrants(a: Grants, b: Grants): boolean {
   const isSame = (x: readonly string[], y: readonly string[]) =>
     x.length === y.length && x.every((value, index) => value === y[index]);

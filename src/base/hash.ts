@@ -1,12 +1,9 @@
-// Hashes. CRC16 places keys on slots, exactly as Redis Cluster does; xxHash (a WebAssembly module that the io
-// layer loads, hence the port) serves everything else: node seeds, ring ids, digests, the store's index.
+// Hash functions. CRC16 maps keys to slots, exactly as Redis Cluster does. xxHash serves everything else
+// (node seeds, ring IDs, digests, the store's index), and is injected because it is a WebAssembly module.
 
 import { SLOT_COUNT, type Slot } from "./ids.ts";
 
-/**
- * The xxHash port. The real one is loaded once per process by `io/hashes.ts`; tests may inject a readable
- * one.
- */
+/** The xxHash functions. `io/hashes.ts` loads the real ones; tests may inject predictable ones. */
 export interface Hashes {
   /** xxHash32 of the text's UTF-8 bytes: an unsigned 32-bit integer. */
   hash32(text: string, seed?: number): number;
@@ -44,9 +41,7 @@ function crc16Byte(crc: number, byte: number): number {
   return ((crc << 8) ^ CRC16_TABLES[((crc >>> 8) ^ byte) & 0xff]!) & 0xffff;
 }
 
-/**
- * CRC16-XMODEM of the UTF-8 bytes of `text[start, end)`; lone surrogates count as U+FFFD. Allocates nothing.
- */
+/** CRC16-XMODEM of the UTF-8 of `text[start, end)`; lone surrogates count as U+FFFD. No allocation. */
 export function crc16(text: string, start = 0, end = text.length): number {
   let crc = 0;
   let index = start;
@@ -90,8 +85,8 @@ export function crc16(text: string, start = 0, end = text.length): number {
 }
 
 /**
- * The slot of a key. When the key holds `{tag}` with something between the first `{` and the next `}`, only
- * the tag is hashed, so that related keys share a slot.
+ * The slot of a key. If the key has a non-empty Redis hash tag (the text between the first `{` and the next
+ * `}`), only the tag is hashed, so that related keys share a slot.
  */
 export function slotOfKey(key: string): Slot {
   const open = key.indexOf("{");
@@ -102,10 +97,7 @@ export function slotOfKey(key: string): Slot {
   return (crc16(key) & (SLOT_COUNT - 1)) as Slot;
 }
 
-/**
- * Finaliser of MurmurHash3: spreads every input bit over all 32 output bits. Integers only, so every engine
- * agrees.
- */
+/** The MurmurHash3 finaliser: spreads each input bit over all 32 output bits, alike on every engine. */
 export function mix32(value: number): number {
   let mixed = value;
   mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b);

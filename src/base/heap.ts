@@ -1,9 +1,7 @@
 // A binary min-heap with a caller-given order. Used for deadlines: expiry, pending operations, the
 // simulator's events.
 
-/**
- * A min-heap: {@link Heap.pop} returns the smallest item by `compare`. Not stable; break ties in `compare`.
- */
+/** A min-heap ordered by `compare`. It is not stable, so `compare` should break ties. */
 export class Heap<T> {
   readonly #items: T[] = [];
   readonly #compare: (a: T, b: T) => number;
@@ -16,7 +14,6 @@ export class Heap<T> {
     return this.#items.length;
   }
 
-  /** The smallest item, left in place. */
   peek(): T | undefined {
     return this.#items[0];
   }

@@ -3,18 +3,17 @@
 // constant. Values are whole microseconds, clamped to about 71 minutes.
 
 const SUB_BUCKETS = 64;
-/** Below this each microsecond has its own bucket. */
+/** Below this many microseconds, each microsecond has its own bucket. */
 const LINEAR_MAX = SUB_BUCKETS * 2;
 const VALUE_MAX = 0xffff_ffff;
 const BUCKETS = bucketOf(VALUE_MAX) + 1;
 
-/** Counts durations and answers percentiles. Not for negative numbers: those count as 0. */
 export class Histogram {
   readonly #counts = new Float64Array(BUCKETS);
   #count = 0;
   #maxMs = 0;
 
-  /** Records one duration in milliseconds, which may be fractional. */
+  /** Records a duration in milliseconds, which may be fractional. A negative duration counts as 0. */
   record(ms: number): void {
     const micros = Math.min(VALUE_MAX, Math.max(0, Math.round(ms * 1000)));
     const bucket = bucketOf(micros);
@@ -23,7 +22,6 @@ export class Histogram {
     if (ms > this.#maxMs) this.#maxMs = ms;
   }
 
-  /** How many durations were recorded. */
   get count(): number {
     return this.#count;
   }
@@ -33,12 +31,7 @@ export class Histogram {
     return this.#maxMs;
   }
 
-  /**
-   * The smallest duration in milliseconds that at least `percent` % of all recorded ones do not exceed,
-   * within 1.6 %; 0 when empty.
-   *
-   * @param percent 0 to 100
-   */
+  /** The given percentile (0 to 100) in milliseconds, accurate to 1.6 %; 0 when empty. */
   percentileMs(percent: number): number {
     if (this.#count === 0) return 0;
     const wanted = Math.max(1, Math.ceil((percent / 100) * this.#count - 1e-9));
@@ -50,7 +43,7 @@ export class Histogram {
     return this.#maxMs;
   }
 
-  /** Adds everything `other` has recorded. */
+  /** Merges another histogram into this one. */
   add(other: Histogram): void {
     for (let bucket = 0; bucket < BUCKETS; bucket++) {
       this.#counts[bucket] = this.#counts[bucket]! + other.#counts[bucket]!;

@@ -13,14 +13,13 @@ export class IdTable<T> {
   #size = 0;
   #last = 0;
 
-  /** The number of ids in use. */
   get size(): number {
     return this.#size;
   }
 
   /** An unused id. The caller must add its item before asking for another. Amortised constant time. */
   nextId(): number {
-    // At most half full, so that a free place is near.
+    // Keep the array at most half full, so that the search for a free index is short.
     if (2 * this.#size > this.#mask) this.#grow();
     do this.#last = (this.#last + 1) >>> 0;
     while (this.#items[this.#last & this.#mask] !== undefined);
@@ -45,7 +44,7 @@ export class IdTable<T> {
     if (this.get(id) !== undefined) this.#items[id & this.#mask] = item;
   }
 
-  /** Returns whether it was there. */
+  /** Removes the item with this ID. Returns whether it existed. */
   delete(id: number): boolean {
     if (this.get(id) === undefined) return false;
     this.#items[id & this.#mask] = undefined;

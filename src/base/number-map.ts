@@ -45,7 +45,7 @@ export class NumberMap<T> {
     this.#items[place] = item;
   }
 
-  /** Returns whether it was there. */
+  /** Removes the item with this key. Returns whether it existed. */
   delete(number: number): boolean {
     return this.take(number) !== undefined;
   }
@@ -58,7 +58,7 @@ export class NumberMap<T> {
     if (item === undefined) return undefined;
     for (let place = (gap + 1) & mask; this.#items[place] !== undefined; place = (place + 1) & mask) {
       const home = homeOf(this.#numbers[place]!) & mask;
-      // It may move back into the gap unless its home lies after the gap.
+      // An item may shift back into the gap unless its home bucket lies after the gap.
       if (((place - home) & mask) < ((place - gap) & mask)) continue;
       this.#numbers[gap] = this.#numbers[place]!;
       this.#items[gap] = this.#items[place];
@@ -85,7 +85,7 @@ export class NumberMap<T> {
     this.#resize(SIZE_MIN);
   }
 
-  /** Where the number is, or where it would go. */
+  /** The index that holds the key, or the free index where the key would be inserted. */
   #placeOf(number: number): number {
     const mask = this.#mask;
     let place = homeOf(number) & mask;

@@ -2,7 +2,6 @@
 // an extra draw in one component does not change another's sequence. The algorithm is sfc32 (PractRand):
 // small, fast, integers only.
 
-/** A seeded pseudo-random generator. Not for secrets. */
 export class Prng {
   #a: number;
   #b: number;
@@ -17,7 +16,6 @@ export class Prng {
     for (let round = 0; round < 12; round++) this.uint32();
   }
 
-  /** The next unsigned 32-bit integer. */
   uint32(): number {
     const sum = (((this.#a + this.#b) | 0) + this.#counter) | 0;
     this.#counter = (this.#counter + 1) | 0;
@@ -43,12 +41,12 @@ export class Prng {
     return this.float() < probability;
   }
 
-  /** One element, or `undefined` of an empty list. The list's order must itself not depend on chance. */
+  /** A random element; `undefined` for an empty list. The list's order must be deterministic. */
   pick<T>(items: readonly T[]): T | undefined {
     return items[this.below(Math.max(1, items.length))];
   }
 
-  /** A new, shuffled copy (Fisher-Yates). */
+  /** Returns a shuffled copy (Fisher-Yates). */
   shuffled<T>(items: readonly T[]): T[] {
     const copy = [...items];
     for (let index = copy.length - 1; index > 0; index--) {
@@ -58,7 +56,7 @@ export class Prng {
     return copy;
   }
 
-  /** A new generator whose stream depends only on this one's next number and `concern`. */
+  /** Derives a generator whose sequence depends only on this generator's next number and on `concern`. */
   fork(concern: string): Prng {
     let seed = this.uint32();
     for (let index = 0; index < concern.length; index++)

@@ -8,7 +8,7 @@
 // A backward step of the wall clock can hide a suspend. Such a suspend is never counted: adding it later
 // would distort intervals that began after it.
 
-/** Smaller jumps come from reading the clocks at different moments, or from a time daemon. */
+/** Smaller wall clock jumps are ignored: they come from a time daemon, or from reading two clocks in turn. */
 const AHEAD_MS_MIN = 100;
 /** Tolerance for the boot clock, which has a resolution of 10 ms. */
 const GRAIN_MS = 20;
@@ -16,23 +16,20 @@ const GRAIN_MS = 20;
 /** Detects suspends and adds their duration to the monotonic clock. */
 export class SteadyClock {
   readonly #readBootMs: () => number;
-  /** Wall minus monotonic clock, when last seen. */
+  /** Wall clock minus monotonic clock, at the last read. */
   #wallOffsetMs: number;
   /** Boot clock minus monotonic clock, when last read. */
   #bootOffsetMs: number;
   #sleptMs = 0;
 
-  /**
-   * @param monoMs The monotonic clock now
-   * @param readBootMs Reads a monotonic clock that keeps running during suspend
-   */
+  /** @param readBootMs Reads a monotonic clock that keeps running during suspend. */
   constructor(monoMs: number, wallMs: number, readBootMs: () => number) {
     this.#readBootMs = readBootMs;
     this.#wallOffsetMs = wallMs - monoMs;
     this.#bootOffsetMs = readBootMs() - monoMs;
   }
 
-  /** The monotonic clock, and all time slept so far. Never goes back. */
+  /** Returns the monotonic time plus all time spent in suspend. Never decreases. */
   read(monoMs: number, wallMs: number): number {
     const wallOffsetMs = wallMs - monoMs;
     const aheadMs = wallOffsetMs - this.#wallOffsetMs;
@@ -41,7 +38,7 @@ export class SteadyClock {
     return monoMs + this.#sleptMs;
   }
 
-  /** All time slept so far, as noticed by {@link read}. */
+  /** Total time spent in suspend, as detected by {@link read}. */
   get sleptMs(): number {
     return this.#sleptMs;
   }

@@ -1,11 +1,11 @@
 // "Did you mean ...?": the known name closest to a mistyped one.
 
 /**
- * The candidate nearest to `name` by edit distance (a swap of neighbours counts as one), upper and lower case
- * alike; `undefined` when none is within a third of its length. Ties go to the earlier candidate.
+ * The candidate nearest to `name` by case-insensitive edit distance (a transposition counts as one edit);
+ * `undefined` if none is within a third of its length. Ties go to the earlier candidate.
  */
 export function nearestName(name: string, candidates: readonly string[]): string | undefined {
-  // A name this long is no typing error, and the comparison is quadratic.
+  // A name this long is not a typo, and the comparison is quadratic.
   if (name.length > 64) return undefined;
   let nearest: string | undefined;
   let nearestDistance = Number.POSITIVE_INFINITY;

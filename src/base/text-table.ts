@@ -1,8 +1,6 @@
-// Tables for terminals: columns padded to their widest cell, two spaces between them. Pure, so that tests
-// compare text. Colour comes in as a function, because only the caller knows whether the output is a
-// terminal.
+// Formats tables for terminals: columns padded to their widest cell, with two spaces between them. Colour is
+// injected as a function, because only the caller knows whether the output is a terminal.
 
-/** How a column's cells are padded. */
 export interface Column {
   readonly title: string;
   /** @default "left" */
@@ -12,16 +10,12 @@ export interface Column {
 /** Applies a terminal style to `text` without changing its visible width. {@link plainPaint} applies none. */
 export type Paint = (look: "bold" | "dim" | "red" | "green" | "yellow", text: string) => string;
 
-/** Changes nothing. */
 export const plainPaint: Paint = (_look, text) => text;
 
 /** Chooses a cell's style, which is applied after padding; `undefined` for none. */
 export type CellLook = (row: number, column: number) => Parameters<Paint>[0] | undefined;
 
-/**
- * The table as lines without trailing spaces: the titles first, then one line per row in the order given.
- * Missing cells are empty.
- */
+/** Renders the title row, then one line per row, without trailing spaces. Missing cells are empty. */
 export function renderTable(
   columns: readonly Column[],
   rows: readonly (readonly string[])[],
@@ -50,18 +44,18 @@ export function renderTable(
   ];
 }
 
-/** `label  value` lines with the values aligned. */
+/** Renders `label  value` lines with the values aligned. */
 export function renderFacts(facts: readonly (readonly [label: string, value: string])[]): string[] {
   const width = Math.max(0, ...facts.map(([label]) => label.length));
   return facts.map(([label, value]) => `${label.padEnd(width)}  ${value}`.trimEnd());
 }
 
-/** `1234567` as `1,234,567`. */
+/** Formats `1234567` as `1,234,567`. */
 export function formatCount(count: number): string {
   return String(Math.round(count)).replace(/\B(?=(\d{3})+$)/g, ",");
 }
 
-/** A share of 0 to 1 as `20.1 %`. */
+/** Formats a fraction (0 to 1) as a percentage, such as `20.1 %`. */
 export function formatShare(share: number): string {
   return `${(share * 100).toFixed(1)} %`;
 }

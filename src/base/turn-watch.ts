@@ -17,13 +17,10 @@ export class TurnWatch {
   #beganMs = 0;
   #endedMs = Number.NEGATIVE_INFINITY;
   #lastMs = 0;
-  /** Length of the previous turn; 0 if the loop was idle since. */
+  /** Duration of the previous event loop turn; 0 if the loop has been idle since. */
   #beforeMs = 0;
 
-  /**
-   * Notes an input. Returns true for the first of its turn: the caller must then call {@link end} when the
-   * turn ends.
-   */
+  /** Records an input. Returns true for a turn's first input; the caller must then call {@link end}. */
   enter(nowMs: number): boolean {
     if (this.#isOpen) return false;
     this.#isOpen = true;
@@ -32,7 +29,6 @@ export class TurnWatch {
     return true;
   }
 
-  /** The turn has ended. */
   end(nowMs: number): void {
     this.#isOpen = false;
     this.#endedMs = nowMs;
@@ -40,8 +36,8 @@ export class TurnWatch {
   }
 
   /**
-   * How much of a round trip that ends now may be this process's own delay: the reply arrived during the
-   * previous turn, or the request was sent only at that turn's end.
+   * The part of a round trip ending now that may be event loop lag in this process: the reply arrived during
+   * the previous turn, or the request was sent only at that turn's end.
    */
   ownMs(nowMs: number): number {
     return nowMs - this.#beganMs + this.#beforeMs;

@@ -1,4 +1,4 @@
-// Durations and sizes as people write them: "30s", "5m", "256mb". Numbers are milliseconds and bytes.
+// Parses and formats durations and sizes such as "30s", "5m" and "256mb". Numbers are milliseconds and bytes.
 
 const DURATION = /^(\d+(?:\.\d+)?)\s*(ms|s|m|h|d)$/;
 const DURATION_UNITS_MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
@@ -13,17 +13,14 @@ const SIZE_UNITS = {
   gib: 1024 ** 3,
 } as const;
 
-/**
- * Milliseconds of a text such as `"250ms"`, `"30s"`, `"5m"`, `"2h"`, `"1d"`; `undefined` when it is no
- * duration.
- */
+/** Parses a duration (`"250ms"`, `"30s"`, `"5m"`, `"2h"`, `"1d"`) to milliseconds; `undefined` if invalid. */
 export function parseDurationMs(text: string): number | undefined {
   const match = DURATION.exec(text.trim());
   if (match === null) return undefined;
   return Number(match[1]) * DURATION_UNITS_MS[match[2] as keyof typeof DURATION_UNITS_MS];
 }
 
-/** Bytes of a text such as `"512"`, `"256mb"`, `"1.5gb"` (powers of 1024); `undefined` when it is no size. */
+/** Parses a size (`"512"`, `"256mb"`, `"1.5gb"`; powers of 1024) to bytes; `undefined` if invalid. */
 export function parseBytes(text: string): number | undefined {
   const match = SIZE.exec(text.trim());
   if (match === null) return undefined;
@@ -31,7 +28,7 @@ export function parseBytes(text: string): number | undefined {
   return Math.floor(Number(match[1]) * SIZE_UNITS[unit]);
 }
 
-/** `"1.5 MiB"`: a size for people. */
+/** Formats a size for display, such as `"1.5 MiB"`. */
 export function formatBytes(bytes: number): string {
   const units = ["B", "KiB", "MiB", "GiB", "TiB"];
   let size = bytes;
@@ -43,7 +40,7 @@ export function formatBytes(bytes: number): string {
   return `${unit === 0 ? size : size.toFixed(1)} ${units[unit]}`;
 }
 
-/** `"850 ms"`, `"4.2 s"`, `"3 min"`: a duration for people. */
+/** Formats a duration for display, such as `"850 ms"`, `"4.2 s"` or `"3 min"`. */
 export function formatDuration(ms: number): string {
   if (ms < 1000) return `${Math.round(ms)} ms`;
   if (ms < 120_000) return `${(ms / 1000).toFixed(1)} s`;

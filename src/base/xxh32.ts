@@ -9,10 +9,7 @@ const PRIME_4 = 0x27d4eb2f;
 const PRIME_5 = 0x165667b1;
 const STRIPE_WORDS = 4;
 
-/**
- * xxHash32, with seed 0, of the first `length` bytes of little-endian `words`: an unsigned 32-bit integer.
- * Allocates nothing.
- */
+/** Unsigned xxHash32 (seed 0) of the first `length` bytes of little-endian `words`. No allocation. */
 export function xxh32(words: Int32Array, length: number): number {
   const wholeWords = length >> 2;
   let hash = PRIME_5;

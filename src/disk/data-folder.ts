@@ -14,7 +14,6 @@ const KEPT = 2;
 const NAME = /^snapshot-(\d{16})\.ringhold$/;
 const UNFINISHED = /^snapshot-\d{16}\.ringhold\.part$/;
 
-/** The node that uses the folder. */
 export interface FolderOwner {
   readonly node: string;
   /** The cluster's name. */
@@ -36,8 +35,7 @@ export class DataFolder {
   /**
    * Locks the folder, creating it if it is missing.
    *
-   * @throws {CacheError} ERR_INVALID_OPTION (option `data`) when it is not writable or another process holds
-   * it
+   * @throws {CacheError} ERR_INVALID_OPTION when the folder is not writable or another process has locked it
    */
   static async open(folder: string, { node }: FolderOwner): Promise<DataFolder> {
     const path = resolve(folder);
@@ -56,8 +54,8 @@ export class DataFolder {
   /**
    * Opens the newest complete snapshot; `undefined` when there is none.
    *
-   * @param onDamaged called for each damaged file that is skipped
-   * @throws {CacheError} ERR_INVALID_OPTION when the folder is another cluster's, or a newer release's
+   * @param onDamaged Called for each damaged file that is skipped.
+   * @throws {CacheError} ERR_INVALID_OPTION when the snapshot is from another cluster or a newer release
    */
   async newest(
     { cluster }: FolderOwner,
@@ -95,7 +93,7 @@ export class DataFolder {
       } finally {
         await handle.close();
       }
-      // A pause after this check does no harm: a node that takes the folder deletes unfinished files.
+      // A process pause after this check is harmless: a node that takes over the folder deletes .part files.
       await this.#confirmOwnership();
       await rename(part, file);
       this.#latest = file;
@@ -127,7 +125,7 @@ export class DataFolder {
     if (!isUnused || !(await this.#lock.restore())) throw this.loss ?? lostTo(this.path, "another node");
   }
 
-  /** The oldest first. */
+  /** The paths of the complete snapshots, oldest first. */
   async #files(): Promise<string[]> {
     const names = (await readdir(this.path)).filter((name) => NAME.test(name)).sort();
     return names.map((name) => join(this.path, name));

@@ -19,7 +19,6 @@ const TOUCH_MS = 500;
 /** A lock file that has not been touched for this long is stale. */
 const ABANDONED_MS = 2_500;
 
-/** Who holds a lock. */
 interface Owner {
   readonly node: string;
   readonly machine: string;
@@ -42,15 +41,11 @@ export class FolderLock {
   private constructor(file: string, text: string) {
     this.#file = file;
     this.#text = text;
-    // A deleted folder is detected at the next snapshot.
+    // Errors are ignored: the next snapshot detects a deleted folder.
     this.#timer = setInterval(() => void this.#touch().catch(() => {}), TOUCH_MS).unref();
   }
 
-  /**
-   * Acquires the lock. Takes seconds when another machine has left a stale one.
-   *
-   * @throws {FolderTaken}
-   */
+  /** Acquires the lock, which takes seconds if it is stale. @throws {FolderTaken} when its owner is alive */
   static async take(folder: string, node: string): Promise<FolderLock> {
     const file = join(folder, FILE);
     const startTime = identifyProcess(process.pid)?.startTime ?? "";
@@ -65,7 +60,7 @@ export class FolderLock {
     return this.#rival;
   }
 
-  /** Reads the lock file, and says whose it is. */
+  /** Reads the lock file, and reports whether this process still owns the lock. */
   async check(): Promise<"own" | "missing" | "taken"> {
     const text = await readText(this.#file);
     if (text === undefined) return "missing";
@@ -102,7 +97,7 @@ async function isCreated(file: string, text: string): Promise<boolean> {
   }
 }
 
-/** @throws {FolderTaken} when the owner is alive */
+/** Deletes the lock file if it is stale. @throws {FolderTaken} when its owner is alive */
 async function removeAbandoned(file: string): Promise<void> {
   const text = await readText(file);
   if (text === undefined) return;
@@ -133,10 +128,7 @@ function describe(owner: Owner | undefined): string {
   return `node ${owner.node} (process ${owner.pid}${where})`;
 }
 
-/**
- * Identifies the PID namespace: a machine, or a container on it. After a reboot, a reused PID has a different
- * start time.
- */
+/** Identifies the machine or container (PID namespace). Start times tell PIDs apart across reboots. */
 function machine(): string {
   return `${hostname()} ${namespace()}`;
 }

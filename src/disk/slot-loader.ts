@@ -1,4 +1,4 @@
-// Puts the slots of a snapshot into a store, piece by piece.
+// Loads the slots of a snapshot into a store. A large slot spans several frames, called pieces.
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Entry } from "../core/messages/values.ts";
@@ -14,7 +14,7 @@ export interface DamagedPiece {
   readonly isDamaged: true;
 }
 
-/** When the snapshot was written, and when it is loaded, in wall time. */
+/** The wall times at which the snapshot was written and is being loaded. */
 export type LoadTimes = Record<"writtenMs" | "loadedMs", number>;
 
 /** Loads pieces into a store, and drops the whole slot if any of its pieces is damaged. */
@@ -26,7 +26,7 @@ export class SlotLoader {
   #open: { readonly slot: Slot; readonly entries: number } | undefined;
   #last = -1;
   entries = 0;
-  /** See `WarmStart.preparedKeys`. */
+  /** The loaded keys that hold a prepared, uncommitted transaction value. */
   readonly preparedKeys: string[] = [];
 
   constructor(store: Store, times: LoadTimes) {
@@ -52,7 +52,7 @@ export class SlotLoader {
     this.#store.raiseFloor(slot, piece.floor);
   }
 
-  /** Returns the number of entries; `undefined` when one of them is invalid. */
+  /** Merges a piece into the store. Returns its entry count; `undefined` if an entry is invalid. */
   #merge({ slot, count, entries }: SlotPiece): number | undefined {
     const store = this.#store;
     const { writtenMs } = this.#times;

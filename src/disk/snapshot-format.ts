@@ -7,8 +7,8 @@
 //
 // Frame kinds:
 // - head: JSON that identifies the node and its cluster.
-// - slot: a piece of one slot: its floor and cleared version (final in the last piece), then entries. A
-//   damaged piece loses only its own slot.
+// - slot: a piece of one slot: its floor and cleared version (see store.ts; final in the last piece), then
+//   entries. A damaged piece loses only its own slot.
 // - rules: JSON with the invalidation rules, as known after all slots were written.
 // - end: the frame and entry counts, and the offset of the rules.
 //
@@ -28,13 +28,13 @@ export const PREAMBLE_BYTES = MAGIC.length + 4;
 export const FRAME = { head: 1, slot: 2, rules: 3, end: 4 } as const;
 export const FRAME_HEADER_BYTES = 16;
 export const END_BYTES = FRAME_HEADER_BYTES + 24;
-/** Exceeds the largest configurable value plus its key. */
+/** Larger than any entry, that is, the largest configurable value plus its key. */
 const PAYLOAD_BYTES_MAX = 512 * 1024 * 1024;
 
 const SLOT_HEADER_BYTES = 16;
 const ENTRY_HEADER_BYTES = 48;
 const NO_VALUE = 0xffff_ffff;
-/** Flag of a slot's last piece. */
+/** Frame flag that marks the last piece of a slot. */
 const IS_LAST = 1;
 
 /** The piece of a slot that one frame holds. */
@@ -44,21 +44,15 @@ export interface SlotPiece {
   readonly isLast: boolean;
   readonly floor: number;
   readonly cleared: number;
-  /** How many entries there are. */
   readonly count: number;
-  /**
-   * Each entry is valid only until the next is read.
-   *
-   * @throws {DamagedSnapshot} while they are read
-   */
+  /** Each entry is valid until the next is read. Iterating throws {@link DamagedSnapshot} at a bad one. */
   readonly entries: Iterable<PackedEntry>;
 }
 
-/** The contents of the end frame. */
 export interface SnapshotEnd {
   readonly frames: number;
   readonly entries: number;
-  /** Where the first frame of the rules begins in the file. */
+  /** The file offset of the first frame of invalidation rules. */
   readonly rulesAt: number;
 }
 
@@ -85,9 +79,7 @@ export function preamble(): Buffer {
   return bytes;
 }
 
-/**
- * @throws {DamagedSnapshot} when it is no snapshot; {NewerFormat} when this build cannot read what follows
- */
+/** @throws {DamagedSnapshot} when the file is not a snapshot; {NewerFormat} when its format is newer */
 export function checkPreamble(bytes: Buffer): void {
   demand(bytes.subarray(0, MAGIC.length).equals(MAGIC), "is no snapshot");
   const format = bytes.readUInt32LE(MAGIC.length);
@@ -109,7 +101,7 @@ export class FrameBuffer {
     this.#view = new DataView(this.#bytes.buffer);
   }
 
-  /** Bytes written since {@link take}. */
+  /** Bytes encoded since the last {@link take}. */
   get length(): number {
     return this.#at;
   }
@@ -130,7 +122,6 @@ export class FrameBuffer {
     return bytes;
   }
 
-  /** A whole frame of JSON. */
   json(kind: number, value: unknown): void {
     const text = Buffer.from(JSON.stringify(value), "utf8");
     this.#begin();
@@ -153,7 +144,7 @@ export class FrameBuffer {
     this.#at += SLOT_HEADER_BYTES;
   }
 
-  /** Bytes of the frame that is being written. */
+  /** The size so far of the frame being encoded. */
   get frameBytes(): number {
     return this.#at - this.#frameAt;
   }
@@ -208,7 +199,7 @@ export class FrameBuffer {
     this.#at += FRAME_HEADER_BYTES;
   }
 
-  /** @param word Kind, flags and slot. */
+  /** Finishes the frame by writing its header. @param word The frame's kind, flags and slot. */
   #end(word: number): void {
     const from = this.#frameAt;
     const length = this.#at - from - FRAME_HEADER_BYTES;
@@ -236,10 +227,9 @@ export class FrameBuffer {
   }
 }
 
-/** What goes before a frame's payload. */
 export interface FrameHeader {
   readonly kind: number;
-  /** Only meaningful for slot frames. */
+  /** Whether the frame is the last piece of its slot. Only meaningful for slot frames. */
   readonly isLast: boolean;
   readonly slot: Slot;
   readonly length: number;
@@ -266,7 +256,7 @@ export function isIntact(header: FrameHeader, bytes: Buffer, at: number): boolea
   return checksum(bytes, at, header.length) === header.checksum;
 }
 
-/** @throws {DamagedSnapshot} */
+/** @throws {DamagedSnapshot} when the payload is not JSON */
 export function readJson(payload: Buffer): unknown {
   try {
     return JSON.parse(payload.toString("utf8"));
@@ -275,7 +265,7 @@ export function readJson(payload: Buffer): unknown {
   }
 }
 
-/** @throws {DamagedSnapshot} */
+/** @throws {DamagedSnapshot} when the end frame is malformed */
 export function readEnd(payload: Buffer): SnapshotEnd {
   demand(payload.length >= 24, "is damaged");
   const [frames, entries, rulesAt] = [0, 8, 16].map((at) => payload.readDoubleLE(at)) as [
@@ -287,11 +277,7 @@ export function readEnd(payload: Buffer): SnapshotEnd {
   return { frames, entries, rulesAt };
 }
 
-/**
- * Decodes a slot frame. The result is valid as long as `payload` is.
- *
- * @throws {DamagedSnapshot}
- */
+/** Decodes a slot frame into views of `payload`. @throws {DamagedSnapshot} when it is malformed */
 export function readSlot({ slot, isLast }: FrameHeader, payload: Buffer): SlotPiece {
   demand(payload.length >= SLOT_HEADER_BYTES, "is damaged");
   const view = new DataView(payload.buffer, payload.byteOffset, payload.length);
@@ -363,7 +349,7 @@ export function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0;
 }
 
-/** Frames begin at multiples of 4, in files and in buffers. */
+/** xxHash32 of a byte range. `at` must be a multiple of 4, as the offset of every frame is. */
 function checksum(bytes: Buffer, at: number, length: number): number {
   return xxh32(new Int32Array(bytes.buffer, bytes.byteOffset + at, (length + 3) >> 2), length);
 }

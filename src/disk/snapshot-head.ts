@@ -14,11 +14,11 @@ export interface SnapshotHead {
   readonly node: MemberId;
   /** When writing began, in the cluster's time. */
   readonly wallMs: number;
-  /** The ring of that moment. */
+  /** The members of the ring when the snapshot was written. */
   readonly members: readonly FormerMember[];
 }
 
-/** @throws {DamagedSnapshot} */
+/** @throws {DamagedSnapshot} when a field of the head is missing or invalid */
 export function parseHead(raw: unknown): SnapshotHead {
   const head = objectOf(raw);
   const { cluster, genesisId, node, wallMs, members } = head;
@@ -36,7 +36,7 @@ function parseMember(raw: unknown): FormerMember {
   return { id, address, zone, weight, generation };
 }
 
-/** @throws {DamagedSnapshot} */
+/** @throws {DamagedSnapshot} when an invalidation rule is malformed */
 export function parseRules(raw: unknown): InvalidationRules {
   const { tags, prefixes, taggedVersion } = objectOf(raw);
   demand(isCount(taggedVersion) && Array.isArray(tags) && Array.isArray(prefixes), "is damaged");

@@ -27,14 +27,13 @@ import {
 } from "./snapshot-format.ts";
 import { parseHead, parseRules, type SnapshotHead } from "./snapshot-head.ts";
 
-/** Read size; larger for a frame that does not fit. */
+/** Bytes per file read. A larger frame is read in one larger chunk. */
 const CHUNK_BYTES = 1024 * 1024;
 
-/** What was loaded. */
 export interface Loaded {
   readonly head: SnapshotHead;
   readonly rules: readonly InvalidationRules[];
-  /** See `WarmStart.preparedKeys`. */
+  /** The loaded keys that hold a prepared, uncommitted transaction value. */
   readonly preparedKeys: readonly string[];
   readonly entries: number;
   readonly bytes: number;
@@ -60,7 +59,7 @@ export class SnapshotReader {
     this.#end = parts.end;
   }
 
-  /** @throws {DamagedSnapshot} when it is no snapshot or is truncated; {NewerFormat} for a newer format */
+  /** @throws {DamagedSnapshot} when the file is invalid or truncated; {NewerFormat} for a newer format */
   static async open(file: string): Promise<SnapshotReader> {
     const handle = await open(file, "r");
     try {
@@ -72,7 +71,6 @@ export class SnapshotReader {
     }
   }
 
-  /** Entries in the file. */
   get entryCount(): number {
     return this.#end.entries;
   }
@@ -147,7 +145,7 @@ function wholeEnd(bytes: Buffer): SnapshotEnd {
   }
 }
 
-/** @param room A buffer to reuse if it is large enough */
+/** Reads up to `length` bytes at `position`. @param room A buffer to reuse if it is large enough. */
 async function readAt(
   handle: FileHandle,
   position: number,
@@ -165,7 +163,7 @@ async function readAt(
   return bytes.subarray(0, filled);
 }
 
-/** `payload` is valid until the next frame is read. */
+/** A frame read from the file. Its `payload` is valid until the next frame is read. */
 interface Frame {
   readonly header: FrameHeader;
   readonly payload: Buffer;
@@ -181,7 +179,6 @@ function ignoreDamage(error: unknown): undefined {
   if (!(error instanceof DamagedSnapshot)) throw error;
 }
 
-/** A piece of the file. */
 interface Chunk {
   readonly position: number;
   readonly bytes: Buffer<ArrayBuffer>;
@@ -190,10 +187,10 @@ interface Chunk {
 /** Reads frames sequentially, with read-ahead: the next chunk loads while the current one is parsed. */
 class FrameReader {
   readonly #handle: FileHandle;
-  /** Begins at a frame. */
+  /** The buffered part of the file, which starts at a frame boundary. */
   #chunk: Chunk;
   #offset = 0;
-  /** Begins at the first frame that is not whole in {@link #chunk}, if that is undamaged. */
+  /** The read-ahead, which starts at the first frame that is incomplete in {@link #chunk}. */
   #next: Promise<Chunk> | undefined;
 
   constructor(handle: FileHandle, position: number) {
@@ -201,12 +198,12 @@ class FrameReader {
     this.#chunk = { position, bytes: Buffer.alloc(0) };
   }
 
-  /** Where in the file the next frame begins. */
+  /** The file offset of the next frame. */
   get at(): number {
     return this.#chunk.position + this.#offset;
   }
 
-  /** @throws {DamagedSnapshot} when it cannot be told where the frame ends */
+  /** @throws {DamagedSnapshot} when the frame's header is corrupt or the file is truncated */
   async next(): Promise<Frame> {
     if (!this.#has(FRAME_HEADER_BYTES)) await this.#read(FRAME_HEADER_BYTES);
     const header = readFrameHeader(this.#chunk.bytes, this.#offset);
@@ -260,7 +257,7 @@ function wholeFrames(bytes: Buffer): number {
   return at;
 }
 
-/** What was invalidated when the snapshot was written. Without it no entry of the file can be trusted. */
+/** Reads the invalidation rules. Without them, no entry of the file can be trusted. */
 async function readRules(handle: FileHandle, end: SnapshotEnd): Promise<readonly InvalidationRules[]> {
   const rules: InvalidationRules[] = [];
   const frames = new FrameReader(handle, end.rulesAt);

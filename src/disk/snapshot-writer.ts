@@ -14,17 +14,16 @@ import { StoreWalk } from "./store-walk.ts";
 const BUFFER_BYTES = 1024 * 1024;
 /** Flush threshold, low enough that the next piece nearly always fits. */
 const FLUSH_BYTES = BUFFER_BYTES - 256 * 1024;
-/** The longest that a slice delays a request, unless it contains a large value. */
+/** Length of a time slice, and so the longest delay of a request, unless a slice encodes a large value. */
 export const SLICE_MS = 0.2;
 /** Sleep after each slice while clients are served: a million entries take about a minute. */
 const REST_MS = 10;
 /** Target time for all slots. A writer behind this pace sleeps less, or large stores would take hours. */
 const PACE_MS = 300_000;
 const REST_MS_MIN = 2;
-/** Rules in one frame. */
+/** Maximum invalidation rules per frame. */
 const RULES_MAX = 1_000;
 
-/** How a snapshot is written. */
 export interface WriteOptions {
   /** Whether to sleep between slices: clients are being served and the snapshot is not urgent. */
   givesWay(): boolean;
@@ -32,16 +31,12 @@ export interface WriteOptions {
   readonly signal?: AbortSignal;
 }
 
-/** What was written. */
 export interface Written {
   readonly entries: number;
   readonly bytes: number;
 }
 
-/**
- * Writes the snapshot, and resolves when all of it has been passed to the OS. Rejects with the system's error
- * or the signal's reason.
- */
+/** Resolves once the OS has the whole snapshot. Rejects with a system error or the signal's reason. */
 export async function writeSnapshot(
   handle: FileHandle,
   { store, head }: { readonly store: Store; readonly head: SnapshotHead },
@@ -75,14 +70,14 @@ class Output {
   #writing: Promise<void> = Promise.resolve();
   #syncing: Promise<void> = Promise.resolve();
   #isSyncing = false;
-  /** Written, or about to be. */
+  /** Total bytes passed to {@link write}, including those not yet on disk. */
   bytes = 0;
 
   constructor(handle: FileHandle) {
     this.#handle = handle;
   }
 
-  /** Resolves when the buffers before this one are free again. Rejects when one could not be written. */
+  /** Starts a write once the previous one ends, whose buffer is then reusable. Rejects if that one failed. */
   async write(bytes: Buffer): Promise<void> {
     await this.#writing;
     this.bytes += bytes.length;

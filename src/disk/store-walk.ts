@@ -1,13 +1,13 @@
-// Encodes a store into frames, slot by slot, while the node keeps running. A slot that fits in one piece is a
-// point-in-time copy. A larger slot may change between pieces, which is equally safe: each key is written
-// with a version that it really had, and the floors are those at the last piece.
+// Encodes a store into snapshot frames, slot by slot, while the node keeps running. A slot that fits in one
+// frame (a piece) is a point-in-time copy. A larger slot may change between pieces, which is equally safe:
+// each key is written with a version that it really had, and the floors are those at the last piece.
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Entry } from "../core/messages/values.ts";
 import type { EntryTaker, Store } from "../core/store/store.ts";
 import type { FrameBuffer } from "./snapshot-format.ts";
 
-/** A piece ends after the entry that reaches this: encoding it takes less than a millisecond. */
+/** A slot's frame ends once it reaches this size, which takes less than a millisecond to encode. */
 const PIECE_BYTES = 128 * 1024;
 
 /** An incremental scan of the store: each step encodes one slot or one piece of a slot. */
@@ -78,12 +78,11 @@ export class StoreWalk {
     const store = this.#store;
     const count = store.pack?.(slot, this.#taker) ?? this.#writeEntries(slot);
     if (count === store.digest(slot).count) return true;
-    // Nothing has changed in between, so the order is the same.
+    // The store has not changed since the entries were encoded, so `heads` has the same order.
     this.#rest = Array.from(store.heads(slot), ({ key }) => key).slice(count);
     return false;
   }
 
-  /** Returns how many it has written. */
   #writeEntries(slot: Slot): number {
     let count = 0;
     for (const entry of this.#store.entries(slot)) {

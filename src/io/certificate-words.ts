@@ -14,13 +14,9 @@ export const CERTIFICATE_FAULTS = Object.freeze({
     "this node's certificate is one for clients: nodes need one for servers (extendedKeyUsage serverAuth)",
 });
 
-/** See {@link CERTIFICATE_FAULTS}. */
 export type CertificateFault = keyof typeof CERTIFICATE_FAULTS;
 
-/**
- * Explains the header's value. Earlier releases send no header, and also reject certificates without
- * `clientAuth`.
- */
+/** Explains the fault header. Earlier releases omit it, and also reject certificates without `clientAuth`. */
 export function certificateFaultOf(header: unknown): string {
   const isKnown = typeof header === "string" && Object.hasOwn(CERTIFICATE_FAULTS, header);
   if (isKnown) return CERTIFICATE_FAULTS[header as CertificateFault];

@@ -11,13 +11,13 @@ const { now: readWall } = original("Date");
 // Taken from the prototype, because fake timers shadow `now` on the object itself.
 const { now: readMonotonic } = Object.getPrototypeOf(performance) as typeof performance;
 
-/** Only on Linux the monotonic clock stops while the machine sleeps. */
+/** Corrects for system suspend. Needed only on Linux, whose monotonic clock stops during suspend. */
 const steady =
   process.platform === "linux"
     ? new SteadyClock(readMonotonic.call(performance), readWall(), readBootMs)
     : undefined;
 
-/** Milliseconds since the machine started, sleep included; NaN where a sandbox does not tell. */
+/** Milliseconds since boot, including suspend; NaN if a sandbox denies access to the uptime. */
 function readBootMs(): number {
   try {
     return uptime() * 1_000;
@@ -26,17 +26,14 @@ function readBootMs(): number {
   }
 }
 
-/**
- * Both clocks of this process, read now: monotonic milliseconds since it started, time that the machine slept
- * included, and wall time since 1970.
- */
+/** Reads the monotonic clock (see {@link monotonicMs}) and the wall clock. */
 export function readNow(): Now {
   const monoMs = readMonotonic.call(performance);
   const wallMs = readWall();
   return { monoMs: steady === undefined ? monoMs : steady.read(monoMs, wallMs), wallMs };
 }
 
-/** Milliseconds since this process started, time that the machine slept included. */
+/** Milliseconds since this process started, including time during which the machine was suspended. */
 export function monotonicMs(): number {
   return readNow().monoMs;
 }
@@ -57,12 +54,12 @@ export function quickMs(): number {
   return readMonotonic.call(performance) + (steady?.sleptMs ?? 0);
 }
 
-/** Milliseconds since 1970, as the machine has them. */
+/** The system's wall clock in Unix milliseconds: `Date.now()`, but unaffected by fake timers. */
 export function wallMs(): number {
   return readWall();
 }
 
-/** As {@link wallMs}, with fractions of a millisecond unless the clock was set since this process started. */
+/** Like {@link wallMs}, with sub-millisecond precision unless the clock was set since the process started. */
 export function preciseWallMs(): number {
   const now = readNow();
   const preciseMs = performance.timeOrigin + now.monoMs;

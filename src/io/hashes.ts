@@ -1,15 +1,15 @@
-// xxHash behind the `Hashes` port. The module is WebAssembly, so it loads asynchronously and once per
-// process; from then on hashing is synchronous and core never sees a promise. Text is hashed as UTF-8, lone
-// surrogates as U+FFFD, which is what clients in other languages must do too.
+// Loads the xxHash WebAssembly module, asynchronously and once per process. After that, hashing is
+// synchronous and the core never sees a promise. Text is hashed as UTF-8, with lone surrogates as U+FFFD;
+// clients in other languages must do the same.
 
 import xxhash from "xxhash-wasm";
 import type { Hashes } from "../base/hash.ts";
 import { xxh32 } from "../base/xxh32.ts";
 
-// The one exception to "no module-level state": the compiled module is a constant, only a late one.
+// An exception to the rule against module-level state: the module never changes once it is loaded.
 let loading: Promise<Hashes> | undefined;
 
-/** Resolves to the process's hashes: the same frozen object on every call. */
+/** Resolves to the xxHash functions: the same frozen object on every call. */
 export function loadHashes(): Promise<Hashes> {
   loading ??= instantiate();
   return loading;

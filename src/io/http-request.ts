@@ -2,24 +2,22 @@
 
 import type { IncomingMessage } from "node:http";
 
-/** Headers of one request; more are refused. Their bytes are bounded by the server. */
+/** A request with more headers than this is rejected. The HTTP server limits their total size. */
 export const HEADERS_MAX = 64;
 
-/** Whether the request has more headers than {@link HEADERS_MAX}. */
 export function hasTooManyHeaders({ rawHeaders }: IncomingMessage): boolean {
   return rawHeaders.length > 2 * HEADERS_MAX;
 }
 
-/** What a request asks for. */
 export interface RequestTarget {
-  /** Without the query; begins with a slash. */
+  /** The URL's path, without the query. Begins with a slash. */
   readonly path: string;
-  /** `host` or `host:port` as the client named it; `undefined` when it named none. */
+  /** The `host` or `host:port` that the request is addressed to; `undefined` if it names none. */
   readonly host: string | undefined;
 }
 
 /**
- * Parses the request target. Clients that use a proxy, or take the server for one, send an absolute URL,
+ * Parses the request target. Clients that use a proxy, or mistake the server for one, send an absolute URL,
  * whose host overrides the Host header (RFC 9112, section 3.2.2).
  */
 export function targetOf({ url = "", headers }: IncomingMessage): RequestTarget {

@@ -25,7 +25,6 @@ import { TurnTaking } from "./turn-taking.ts";
 import { POLL_INTERVAL_MS, UnfinishedInput } from "./unfinished-input.ts";
 import { UnreadOutput } from "./unread-output.ts";
 
-/** A rejected connection. */
 export interface Refusal {
   readonly path: string;
   readonly remoteAddress: string;
@@ -34,7 +33,9 @@ export interface Refusal {
 }
 
 export interface AcceptorOptions {
-  /** Read at each handshake: the cluster ID may become known later. */
+  /**
+   * Returns this node's identity. Called at each handshake, because the cluster ID may become known later.
+   */
   readonly identity: () => LocalIdentity;
   /** Dialers must prove one of these secrets. A function is called at each handshake. */
   readonly secret?: SecretBytes | SecretRing | (() => SecretRing) | undefined;
@@ -42,9 +43,8 @@ export interface AcceptorOptions {
   readonly findUser?: FindUser | undefined;
   readonly limits?: LinkLimits | undefined;
   /**
-   * Mutual TLS: the CAs, in PEM. A dialling node must present a server certificate from one of them, valid
-   * for its advertised address. Needs a server with `requestCert`. Called for each node connection. @default
-   * nodes need no certificate
+   * For mutual TLS: returns the CAs (PEM) that must have signed a dialling node's server certificate, for its
+   * advertised address. Needs a server with `requestCert`. @default nodes need no certificate
    */
   readonly nodeAuthorities?: (() => string | Uint8Array) | undefined;
   readonly onLink: (link: Link) => LinkHandlers;
@@ -64,7 +64,7 @@ const PATHS: ReadonlyMap<string, Path> = new Map([
 export class LinkAcceptor {
   readonly #options: AcceptorOptions;
   readonly #limits: LinkLimits;
-  /** One per path, because each path has its own largest frame. */
+  /** One WebSocket server per path, because each path has its own frame size limit. */
   readonly #webSocketServers: ReadonlyMap<Path, WebSocketServer>;
   readonly #httpServers = new Map<Server | SecureServer, UpgradeListener>();
   readonly #handshakes = new Set<WebSocket>();
@@ -88,14 +88,11 @@ export class LinkAcceptor {
     this.#webSocketServers = servers;
   }
 
-  /**
-   * Starts to handle the server's upgrades. May be called for several servers. Does nothing after
-   * {@link close}.
-   */
+  /** Handles the WebSocket upgrades of one more HTTP server. Does nothing after {@link close}. */
   attach(server: Server | SecureServer): void {
     if (this.#isClosed || this.#httpServers.has(server)) return;
     const onUpgrade: UpgradeListener = (request, duplex, head) => {
-      // Only an HTTP parser of TCP or TLS connections emits upgrades.
+      // The HTTP server emits upgrades only for TCP or TLS connections, so the stream is a socket.
       const socket = duplex as Socket;
       const isWebSocket = request.headers.upgrade?.toLowerCase() === "websocket";
       if (isWebSocket) this.#onUpgrade(request, socket, head);
@@ -247,10 +244,7 @@ const TEXT_FRAME: HandshakeStep = {
 
 type UpgradeListener = (request: IncomingMessage, duplex: Duplex, head: Buffer) => void;
 
-/**
- * Answers a non-WebSocket upgrade as plain HTTP. The socket has left the HTTP parser, so it closes
- * afterwards.
- */
+/** Answers a non-WebSocket upgrade as plain HTTP, then closes the socket, which has left the HTTP parser. */
 function answerPlainly(server: Server | SecureServer, request: IncomingMessage, socket: Socket): void {
   const response = new ServerResponse(request);
   response.shouldKeepAlive = false;

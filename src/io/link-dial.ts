@@ -18,34 +18,31 @@ import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
 import { tlsBinding } from "./tls-binding.ts";
 
 /**
- * TCP connect timeout, however much of the dial's time is left. The kernel would retransmit after one and
- * three seconds; redialling is faster when a host has just come up or a partition has just healed.
- *
- * The timeout is per address. A name's addresses are tried in turn, all but the last for 250 ms each.
+ * TCP connect timeout per IP address. The kernel would retransmit after one and three seconds; redialling is
+ * faster when a host has just come up or a partition has just healed. A name's addresses are tried in turn,
+ * all but the last for 250 ms each.
  */
 const CONNECT_MS_MAX = 500;
 /** Addresses tried per dial: as many as fit in its timeout. With more, each dial picks a different subset. */
 const ADDRESSES_MAX = 6;
 
-/** Of the forms of `net.connect` that its type has, ws uses the one with options. */
+/** The ws options for a connection without TLS. ws calls only the options overload of `net.connect`. */
 const PLAIN = { createConnection: connectPlain as typeof connect };
 
 /**
- * Opens a link. The message of a rejection says what happened and where.
+ * Opens a link (an authenticated WebSocket connection) to a node.
  *
- * @throws {CacheError} ERR_UNREACHABLE on a timeout, or when the name is unknown or the connection was
- * refused; ERR_UNAUTHORIZED when the secrets differ or one is missing, or a certificate was not accepted;
- * ERR_PROTOCOL when something other than a Ringhold node of this cluster answered, or this node itself;
- * ERR_CLOSED when aborted
+ * @throws {CacheError} ERR_UNREACHABLE on a timeout, an unknown name or a refused connection;
+ * ERR_UNAUTHORIZED for a wrong or missing secret or a rejected certificate; ERR_PROTOCOL when the peer is not
+ * a node of this cluster, or is this node itself; ERR_CLOSED when aborted
  */
 export function dialLink(options: DialOptions): Promise<Link> {
   return new Promise((resolve, reject) => {
-    // It settles the promise; there is nothing else to do with it.
+    // The constructor starts the dial, which settles the promise.
     void new Dial(options, resolve, reject);
   });
 }
 
-/** One attempt. Settles exactly once; when it fails, nothing of it is left open. */
 class Dial {
   readonly #options: DialOptions;
   readonly #limits: LinkLimits;
@@ -53,13 +50,12 @@ class Dial {
   readonly #webSocket: WebSocket;
   readonly #settle: { readonly resolve: (link: Link) => void; readonly reject: (error: Error) => void };
   readonly #timer: NodeJS.Timeout;
-  /** For the address that is being tried. */
+  /** The TCP connect timeout of the IP address being tried. */
   #connectTimer: NodeJS.Timeout | undefined;
   #socket: Socket | undefined;
   #isConnected = false;
   #isSettled = false;
 
-  /** Begins at once. */
   constructor(options: DialOptions, resolve: (link: Link) => void, reject: (error: Error) => void) {
     this.#options = options;
     this.#settle = { resolve, reject };
@@ -112,7 +108,7 @@ class Dial {
       else if (isAway) this.#fail("ERR_UNREACHABLE", `it answered with HTTP status ${status}`);
       else this.#fail("ERR_PROTOCOL", `it answered with HTTP status ${status} and is no Ringhold node`);
     });
-    // Last, because an abort settles at once.
+    // This check comes last, because an abort settles the dial synchronously.
     if (signal?.aborted === true) this.#abort();
   }
 
@@ -148,7 +144,7 @@ class Dial {
   };
 
   readonly #onClose = (code: number): void => {
-    // 1006: no close frame. 1001 and 1012: it is going away or restarting.
+    // WebSocket close codes: 1006 is an abnormal closure, 1001 going away, and 1012 a service restart.
     const isAway = code === 1006 || code === 1001 || code === 1012;
     if (isAway) this.#fail("ERR_UNREACHABLE", "it closed the connection in the handshake");
     else this.#fail("ERR_PROTOCOL", `it closed the connection in the handshake with code ${code}`);
@@ -196,7 +192,7 @@ class Dial {
     const { address, path } = this.#options;
     const details = { address, path, reason: problem };
     const message = `Cannot open a /${path} link to ${address}: ${problem}`;
-    // Its own events after this change nothing: the attempt is settled.
+    // The dial is already settled, so the events that `terminate` causes are ignored.
     this.#webSocket.terminate();
     this.#settle.reject(
       new CacheError(code, message, cause === undefined ? { details } : { details, cause }),
@@ -266,17 +262,14 @@ const SYSTEM_ERRORS: Readonly<Record<string, string>> = {
   EMFILE: "this process has too many open files",
 };
 
-/**
- * The code of an error, or of the first one behind it (a name with several addresses fails with one error per
- * address).
- */
+/** The error's system code. For a name with several addresses, the code of the first address's error. */
 function systemCode(error: Error): string {
   if ("code" in error && typeof error.code === "string") return error.code;
   const first: unknown = error instanceof AggregateError ? error.errors[0] : undefined;
   return first instanceof Error && "code" in first && typeof first.code === "string" ? first.code : "";
 }
 
-/** The properties that have a value: ws passes `undefined` on to TLS, which treats it as a value. */
+/** Normalises the PEM options and omits undefined ones, which ws would pass on to TLS as values. */
 function definedOf(tls: {
   readonly [name: string]: string | Uint8Array | undefined;
 }): Record<string, string> {

@@ -50,7 +50,7 @@ import {
   userKeyProved,
 } from "./proofs.ts";
 
-/** What a side does after a frame. */
+/** The action that one side of the handshake takes after receiving a frame. */
 export type HandshakeStep =
   | { readonly kind: "send"; readonly frame: Uint8Array }
   /** The link is established; `frame`, if any, is sent first. */
@@ -77,7 +77,7 @@ export interface AcceptorProof {
   readonly secret?: SecretBytes | SecretRing | undefined;
   /** @default no users */
   readonly findUser?: FindUser | undefined;
-  /** See {@link Transcript.binding}. */
+  /** The TLS channel binding; see {@link Transcript.binding}. */
   readonly binding?: Uint8Array | undefined;
 }
 
@@ -89,9 +89,9 @@ const NO_SECRET_HERE =
 const NO_SECRET_THERE =
   "This cluster asks for a secret and the dialling side has none: give it with --secret-file or RINGHOLD_SECRET";
 
-/** The side that opened the connection. */
+/** The handshake state machine of the side that opened the connection. */
 export class DialerHandshake {
-  /** To be sent first. */
+  /** The first frame of the handshake, which the caller must send. */
   readonly hello: Uint8Array;
   readonly #mine: Introduction;
   readonly #path: Path;
@@ -115,10 +115,7 @@ export class DialerHandshake {
     });
   }
 
-  /**
-   * Binds the proofs to the TLS connection, see {@link Transcript.binding}. Before
-   * {@link DialerHandshake.receive}.
-   */
+  /** Sets the TLS channel binding ({@link Transcript.binding}). Call it before the first `receive`. */
   bind(binding: Uint8Array): void {
     this.#binding = binding;
   }
@@ -145,7 +142,7 @@ export class DialerHandshake {
     if (!this.#isSecured() || this.#challenge !== undefined) {
       return silentRefusal("ERR_PROTOCOL", "It sent a challenge out of turn");
     }
-    // Copied: the frame is a view of a buffer that is not ours.
+    // Copy the frame, because it is a view of the socket's buffer.
     this.#challenge = new Uint8Array(challenge);
     const input = proofInput("dialer", this.#transcript(NOTHING));
     const proof =
@@ -198,7 +195,7 @@ function provedBy(proved: Proved | undefined): readonly string[] {
   return proved.kind === "user" ? [keyFingerprint(proved.key)] : proved.secrets.map(fingerprint);
 }
 
-/** The side that was connected to. */
+/** The handshake state machine of the side that accepted the connection. */
 export class AcceptorHandshake {
   readonly #mine: Introduction;
   readonly #traits: readonly string[];
@@ -221,7 +218,7 @@ export class AcceptorHandshake {
   receive(frame: Uint8Array): HandshakeStep {
     const message = decodeHandshake(frame);
     if (message?.type === "hello" && this.#hello === undefined) {
-      // Copied: the frame is a view of a buffer that is not ours.
+      // Copy the frame, because it is a view of the socket's buffer.
       return this.#greet(message, new Uint8Array(frame));
     }
     if (message?.type === "proof" && this.#hello !== undefined && this.#isSecured()) {
@@ -337,7 +334,7 @@ function introduction(local: LocalIdentity): Introduction {
   return { protocolMin: PROTOCOL_MIN, protocolMax: PROTOCOL_MAX, identity };
 }
 
-/** The acceptor has chosen the version, so its range is that one version. */
+/** The acceptor has already chosen the protocol version, so its version range is that single version. */
 function asIntroduction({ protocol, identity }: Welcome): Introduction {
   return { protocolMin: protocol, protocolMax: protocol, identity };
 }

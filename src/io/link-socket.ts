@@ -40,7 +40,7 @@ export const CLOSE_CODES = { normal: 1000, protocolError: 1002, notBinary: 1003,
 /** Milliseconds after `close()` until the socket is destroyed, if the peer does not close too. */
 export const CLOSE_TIMEOUT_MS = 1_000;
 
-/** Maximum overhead of a frame: its array and its version. */
+/** Maximum encoding overhead of a frame: the array of messages and the protocol version. */
 const FRAME_COST: FrameCost = { bytes: 16, items: 2 };
 
 /** Frames of at least this size are worth releasing explicitly after they are sent. */
@@ -53,9 +53,9 @@ const OUTPUT_LOW_BYTES = 256 * 1024;
 /** Buffered output below this size is ignored. */
 const UNREAD_BYTES_MIN = 16 * 1024;
 
-// Requests delivered between two checks of the buffered output; fewer when recent replies were large.
+// Maximum requests delivered between two checks of the buffered output; fewer after large replies.
 const PORTION_MESSAGES_MAX = 1_024;
-/** Answers above this are large: copying and sending one costs as much as a hundred small requests. */
+/** Replies above this size are scheduled round-robin: one costs as much as a hundred small requests. */
 const LARGE_ANSWER_BYTES = 64 * 1024;
 /** Decay factor, per reply, of the remembered peak reply size. */
 const ANSWER_DECAY = 0.95;
@@ -64,7 +64,7 @@ const ANSWER_DECAY = 0.95;
 const BATCH_MESSAGES = 64;
 /** A client sends a batch of this size at once: the frame's overhead is well amortised by then. */
 const FULL_FRAME_MESSAGES = 128;
-/** How long a smaller batch waits for the reply. Timers have no finer resolution. */
+/** How long a small batch waits for the reply to the previous frame. Timers have no finer resolution. */
 const BATCH_DELAY_MS = 1;
 /** Up to this many unanswered messages do not delay the next frame. */
 const FEW_MESSAGES = 4;
@@ -73,9 +73,8 @@ const CHECK_MESSAGES = 64;
 const CHECK_BYTES = 16 * 1024;
 
 /**
- * Options that both ends give to ws: no compression (decompression bombs), frames of at most `maxPayload`
- * bytes in few fragments. `maxFragments`, `maxBufferedChunks` and `closeTimeout` are options that its types
- * do not know yet.
+ * The ws options of both ends: no compression (decompression bombs), and frames of at most `maxPayload` bytes
+ * in few fragments. The types of ws lack `maxFragments`, `maxBufferedChunks` and `closeTimeout`.
  */
 export function hardening(maxPayload: number) {
   return {
@@ -90,14 +89,13 @@ export function hardening(maxPayload: number) {
   };
 }
 
-/** The dependencies of a link. */
 export interface LinkParts {
   readonly webSocket: WebSocket;
   readonly socket: Socket;
   readonly path: Path;
   readonly remote: RemoteIdentity;
   readonly limits: LinkLimits;
-  /** For a side that serves requests: the backpressure state that it shares with other client links. */
+  /** Backpressure state shared by all client links of a node; `undefined` on any other link. */
   readonly sharing: { readonly turns: TurnTaking; readonly unread: UnreadOutput } | undefined;
   /** Whether this side has opened the connection. */
   readonly isDialler: boolean;
@@ -115,19 +113,18 @@ export class WebSocketLink implements Link, Writer {
   readonly #isClient: boolean;
   #handlers: LinkHandlers | undefined;
   #state: "open" | "closing" | "closed" = "open";
-  /** Why the link closes, if this side knows. The first reason stays. */
+  /** The first close reason that this side recorded, which `onClose` reports. */
   #reason: string | undefined;
-  /** Messages queued in this turn, and an upper bound on their size. */
+  /** Messages queued in this event loop turn. The next two fields are upper bounds on their encoded size. */
   #queue: Message[] = [];
   #queuedBytes = 0;
   #queuedItems = 0;
-  /** A flush is scheduled for this turn. */
   #isFlushDue = false;
-  /** Whether {@link #receive} is running. It flushes when it ends. */
+  /** Whether {@link #receive} is running, which flushes the queue when it ends. */
   #isReceiving = false;
   /** The socket's `bytesRead` at the end of the last complete frame. */
   #bytesReadBefore: number;
-  /** Messages in the last frame sent; reset when any frame arrives. */
+  /** The number of messages in the last frame sent; reset when any frame arrives. */
   #unanswered = 0;
   #batchTimer: NodeJS.Timeout | undefined;
   #portion = 1;
@@ -146,7 +143,7 @@ export class WebSocketLink implements Link, Writer {
     this.#bytesReadBefore = parts.socket.bytesRead;
   }
 
-  /** Begins to receive. `onLink` is called first, so that no message comes before its handlers. */
+  /** Starts receiving. Calls `onLink` first, so that no message arrives before the handlers are set. */
   start(onLink: (link: Link) => LinkHandlers): void {
     const { webSocket, register } = this.#parts;
     register?.add(this);
@@ -167,7 +164,9 @@ export class WebSocketLink implements Link, Writer {
     return this.#state === "open";
   }
 
-  /** Reports no bytes while reading is paused: a partial frame is not the peer's fault then. */
+  /**
+   * The partly received frame. Empty while reading is paused, since the delay is then not the peer's fault.
+   */
   get unfinished(): Writer["unfinished"] {
     const { socket, webSocket } = this.#parts;
     const bytes = webSocket.isPaused ? 0 : socket.bytesRead - this.#bytesReadBefore;
@@ -191,7 +190,7 @@ export class WebSocketLink implements Link, Writer {
     }
   }
 
-  /** Schedules a flush for this turn or, where small frames wait, for the next answer. */
+  /** Schedules a flush for the end of this turn. A busy client's small batch waits for a reply instead. */
   #scheduleFlush(): void {
     const isBusy = this.#isClient && this.#unanswered > FEW_MESSAGES;
     if (isBusy && this.#queue.length < BATCH_MESSAGES && this.#queuedBytes < CHECK_BYTES) {
@@ -316,7 +315,7 @@ export class WebSocketLink implements Link, Writer {
 
   #receive(data: Uint8Array, isBinary: boolean): void {
     if (this.#state !== "open") return;
-    // Only where it is used: reading `bytesRead` costs more than everything else here.
+    // Only a node's client links need `bytesRead`, and reading it costs more than the rest of this method.
     if (this.#parts.sharing !== undefined) this.#bytesReadBefore = this.#parts.socket.bytesRead;
     this.#unanswered = 0;
     this.#isReceiving = true;
@@ -324,7 +323,7 @@ export class WebSocketLink implements Link, Writer {
     this.#isReceiving = false;
     if (this.#queue.length === 0) return;
     if (this.#parts.sharing !== undefined) this.#flush();
-    // On a client, these messages were held back. They go out with the requests that the replies trigger.
+    // A client's held-back messages are sent together with the requests that these replies trigger.
     else if (!this.#isFlushDue) this.#scheduleFlush();
   }
 
@@ -356,15 +355,12 @@ export class WebSocketLink implements Link, Writer {
       this.#deliver();
       return;
     }
-    // Stop reading until that turn comes.
+    // Stop reading until the round-robin scheduler runs this link.
     this.#setPaused(true);
     sharing.turns.next(this.#deliver);
   }
 
-  /**
-   * Delivers messages in portions while the output has room; only one portion if replies are large. Returns
-   * the bytes of replies produced.
-   */
+  /** Delivers requests while the output has room (one portion if replies are large). Returns reply bytes. */
   readonly #deliver = (): number => {
     if (this.#isDelivering || this.#state !== "open") return 0;
     this.#isDelivering = true;
@@ -395,9 +391,7 @@ export class WebSocketLink implements Link, Writer {
     );
   }
 
-  /**
-   * Sizes the portion so that its replies stay well below the high watermark. Grows slowly, shrinks at once.
-   */
+  /** Sizes the next portion so that its replies stay below the watermark. Grows slowly, shrinks at once. */
   #choosePortion(): void {
     const portion = Math.floor(OUTPUT_LOW_BYTES / Math.max(1, this.#answerBytes));
     this.#portion = Math.max(1, Math.min(PORTION_MESSAGES_MAX, 2 * this.#portion, portion));
@@ -422,7 +416,7 @@ export class WebSocketLink implements Link, Writer {
     this.#parts.webSocket.close(code, reason.slice(0, CLOSE_REASON_MAX));
   }
 
-  /** From here on nothing is queued or delivered any more. */
+  /** Stops queueing and delivering messages, and drops those that are buffered. */
   #leaveOpen(): void {
     if (this.#state === "open") this.#state = "closing";
     this.#queue = [];
@@ -453,7 +447,6 @@ const NO_MESSAGES: readonly Message[] = Object.freeze([]);
 /** A close frame holds at most 123 bytes of reason, and ours are ASCII. */
 const CLOSE_REASON_MAX = 120;
 
-/** An error of ws or of the socket, as a reason. */
 function describeError(error: Error): string {
   const code = "code" in error ? String(error.code) : "";
   return code.startsWith("WS_ERR_")

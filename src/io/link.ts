@@ -8,30 +8,24 @@ import type { Message, Path } from "../core/messages/message.ts";
 import type { LinkLimits } from "../wire/limits.ts";
 import type { SecretBytes, SecretRing } from "./proofs.ts";
 
-/**
- * The identity that this process presents in the handshake. Protocol range, capabilities and ring parameters
- * are added inside.
- */
+/** The identity that this process presents in the handshake, which adds protocol range and capabilities. */
 export interface LocalIdentity {
   readonly role: "client" | "node";
-  /** A client may say "" for any cluster. */
+  /** The cluster's name. A client may pass "" to accept any cluster. */
   readonly clusterName: string;
-  /**
-   * The cluster ID. While it is "", any cluster is accepted, and `RemoteIdentity.genesisId` is the one to
-   * adopt.
-   */
+  /** The cluster ID; "" while it is unknown, in which case any cluster is accepted. */
   readonly genesisId: string;
   /** A node's member id; "" for a client. */
   readonly id: string;
-  /** A node's boot number; 0 for a client. */
+  /** The node's generation, which grows with each restart; 0 for a client. */
   readonly generation: number;
-  /** `host:port` at which a node is reached; "" for a client. */
+  /** The node's advertised `host:port`; "" for a client. */
   readonly address: string;
-  /** A client's number, a safe integer above 0; 0 for a node. */
+  /** The client's ID, a positive safe integer; 0 for a node. */
   readonly clientId: number;
-  /** Copies of each key; 0 for a client. */
+  /** The cluster's replication factor; 0 for a client. */
   readonly replicas: number;
-  /** Whether a node has loaded copies from a snapshot. @default false */
+  /** Whether the node has loaded a snapshot. @default false */
   readonly isWarm?: boolean;
 }
 
@@ -57,18 +51,18 @@ export interface RemoteIdentity extends LocalIdentity {
 
 /** The authenticated principal of a link. Fixed for the link's lifetime, whatever a message claims. */
 export interface Access {
-  /** The user whose secret the dialer proved; "" for the cluster's, or where there is none. */
+  /** The user that the dialer authenticated as; "" for the cluster's secret, or when no secret is set. */
   readonly user: string;
-  /** What that user may do; `undefined` for everything. */
+  /** The user's permissions; `undefined` permits everything. */
   readonly grants: Grants | undefined;
   /**
-   * Fingerprints of the secrets, or the one of the user's key, that the other side proved to know. Empty
-   * where there is no secret, and at a user's own end.
+   * Fingerprints of the secrets, or of the user's key, that the peer proved to know. Empty when no secret is
+   * set, and on the client side of a user's link.
    */
   readonly provedBy: readonly string[];
 }
 
-/** The access of links without a secret. */
+/** The unrestricted access of a link to a node that has no secret. */
 export const OPEN_ACCESS: Access = Object.freeze({
   user: "",
   grants: undefined,
@@ -79,12 +73,9 @@ export const OPEN_ACCESS: Access = Object.freeze({
 export interface Link {
   readonly path: Path;
   readonly remote: RemoteIdentity;
-  /** `host:port` of the other end of the socket: for logs. */
+  /** The `host:port` of the socket's remote end, for logs. */
   readonly remoteAddress: string;
-  /**
-   * Queues a message; all of one turn of the event loop leave as one frame. Owns the message's byte arrays
-   * until it has been sent at the end of the turn.
-   */
+  /** Queues a message for this event loop turn's frame. Its byte arrays must not change until it is sent. */
   send(message: Message): void;
   /** Bytes accepted by {@link send} that the operating system has not taken yet. */
   readonly bufferedBytes: number;
@@ -95,28 +86,22 @@ export interface Link {
   terminate(reason?: string): void;
   /** Keeps the process alive (the default). */
   ref(): void;
-  /** Lets the process end although the link is open. */
+  /** Lets the process exit while the link is open. */
   unref(): void;
 }
 
 /** A link's callbacks. None of them may throw. */
 export interface LinkHandlers {
-  /**
-   * The messages of one frame, in order, checked. Byte arrays are views of the frame: copy what is kept for
-   * long.
-   */
+  /** Receives one frame's validated messages, in order. Byte arrays are views: copy those kept for long. */
   onMessages(messages: readonly Message[]): void;
   /**
-   * Exactly once. Reasons of this side: "closed", "terminated", "protocol: ...", "slow reader"; otherwise the
-   * peer's reason, if known.
+   * Called exactly once, with this side's reason ("closed", "terminated", "protocol: ...", "slow reader") or
+   * else the peer's reason, if known.
    */
   onClose(reason: string): void;
-  /** A message was not sent because it alone is larger than a frame may be. */
+  /** Called for a message that was not sent because it exceeds the frame size limit by itself. */
   onOversized?(message: Message, reason: string): void;
-  /**
-   * The messages have been written into a large frame: the link does not need their bytes any more. Not
-   * called for small frames.
-   */
+  /** Called once messages are encoded into a large frame (never a small one): their bytes may be reused. */
   onLargeWritten?(messages: readonly Message[]): void;
 }
 
@@ -128,7 +113,7 @@ export interface TlsOptions {
 }
 
 export interface DialOptions {
-  /** `host:port`. */
+  /** The node's `host:port`. */
   readonly address: string;
   /** Which of the host's IP addresses to dial. @default any that accepts the connection */
   readonly ip?: string | undefined;
@@ -136,16 +121,16 @@ export interface DialOptions {
   readonly identity: LocalIdentity;
   /** The secret, or several of which the peer may know any, the active one first. */
   readonly secret?: SecretBytes | SecretRing | undefined;
-  /** The user that owns the secret. @default "", the cluster's */
+  /** The user that owns the secret. @default "", which means the cluster's secret */
   readonly user?: string | undefined;
-  /** When given, dials `wss:`. */
+  /** Certificates for dialling with TLS (`wss:`). @default no TLS */
   readonly tls?: TlsOptions | undefined;
-  /** One limit for everything: name lookup, connection, handshake. */
+  /** One timeout for DNS lookup, connection and handshake together. */
   readonly timeoutMs: number;
   /** Aborting rejects with ERR_CLOSED. */
   readonly signal?: AbortSignal | undefined;
   readonly limits?: LinkLimits | undefined;
-  /** Lets the process end while dialling and afterwards. @default false */
+  /** Lets the process exit while the dial or the link is open. @default false */
   readonly unref?: boolean | undefined;
   /** Called once, before the promise resolves and before any message is delivered. */
   readonly onLink: (link: Link) => LinkHandlers;

@@ -14,29 +14,24 @@ import { parseAddress } from "../base/address.ts";
 import type { CertificateFault } from "./certificate-words.ts";
 import { wallMs } from "./clock.ts";
 
-/** Extended key usage of TLS servers, RFC 5280. Certificates without any are good for everything. */
+/** OID of the `serverAuth` extended key usage (RFC 5280). A certificate that lists no usage allows all. */
 const SERVER_USAGE = "1.3.6.1.5.5.7.3.1";
 /** OpenSSL's error for a certificate without `clientAuth`, as Node names it. */
 const NOT_FOR_CLIENTS = "INVALID_PURPOSE";
-/** A node's certificate and those that it is sent with. Longer chains are not followed to their end. */
+/** Maximum length of a peer's certificate chain. Further certificates are ignored. */
 const CHAIN_MAX = 6;
 /** The OID of the name constraints extension, in DER. */
 const NAME_CONSTRAINTS = Buffer.from([0x06, 0x03, 0x55, 0x1d, 0x1e]);
 
 const PEM = /-----BEGIN ((?:X509 )?CERTIFICATE)-----[^-]+-----END \1-----/g;
 
-/**
- * What is wrong with the certificate that the other end of a connection has shown; `undefined` when it is one
- * of a node.
- *
- * @param ca the authorities of nodes, in PEM
- */
+/** Why the peer's certificate is not valid for a node, given the CAs in PEM; `undefined` if it is valid. */
 export function nodeCertificateFault(socket: Duplex, ca: string | Uint8Array): CertificateFault | undefined {
   const chain = socket instanceof TLSSocket ? chainOf(socket) : [];
   const [shown] = chain;
   if (shown === undefined) return "missing";
   const { authorized, authorizationError } = socket as TLSSocket;
-  // Node's types say that this is an error. It is the error's code.
+  // Node's types declare `authorizationError` as an Error, but it is an error code.
   const problem = String(authorizationError);
   if (!authorized && problem !== NOT_FOR_CLIENTS)
     return /EXPIRED|NOT_YET/.test(problem) ? "date" : "untrusted";
@@ -44,7 +39,7 @@ export function nodeCertificateFault(socket: Duplex, ca: string | Uint8Array): C
   return authorized || isTrusted(chain, authoritiesIn(ca)) ? undefined : "untrusted";
 }
 
-/** Whether that certificate is for this `host:port`. */
+/** Whether the peer's certificate is valid for the host of this `host:port`. */
 export function isCertifiedFor(socket: Duplex, address: string): boolean {
   // The peer's advertised address may be malformed.
   const host = parseAddress(address)?.host;
@@ -55,7 +50,7 @@ export function isCertifiedFor(socket: Duplex, address: string): boolean {
 /** The peer's certificate chain, leaf first. */
 function chainOf(socket: TLSSocket): readonly X509Certificate[] {
   const chain: X509Certificate[] = [];
-  // Where none was shown, the object is empty.
+  // The object is empty if the peer sent no certificate.
   let next: Partial<DetailedPeerCertificate> | undefined = socket.getPeerCertificate(true);
   while (next?.raw !== undefined && chain.length < CHAIN_MAX) {
     chain.push(new X509Certificate(next.raw));
@@ -88,7 +83,7 @@ function isTrusted(
   return false;
 }
 
-/** Whether this authority may sign for servers, and has rightly signed the certificate. */
+/** Whether the CA is currently valid for issuing server certificates, and has signed this certificate. */
 function hasSigned(authority: X509Certificate, certificate: X509Certificate): boolean {
   return (
     authority.ca &&
@@ -100,7 +95,7 @@ function hasSigned(authority: X509Certificate, certificate: X509Certificate): bo
 }
 
 function isForServers({ keyUsage }: X509Certificate): boolean {
-  // Node's types say that it is always there.
+  // Node's types declare `keyUsage` as always present, but it may be undefined.
   const usages: readonly string[] | undefined = keyUsage;
   return usages === undefined || usages.includes(SERVER_USAGE);
 }

@@ -7,20 +7,20 @@ import { readFileSync } from "node:fs";
 /** Identifies one process despite PID reuse. */
 export interface ProcessIdentity {
   readonly pid: number;
-  /** Opaque; equal values mean the same process. "" if the OS does not report it. */
+  /** An opaque start time that tells processes with the same PID apart; "" if the OS does not report it. */
   readonly startTime: string;
 }
 
-/** What {@link processState} sees. A zombie counts as gone: it only waits for its parent to notice. */
+/** The state of a process. A zombie counts as gone. */
 export type ProcessState = "running" | "paused" | "gone";
 
-/** The identity of a process that runs now, or `undefined`. */
+/** The identity of the process with this PID; `undefined` if there is none. */
 export function identifyProcess(pid: number): ProcessIdentity | undefined {
   const facts = readFacts(pid);
   return facts === undefined || facts.state === "gone" ? undefined : { pid, startTime: facts.startTime };
 }
 
-/** The state of this process; "gone" also when its PID has been reused. */
+/** The state of the identified process; "gone" also when its PID has been reused. */
 export function processState(identity: ProcessIdentity): ProcessState {
   const facts = readFacts(identity.pid);
   if (facts === undefined) return "gone";
@@ -35,7 +35,7 @@ export function signalProcess(identity: ProcessIdentity, signal: NodeJS.Signals)
     process.kill(identity.pid, signal);
     return true;
   } catch {
-    // It exited between the check and the signal.
+    // The process exited between the check and the signal.
     return false;
   }
 }
@@ -58,13 +58,12 @@ function readFacts(pid: number): Facts | undefined {
   return process.platform === "linux" ? readLinuxFacts(pid) : readPsFacts(pid);
 }
 
-/** /proc/PID/stat: the name may hold anything, so fields are counted from the last parenthesis (proc(5)). */
+/** Parses /proc/PID/stat (proc(5)), counting fields from the last ")": the name may contain anything. */
 function readLinuxFacts(pid: number): Facts | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-    // The main thread can be a zombie while others still end; until the last has, the process keeps its
-    // sockets.
+    // The main thread can be a zombie while other threads are exiting. The sockets stay open until then.
     const isEnding = fields[0] === "Z" && Number(fields[17]) > 1;
     return { startTime: fields[19] ?? "", state: isEnding ? "running" : stateOfLetter(fields[0] ?? "") };
   } catch {

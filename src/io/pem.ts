@@ -3,10 +3,7 @@
 
 import { decodeText } from "./text-file.ts";
 
-/**
- * Removes indentation (from template strings) and normalises line endings: those of Windows and old Macs, and
- * the literal `\n` of environment variables.
- */
+/** Removes indentation, and turns Windows and old Mac line endings and a literal `\n` into newlines. */
 export function pemText(pem: string | Uint8Array): string {
   const text = typeof pem === "string" ? pem : decodeText(pem);
   return text.replaceAll(/\r+\n|\r|\\n/g, "\n").replaceAll(/^[^\S\n]+/gm, "");

@@ -4,7 +4,7 @@
 
 import { connect, type Socket, type TcpNetConnectOpts } from "node:net";
 
-/** As much as Node reads at a time. Holds nothing between two reads. */
+/** The shared read buffer, of Node's usual read size. It holds no data between reads. */
 const buffer = Buffer.allocUnsafeSlow(64 * 1024);
 
 /** Like `net.connect`, but nothing is buffered: the caller must listen for `data` from the start. */

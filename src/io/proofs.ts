@@ -24,22 +24,19 @@
 import { createHash, createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import type { Grants } from "../base/grants.ts";
 
-/** Text counts as its bytes in UTF-8. */
+/** A secret, as bytes or as a string that stands for its UTF-8 bytes. */
 export type SecretBytes = string | Uint8Array;
 
 /** The currently valid secrets, the active one first. */
 export type SecretRing = readonly SecretBytes[];
 
-/**
- * Secrets valid at once, in a cluster or on one side of a handshake. Rotation needs two; the rest allows for
- * mistakes.
- */
+/** Maximum secrets that are valid at once. Rotation needs two; the rest allows for mistakes. */
 export const SECRETS_MAX = 4;
 
 /** Keys per user: the current one and, during rotation, the next. */
 export const USER_KEYS_MAX = 2;
 
-/** Bytes of a proof under one secret, of a key, and of a digest. */
+/** The size of one secret's proof, and also of a key and of a SHA-256 digest. */
 export const PROOF_BYTES = 32;
 
 /** The SCRAM keys that a node stores instead of a user's secret. */
@@ -48,15 +45,13 @@ export interface UserKey {
   readonly server: Uint8Array;
 }
 
-/** A user as a node knows it. */
 export interface User {
   readonly name: string;
-  /** 1 to {@link USER_KEYS_MAX}. */
+  /** The user's keys: 1 to {@link USER_KEYS_MAX} of them. */
   readonly keys: readonly UserKey[];
   readonly grants: Grants;
 }
 
-/** Finds a user by its name. */
 export type FindUser = (name: string) => User | undefined;
 
 /** Normalises the secret option to a list. */
@@ -65,31 +60,31 @@ export function secretRing(secret: SecretBytes | SecretRing | undefined): Secret
   return typeof secret === "string" || secret instanceof Uint8Array ? [secret] : secret;
 }
 
-/** What a node keeps of a user's secret. */
+/** Derives the SCRAM keys that a node stores instead of the user's secret. */
 export function deriveUserKey(name: string, secret: SecretBytes): UserKey {
   const { client, server } = derive(name, secret);
   return { stored: sha256(client), server };
 }
 
 /**
- * Eight bytes in hexadecimal that name a secret among those of a cluster. They reveal nothing about an
- * unguessable secret, and are sent only to authenticated peers.
+ * Identifies a secret by 16 hex digits, which reveal nothing about an unguessable secret. Fingerprints are
+ * sent only to authenticated peers.
  */
 export function fingerprint(secret: SecretBytes): string {
   return hmac(secret, "ringhold secret fingerprint").subarray(0, 8).toString("hex");
 }
 
-/** The same for a user's key. */
+/** Identifies a user's key by 16 hex digits. */
 export function keyFingerprint({ stored }: UserKey): string {
   return sha256(stored).subarray(0, 8).toString("hex");
 }
 
-/** Concatenates the proofs for every secret of the ring. */
+/** Concatenates the proofs for all the given secrets. */
 export function proveSecrets(ring: SecretRing, input: Uint8Array): Uint8Array {
   return Buffer.concat(ring.slice(0, SECRETS_MAX).map((secret) => hmac(secret, input)));
 }
 
-/** The secrets of the ring that the proof was made with, in the ring's order; none for a wrong proof. */
+/** Those of the given secrets that the proof was made with, in order; none for a wrong proof. */
 export function secretsProved(ring: SecretRing, input: Uint8Array, proof: Uint8Array): SecretRing {
   const parts = partsOf(proof);
   return ring.filter((secret) => {
@@ -108,7 +103,7 @@ export function proveUser(name: string, ring: SecretRing, input: Uint8Array): Ui
   return Buffer.concat(proofs);
 }
 
-/** Whether the other side's proof is that of a node that knows the user. */
+/** Verifies the server signature: whether the peer is a node that holds this user's keys. */
 export function isNodeOfUser(name: string, ring: SecretRing, input: Uint8Array, proof: Uint8Array): boolean {
   const fits = ring.map((secret) => isEqual(hmac(derive(name, secret).server, input), proof));
   return fits.includes(true);
@@ -132,15 +127,12 @@ export function userKeyProved(
   return proved;
 }
 
-/** The node's answer to a user whose proof was right. */
+/** The server signature, which a node returns to a user after verifying the user's proof. */
 export function proveNode(key: UserKey, input: Uint8Array): Uint8Array {
   return hmac(key.server, input);
 }
 
-/**
- * The user's key that matches a plaintext secret (a Redis password, an HTTP header). Takes the same time for
- * an unknown user.
- */
+/** The user's key that matches a plaintext password. Takes the same time for an unknown user. */
 export function userKeyOf(user: User | undefined, name: string, secret: Uint8Array): UserKey | undefined {
   const { stored } = deriveUserKey(name, secret);
   let found: UserKey | undefined;
@@ -151,12 +143,12 @@ export function userKeyOf(user: User | undefined, name: string, secret: Uint8Arr
   return found;
 }
 
-/** The secrets of the ring that equal a plaintext secret: one or none. */
+/** Those of the given secrets that equal a plaintext password: one or none. */
 export function secretsLike(ring: SecretRing, secret: Uint8Array): SecretRing {
   return ring.filter((own) => isEqual(Buffer.from(own), secret));
 }
 
-/** Constant-time: both are hashed first, so that the comparison is always of 32 bytes. */
+/** Compares in constant time. Both inputs are hashed first, so that 32 bytes are always compared. */
 export function isEqual(expected: Uint8Array, received: Uint8Array): boolean {
   return timingSafeEqual(sha256(expected), sha256(received));
 }

@@ -1,18 +1,15 @@
-// Abort signals with many listeners, such as the calls of one request or the dials of one node. Node warns of
-// a leak above ten listeners; here each is removed when its call ends.
+// Helpers for an AbortSignal that many calls or dials share. Node warns of a leak above ten listeners per
+// signal; the warning is disabled here, because each listener is removed when its call ends.
 
 import { setMaxListeners } from "node:events";
 
-/**
- * Allows any number of listeners on the signal. Returns it. Those that are not Node's own (jsdom's, say) do
- * not count them.
- */
+/** Lifts the signal's listener limit and returns it. Other implementations, such as jsdom's, have none. */
 export function shareSignal(signal: AbortSignal): AbortSignal {
   if (signal instanceof EventTarget) setMaxListeners(0, signal);
   return signal;
 }
 
-/** The promise, unless the signal aborts first: then it rejects with the signal's reason. */
+/** Settles like the promise, or rejects with the signal's reason if the signal aborts first. */
 export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return promise;
   return new Promise((resolve, reject) => {

@@ -12,7 +12,7 @@ const LONGER = 126;
 export const SHORT_FRAME_BYTES_MAX = 4_000;
 
 /**
- * What is written to the socket for a frame of at most {@link SHORT_FRAME_BYTES_MAX} bytes.
+ * Encodes a payload of at most {@link SHORT_FRAME_BYTES_MAX} bytes as a WebSocket frame.
  *
  * @param isMasked True for the dialling side. The mask is zero (see `link-dial.ts`).
  */

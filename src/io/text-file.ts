@@ -6,32 +6,24 @@ import { readFileSync } from "node:fs";
 
 /** The replacement character for undecodable bytes. */
 export const UNREADABLE = "\u{fffd}";
-/** What `copy one+two three` in a Windows shell ends the new file with. */
+/** The end-of-file character that the Windows command `copy one+two three` appends. */
 export const CTRL_Z = "\u{1a}";
 
-/**
- * The text of a file, decoded, with "\n" between its lines.
- *
- * @throws {NodeJS.ErrnoException} as `readFileSync` does
- */
+/** Reads a file and decodes it with {@link decodeText}. Throws the errors of `readFileSync`. */
 export function readText(file: string): string {
   return decodeText(readFileSync(file));
 }
 
 /**
- * The text in some bytes, without a byte order mark and with "\n" between its lines. Undecodable bytes, such
- * as the umlauts of an old Windows code page, become {@link UNREADABLE}: only the caller knows whether they
- * are in a comment or in a password.
+ * Decodes text, removes a byte order mark, and normalises line endings to "\n". Undecodable bytes become
+ * {@link UNREADABLE}: only the caller knows whether they are in a comment or in a password.
  */
 export function decodeText(bytes: Uint8Array): string {
   const text = new TextDecoder(encodingOf(bytes)).decode(bytes);
   return (text.endsWith(CTRL_Z) ? text.slice(0, -1) : text).replaceAll(/\r+\n|\r/g, "\n");
 }
 
-/**
- * These files start with an ASCII character, so in UTF-16 one of the first two bytes is 0 (the detection of
- * RFC 4627).
- */
+/** Detects the encoding as in RFC 4627: the text starts with ASCII, so UTF-16 has a zero in two bytes. */
 export function encodingOf([first, second]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";
   if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0 && second !== undefined))

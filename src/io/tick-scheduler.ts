@@ -8,15 +8,15 @@
 import { TurnWatch } from "../base/turn-watch.ts";
 import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
 
-/** The longest delay Node's timers hold. */
+/** The longest delay that Node's timers support. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
 export interface TickSchedulerPorts {
   /** Reads the monotonic clock. */
   nowMs(): number;
-  /** When the machine wants its next tick. */
+  /** The monotonic time at which the state machine needs its next tick. */
   deadline(): number;
-  /** Delivers a tick. @param lateMs how long ago it was due; 0 after a hold */
+  /** Delivers a tick. @param lateMs How long ago the tick was due; 0 for the tick that ends a hold. */
   tick(lateMs: number): void;
 }
 
@@ -25,9 +25,9 @@ export class TickScheduler {
   readonly #ports: TickSchedulerPorts;
   readonly #turns = new TurnWatch();
   #timer: NodeJS.Timeout | undefined;
-  /** The deadline that the timer is set for; `Infinity` when it is not. */
+  /** The deadline that the timer is set for; `Infinity` when no timer is set. */
   #armedForMs = Number.POSITIVE_INFINITY;
-  /** Numbers the holds: only the latest one releases ticks, after two loop turns. */
+  /** Counts the calls of {@link hold}, so that only the latest one releases ticks. */
   #holds = 0;
   #isHolding = false;
   #keepsAlive = true;
@@ -56,10 +56,7 @@ export class TickScheduler {
     this.#ports.tick(0);
   }
 
-  /**
-   * To be called after each step. Sets the timer when the machine's deadline is before the one that it is set
-   * for; later deadlines wait for the early tick.
-   */
+  /** Call after each step. Resets the timer only for an earlier deadline: an early tick is harmless. */
   arm(nowMs: number): void {
     if (this.#isOver || this.#isHolding) return;
     const deadlineMs = this.#ports.deadline();
@@ -77,7 +74,7 @@ export class TickScheduler {
     this.#ports.tick(lateMs);
   };
 
-  /** Whether the process is to stay alive for the timer. @default true */
+  /** Sets whether the timer keeps the process alive. @default true */
   keepAlive(isWanted: boolean): void {
     if (isWanted === this.#keepsAlive) return;
     this.#keepsAlive = isWanted;
@@ -85,28 +82,26 @@ export class TickScheduler {
     else this.#timer?.unref();
   }
 
-  /** Ends for good: no tick follows. */
+  /** Stops the scheduler permanently. */
   stop(): void {
     this.#isOver = true;
     clearTimeout(this.#timer);
   }
 
-  // ---- turns of the event loop (base/turn-watch.ts)
-
-  /** To be called for every input. */
+  /** Call for every input, to measure event loop lag. */
   enterTurn(nowMs: number): void {
     if (this.#turns.enter(nowMs)) setImmediate(this.#onTurnEnd);
   }
 
   readonly #onTurnEnd = (): void => this.#turns.end(this.#ports.nowMs());
 
-  /** How long an input that arrives now has already waited. */
+  /** The estimated time that the current input has waited for the event loop. */
   waitedMs(nowMs: number): number {
     this.enterTurn(nowMs);
     return this.#turns.waitedMs(nowMs);
   }
 
-  /** How much of a round trip that ends now may have been spent in this process. */
+  /** The part of a round trip ending now that may be event loop lag in this process. */
   ownMs(nowMs: number): number {
     this.enterTurn(nowMs);
     return this.#turns.ownMs(nowMs);

@@ -2,15 +2,12 @@
 // under which a client or an embedded node would hang. All code that waits imports its timers from here,
 // under their usual names.
 
-/**
- * A fake timer refers to its clock, which keeps the original. Needed when fakes are installed before this
- * module loads.
- */
+/** A fake timer function. Its clock keeps the original, for fakes installed before this module loads. */
 interface Fake {
   readonly clock?: Readonly<Record<string, unknown>>;
 }
 
-/** What the global of that name was before it was replaced. */
+/** Returns the real global of this name, even if fake timers have replaced it. */
 export function original<Name extends keyof typeof globalThis>(name: Name): (typeof globalThis)[Name] {
   const present = globalThis[name];
   const replaced = (present as Fake).clock?.[`_${name}`];
@@ -31,7 +28,7 @@ export function nextTurn(): Promise<void> {
   });
 }
 
-/** Resolves after so many milliseconds, or as soon as the signal aborts. The process stays alive for it. */
+/** Resolves after `ms` milliseconds, or as soon as the signal aborts. Keeps the process alive. */
 export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

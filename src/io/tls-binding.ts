@@ -8,7 +8,7 @@ import { TLSSocket } from "node:tls";
 const LABEL = "EXPORTER-Channel-Binding";
 const BYTES = 32;
 
-/** 32 bytes; none for a connection without TLS. */
+/** The connection's 32-byte channel binding; empty for a connection without TLS. */
 export function tlsBinding(socket: Duplex): Uint8Array {
   if (!(socket instanceof TLSSocket)) return new Uint8Array(0);
   return socket.exportKeyingMaterial(BYTES, LABEL, Buffer.alloc(0));

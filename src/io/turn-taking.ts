@@ -6,10 +6,7 @@
 
 import { setImmediate, setTimeout } from "./timers.ts";
 
-/**
- * Reply byte budget per loop turn. Copying, framing and handing them to the system takes less than half a
- * millisecond. One more reply may exceed it.
- */
+/** Reply bytes per event loop turn: under 0.5 ms to copy and send. The last reply may exceed the budget. */
 const TURN_BYTES = 256 * 1024;
 /** Step budget per loop turn, for connections whose replies are asynchronous. */
 const TURN_STEPS_MAX = 64;
@@ -58,7 +55,7 @@ export class TurnTaking {
       setTimeout(this.#onTurn, HELD_UP_MS).unref();
       return;
     }
-    // A connection that queues itself again goes to the back.
+    // A step that queues itself again goes to the back of the queue.
     for (const step of this.#waiting) {
       this.#waiting.delete(step);
       bytes += step();

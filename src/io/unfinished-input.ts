@@ -6,18 +6,14 @@
 // Polled twice a second, from the bytes read since each connection's last frame; receiving does no
 // accounting.
 
-/** Poll interval. */
 export const POLL_INTERVAL_MS = 500;
 /** How long a frame may take while the limit is exceeded. */
 const GRACE_MS = 1_000;
 /** Smaller partial frames are ignored. */
 const UNFINISHED_BYTES_MIN = 4 * 1024;
 
-/** A connection that sends frames. */
 export interface Writer {
-  /**
-   * `bytes`: read since the last complete frame. `since`: the total read by then, which identifies the frame.
-   */
+  /** The partial frame: its bytes so far, and its offset in the stream (`since`), which identifies it. */
   readonly unfinished: { readonly bytes: number; readonly since: number };
   terminate(reason: string): void;
 }
@@ -25,7 +21,7 @@ export interface Writer {
 /** Tracks each writer that has a partial frame, and closes the slowest while the limit is exceeded. */
 export class UnfinishedInput {
   readonly #bytesMax: number;
-  /** Ordered by the age of the partial frame, oldest first. */
+  /** The connections that have a partial frame, oldest frame first. */
   #writers = new Map<Writer, { readonly since: number; readonly seenMs: number }>();
 
   constructor(bytesMax: number) {

@@ -9,7 +9,6 @@
 /** How long a reader may make no progress while the limit is exceeded. */
 const GRACE_MS = 2_000;
 
-/** A connection with buffered output. */
 export interface Reader {
   terminate(reason: string): void;
 }
@@ -23,11 +22,11 @@ interface Waiting {
 export class UnreadOutput {
   readonly #bytesMax: number;
   readonly #nowMs: () => number;
-  /** Ordered by the time of the last progress, oldest first. */
+  /** The connections with buffered output, ordered by when they last read any, oldest first. */
   readonly #readers = new Map<Reader, Waiting>();
   #bytes = 0;
 
-  /** @param nowMs Monotonic milliseconds. */
+  /** @param nowMs Reads the monotonic clock. */
   constructor(bytesMax: number, nowMs: () => number) {
     this.#bytesMax = bytesMax;
     this.#nowMs = nowMs;

@@ -17,22 +17,18 @@ import type { ResolvedNodeOptions } from "./options.ts";
 import { entryMemory } from "./resources/entry-memory.ts";
 import type { Snapshots } from "./snapshots.ts";
 
-/** What the shell needs from a core: {@link NodeCore}, or a test's. */
+/** The core (the node's I/O-free state machine) as the server uses it: {@link NodeCore}, or a test double. */
 export interface NodeMachine extends Machine<Input, Effect> {
   readonly genesisId: string;
   readonly isReady: boolean;
-  /** Live: its answers change from step to step. */
+  /** The core's view of the cluster. It is not a copy, so it changes with each step. */
   readonly view: ClusterView;
   status(now: Now): NodeStatus;
   /** The cluster's wall time. */
   wallMs(now: Now): number;
-  /** See {@link NodeCore.getAlone}. */
   getAlone: NodeCore["getAlone"];
-  /** See {@link NodeCore.safety}. */
   safety: NodeCore["safety"];
-  /** See {@link NodeCore.giveBack}. */
   giveBack?(value: Uint8Array): void;
-  /** See {@link NodeCore.lineage}. */
   readonly lineage?: NodeCore["lineage"];
   isServing?(now: Now): boolean;
 }
@@ -40,7 +36,6 @@ export interface NodeMachine extends Machine<Input, Effect> {
 /** Builds the core of a node; for tests. */
 export type CreateCore = (options: NodeCoreOptions, now: Now) => NodeMachine;
 
-/** What a real core is built from. */
 export interface CoreSetup {
   readonly options: ResolvedNodeOptions;
   readonly hashes: Hashes;
@@ -49,7 +44,7 @@ export interface CoreSetup {
   readonly snapshots: Snapshots | undefined;
 }
 
-/** Returns the core's options. A founder gets a new random cluster ID. */
+/** Returns the core's options. A node that bootstraps a cluster gets a new random cluster ID. */
 export function coreOptions(
   options: ResolvedNodeOptions,
   address: string,

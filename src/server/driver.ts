@@ -1,5 +1,5 @@
-// Drives a node's core in real time: reads the clocks, feeds one input at a time, executes the effects, and
-// keeps one timer for the core's deadline. Sockets are the links' concern.
+// Runs a node's core (its I/O-free state machine) in real time: reads the clocks, feeds one input at a time,
+// executes the resulting effects, and keeps one timer for the core's deadline.
 //
 // Order after a stall (machine.ts, rule 4; stall-watch.ts detects stalls):
 // 1. The `stall` input goes first, before the frame or late heartbeat that revealed it. The core thus knows
@@ -25,36 +25,32 @@ import { TickScheduler } from "../io/tick-scheduler.ts";
 import { clearInterval, setInterval } from "../io/timers.ts";
 import { BEAT_MS, StallWatch } from "./resources/stall-watch.ts";
 
-/** A message to a member, or to the node at an address (`to` ""). */
+/** A message to a member, or to the node at an address if `to` is "". */
 export type SendEffect = Extract<Effect, { kind: "send" }>;
 
-/** What has changed in the topology, for every client. */
 export type PublishEffect = Extract<Effect, { kind: "publish" }>;
 
-/** What the driver needs from the rest of the shell. None of these may throw. */
+/** The callbacks through which the driver executes the core's effects. None of them may throw. */
 export interface DriverPorts {
-  /** Reads both clocks; the monotonic one never goes back. */
+  /** Reads the monotonic clock and the wall clock. */
   now(): Now;
   send(effect: SendEffect): void;
   redial(member: MemberId, path: "peer" | "gossip"): void;
   unlink(): void;
-  /** Runs seed discovery. Must feed one `looked` when it is done. */
+  /** Runs seed discovery at these addresses. Must feed exactly one `looked` input when done. */
   look(at: readonly string[]): void;
-  /** `isPart`: see {@link Effect}. */
+  /** Sends a reply to a client. The last argument is true if another node records the call's metrics. */
   reply(client: ClientHandle, message: ClientReply, nowMs: number, isPart?: boolean): void;
   publish(effect: PublishEffect): void;
   onEvent(event: NodeEvent): void;
   onReleased(): void;
-  /** Every {@link BEAT_MS}, with the event loop lag. */
+  /** Called every {@link BEAT_MS}, with the event loop lag. */
   onBeat(lateMs: number): void;
-  /** A bug: the core threw. It is stepped no more. */
+  /** Called when the core throws, which is a bug. The core is never stepped again. */
   onFatal(error: unknown, inputKind: Input["kind"]): void;
 }
 
-/**
- * Inputs that wait while a step's effects are carried out: at most one per link that breaks. More is a loop,
- * hence a bug.
- */
+/** Maximum inputs queued during one step. Each broken link adds one, so more means an endless loop. */
 const PENDING_MAX = 10_000;
 
 /** Runs the core. Idle until {@link Driver.start}; does nothing after {@link Driver.stop}. */
@@ -79,13 +75,12 @@ export class Driver {
     });
   }
 
-  /** Starts the timers. */
   start(): void {
     this.#beat = setInterval(() => this.#onBeat(), BEAT_MS);
     this.#scheduler.arm(this.#ports.now().monoMs);
   }
 
-  /** Stops for good: no step or effect follows. Idempotent. */
+  /** Stops the driver permanently: no step or effect follows. Idempotent. */
   stop(): void {
     this.#isOver = true;
     this.#pending.length = 0;
@@ -93,9 +88,7 @@ export class Driver {
     this.#scheduler.stop();
   }
 
-  /**
-   * Feeds one input. When called by an effect of a step, the input waits until that step's effects are done.
-   */
+  /** Feeds one input to the core. During a step, the input is queued until the step's effects are done. */
   feed(input: Input): void {
     if (this.#isOver) return;
     if (this.#isStepping) {
@@ -108,7 +101,7 @@ export class Driver {
     this.#scheduler.enterTurn(now.monoMs);
     const stallMs = this.#watch.enter(now.monoMs);
     if (stallMs > 0) this.#stalled(stallMs, now);
-    // Dropped, not queued: the end of the hold delivers a tick.
+    // Drop ticks that are held back after a stall: the scheduler delivers a new one when the hold ends.
     if (input.kind === "tick" && this.#scheduler.isHolding) return;
     this.#run(input, now);
     this.#scheduler.arm(now.monoMs);
@@ -126,7 +119,7 @@ export class Driver {
     return this.#isOver ? undefined : now;
   }
 
-  /** How long an input that arrives now has already waited, in milliseconds: see base/turn-watch.ts. */
+  /** The estimated time that the current input has waited for the event loop. */
   waitedMs(nowMs: number): number {
     return this.#scheduler.waitedMs(nowMs);
   }

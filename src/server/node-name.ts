@@ -7,9 +7,8 @@ import { isMemberId, type MemberId } from "../base/ids.ts";
 import { advertisedAddress } from "./links/listen.ts";
 
 /**
- * `node-HOST-PORT`, the colons of an IPv6 address as hyphens; a digest of the address if that is not a valid
- * name. Random where the port is not known before it is bound: then the address is another one each time as
- * well.
+ * Returns `node-HOST-PORT` (IPv6 colons become hyphens), or a digest of the address if that name is invalid.
+ * With port 0 the name is random, since the address then also changes with each start.
  */
 export function nameByAddress(listen: Address, advertise: Address | undefined): MemberId {
   const address = knownAddress(listen, advertise);
@@ -20,7 +19,7 @@ export function nameByAddress(listen: Address, advertise: Address | undefined): 
   return asName(createHash("sha256").update(formatAddress(address)).digest("hex").slice(0, 16));
 }
 
-/** `undefined` if it cannot be determined; the error is reported when the node starts to listen. */
+/** The advertised address; `undefined` if there is none, which is reported when the node starts to listen. */
 function knownAddress(listen: Address, advertise: Address | undefined): Address | undefined {
   try {
     return advertisedAddress(listen, advertise);

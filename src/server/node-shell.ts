@@ -1,5 +1,5 @@
-// Wires a running node together: core, driver, links, events and metrics. The shell can run, drain and close;
-// the lifecycle (node.ts) decides when.
+// The node's shell: the I/O around its core state machine. Wires together core, driver, links, events and
+// metrics, and can start, drain and close them. The lifecycle (node.ts) decides when.
 
 import type { Server } from "node:http";
 import type { CacheError } from "../base/errors.ts";
@@ -37,18 +37,18 @@ import type { Snapshots } from "./snapshots.ts";
 /** Poll interval for the members' replies to a /safez check. */
 const SAFETY_POLL_MS = 5;
 
-/** What a shell is built from, all of it known only once the port is bound. */
+/** The settings and resources of a node whose ports are already bound. */
 export interface ShellSetup extends CoreSetup, LinkEndpointSetup {
-  /** `host:port` that others reach this node at. */
+  /** This node's advertised `host:port`. */
   readonly address: string;
   readonly createCore: CreateCore | undefined;
   /** The Redis server's listening socket and advertised address; `undefined` when it is disabled. */
   readonly redis: ListeningRedisServer | undefined;
 }
 
-/** Callbacks to the lifecycle. */
+/** Callbacks from the running node to its lifecycle (node.ts). */
 export interface ShellListener {
-  /** Something happened; {@link NodeShell.status} may say something else now. At least each 100 ms. */
+  /** Called when {@link NodeShell.status} may have changed, and at least every 100 ms. */
   onChange(): void;
   onReleased(): void;
   onFatal(error: unknown): void;
@@ -135,12 +135,11 @@ export class NodeShell {
     this.#endpoint.gate.failed(remoteAddress);
   }
 
-  /** `host:port` that Redis clients reach this node at; `undefined` without a Redis server. */
+  /** The Redis server's advertised `host:port`; `undefined` when it is disabled. */
   get redisAddress(): string | undefined {
     return this.#redis?.address;
   }
 
-  /** The dashboard's data sources. */
   get page(): PageSources {
     return this.#dashboard;
   }
@@ -159,7 +158,9 @@ export class NodeShell {
     return secrets === undefined ? status : { ...status, secrets };
   }
 
-  /** Asks the other members, and resolves within a second. */
+  /**
+   * Asks the other members whether the cluster can lose a node without data loss. Resolves within a second.
+   */
   async checkSafety(): Promise<SafetyVerdict> {
     const askedMs = readNow().monoMs;
     this.#driver.feed({ kind: "checkSafety" });
@@ -174,12 +175,12 @@ export class NodeShell {
     return this.#core.isReady;
   }
 
-  /** "" until a seed has answered. */
+  /** The cluster ID; "" until a seed has answered. */
   get genesisId(): string {
     return this.#core.genesisId;
   }
 
-  /** By seed: why the last discovery round found no cluster there. */
+  /** Why the last discovery round found no cluster at each seed. */
   seedErrors(): ReadonlyMap<string, Error> {
     return this.#seedDiscovery.problems;
   }
@@ -189,28 +190,26 @@ export class NodeShell {
     return this.#seedDiscovery.refusal;
   }
 
-  /** Refuses new requests from now on, of clients and of other nodes, so that they go elsewhere. */
+  /** Rejects new requests of clients and other nodes from now on, so that they fail over. */
   drain(): void {
     this.#clients.drain();
     this.#peers.drain();
     this.#redis?.drain();
   }
 
-  /** Whether every request that was taken on has been answered. */
+  /** Whether every accepted request has been answered. */
   get isDrained(): boolean {
     const isRedisDrained = this.#redis === undefined || this.#redis.isDrained;
     return this.#clients.inFlightCount === 0 && isRedisDrained && this.status().pending === 0;
   }
 
-  /** Sends what is queued for the clients, then closes their links. */
+  /** Flushes and closes the connections of all clients, including Redis clients. */
   closeClients(): void {
     this.#clients.close();
     this.#redis?.close();
   }
 
-  /**
-   * Sends the other nodes a farewell after their queued messages, then closes their links and stops dialling.
-   */
+  /** Tells the other nodes that this node is stopping, then flushes and closes their links. */
   closePeers(): void {
     this.#driver.feed({ kind: "farewell" });
     this.#endpoint.stopDialling();
@@ -225,7 +224,7 @@ export class NodeShell {
     return this.#peers.openCount;
   }
 
-  /** See {@link NodeCore.lineage}: for the snapshot that is written when all has ended. */
+  /** The cluster ID and ring members, for the final snapshot. See {@link NodeCore.lineage}. */
   get lineage(): NodeCore["lineage"] {
     return this.#core.lineage;
   }
@@ -238,7 +237,7 @@ export class NodeShell {
     this.#endpoint.close();
   }
 
-  /** In the Prometheus text format. Reading resets the event loop's worst lateness. */
+  /** Renders the metrics in the Prometheus text format, and resets the maximum event loop lag. */
   metrics(options?: MetricsOptions): string {
     const loopLateMsMax = this.#loopLateMsMax;
     this.#loopLateMsMax = 0;

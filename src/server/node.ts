@@ -34,55 +34,52 @@ import { deferred, until } from "./wait.ts";
 
 /** How long a stop waits for requests in flight. Most end within a replica's timeout (150 ms). */
 const DRAIN_MS_MAX = 2_000;
-/** How long a stop waits for links to close; they cut themselves after a second. */
+/** How long a stop waits for links to close. A link destroys its own socket after a second. */
 const CLOSE_MS_MAX = 1_500;
-/** How long `leave` waits for the slots to be handed over, unless told otherwise. */
+/** Default timeout for `leave` to transfer the node's slots. */
 const LEAVE_MS_DEFAULT = 300_000;
 
-/** A node that listens. */
 export interface RunningServer {
   readonly id: string;
-  /** `host:port` that others reach it at. */
+  /** The advertised `host:port`, at which other nodes and clients reach this node. */
   readonly address: string;
-  /** For `connect`: `ringhold://host:port`. */
+  /** The URL to pass to `connect`: `ringhold://host:port`. */
   readonly url: string;
   /** `host:port` for Redis clients; `undefined` when the node has no Redis server. */
   readonly redisAddress: string | undefined;
   /**
-   * Resolves once the node is in the ring and answers. Rejects with ERR_CLOSED, or the bug, when it ends
-   * before.
+   * Resolves once the node is in the ring and serving. If the node ends first, rejects with ERR_CLOSED or
+   * with the internal error that stopped it.
    */
   readonly ready: Promise<void>;
   /**
-   * Resolves when the node has ended: to `undefined` after a stop, to the error after a bug or when its last
-   * snapshot could not be written. Never rejects.
+   * Resolves when the node has ended: to `undefined` after a clean stop, or to the error after a bug or a
+   * failed final snapshot. Never rejects.
    */
   readonly ended: Promise<Error | undefined>;
-  /** The node, and the cluster as it sees it, now. */
+  /** Returns the current status of this node and its view of the cluster, as served at `/status`. */
   status(): NodeStatus;
-  /** Secrets and certificates as they are now: for clients of the same process. */
+  /** The node's current secrets and certificates, for clients in the same process. */
   readonly credentials: Pick<Credentials, "secrets" | "tls">;
-  /** By seed: why the last discovery round found no cluster there. Empty once a cluster is found. */
+  /** Why the last discovery round found no cluster at each seed. Empty once a cluster is found. */
   seedErrors(): ReadonlyMap<string, Error>;
   /**
-   * Hands the slots over to the other nodes, leaves the ring for good, and stops.
+   * Transfers the node's slots to the other nodes, leaves the ring permanently, and stops.
    *
-   * @throws {CacheError} ERR_TIMEOUT when that takes longer than `timeoutMs` (default 5 minutes); the node
-   * goes on trying. ERR_CLOSED when it ends before it has left.
+   * @throws {CacheError} ERR_TIMEOUT after `timeoutMs` (default 5 minutes), though the node keeps trying;
+   * ERR_CLOSED when the node ends before it has left
    */
   leave(options?: { readonly timeoutMs?: number }): Promise<void>;
-  /**
-   * Stops, after {@link RunningServer.leave} when `leaveOnStop` is set. Idempotent: joins a stop in progress.
-   */
+  /** Stops the node, after {@link RunningServer.leave} if `leaveOnStop` is set. Idempotent. */
   stop(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
 /**
- * Starts a node and resolves as soon as it listens; {@link RunningServer.ready} tells when it is in the ring.
- * It keeps looking for the nodes that `join` names for as long as it runs.
+ * Starts a node and resolves as soon as it listens; {@link RunningServer.ready} resolves once it is in the
+ * ring. The node keeps retrying the seeds in `join` for as long as it runs.
  *
- * @param createCore replaces the core; for tests
+ * @param createCore Replaces the core, for tests.
  * @throws {CacheError} ERR_INVALID_OPTION naming the option (`listen` also when the address cannot be bound)
  */
 export async function openServer(options: NodeOptions = {}, createCore?: CreateCore): Promise<RunningServer> {
@@ -90,13 +87,12 @@ export async function openServer(options: NodeOptions = {}, createCore?: CreateC
 }
 
 /**
- * Starts a node and resolves once it is in the ring and answers.
+ * Starts a node and resolves once it is in the ring and serving.
  *
- * @param createCore replaces the core; for tests
+ * @param createCore Replaces the core, for tests.
  * @throws {CacheError} ERR_INVALID_OPTION naming the option (`listen` also when the address cannot be bound);
- * ERR_UNAUTHORIZED or ERR_PROTOCOL when every seed refuses this node; ERR_UNREACHABLE when there was no
- * cluster within `readyTimeout`, naming who did not answer and why; ERR_TIMEOUT when the cluster answered but
- * did not take the node in
+ * ERR_UNAUTHORIZED or ERR_PROTOCOL when every seed refuses this node; ERR_UNREACHABLE when no cluster was
+ * found within `readyTimeout`; ERR_TIMEOUT when the cluster answered but did not admit the node in that time
  */
 export async function startServer(
   options: NodeOptions = {},
@@ -108,7 +104,7 @@ export async function startServer(
     await server.readyWithin(resolved.readyTimeoutMs);
     return server;
   } catch (error) {
-    // It is not in the ring: there is nothing to hand over, whatever `leaveOnStop` says.
+    // The node is not in the ring, so it has no slots to transfer, even with `leaveOnStop`.
     await server.close();
     throw error;
   }
@@ -127,21 +123,18 @@ class NodeServer implements RunningServer {
   readonly #ready = deferred<void>();
   readonly #released = deferred<void>();
   readonly #ended = deferred<Error | undefined>();
-  /** Set while `readyWithin` waits; called when the start cannot succeed. */
+  /** Rejects the pending `readyWithin` call when the start cannot succeed; otherwise `undefined`. */
   #failStart: ((error: CacheError) => void) | undefined;
   #isReady = false;
   #bug: Error | undefined;
   #stopping: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
 
-  /**
-   * Binds the ports first, because the core must know its address. Early connections are held until the node
-   * is built.
-   */
+  /** Loads the credentials and the snapshot, then binds the ports and builds the node. */
   static async open(options: ResolvedNodeOptions, createCore?: CreateCore): Promise<NodeServer> {
     const hashes = await loadHashes();
     const logger = harmless(options.logger ?? createLogger(options.logLevel, options.name));
-    // Before listening: a node with invalid credential files must never be reachable.
+    // Load credentials before listening: a node with invalid credential files must never be reachable.
     const credentials = new Credentials(options, logger);
     const connectionsMax = affordableConnections(options.connectionsMax);
     if (connectionsMax < options.connectionsMax) {
@@ -169,7 +162,9 @@ class NodeServer implements RunningServer {
     }
   }
 
-  /** Holds early connections until the node is built. */
+  /**
+   * Binds the ports first, since the core needs its address, and holds connections until the node is built.
+   */
   static async #listen(prepared: Omit<ShellSetup, "address" | "redis">): Promise<NodeServer> {
     const { options, credentials, connectionsMax } = prepared;
     const redisModule = options.redis === undefined ? undefined : await import("./redis/redis-server.ts");
@@ -207,7 +202,7 @@ class NodeServer implements RunningServer {
     this.#snapshots = setup.snapshots;
     this.#logger = logger;
     this.#http = http;
-    // Avoids unhandled rejections when the caller does not await these.
+    // Avoid unhandled rejections when the caller does not await these promises.
     this.#ready.promise.catch(() => {});
     this.#released.promise.catch(() => {});
     this.#shell = new NodeShell(setup, {
@@ -249,10 +244,7 @@ class NodeServer implements RunningServer {
     return this.#shell.genesisId === "" ? this.#shell.seedErrors() : new Map();
   }
 
-  /**
-   * Waits for {@link RunningServer.ready}. Rejects after the timeout (0 for none), or when every seed refuses
-   * this node.
-   */
+  /** Waits until the node is ready. Rejects after the timeout (0 for none), or if every seed refuses it. */
   async readyWithin(timeoutMs: number): Promise<void> {
     const failed = deferred<never>();
     this.#failStart = failed.reject;
@@ -281,14 +273,14 @@ class NodeServer implements RunningServer {
     return this.stop();
   }
 
-  /** {@link RunningServer.stop} without leaving first. */
+  /** Shuts the node down without leaving the ring first. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
   }
 
   async #stop(): Promise<void> {
-    // A node that never was in the ring has nothing to hand over, and one that is closing has no time to.
+    // A node that was never in the ring has no slots to transfer, and one that is closing has no time left.
     if (this.#options.leaveOnStop && this.#isReady && this.#closing === undefined) {
       try {
         await this.#leaveRing(LEAVE_MS_DEFAULT);
@@ -313,10 +305,7 @@ class NodeServer implements RunningServer {
     }
   }
 
-  /**
-   * Drains and shuts down. Client links close before peer links, because the last writes still need
-   * replicating.
-   */
+  /** Drains and shuts down. Peer links close last, because the final writes still need replicating. */
   async #close(): Promise<void> {
     this.#logger.info({}, "stopping");
     this.#http.close();
@@ -419,7 +408,7 @@ class NodeServer implements RunningServer {
   }
 }
 
-/** Binds the Redis server's port. On a wildcard it is reached at the node's own host. */
+/** Binds the Redis server's port. Returns its advertised address, with the node's host for a wildcard. */
 async function listenForRedis(server: NetServer, redis: Address, node: Address): Promise<Address> {
   const bound = await listen(server, redis, "redis");
   return { host: isWildcardHost(bound.host) ? node.host : bound.host, port: bound.port };

@@ -35,7 +35,7 @@ const MEMORY_BYTES_DEFAULT = 256 * 1024 * 1024;
 const MEMORY_BYTES_MIN = 1024 * 1024;
 /** The largest value as a share of the memory: the store takes entries up to half of it, keys included. */
 const VALUE_SHARE_MAX = 0.49;
-/** What the store can address. A node uses one core: larger machines run several. */
+/** The most memory that the store can address. A node uses one core, so larger machines run several nodes. */
 export const MEMORY_BYTES_MAX = 32 * 1024 ** 3;
 const VALUE_BYTES_DEFAULT = 8 * 1024 * 1024;
 const VALUE_BYTES_MAX = 256 * 1024 * 1024;
@@ -46,121 +46,101 @@ const REDIS_PORT = 6379;
 /** A node's options. Everything has a default: `{}` is a new cluster of one node on loopback. */
 export interface NodeOptions {
   /**
-   * The node's id, 1 to 64 characters of `[A-Za-z0-9._-]`: the same after a restart.
-   * @default made of its address: "node-127.0.0.1-7400"
+   * The node's ID, which must survive restarts: 1 to 64 characters of `[A-Za-z0-9._-]`.
+   * @default derived from its address, such as "node-127.0.0.1-7400"
    */
   readonly name?: string | undefined;
   /**
-   * `host:port` to listen on; port 0 takes a free one. Other hosts than loopback need a secret.
+   * The `host:port` to listen on; port 0 picks a free port. A non-loopback host requires a secret.
    * @default "127.0.0.1:7400"
    */
   readonly listen?: string | undefined;
-  /** `host:port` that others reach this node at. @default `listen`, with the port that was bound */
+  /** The `host:port` at which other nodes and clients reach this node. @default the bound `listen` address */
   readonly advertise?: string | undefined;
   /**
-   * Addresses of all nodes of the cluster, or some, as `"a:7400,b:7400"`, `"ringhold://a,b"` or an array.
-   * This node's own may be among them, and a name may stand for several. They found the cluster together.
-   * @default none: found a cluster of this node's own
+   * Seed addresses, as `"a:7400,b:7400"`, `"ringhold://a,b"` or an array. The list may include this node, and
+   * a DNS name may resolve to several nodes. If no cluster exists yet, the seeds bootstrap one together.
+   * @default none: the node bootstraps its own cluster
    */
   readonly join?: string | readonly string[] | undefined;
   /**
-   * Found a new cluster at once although `join` names nodes, which are then ignored. For one node, and once.
-   * @default whether `join` names none
+   * Whether to bootstrap a new cluster immediately and ignore `join`. Use it on one node only, and only once.
+   * @default true if `join` is empty
    */
   readonly bootstrap?: boolean | undefined;
-  /**
-   * Failure domain, such as a machine's name: copies of a key go to different zones while there are enough.
-   * @default ""
-   */
+  /** Failure domain, such as a rack. A key's replicas go to different zones where possible. @default "" */
   readonly zone?: string | undefined;
-  /** Share of the ring against the other nodes, an integer from 1 to 64. @default 1 */
+  /** This node's share of the slots relative to other nodes, an integer from 1 to 64. @default 1 */
   readonly weight?: number | undefined;
-  /**
-   * Budget for entries and all that is kept about them: bytes, or a text such as `"256mb"`. At least 1 MiB.
-   * @default "256mb"
-   */
+  /** Memory for entries and their metadata, in bytes or as `"256mb"`; at least 1 MiB. @default "256mb" */
   readonly memory?: number | string | undefined;
-  /** Copies of each key, 1 to 7; the same on all nodes of a cluster. @default 3 */
+  /** Replicas of each key, 1 to 7. Must be the same on all nodes of a cluster. @default 3 */
   readonly replicas?: number | undefined;
-  /** When writes are acknowledged unless the call says otherwise. @default "quorum" */
+  /** The default write mode, which decides when a write is acknowledged. @default "quorum" */
   readonly write?: WriteMode | undefined;
-  /** What answers reads unless the call says otherwise. @default "one" */
+  /** The default read mode, which decides how many replicas answer a read. @default "one" */
   readonly read?: ReadMode | undefined;
-  /** The cluster's name; nodes of another one are refused. @default "ringhold" */
+  /** The cluster's name. Nodes with a different cluster name are refused. @default "ringhold" */
   readonly cluster?: string | undefined;
   /**
-   * `host:port` that Redis clients may connect to; port 0 takes a free one. Other hosts than loopback need a
-   * secret.
+   * The `host:port` for Redis clients; port 0 picks a free port. A non-loopback host requires a secret.
    * @default none: no Redis server
    */
   readonly redis?: string | undefined;
   /**
-   * Whether the Redis server shows the cluster's nodes, so that cluster-aware clients go to a key's owner;
-   * else it looks like one server.
+   * Whether the Redis server acts as a Redis Cluster node, so that cluster-aware clients connect to a key's
+   * owner. Otherwise the cluster looks like a single Redis server.
    * @default false
    */
   readonly redisCluster?: boolean | undefined;
   /**
-   * Shared by all nodes and clients, proved by challenge and response: 16 to 1,024 bytes. While it is
-   * changed, a list: the one in use first.
+   * The shared secret (16 to 1,024 bytes) for challenge-response authentication of nodes and clients. During
+   * rotation, a list with the active secret first.
    * @default none
    */
   readonly secret?: string | readonly string[] | undefined;
-  /**
-   * A file with the secret, or several, one per line, instead of `secret`. Read again when it changes.
-   * @default none
-   */
+  /** A file of secrets, one per line, to use instead of `secret`. Reloaded when it changes. @default none */
   readonly secretFile?: string | undefined;
   /**
-   * A file with users: clients that have secrets of their own and may do only what it says. Needs a secret.
-   * Read again when it changes.
+   * A file of users, each with its own secret and permissions (ACL). Requires a cluster secret. Reloaded when
+   * it changes.
    * @default none
    */
   readonly usersFile?: string | undefined;
-  /**
-   * Certificates, or the files they are in, which are read again when they change.
-   * @default none: plain connections
-   */
+  /** TLS certificates, or their files, which are reloaded when they change. @default none: no TLS */
   readonly tls?: NodeTls | NodeTlsFiles | undefined;
   /**
    * Largest value, in bytes or as `"8mb"`, at most 256 MiB and about half of `memory`.
    * @default 8 MiB, or a quarter of `memory` when that is less
    */
   readonly valueBytesMax?: number | string | undefined;
-  /**
-   * How long a node is dead before the others take its slots over, in milliseconds or as `"60s"`.
-   * @default "60s"
-   */
+  /** How long a node may be dead before others take over its slots, in ms or as `"60s"`. @default "60s" */
   readonly deadGrace?: number | string | undefined;
   /**
-   * A folder of this node's own for snapshots, from which it starts again; made when it is missing.
-   * @default none: nothing is written to a disk
+   * This node's own folder for snapshots, from which it restarts with its data. Created if it is missing.
+   * @default none: nothing is written to disk
    */
   readonly data?: string | undefined;
-  /**
-   * How often a snapshot is written there, in milliseconds or as `"5m"`; 0 only when the node stops.
-   * @default "5m"
-   */
+  /** Interval between snapshots, in ms or as `"5m"`; 0 writes one only when the node stops. @default "5m" */
   readonly snapshotEvery?: number | string | undefined;
-  /** Whether a stop hands the node's slots over for good, instead of expecting it back. @default false */
+  /** Whether stopping transfers the node's slots and removes it from the ring permanently. @default false */
   readonly leaveOnStop?: boolean | undefined;
   /**
-   * How long a start may take until the node answers, in milliseconds or as `"30s"`; 0 waits for ever. A new
-   * node takes the place of a dead one within seconds; while more are dead than there are new ones it waits
-   * for an eviction (`deadGrace`).
+   * How long to wait for the node to become ready, in ms or as `"30s"`; 0 waits forever. A new node replaces
+   * a dead one within seconds, but waits for an eviction (`deadGrace`) while dead nodes outnumber new ones.
    * @default 30000
    */
   readonly readyTimeout?: number | string | undefined;
-  /** Connections accepted at a time, HTTP included; further ones are dropped. 16 to 65,536. @default 10000 */
+  /** Maximum open connections, including HTTP; further ones are dropped. 16 to 65,536. @default 10000 */
   readonly connectionsMax?: number | undefined;
   /**
    * Connections per address (per /64 for IPv6), so that one host cannot take them all. 1 to `connectionsMax`.
    * @default half of `connectionsMax`
    */
   readonly connectionsPerAddressMax?: number | undefined;
-  /** What is logged, to stderr as JSON lines. @default "silent" */
+  /** The level of the log, which is written to stderr as JSON lines. @default "silent" */
   readonly logLevel?: LogLevel | undefined;
-  /** A pino logger, or anything with its four methods, instead of `logLevel`. */
+  /** A pino logger, or any object with its `error`, `warn`, `info` and `debug`. Replaces `logLevel`. */
   readonly logger?: NodeLogger | undefined;
   /** Called with each event, in order. Must not throw or block. @default none */
   readonly onEvent?: ((event: NodeEvent) => void) | undefined;
@@ -170,13 +150,13 @@ export interface NodeOptions {
   readonly replication?: Partial<ReplicationOptions> | undefined;
 }
 
-/** {@link NodeOptions} with every default filled in and every text parsed. */
+/** {@link NodeOptions} with all defaults applied and all strings parsed. */
 export interface ResolvedNodeOptions {
   readonly name: MemberId;
   readonly listen: Address;
-  /** `undefined`: what is listened on. Port 0 stands for the bound port. */
+  /** `undefined` to advertise the listen address. Port 0 stands for the bound port. */
   readonly advertise: Address | undefined;
-  /** `host:port` texts. Empty for a founder. */
+  /** The seeds, as `host:port`. Empty for a node that bootstraps a cluster. */
   readonly seeds: readonly string[];
   readonly isFounder: boolean;
   readonly zone: string;
@@ -186,7 +166,7 @@ export interface ResolvedNodeOptions {
   readonly write: WriteMode;
   readonly read: ReadMode;
   readonly cluster: string;
-  /** `undefined`: there is no Redis server. */
+  /** The Redis server's listen address; `undefined` when it is disabled. */
   readonly redis: Address | undefined;
   readonly redisCluster: boolean;
   readonly secret: Secret | undefined;
@@ -194,16 +174,16 @@ export interface ResolvedNodeOptions {
   readonly usersFile: string | undefined;
   readonly tls: NodeTls | NodeTlsFiles | undefined;
   readonly valueBytesMax: number;
-  /** `undefined`: nothing is written to a disk. */
+  /** The snapshot folder; `undefined` when persistence is off. */
   readonly data: string | undefined;
-  /** 0: only when the node stops. */
+  /** The snapshot interval; 0 writes a snapshot only when the node stops. */
   readonly snapshotEveryMs: number;
   readonly leaveOnStop: boolean;
-  /** 0: wait for ever. */
+  /** How long to wait for the node to become ready; 0 waits forever. */
   readonly readyTimeoutMs: number;
   readonly connectionsMax: number;
   readonly connectionsPerAddressMax: number;
-  /** Ignored when a logger is given. */
+  /** The level of the built-in logger. Ignored when `logger` is given. */
   readonly logLevel: LogLevel;
   readonly logger: NodeLogger | undefined;
   readonly onEvent: ((event: NodeEvent) => void) | undefined;
@@ -211,7 +191,7 @@ export interface ResolvedNodeOptions {
   readonly replication: ReplicationOptions;
 }
 
-/** Every option's name; the mapped type makes a forgotten one an error of the compiler. */
+/** The names of all options. `satisfies` makes a forgotten name a compile error. */
 const OPTION_NAMES = Object.keys({
   name: 0,
   listen: 0,
@@ -274,8 +254,7 @@ export function resolveNodeOptions(
   const bootstrap = checkType("bootstrap", input.bootstrap ?? seeds.length === 0, "boolean", "true or false");
   const connectionsMax = integer("connectionsMax", input.connectionsMax ?? 10_000, 16, 65_536);
   const perAddress = input.connectionsPerAddressMax ?? Math.ceil(connectionsMax / 2);
-  // The core checks the fields that it shares with the simulator's nodes; address and generation are known
-  // only later.
+  // The core validates its own options. The real address and generation are known only after binding.
   const core = resolveNodeCoreOptions({
     id: text("name", defaultName(listen, advertise)),
     address: "",
@@ -375,17 +354,15 @@ function demandLoopback(option: "listen" | "redis", address: Address): void {
   );
 }
 
-/**
- * Whether the host means "every address of this machine": something to listen on, but nothing to tell others.
- */
+/** Whether the host is a wildcard (`0.0.0.0` or `::`), which can be bound but not advertised. */
 export function isWildcardHost(host: string): boolean {
   return /^(0\.0\.0\.0|[0:]*:[0:]*)$/.test(host);
 }
 
-/** Throws for a key of `input` that is not among `known`, with the nearest one that is. */
+/** Throws for an unknown or null option, and suggests the nearest known name. */
 function checkNames(prefix: string, input: object, known: readonly string[]): void {
   for (const [name, value] of Object.entries(input)) {
-    // Elsewhere `null` would be treated as an omitted option.
+    // Reject `null`, which would otherwise be treated as an omitted option.
     if (value === null)
       throw invalidOption(`${prefix}${name.slice(0, 100)}`, "left out or given a value", value);
     if (known.includes(name)) continue;
@@ -403,7 +380,7 @@ function checkType<T>(name: string, value: T, type: "string" | "boolean" | "func
   return value;
 }
 
-/** The given fields of one group of options, without those left `undefined`. */
+/** Validates the names in a group of options, and returns those that are not `undefined`. */
 function part<T extends object>(name: string, input: Partial<T> | undefined, defaults: T): Partial<T> {
   if (input === undefined) return {};
   if (typeof input !== "object" || input === null) throw invalidOption(name, "an object", input);
@@ -411,7 +388,7 @@ function part<T extends object>(name: string, input: Partial<T> | undefined, def
   return Object.fromEntries(Object.entries(input).filter(([, value]) => value !== undefined)) as Partial<T>;
 }
 
-/** `deadGrace` is the one timing that operators change, so it also stands beside the other options. */
+/** Returns the membership options, with `deadGrace`, the top-level shortcut for `membership.deadGraceMs`. */
 function membershipPart({ membership, deadGrace }: NodeOptions): Partial<MembershipOptions> {
   const given = part("membership", membership, MEMBERSHIP_DEFAULTS);
   if (deadGrace === undefined) return given;
@@ -427,7 +404,7 @@ function address(name: string, value: string): Address {
   return parsed;
 }
 
-/** The port defaults to 6379. */
+/** Parses the `redis` option, whose port defaults to 6379. */
 function redisAddress(value: string): Address {
   const parsed = address("redis", value);
   return /:\d+$/.test(value.trim()) ? parsed : { host: parsed.host, port: REDIS_PORT };
@@ -485,7 +462,7 @@ function resolvePem(value: NodeTls): NodeTls {
       throw invalidOption(`tls.${name}`, "a PEM text or bytes", pem === undefined ? pem : typeof pem);
   }
   const tls = { cert: value.cert, ca: value.ca };
-  // Not enumerable: a private key, too, must not be printed with the options.
+  // The private key is not enumerable, so that printing the options does not reveal it.
   return Object.freeze(Object.defineProperty(tls, "key", { value: value.key })) as NodeTls;
 }
 

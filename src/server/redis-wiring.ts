@@ -51,9 +51,9 @@ export function newRedisServer(
   });
 }
 
-/** Returns a function that reads locally, and reads the clock only once per synchronous batch. */
+/** Returns the Redis server's fast path for reading the local replica. It reads the clock once per batch. */
 function localReader(core: NodeMachine, driver: Driver): RedisServerPorts["getAlone"] {
-  // `undefined` between callbacks.
+  // The time of the current batch of reads, cleared by a microtask.
   let cachedNow: Now | undefined;
   const clearCachedNow = (): void => {
     cachedNow = undefined;

@@ -1,4 +1,4 @@
-// A set of slots: 2 KiB, whatever is in it.
+// A set of slots with a fixed size of 2 KiB.
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 
@@ -18,7 +18,7 @@ export class SlotSet {
     this.#words.fill(-1);
   }
 
-  /** Adds what the other set holds. */
+  /** Adds all slots of the other set. */
   addEvery(other: SlotSet): void {
     for (let index = 0; index < this.#words.length; index++) this.#words[index]! |= other.#words[index]!;
   }

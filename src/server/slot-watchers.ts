@@ -24,11 +24,11 @@ import { queueMicrotask } from "../io/timers.ts";
 import { CHANGED_KEYS_MAX } from "../wire/limits.ts";
 import { SlotSet } from "./slot-set.ts";
 
-/** Changes per turn that are reported individually. */
+/** Maximum changes reported individually per turn. Above it, watchers are told to invalidate everything. */
 const CHANGES_MAX = 10_000;
 
 export interface SlotWatchersPorts {
-  /** Sends to a member, this node itself included; may lose it. Never calls back. */
+  /** Sends to a member or to this node itself. May lose the message, and never calls back synchronously. */
   send(member: MemberId, message: RedisServerMessage): void;
   /** A random integer from 0 to 2^32 - 1. */
   random(): number;
@@ -56,7 +56,6 @@ export class SlotWatchers implements StoreWatch {
     this.#ports = ports;
   }
 
-  /** How many watch. */
   get count(): number {
     return this.#watchers.size;
   }
@@ -84,8 +83,6 @@ export class SlotWatchers implements StoreWatch {
   forget(member: MemberId): void {
     if (this.#watchers.delete(member)) this.#rebuildWatched();
   }
-
-  // ---- what the store tells
 
   watches(slot: Slot): boolean {
     return this.#watchers.size > 0 && this.#watched.has(slot);

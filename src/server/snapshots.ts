@@ -24,17 +24,17 @@ const STOPPING = "This node is stopping, and writes its last snapshot";
 
 /** What the snapshot writer needs from the running node. */
 export interface SnapshotSource {
-  /** See {@link NodeCore.lineage}. */
+  /** The cluster ID and ring members to record; see {@link NodeCore.lineage}. */
   readonly lineage: NodeCore["lineage"];
   /** The cluster's wall time. */
   wallMs(): number;
-  /** Whether callers are being served now. */
+  /** Whether the node is currently serving clients. */
   isServing(): boolean;
 }
 
 /** Loads the newest snapshot at startup, and schedules and writes new ones. */
 export class Snapshots {
-  /** Holds what was loaded. */
+  /** The node's store, filled from the snapshot if there was one. */
   readonly store: Store;
   readonly warm: WarmStart;
   readonly #folder: DataFolder;
@@ -46,7 +46,7 @@ export class Snapshots {
   #writing: Promise<Written> | undefined;
   #writtenTotal = 0;
   #failuresTotal = 0;
-  /** The error of the last attempt. */
+  /** The error message of the last snapshot attempt; `undefined` if it succeeded. */
   #problem: string | undefined;
   /** Aborted when the node stops. */
   readonly #abort = new AbortController();
@@ -64,11 +64,7 @@ export class Snapshots {
     this.#logger = logger;
   }
 
-  /**
-   * Locks the folder and loads the newest complete snapshot.
-   *
-   * @throws {CacheError} ERR_INVALID_OPTION of the option `data` when the folder is unusable
-   */
+  /** Locks the folder and loads the newest snapshot. @throws {CacheError} when the folder is unusable */
   static async open(
     path: string,
     setup: {
@@ -93,14 +89,13 @@ export class Snapshots {
     }
   }
 
-  /** For /status and the metrics. */
   get status(): SnapshotsStatus {
     const problem = this.#folder.loss?.message ?? this.#problem;
     const totals = { writtenTotal: this.#writtenTotal, failuresTotal: this.#failuresTotal };
     return problem === undefined ? totals : { ...totals, problem };
   }
 
-  /** From now on the watch is told what changes in the store. */
+  /** Reports all further changes of the store to `watch`. */
   watchWith(watch: StoreWatch): void {
     this.#watch.target = watch;
   }
@@ -126,10 +121,7 @@ export class Snapshots {
     return this.#writing;
   }
 
-  /**
-   * Aborts a write in progress, and writes the final snapshot of the stopped store. Resolves to the error if
-   * that fails.
-   */
+  /** Aborts any write in progress and writes the final snapshot. Resolves to the error if that fails. */
   async finish(lineage: NodeCore["lineage"]): Promise<CacheError | undefined> {
     this.#abort.abort();
     clearTimeout(this.#timer);
@@ -161,7 +153,7 @@ export class Snapshots {
     this.#timer = setTimeout(() => {
       const isDue = this.#source?.lineage !== undefined;
       const written = isDue ? this.write() : Promise.resolve();
-      // A failure was logged and counted where it happened.
+      // `#write` has already logged and counted any failure.
       void written.catch(() => {}).finally(() => this.#schedule());
     }, snapshotEveryMs);
     this.#timer.unref();
@@ -227,7 +219,7 @@ async function load(
   }
 }
 
-/** A watch whose target is set later, because the store is loaded before its observers exist. */
+/** A store observer that forwards to a target set later, since the store is loaded before observers exist. */
 class LateWatch implements StoreWatch {
   target = NO_WATCH;
 

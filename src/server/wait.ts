@@ -1,4 +1,4 @@
-// Async helpers for the shell: deferred promises, and polling for a condition.
+// Async helpers for the node lifecycle: deferred promises, timeouts, and polling for a condition.
 
 import { readNow } from "../io/clock.ts";
 import { sleep } from "../io/timers.ts";
@@ -6,14 +6,13 @@ import { sleep } from "../io/timers.ts";
 /** Poll interval. Only shutdown polls, for which this is prompt enough and cheap. */
 const POLL_MS = 5;
 
-/** See {@link deferred}. */
 export interface Deferred<T> {
   readonly promise: Promise<T>;
   readonly resolve: (value: T) => void;
   readonly reject: (error: Error) => void;
 }
 
-/** A promise and what settles it; only the first settling counts. */
+/** Returns a promise with its `resolve` and `reject` functions, like `Promise.withResolvers`. */
 export function deferred<T>(): Deferred<T> {
   let settle: Pick<Deferred<T>, "resolve" | "reject"> | undefined;
   const promise = new Promise<T>((resolve, reject) => {

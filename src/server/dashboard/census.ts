@@ -12,18 +12,13 @@ const SHOWN = 10;
 const PREFIX_CHARACTERS_MAX = 64;
 
 export interface Census {
-  /** Estimates for all that the node owns, the most bytes first. */
+  /** Estimated keys and bytes per prefix in all of the node's own slots, largest first. */
   readonly prefixes: readonly PrefixShare[];
-  /** Among the sampled keys. */
+  /** The largest of the sampled keys. */
   readonly largest: readonly (readonly [key: string, bytes: number])[];
 }
 
-/**
- * Samples the owned slots, and returns the largest prefixes and keys.
- *
- * @param owned The node's own slots.
- * @param random From 0 to 1.
- */
+/** Samples the owned slots, and returns the largest prefixes and keys. `random` returns 0 to 1. */
 export function takeCensus(
   owned: readonly Slot[],
   store: Pick<Store, "heads" | "count">,

@@ -21,23 +21,20 @@ import {
 } from "../../dashboard/report.ts";
 import { clearTimeout, setTimeout, sleep } from "../../io/timers.ts";
 
-/** How long a round's result is reused. */
+/** How long the result of a polling round is reused. */
 const FRESH_MS = 800;
 /** Long-poll timeout, after which the dashboard gets a report with nothing new. */
 const LONG_POLL_MS = 2_500;
 /** How long a round waits for replies. */
 const REPLY_TIMEOUT_MS = 300;
-/** A node's last report is shown for this many rounds: the node may only be busy. */
+/** A silent node's last report is shown for this many polling rounds, since the node may only be busy. */
 const RECENT_ROUNDS = 3;
-/** Cached reports are dropped after this long without a request. */
 const IDLE_MS = 60_000;
-/**
- * In larger clusters the charts have no history from before the dashboard opened, and it polls less often.
- */
+/** Above this cluster size, the dashboard polls less often and its charts start without history. */
 const MEMBERS_WITH_HISTORY = 64;
-/** Responses cached per round; further ones are built per request. */
+/** Responses cached per polling round; further ones are built per request. */
 const ANSWERS_MAX = 4;
-/** Transfer pairs (source, target) reported; more would be unreadable. */
+/** Maximum slot transfers (source and target pairs) in a report; more would be unreadable. */
 const MOVES_MAX = 100;
 
 export interface ClusterReportPorts {
@@ -45,7 +42,7 @@ export interface ClusterReportPorts {
   readonly view: ClusterView;
   own(sinceMs: number): NodeReport;
   nowMs(): number;
-  /** Sends to another member; false when that is not possible. */
+  /** Sends a message to another member. Returns false if it cannot be sent. */
   tell(member: MemberId, message: ReportMessage): boolean;
 }
 
@@ -68,7 +65,7 @@ export class ClusterReports {
   #round = 0;
   /** The oldest round still cached. */
   #firstRound = 1;
-  /** The last round that brought a change, and a summary of the state then. */
+  /** The last polling round that brought a change, and a summary of the cluster's state in that round. */
   #changedRound = 0;
   #summary = "";
   #endedMs = 0;
@@ -134,7 +131,7 @@ export class ClusterReports {
       this.#ports.tell(from, { kind: "report", text });
       return;
     }
-    // The reply may be to an earlier request. The next one then fills the gap.
+    // A late reply to an earlier request is accepted too. The next request then fills the gap.
     if (!this.#asked.delete(from)) return;
     const report = parseReport(Buffer.from(message.text).toString());
     // Use the authenticated member ID, not the one in the report.
@@ -238,7 +235,7 @@ function lackingByOwner({ ring }: ClusterView, { members }: NodeStatus): Readonl
   return counts;
 }
 
-/** Slot transfers, by source and target, of the ring change in progress. */
+/** The slot transfers of the ring change in progress, grouped by source and target. */
 function movesOf(view: ClusterView): readonly Move[] {
   const { ring, previousRing } = view;
   const counts = new Map<string, { to: MemberId; from: MemberId; slots: number }>();

@@ -9,7 +9,7 @@ const REPEAT_MS = 60_000;
 
 type Line = Omit<JournalEntry, "atMs">;
 
-/** The log line for an event; `undefined` for events that are not shown. Pure. */
+/** The dashboard's log line for an event; `undefined` for events that are not shown. */
 export function lineOf(event: NodeEvent): Line | undefined {
   switch (event.type) {
     case "memberLiveness":
@@ -56,7 +56,9 @@ function about(member: string, what: string, degree: Line["degree"]): Line {
   return { member, what, degree };
 }
 
-/** Members tracked. For a forgotten member, the next change is treated as the first event. */
+/**
+ * Maximum members remembered. The next event of a forgotten member counts as its first, and is not logged.
+ */
 const MEMBERS_MAX = 2_048;
 
 /** A bounded log of human-readable cluster events. */
@@ -71,7 +73,7 @@ export class Journal {
     if (line !== undefined && !isFirst) this.#add({ ...line, atMs });
   }
 
-  /** A starting node learns each member's existing state. That first event is not a change. */
+  /** Whether this is the first event about a member, which reports its existing state and not a change. */
   #isFirstEvent(event: NodeEvent): boolean {
     if (event.type !== "memberLiveness" && event.type !== "memberRingState") return false;
     const about = `${event.type} ${event.member}`;
@@ -88,7 +90,6 @@ export class Journal {
     if (!isSaid) this.#add({ atMs, member: "", what, degree });
   }
 
-  /** The entries after `ms`. */
   since(ms: number): readonly JournalEntry[] {
     return this.#entries.filter(({ atMs }) => atMs > ms);
   }

@@ -13,9 +13,9 @@ import { clearTimeout, setTimeout } from "../../io/timers.ts";
 export const DASHBOARD_HANDLE = -1;
 
 const LOOKUP_MS_MAX = 2_000;
-/** Concurrent lookups; further ones fail at once. */
+/** Maximum concurrent key lookups; further ones fail at once. */
 const LOOKUPS_MAX = 64;
-/** Longer values are not shown. */
+/** The dashboard does not show values larger than this. */
 const SHOWN_BYTES_MAX = 64 * 1024;
 
 const FORMATS = Object.fromEntries(
@@ -66,7 +66,7 @@ export class KeyLookup {
     return { ...place, ...found };
   }
 
-  /** Takes an answer of the core for {@link DASHBOARD_HANDLE}. Its bytes are valid during the call. */
+  /** Handles the core's reply to a lookup. The reply's bytes are valid only during this call. */
   reply(message: ClientReply): void {
     if (message.kind === "got") this.#waiting.get(message.id)?.(this.#reportOf(message));
     if (message.kind === "failed")

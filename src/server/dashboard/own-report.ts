@@ -1,5 +1,5 @@
-// This node's report for any node's dashboard: samples and event log since a given time, and current status.
-// The only standing cost is a sample every few seconds; the rest is computed on request.
+// Builds this node's dashboard report: current status, plus traffic samples and events since a given time.
+// The only background cost is one sample every few seconds; the rest is computed on request.
 
 import type { Slot } from "../../base/ids.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
@@ -14,13 +14,13 @@ import { type Census, takeCensus } from "./census.ts";
 import { Journal } from "./journal.ts";
 import { Samples } from "./samples.ts";
 
-/** How long a census is cached. */
+/** How long the sampled key statistics are cached. */
 const CENSUS_MS = 10_000;
 
 export interface OwnReportPorts {
   status(): NodeStatus;
   ring(): Ring | undefined;
-  /** `undefined` with a test's core. */
+  /** The node's store; `undefined` when a test supplies the core. */
   store(): Store | undefined;
   clients(): number;
   readonly metrics: RequestMetrics;
@@ -41,12 +41,11 @@ export class OwnReport {
     this.say("started", "news");
   }
 
-  /** Wall time at startup plus monotonic time since, so it never goes back. */
+  /** The wall time at startup plus the monotonic time since, which never decreases. */
   get nowMs(): number {
     return this.#begun.wallMs + readNow().monoMs - this.#begun.monoMs;
   }
 
-  /** Recent client traffic. */
   get traffic(): TrafficStatus {
     return this.#samples.traffic;
   }

@@ -5,10 +5,10 @@ import { figuresOf, sumOfTime } from "../../dashboard/figures.ts";
 import { SAMPLE_MS, SAMPLES_MAX, type Sample } from "../../dashboard/report.ts";
 import { BUCKETS_MS, type RequestTotals } from "../observability/request-metrics.ts";
 
-/** Samples that `status` averages: enough to be steady, few enough to be current. */
+/** The number of samples averaged for `status`: enough to be steady, few enough to be current. */
 const RECENT = 4;
 
-/** Counters and gauges as they are now. Totals only grow. */
+/** The current values of the node's counters and gauges. */
 export interface Readings {
   readonly totals: RequestTotals;
   readonly evictionsTotal: number;
@@ -19,12 +19,10 @@ export interface Readings {
   readonly lateMs: number;
 }
 
-/** A bounded time series of counter deltas and gauges. */
 export class Samples {
   #samples: Sample[] = [];
   #last: { readonly atMs: number; readonly readings: Readings } | undefined;
 
-  /** Whether the next sample is due. */
   isDue(atMs: number): boolean {
     const step = (ms: number) => Math.floor(ms / SAMPLE_MS);
     return this.#last === undefined || step(atMs) > step(this.#last.atMs);
@@ -53,7 +51,6 @@ export class Samples {
     return this.#samples.filter(({ atMs }) => atMs > ms);
   }
 
-  /** Recent client traffic. */
   get traffic(): TrafficStatus {
     const recent = sumOfTime(this.#samples.slice(-RECENT));
     if (recent === undefined) return { callsPerSecond: 0 };

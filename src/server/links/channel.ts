@@ -16,18 +16,17 @@ import { asKnownTo } from "./legacy-peers.ts";
 
 export type NodeMessage = PeerMessage | GossipMessage;
 
-/** Bounds of one channel. */
 export interface ChannelLimits {
-  /** Messages that wait for a link. Past it the oldest is dropped. */
+  /** Maximum messages queued while no link is open. Above it, the oldest is dropped. */
   readonly messagesMax: number;
-  /** Their bytes, roughly. Past it the oldest are dropped, a single larger message excepted. */
+  /** Maximum estimated bytes queued. Above it the oldest messages are dropped, but never the newest. */
   readonly bytesMax: number;
-  /** Age at which a waiting message is dropped: by then its sender has timed out. */
+  /** Age at which a queued message is dropped, because its sender has timed out by then. */
   readonly ageMsMax: number;
   /** Initial and maximum backoff between dials. */
   readonly backoffMsMin: number;
   readonly backoffMsMax: number;
-  /** A link lost before this age counts as a failed attempt. */
+  /** A link that closes before this age counts as a failed dial. */
   readonly stableMsMin: number;
 }
 
@@ -40,16 +39,15 @@ export const CHANNEL_LIMITS: ChannelLimits = Object.freeze({
   stableMsMin: 1_000,
 });
 
-/** What a channel needs. */
 export interface ChannelPorts {
   /** Opens a link and passes it to the channel's owner; rejects with the reason on failure. */
   dial(address: string): Promise<unknown>;
   nowMs(): number;
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1), for jitter. */
   random(): number;
-  /** Messages given up before they were sent. */
+  /** Called with the number of queued messages that were dropped unsent. */
   onDropped(count: number): void;
-  /** A message was not sent, because the peer's version does not support it. */
+  /** Called for a message that was not sent because the peer's release does not support it. */
   onUnknown(message: NodeMessage): void;
 }
 
@@ -65,7 +63,7 @@ export class Channel {
   readonly #limits: ChannelLimits;
   /** Open links, oldest first. All lead to the same process of the member. */
   readonly #links: Link[] = [];
-  /** When the latest link opened. */
+  /** When the newest link opened. */
   #openedMs = 0;
   #waiting: Waiting[] = [];
   #waitingBytes = 0;
@@ -83,7 +81,7 @@ export class Channel {
     this.#limits = limits;
   }
 
-  /** The link that sends use, the newest (the one most likely to work); `undefined` while there is none. */
+  /** The newest open link, which is the most likely to work and so carries all sends; `undefined` if none. */
   get link(): Link | undefined {
     return this.#links.at(-1);
   }
@@ -92,7 +90,9 @@ export class Channel {
     return this.#links;
   }
 
-  /** No link, queued message or dial: discarding the channel loses only its failure count. */
+  /**
+   * Whether there is no link, queued message or dial, so that discarding the channel loses only its backoff.
+   */
   get isIdle(): boolean {
     return this.#links.length === 0 && this.#waiting.length === 0 && !this.#isDialing;
   }
@@ -110,7 +110,7 @@ export class Channel {
     this.#dialSoon();
   }
 
-  /** Takes an open link; from now on it is the one that is used. */
+  /** Adds an open link, which carries all sends from now on. */
   add(link: Link): void {
     this.#links.push(link);
     this.#openedMs = this.#ports.nowMs();
@@ -132,7 +132,7 @@ export class Channel {
     else this.#ports.onUnknown(message);
   }
 
-  /** Forgets a link. Returns whether it was one of this channel's. */
+  /** Removes a link. Returns whether it belonged to this channel. */
   remove(link: Link): boolean {
     const index = this.#links.indexOf(link);
     if (index === -1) return false;
@@ -145,9 +145,7 @@ export class Channel {
   }
 
   /**
-   * Dials at once, ignoring the backoff. Does nothing while a dial is in flight or without an address.
-   *
-   * @param address where to, if nothing was sent yet
+   * Dials at once despite the backoff, unless already dialling. `address` is used if nothing was sent yet.
    */
   dialNow(address = ""): void {
     if (this.#address === "") this.#address = address;
@@ -183,7 +181,7 @@ export class Channel {
     try {
       await this.#ports.dial(address);
     } catch {
-      // The sender times out by itself; the retry is scheduled below.
+      // The core times out its own requests. The next dial is scheduled below.
     }
     this.#isDialing = false;
     if (this.#isClosed) return;
@@ -220,7 +218,7 @@ export class Channel {
     this.#drop(fresh === -1 ? this.#waiting.length : fresh);
   }
 
-  /** Drops the `count` oldest. */
+  /** Drops the `count` oldest queued messages. */
   #drop(count: number): void {
     if (count === 0) return;
     for (const { bytes } of this.#waiting.splice(0, count)) this.#waitingBytes -= bytes;

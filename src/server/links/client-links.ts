@@ -14,32 +14,29 @@ import type { RequestKind, RequestMetrics } from "../observability/request-metri
 import { objectionTo, visible } from "../security/access.ts";
 import { asKnownTo } from "./legacy-peers.ts";
 
-/** What the links need from the rest of the shell. */
 export interface ClientLinksPorts {
-  /** Must process the input synchronously, unless called within a step. */
+  /** Feeds an input to the core. Must process it synchronously, unless called within a step. */
   feed(input: Input): void;
   nowMs(): number;
-  /** How long an input that arrives now has already waited. */
+  /** The estimated time that the current input has waited for the event loop. */
   waitedMs(nowMs: number): number;
   readonly metrics: RequestMetrics;
-  /** The answer to a request that came while this node was stopping. */
+  /** Builds the reply to a request that arrives while this node is stopping. */
   refusal(requestId: number): Failure;
-  /** A request was denied by its user's ACL. */
+  /** Called when a user's ACL denies a request. */
   onDenied(user: string, remoteAddress: string, reason: string): void;
-  /** A value has been written out, so the store may reuse its memory. */
+  /** Called once a value has been encoded for sending, so that the store may reuse its memory. */
   giveBack?(value: Uint8Array): void;
 }
 
 /** Replies that are recorded in the request metrics. */
 type CountedReply = Exclude<ClientReply, { kind: "pong" | "topology" | "topologyNews" | "overloaded" }>;
 
-/** What kind of request it is, and when it came. */
 interface Arrival {
   readonly kind: RequestKind;
   readonly sinceMs: number;
 }
 
-/** One client. */
 interface Client {
   readonly link: Link;
   /** In-flight requests by ID, allocated lazily. If a client wrongly reuses an ID, the latest is kept. */
@@ -48,15 +45,12 @@ interface Client {
   inFlightCount: number;
 }
 
-/**
- * The batch that the core is processing now. Most requests are answered synchronously and never enter
- * `inFlight`.
- */
+/** The requests that the core is processing now. Most are answered at once and never enter `inFlight`. */
 interface Feeding {
   readonly handle: ClientHandle;
   readonly sinceMs: number;
   readonly requests: readonly ClientRequest[];
-  /** Ids of the answers that came meanwhile. */
+  /** The IDs of the requests in this batch that the core has already answered. */
   readonly answered: number[];
   /** Request kinds by ID, built only when a reply does not identify the kind. */
   kinds: ReadonlyMap<number, RequestKind> | undefined;
@@ -67,7 +61,7 @@ interface Feeding {
  * is rejected, so that one client cannot use up the node's capacity.
  */
 export const CONNECTION_PENDING_MAX = 16_384;
-/** The retry delay sent to a client above that limit. */
+/** The retry delay sent to a client that exceeds {@link CONNECTION_PENDING_MAX}. */
 const RETRY_AFTER_MS = 100;
 
 /** Routes requests and replies between client links and the core. */
@@ -85,17 +79,16 @@ export class ClientLinks {
     this.#ports = ports;
   }
 
-  /** Connected clients. */
   get count(): number {
     return this.#clients.size;
   }
 
-  /** Requests taken on and not answered yet. */
+  /** The number of accepted requests that have not been answered yet. */
   get inFlightCount(): number {
     return this.#inFlightCount;
   }
 
-  /** Takes a link that a client opened. */
+  /** Registers a link that a client opened, and returns its handlers. */
   accept(link: Link): LinkHandlers {
     const handle = ++this.#lastHandle;
     const client: Client = { link, inFlight: undefined, inFlightCount: 0 };
@@ -111,11 +104,7 @@ export class ClientLinks {
     };
   }
 
-  /**
-   * Carries out a `reply`; does nothing when the client has gone.
-   *
-   * @param isPart skips the metrics, because another node records this call
-   */
+  /** Sends a reply, if the client is still connected. Records no metrics if another node records the call. */
   reply(handle: ClientHandle, message: ClientReply, nowMs: number, isPart = false): void {
     const client = this.#clients.get(handle);
     if (client === undefined) return;
@@ -134,16 +123,13 @@ export class ClientLinks {
     }
   }
 
-  /** Tells every client what has changed in the topology. */
+  /** Sends a topology update to every client, or the whole topology to those that do not support updates. */
   publish({ topology, news }: PublishEffect): void {
     for (const { link } of this.#clients.values())
       link.send(link.remote.capabilities.includes(TOPOLOGY_NEWS) ? news : topology);
   }
 
-  /**
-   * Marks a request as answered. Returns its arrival; `undefined` if it is in the current batch or shared its
-   * ID.
-   */
+  /** Marks a request as answered. Returns `undefined` if it is in the current batch or its ID was reused. */
   #settle(handle: ClientHandle, client: Client, id: number): Arrival | undefined {
     const arrival = client.inFlightCount === 0 ? undefined : client.inFlight?.get(id);
     if (arrival === undefined && this.#feeding?.handle === handle) {
@@ -184,12 +170,12 @@ export class ClientLinks {
     if (message.kind === "got") this.#ports.metrics.read(message.found);
   }
 
-  /** From now on every new request is refused. */
+  /** Rejects all new requests from now on. */
   drain(): void {
     this.#isDraining = true;
   }
 
-  /** Sends what the links have queued, then closes them all. */
+  /** Flushes and closes all client links. */
   close(): void {
     this.closeWhere(() => true);
   }
@@ -220,7 +206,7 @@ export class ClientLinks {
     this.#noteUnanswered(handle, requests, feeding);
   }
 
-  /** Above the connection's limit: accepts pings and releases, and rejects the rest. */
+  /** Handles a frame above the connection's in-flight limit: rejects all but pings and lease releases. */
   #refuseExcess(handle: ClientHandle, client: Client, requests: readonly ClientRequest[]): void {
     const ids: number[] = [];
     for (const request of requests) {
@@ -271,7 +257,7 @@ export class ClientLinks {
     });
   }
 
-  /** While draining: refuses all requests, and returns the heartbeats among them. */
+  /** Rejects requests while the node is draining. Returns the pings, which are still answered. */
   #refuse(client: Client, requests: readonly ClientRequest[]): readonly ClientRequest[] {
     return requests.filter((request) => {
       if (request.kind === "ping") return true;
@@ -281,7 +267,7 @@ export class ClientLinks {
     });
   }
 
-  /** A reply larger than a frame may be is replaced by one that says so. */
+  /** Replaces a reply that exceeds the frame size limit with an ERR_TOO_LARGE failure. */
   #oversized(handle: ClientHandle, message: Message): void {
     if (!("id" in message) || message.kind === "failed") return;
     const { link } = this.#clients.get(handle) ?? {};

@@ -12,7 +12,6 @@ import { REDIS_HANDLE } from "../redis/server-handle.ts";
 import type { Snapshots } from "../snapshots.ts";
 import { type ClientLinks, failuresOf } from "./client-links.ts";
 
-/** The receivers of requests and replies. */
 export interface ClientRouterPorts {
   readonly driver: Driver;
   readonly clients: ClientLinks;
@@ -40,7 +39,7 @@ export class ClientRouter {
     else driver.feed(input);
   }
 
-  /** Carries out a `reply` effect. */
+  /** Delivers a reply of the core to the dashboard, the Redis server or a client link. */
   reply(client: ClientHandle, message: ClientReply, atMs: number, isPart?: boolean): void {
     const ports = this.#ports;
     if (client === DASHBOARD_HANDLE) ports.dashboard.reply(message);
@@ -50,7 +49,7 @@ export class ClientRouter {
     else for (const failure of failuresOf(message)) ports.redis()?.reply(failure);
   }
 
-  /** Carries out a `publish` effect. */
+  /** Announces a topology change to the client links and the Redis server. */
   publish(effect: PublishEffect): void {
     this.#ports.clients.publish(effect);
     this.#ports.redis()?.clusterChanged();

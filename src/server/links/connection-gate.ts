@@ -21,21 +21,20 @@ import { ignoreError } from "../../io/ignored-error.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import { TurnTaking } from "../../io/turn-taking.ts";
 
-/** Addresses tracked. At the limit, those without connections are forgotten, along with their failures. */
+/** Maximum IP addresses tracked. At the limit, those without connections are forgotten, failures included. */
 const ADDRESSES_MAX = 10_000;
 /** Time to authenticate, including TLS and HTTP. With the sweep interval, it stays within 5 s. */
 const UNAUTHENTICATED_MS_MAX = 4_500;
 const SWEEP_INTERVAL_MS = 250;
-/** Connections closed per event loop turn: half a millisecond. */
+/** Timed-out connections closed per event loop turn, which takes half a millisecond. */
 const CLOSES_MAX = 8;
 /** Uses up the turn's budget, so that only one connection is passed on per turn. */
 const WHOLE_TURN = Number.POSITIVE_INFINITY;
 /** Unauthenticated connections per address: enough for many clients reconnecting from behind one NAT. */
 const UNAUTHENTICATED_PER_ADDRESS_MAX = 512;
 /**
- * Enough for misconfigured nodes and clients, which retry several times a second. A proof costs about 20
- * microseconds and its connection under a millisecond, so this many are cheap; and a 128-bit secret cannot be
- * guessed at any rate.
+ * Token bucket size for failed authentications: enough for misconfigured peers, which retry several times a
+ * second. A failed attempt costs under a millisecond, and a 128-bit secret cannot be guessed at any rate.
  */
 const FAILURES_MAX = 100;
 const FAILURES_PER_SECOND = 20;
@@ -44,14 +43,13 @@ const FAILURES_PER_SECOND = 20;
 export type GateReason = "total" | "address" | "strangers" | "back-off" | "time" | "accept";
 
 export interface GateOptions {
-  /** Connections in all, of every server that is attached. */
+  /** Maximum connections across all attached servers. */
   readonly connectionsMax: number;
   readonly connectionsPerAddressMax: number;
   nowMs(): number;
   onRefused(reason: GateReason, address: string): void;
 }
 
-/** What is known of one address. */
 interface Source {
   open: number;
   unauthenticated: number;
@@ -71,12 +69,10 @@ interface Unauthenticated {
 export class ConnectionGate {
   readonly #options: GateOptions;
   readonly #sources = new Map<string, Source>();
-  /**
-   * By server number and remote `host:port`, oldest first. One remote port may connect to several servers.
-   */
+  /** Keyed by server index and remote `host:port` (a port may connect to several servers); oldest first. */
   readonly #unauthenticated = new Map<string, Unauthenticated>();
   #servers = 0;
-  /** Connections that have sent data and wait to be passed on. */
+  /** Queues the connections that have sent data, to pass them to the server's listeners one per turn. */
   readonly #turns = new TurnTaking();
   #open = 0;
   #timer: NodeJS.Timeout | undefined;
@@ -85,7 +81,6 @@ export class ConnectionGate {
     this.#options = options;
   }
 
-  /** Connections that are open. */
   get count(): number {
     return this.#open;
   }
@@ -105,7 +100,7 @@ export class ConnectionGate {
     const listeners = server.listeners("connection") as ((socket: Socket) => void)[];
     const number = this.#servers++;
     server.removeAllListeners("connection");
-    // The process may have no descriptors or no memory left for a connection. The next one may fare better.
+    // An accept fails when the process is out of file descriptors or memory. Later accepts may succeed.
     server.on("error", () => this.#options.onRefused("accept", ""));
     server.on("connection", (socket: Socket) => {
       if (!this.#admit(socket, number)) return;
@@ -135,7 +130,7 @@ export class ConnectionGate {
     for (const { socket } of this.#unauthenticated.values()) socket.destroy();
   }
 
-  /** An unauthenticated connection has sent its first bytes, or ended without any. */
+  /** Called when an unauthenticated connection has sent its first bytes, or has ended without any. */
   #onFirstBytes(socket: Socket, handOn: () => void): void {
     if (socket.readableLength === 0) {
       socket.destroy();
@@ -155,7 +150,7 @@ export class ConnectionGate {
     connection.source.unauthenticated--;
   }
 
-  /** Whether the connection stays. */
+  /** Registers a new connection, or destroys it if it exceeds a limit. Returns whether it was admitted. */
   #admit(socket: Socket, server: number): boolean {
     const remote = `${socket.remoteAddress ?? "unknown"}:${socket.remotePort ?? 0}`;
     const address = addressOf(remote);
@@ -237,10 +232,7 @@ export class ConnectionGate {
   }
 }
 
-/**
- * The key for per-address limits: an IPv4 address, or the /64 prefix of an IPv6 address, since a host chooses
- * the rest freely.
- */
+/** The key for per-address limits: the IPv4 address, or the IPv6 /64 prefix, since a host picks the rest. */
 export function addressOf(remoteAddress: string): string {
   const host = remoteAddress.slice(0, remoteAddress.lastIndexOf(":"));
   const v4 = /^(?:::ffff:)?(\d+\.\d+\.\d+\.\d+)$/i.exec(host)?.[1];

@@ -4,9 +4,8 @@ import { type LookupAddress, lookup as systemLookup } from "node:dns";
 import { CacheError } from "../../base/errors.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 
-/** DNS timeout. */
 const LOOKUP_MS_MAX = 2_000;
-/** Addresses that one name may have. */
+/** A DNS name with more addresses than this is rejected. */
 const NAME_ADDRESSES_MAX = 256;
 
 const PROBLEMS: Readonly<Record<string, string>> = {
@@ -14,10 +13,7 @@ const PROBLEMS: Readonly<Record<string, string>> = {
   EAI_AGAIN: "the name could not be looked up",
 };
 
-/**
- * @throws {CacheError} ERR_UNREACHABLE when the name has no address, or more than {@link NAME_ADDRESSES_MAX},
- * or the lookup times out
- */
+/** @throws {CacheError} ERR_UNREACHABLE when the name has no address or too many, or the lookup times out */
 export function lookUp(host: string): Promise<readonly string[]> {
   return new Promise((resolve, reject) => {
     const fail = (problem: string) => reject(new CacheError("ERR_UNREACHABLE", `${host}: ${problem}`));

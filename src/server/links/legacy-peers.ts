@@ -47,7 +47,7 @@ function withoutMetadata(message: Message): Message {
   }
 }
 
-/** A read reply without entry metadata. The entry is fresh, so it has a value. */
+/** Strips the entry metadata from a read reply. The entry must be fresh, so that it has a value. */
 export function inPlainValue(reply: GetReply): GetReply {
   if (!hasMetadata(reply.format, reply.value)) return reply;
   return { ...bareValue(reply), expiresAt: reply.expiresAt === 0 ? 0 : freshUntil(reply) };

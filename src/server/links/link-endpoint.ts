@@ -15,35 +15,33 @@ import type { ResolvedNodeOptions } from "../options.ts";
 import type { Credentials } from "../security/credentials.ts";
 import { ConnectionGate } from "./connection-gate.ts";
 
-/** Covers DNS lookup, TCP, TLS and handshake: six round trips of 300 ms. */
+/** Timeout for DNS lookup, TCP, TLS and handshake together: six round trips of 300 ms. */
 const DIAL_TIMEOUT_MS = 2_000;
 
 /** No-op handlers for a link that is closed as it opens. */
 const NO_HANDLERS: LinkHandlers = Object.freeze({ onMessages: () => {}, onClose: () => {} });
 
-/** What an endpoint is built from. */
 export interface LinkEndpointSetup {
   readonly options: ResolvedNodeOptions;
   readonly credentials: Credentials;
-  /** The option's value, capped by the file descriptor limit. */
+  /** The `connectionsMax` option, capped by the file descriptor limit. */
   readonly connectionsMax: number;
   readonly logger: NodeLogger;
 }
 
-/** What an endpoint needs from the rest of the shell. */
 export interface LinkEndpointPorts {
   readonly identity: Omit<LocalIdentity, "genesisId">;
   /** The cluster ID; "" while unknown. */
   genesisId(): string;
   /** Takes over an incoming link. */
   accept(link: Link): LinkHandlers;
-  /** A connection was refused, by the gate or in its handshake. */
+  /** Called when a connection is refused, by a connection limit or in its handshake. */
   onRefused(code: string): void;
 }
 
 /** Dials and accepts links, and counts refused connections. */
 export class LinkEndpoint {
-  /** Also guards the HTTP routes and the Redis server. */
+  /** Limits incoming connections, also for the HTTP routes and the Redis server. */
   readonly gate: ConnectionGate;
   readonly #options: ResolvedNodeOptions;
   readonly #credentials: Credentials;
@@ -73,7 +71,7 @@ export class LinkEndpoint {
       secret: () => this.#credentials.secrets,
       findUser: this.#credentials.findUser,
       limits: this.#limits(),
-      // Certificates are renewed, not taken away.
+      // A reload may replace the certificates but never removes them, so `tls` stays defined.
       nodeAuthorities: options.tls === undefined ? undefined : () => this.#credentials.tls!.ca,
       onLink: this.#whileValid((link) => {
         this.gate.proved(link.remoteAddress);

@@ -17,10 +17,10 @@ const ADVICE: Readonly<Record<string, string>> = {
 };
 
 /**
- * Resolves to the address that was bound, with its real port.
+ * Binds the server, and resolves to the bound address with its actual port.
  *
  * @param option The option that named the address, for the error's details.
- * @throws {CacheError} ERR_INVALID_OPTION naming the address, the system's code, and what to do
+ * @throws {CacheError} ERR_INVALID_OPTION with the address, the system's error code and advice
  */
 export async function listen(server: Server, address: Address, option = "listen"): Promise<Address> {
   await new Promise<void>((resolve, reject) => {
@@ -64,10 +64,10 @@ export function holdConnections(server: Server): () => () => void {
 }
 
 /**
- * The advertised address: the option if given (port 0 stands for the bound one), otherwise what is listened
- * on. For a wildcard it is the machine's first address that is not loopback.
+ * The address that other nodes and clients dial: the `advertise` option (port 0 means the bound port), or
+ * else the bound address. For a wildcard, it is the machine's first non-loopback address.
  *
- * @throws {CacheError} ERR_INVALID_OPTION when a wildcard is listened on and the machine has no such address
+ * @throws {CacheError} ERR_INVALID_OPTION when bound to a wildcard on a machine with only loopback addresses
  */
 export function advertisedAddress(bound: Address, option: Address | undefined): Address {
   if (option !== undefined) return { host: option.host, port: option.port === 0 ? bound.port : option.port };
@@ -76,7 +76,7 @@ export function advertisedAddress(bound: Address, option: Address | undefined): 
   const external = Object.values(networkInterfaces())
     .flatMap((addresses) => addresses ?? [])
     .filter((address) => !address.internal && !address.address.startsWith("fe80:"));
-  // A socket on `::` takes IPv4 too, where the machine has only that.
+  // A socket bound to `::` also accepts IPv4, so fall back to the other address family.
   const host = (external.find((address) => address.family === family) ?? external[0])?.address;
   if (host !== undefined) return { host, port: bound.port };
   throw new CacheError(

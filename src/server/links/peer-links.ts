@@ -32,10 +32,10 @@ import { FORMATION, IS_WARM, ONE_LINK } from "../../wire/handshake.ts";
 import type { SendEffect } from "../driver.ts";
 import { Channel, mayReceive, type NodeMessage } from "./channel.ts";
 
-/** The paths between nodes. */
+/** The two kinds of link between nodes: `peer` carries data, and `gossip` carries membership messages. */
 export type NodePath = "peer" | "gossip";
 
-/** Members (or seeds) remembered per path, connected ones excepted; past it idle ones are forgotten. */
+/** Maximum channels (one per member) on each path. At the limit, the idle channels are discarded. */
 const CHANNELS_MAX = 1_024;
 /** Open links per member and path, as both sides may dial at once. At the limit the oldest is closed. */
 const LINKS_MAX = 4;
@@ -46,32 +46,28 @@ const RENEW_MS = 3_000;
 /** Gossip does not share a data link with more bytes than this buffered. */
 const SHARED_BUFFERED_BYTES_MAX = 64 * 1024;
 
-/** What the links need from the rest of the shell. */
 export interface PeerLinksPorts {
-  /** This node: its id, boot number, and the cluster ID, "" while unknown. */
+  /** Returns this node's ID, generation and cluster ID ("" while unknown). */
   self(): { readonly id: MemberId; readonly generation: number; readonly genesisId: string };
-  /**
-   * Opens a link; `onLink` is called once, before any message is delivered. Rejects with a reason for people.
-   * `ip`: which of the name's addresses to dial.
-   */
+  /** Opens a link, optionally to one `ip` of a name. `onLink` is called once, before any message arrives. */
   dial(address: string, path: NodePath, onLink: (link: Link) => LinkHandlers, ip?: string): Promise<unknown>;
-  /** Must process the input synchronously, unless called within a step. */
+  /** Feeds an input to the core. Must process it synchronously, unless called within a step. */
   feed(input: Input): void;
   onEvent(event: NodeEvent): void;
   nowMs(): number;
   random(): number;
-  /** Messages given up before they were sent. */
+  /** Called with the number of messages that were dropped unsent. */
   onDropped(count: number): void;
   /** Debug log of a link being opened, closed or rejected. */
   trace(text: "link opened" | "link closed" | "link turned away", facts: object): void;
-  /** The answer to a request that came while this node was stopping. */
+  /** Builds the reply to a request that arrives while this node is stopping. */
   refusal(requestId: number): Failure;
 }
 
 /** Owns the channels to all members, validates new links, and feeds their messages to the core. */
 export class PeerLinks {
   readonly #ports: PeerLinksPorts;
-  /** By path, then by member. */
+  /** The outgoing channels, by path and then by member. */
   readonly #members: Record<NodePath, Map<MemberId, Channel>> = { peer: new Map(), gossip: new Map() };
   #isDraining = false;
   #isClosed = false;
@@ -80,7 +76,7 @@ export class PeerLinks {
     this.#ports = ports;
   }
 
-  /** Carries out a `send`: at once when a link is open, otherwise when one is, or never. */
+  /** Sends a message at once if a link is open. Otherwise queues it for a dial, and may drop it. */
   send(effect: SendEffect): void {
     if (this.#isClosed) return;
     const { to, address, path, message } = effect;
@@ -97,10 +93,7 @@ export class PeerLinks {
       : undefined;
   }
 
-  /**
-   * Sends on an open link, without dialling. False when there is none or the member's version does not
-   * support the message.
-   */
+  /** Sends without dialling. Returns false if no link is open or the member does not support the message. */
   tell(member: MemberId, message: RedisServerMessage | ReportMessage | Secrets | About): boolean {
     const link = this.#members.peer.get(member)?.link;
     if (this.#isClosed || link === undefined || !mayReceive(link, message)) return false;
@@ -109,7 +102,7 @@ export class PeerLinks {
   }
 
   /**
-   * Executes a `redial`: closes the open links and dials again. A shared link stays open, and gossip gets its
+   * Closes the member's links and dials again. A data link that gossip shares stays open: gossip gets its
    * own.
    */
   redial(member: MemberId, path: NodePath): void {
@@ -124,7 +117,7 @@ export class PeerLinks {
     channel.dialNow();
   }
 
-  /** Executes an `unlink`: drops all links and channels, whose knowledge of the peers is obsolete. */
+  /** Closes all links and drops their queued messages, because this node has abandoned its cluster. */
   unlink(): void {
     const links = this.#allLinks();
     for (const channels of Object.values(this.#members)) {
@@ -155,10 +148,10 @@ export class PeerLinks {
     return met;
   }
 
-  /** Takes a link that another node opened. */
+  /** Validates and registers a link that another node opened, and returns its handlers. */
   accept(link: Link): LinkHandlers {
     const rejection = this.#rejectionOf(link, false);
-    // Before the peer can act on the handshake reply: membership/formation.ts relies on that.
+    // Tell the core before the peer can act on the handshake reply: cluster bootstrap relies on this order.
     if (rejection === TOO_EARLY) this.#ports.feed({ kind: "called", by: introductionOf(link) });
     return rejection === undefined ? this.#open(link) : this.#reject(link, rejection);
   }
@@ -190,12 +183,12 @@ export class PeerLinks {
     timer.unref();
   }
 
-  /** Links open on both paths. */
+  /** The number of open data and gossip links. */
   get openCount(): number {
     return this.#allLinks().length;
   }
 
-  /** Sends what the links have queued, then closes them all and dials no more. */
+  /** Flushes and closes all links, and stops dialling. */
   close(): void {
     this.#isClosed = true;
     const links = this.#allLinks();
@@ -227,8 +220,7 @@ export class PeerLinks {
   }
 
   /**
-   * Fails a forwarded request that the member's version does not support. It was not applied, so another node
-   * may run it.
+   * Fails a forwarded request that the member's release does not support, so that another node may run it.
    */
   #sendBack(member: MemberId, message: NodeMessage): void {
     if (message.kind !== "forward") return;
@@ -323,8 +315,8 @@ export class PeerLinks {
         start = end;
         continue;
       }
-      // The decoder admits no other kinds between nodes. Messages for the shell are fed singly, so that it
-      // can intercept them.
+      // The decoder admits only gossip and peer messages between nodes. Messages that are not for the core
+      // are fed singly, so that the peer router can intercept them.
       const data = taken as readonly PeerMessage[];
       if (!isUnbatched(first)) while (end < taken.length && !isUnbatched(taken[end]!)) end++;
       if (end === start + 1) feed({ kind: "peer", from, message: data[start]! });
@@ -358,7 +350,7 @@ export class PeerLinks {
     return true;
   }
 
-  /** Returns the messages that are no forwarded requests. */
+  /** Rejects forwarded requests while the node is draining, and returns the other messages. */
   #refuseForwards(link: Link, messages: readonly Message[]): readonly Message[] {
     return messages.filter((message) => {
       if (message.kind !== "forward") return true;
@@ -373,7 +365,7 @@ export class PeerLinks {
     link.terminate(reason);
   }
 
-  /** Does nothing for a link that is forgotten already. */
+  /** Removes the link, and tells the core if it was the member's last on its path. Idempotent. */
   #forget(link: Link): void {
     const path = link.path as NodePath;
     const member = link.remote.id as MemberId;
@@ -384,7 +376,7 @@ export class PeerLinks {
   }
 }
 
-/** Whether the message is never batched: gossip, and messages that the shell handles. */
+/** Whether the message is never batched: gossip, and messages that are handled outside the core. */
 function isUnbatched(message: Message): boolean {
   const { kind } = message;
   return (
@@ -415,23 +407,23 @@ export function isForRedisServer(message: Message): message is RedisServerMessag
   );
 }
 
-/** Why a link is not used. Reads as "<address> <reason>". */
+/** Why a peer link is rejected. `reason` completes the sentence "<address> ...". */
 interface Rejection {
   readonly code: "ERR_UNREACHABLE" | "ERR_PROTOCOL";
   readonly reason: string;
 }
 
-/** Trying again may help. */
+/** A temporary rejection: a later dial may succeed. */
 function later(reason: string): Rejection {
   return { code: "ERR_UNREACHABLE", reason };
 }
 
-/** Only a configuration change helps. */
+/** A permanent rejection, which only a configuration change can fix. */
 function never(reason: string): Rejection {
   return { code: "ERR_PROTOCOL", reason };
 }
 
-/** The link is rejected, but seed discovery still reports the peer. */
+/** Rejects a peer that has no cluster yet. Seed discovery still reports that peer to the core. */
 const CLUSTERLESS = later("knows no cluster yet");
 const TOO_EARLY = later("called before this node knew its cluster");
 

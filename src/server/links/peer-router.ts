@@ -1,5 +1,5 @@
-// Routes what arrives on the peer links. Messages for the Redis server, the dashboard and credential rotation
-// go to those parts, build names are recorded here, and the rest goes to the core.
+// Routes messages from other nodes. Those for the Redis server, the dashboard and credential rotation go to
+// these components, build names are recorded here, and the rest goes to the core.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { Input } from "../../core/machine.ts";
@@ -13,7 +13,6 @@ import type { CredentialRotation } from "../security/credential-rotation.ts";
 import type { SlotWatchers } from "../slot-watchers.ts";
 import { isForRedisServer, isReport, type PeerLinks } from "./peer-links.ts";
 
-/** The receivers of peer messages, and the links for replying. */
 export interface PeerRouterPorts {
   readonly driver: Driver;
   readonly peers: PeerLinks;
@@ -37,7 +36,7 @@ export class PeerRouter {
     this.#builds.set(self, BUILD);
   }
 
-  /** Handles the shell's own peer messages, and feeds the rest to the core. */
+  /** Delivers an input from a peer link to the component that handles it, by default the core. */
   feed(input: Input): void {
     if (input.kind === "peer" && isForRedisServer(input.message)) {
       this.#onRedisMessage(input.from, input.message);
@@ -61,7 +60,7 @@ export class PeerRouter {
     else this.#onLinkDown(input.member);
   }
 
-  /** Sends to a member or to this node itself; false when that is not possible. */
+  /** Sends a Redis server message to a member or to this node itself. Returns false if it cannot be sent. */
   tell(member: MemberId, message: RedisServerMessage): boolean {
     if (member !== this.#self) return this.#ports.peers.tell(member, message);
     this.#onRedisMessage(member, message);

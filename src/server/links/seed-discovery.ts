@@ -17,26 +17,24 @@ import { CacheError } from "../../base/errors.ts";
 import type { Input, Introduction, Sight } from "../../core/machine.ts";
 import { lookUp } from "./dns.ts";
 
-/** Concurrent dials. */
+/** Maximum concurrent dials to seeds. */
 const CALLS_MAX = 32;
 
-/** What seed discovery needs from the shell. */
 export interface SeedDiscoveryPorts {
-  /** `host:port` that others reach this node at. */
+  /** This node's advertised `host:port`. */
   readonly ownAddress: string;
-  /** Whether this node knows its cluster. */
+  /** Whether this node has a cluster ID. */
   hasCluster(): boolean;
-  /** By `host:port`: the members that are alive. */
+  /** The members that are not dead, by `host:port`. */
   liveMembers(): ReadonlyMap<string, Introduction>;
   /**
-   * Dials one of the addresses of `at`. Resolves to the peer's identity, or to `undefined` for this node
-   * itself.
+   * Dials one IP address of the seed `at`. Resolves to the peer's identity; `undefined` for this node itself.
    *
    * @throws {CacheError} when the address is unreachable or the peer is rejected
    */
   meet(at: string, ip: string): Promise<Introduction | undefined>;
   feed(input: Input): void;
-  /** All addresses of a name. @default the system's */
+  /** Resolves a DNS name to all its addresses. @default the system's resolver */
   readonly lookUp?: (host: string) => Promise<readonly string[]>;
 }
 
@@ -46,15 +44,13 @@ interface Answer {
   readonly who: Introduction | Error | undefined;
 }
 
-/** One discovery round in flight. */
 interface Round {
   readonly live: ReadonlyMap<string, Introduction>;
   readonly hadCluster: boolean;
-  /** Several names may have one address, which is called once. */
+  /** The dials of this round by IP address and port, so that names with a common address share one dial. */
   readonly calls: Map<string, Promise<Answer>>;
 }
 
-/** The result for one seed. */
 interface SeedResult extends Sight {
   readonly problem: Error | undefined;
 }
@@ -72,7 +68,7 @@ export class SeedDiscovery {
     this.#lookUp = ports.lookUp ?? lookUp;
   }
 
-  /** By seed: why the last round found no cluster there. This node's own address is not listed. */
+  /** Why the last discovery round found no cluster at each seed. This node's own address is not listed. */
   get problems(): ReadonlyMap<string, Error> {
     return this.#problems;
   }
@@ -83,7 +79,7 @@ export class SeedDiscovery {
     return refusals.length === this.#problems.size ? refusals[0] : undefined;
   }
 
-  /** Runs one discovery round, and feeds one `looked` within seconds. */
+  /** Runs one discovery round, and feeds the result to the core as one `looked` input, within seconds. */
   async look(at: readonly string[]): Promise<void> {
     const look: Round = {
       live: this.#ports.liveMembers(),
@@ -113,7 +109,7 @@ export class SeedDiscovery {
     return { at, met, hasSelf, isWhole, problem };
   }
 
-  /** @throws {CacheError} when the name is not known */
+  /** Resolves a seed and dials each of its addresses. @throws {CacheError} when the DNS lookup fails */
   async #answersAt(at: string, look: Round): Promise<readonly Answer[]> {
     const address = parseAddress(at);
     if (address === undefined || at === this.#ports.ownAddress) return [{ ip: "", who: undefined }];
@@ -136,7 +132,7 @@ export class SeedDiscovery {
     if (this.#calling >= CALLS_MAX) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     this.#calling++;
     try {
-      // One member of a cluster is enough: its table lists the others.
+      // Reaching one member is enough, because its membership table lists the others.
       if (!look.hadCluster && this.#ports.hasCluster()) return { ip, who: new Error("was not called") };
       return { ip, who: await this.#ports.meet(at, ip) };
     } catch (error) {
@@ -147,7 +143,9 @@ export class SeedDiscovery {
     }
   }
 
-  /** A machine's host name often resolves to a local address on which the node does not listen. */
+  /**
+   * Whether a seed is this machine's host name, which often resolves to an address the node is not bound to.
+   */
   #isOwnName({ host, port }: Address, ips: readonly string[]): boolean {
     const own = hostname().toLowerCase();
     const name = host.toLowerCase();

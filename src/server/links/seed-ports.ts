@@ -6,7 +6,6 @@ import type { LinkEndpoint } from "./link-endpoint.ts";
 import type { PeerLinks } from "./peer-links.ts";
 import type { SeedDiscoveryPorts } from "./seed-discovery.ts";
 
-/** The parts of the node that seed discovery uses. */
 export interface SeedWiring {
   readonly peers: PeerLinks;
   readonly endpoint: LinkEndpoint;

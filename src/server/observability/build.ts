@@ -1,7 +1,6 @@
-// Which build this is: the release, and the commit that it was made from. The build writes it here
-// (`esbuild.config.ts`).
+// The name of this build: its release and commit. The bundler injects it (`esbuild.config.ts`).
 
 declare const BUILD_NAME: string | undefined;
 
-/** The build name, as sent in the `about` message. */
+/** The build name that nodes report to each other; "sources" when running unbundled. */
 export const BUILD: string = typeof BUILD_NAME === "undefined" ? "sources" : BUILD_NAME;

@@ -12,7 +12,6 @@ import type { MetricsOptions, MetricWriter } from "./prometheus.ts";
 
 const STALLED_MS = "stalled_milliseconds_total";
 
-/** How an event is logged and counted. */
 export interface EventDescription {
   readonly level: "error" | "warn" | "info" | "debug";
   /** The log line's text; the event's fields come with it. */
@@ -279,7 +278,7 @@ export function describe(event: NodeEvent): EventDescription {
   }
 }
 
-/** Counters of events: one per counter name and label value, so bounded by {@link describe}. */
+/** Logs events and passes them to a listener. Counts them by metric name and label value, a bounded set. */
 export class EventFold {
   readonly #logger: NodeLogger;
   readonly #listener: ((event: NodeEvent) => void) | undefined;
@@ -294,9 +293,9 @@ export class EventFold {
   }
 
   /**
-   * Logs, counts and passes on one event. A listener that throws is logged and does no harm.
+   * Logs, counts and forwards one event. An exception from the listener is logged and ignored.
    *
-   * @param more facts for the log line that the core does not know
+   * @param more Additional fields for the log line.
    */
   fold(event: NodeEvent, more?: object): void {
     const description = describe(event);
@@ -310,10 +309,10 @@ export class EventFold {
     }
   }
 
-  /** Writes a counter for each kind of event that has happened. */
+  /** Writes a counter for each event type that has occurred. */
   write(writer: MetricWriter, { hasDeprecated = true }: MetricsOptions = {}): void {
     for (const [counter, { help, samples }] of this.#counters) {
-      // Prometheus wants base units. The released name stays for the dashboards that use it.
+      // Prometheus expects seconds. The released name in milliseconds stays for existing dashboards.
       if (counter === STALLED_MS) {
         const seconds = (samples.get("")?.value ?? 0) / 1_000;
         writer.single(

@@ -6,13 +6,13 @@
 
 import type { MetricWriter } from "./prometheus.ts";
 
-/** One read in this many is sampled: a power of two. */
+/** One in this many reads is sampled. Must be a power of two. */
 const SAMPLED = 64;
 const COUNTERS = 64;
 /** After this many samples all counts are halved, so that formerly hot keys decay. */
 const SAMPLES_MAX = 8_192;
 const SHOWN = 10;
-/** Smaller shares cannot be told from noise. */
+/** Keys with a smaller share of the reads are not reported: it cannot be told from sampling noise. */
 const SHARE_MIN = 0.02;
 
 /** Estimates the most read keys and their share of all reads. */
@@ -21,7 +21,6 @@ export class HotKeys {
   #reads = 0;
   #samples = 0;
 
-  /** A key is read. */
   read(key: string): void {
     if ((++this.#reads & (SAMPLED - 1)) === 0) this.#sample(key);
   }

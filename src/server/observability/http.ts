@@ -20,23 +20,22 @@ import { DEFAULT_USER } from "../security/users.ts";
 import { METRICS_CONTENT_TYPE, type MetricsOptions } from "./prometheus.ts";
 
 /**
- * Request timeout. Longer than the gate's authentication timeout, because the gate closes bursts in small
- * batches and `http` does not.
+ * Request timeout. Longer than the connection gate's authentication timeout, so that the gate acts first: it
+ * closes a burst of connections in small batches, and `http` does not.
  */
 const REQUEST_MS_MAX = 5_000;
 /** Keep-alive timeout. */
 const IDLE_MS_MAX = 2_500;
-/** How often the timeouts are checked. */
+/** How often the HTTP server checks its connections for timeouts. */
 const CHECK_INTERVAL_MS = 500;
 const HEADER_BYTES_MAX = 8 * 1024;
 
-/** A verdict: whether it is good, and one line about it. */
 export interface Verdict {
   readonly isGood: boolean;
   readonly line: string;
 }
 
-/** What the endpoints tell. Called at each request. */
+/** The content of the HTTP endpoints. The methods are called for each request. */
 export interface HttpPages {
   /** Liveness probe: the process is running. */
   health(): Verdict;
@@ -44,18 +43,17 @@ export interface HttpPages {
   ready(): Verdict;
   /** Whether the cluster can lose any one node now without losing data. */
   safe(): Promise<Verdict>;
-  /** Any JSON-serialisable value. */
+  /** The body of `/status`: any JSON-serialisable value. */
   status(): unknown;
-  /** In the Prometheus text format. */
+  /** The body of `/metrics`, in the Prometheus text format. */
   metrics(options: MetricsOptions): string;
   /** The dashboard's routes; resolves to `undefined` for other paths. */
   browser?(request: PageRequest): Promise<Answer | undefined>;
 }
 
-/** How the server listens. */
 export interface HttpOptions {
   readonly tls: NodeTls | undefined;
-  /** Further connections are dropped as they come. */
+  /** Connections above this limit are dropped on arrival. */
   readonly connectionsMax: number;
 }
 
@@ -68,7 +66,6 @@ export interface PageRequest {
   readonly access: Access;
 }
 
-/** An HTTP response. */
 export interface Answer {
   readonly status: number;
   readonly type: string;
@@ -77,7 +74,7 @@ export interface Answer {
 }
 
 const TEXT = "text/plain; charset=utf-8";
-/** How to log in. Basic comes first: some clients look at the first line only. */
+/** The `WWW-Authenticate` challenges. Basic comes first, because some clients read only the first. */
 const CHALLENGES = ['Basic realm="ringhold", charset="UTF-8"', 'Bearer realm="ringhold"'];
 const NOT_FOUND: Answer = {
   status: 404,
@@ -85,10 +82,7 @@ const NOT_FOUND: Answer = {
   body: "Not found: there are /, /healthz, /readyz, /safez, /status and /metrics\n",
 };
 
-/**
- * A server that does not listen yet and answers nothing until {@link servePages}. Upgrades are left to the
- * `upgrade` listeners.
- */
+/** Creates an HTTP or HTTPS server with strict limits. {@link servePages} adds its request handler. */
 export function createHttpServer({ tls, connectionsMax }: HttpOptions): Server {
   const limits = {
     headersTimeout: REQUEST_MS_MAX,
@@ -109,22 +103,18 @@ export function createHttpServer({ tls, connectionsMax }: HttpOptions): Server {
   return server;
 }
 
-/** Authentication for the endpoints. */
 export interface HttpGuard {
   /** Whether endpoints that reveal cluster state require authentication. */
   readonly isSecured: boolean;
   /** Authenticates a name and secret; `undefined` when they are wrong. */
   accessOf(name: string, secret: Uint8Array): Access | undefined;
-  /** The client at `host:port` sent wrong credentials. */
+  /** Called when the client at `host:port` sent wrong credentials. */
   onWrongSecret?(remoteAddress: string): void;
-  /** The client at `host:port` is authenticated, or needs no authentication. */
+  /** Called when the client at `host:port` has authenticated, or needs no authentication. */
   onEntitled?(remoteAddress: string): void;
 }
 
-/**
- * Answers the server's requests from `pages`, asking for the secret where there is one. Unauthenticated
- * connections get one response and no keep-alive.
- */
+/** Serves `pages`, with authentication if a secret is set. Unauthenticated connections get no keep-alive. */
 export function servePages(server: Server, pages: HttpPages, guard: HttpGuard): void {
   const ending = new WeakSet<object>();
   server.on("request", (request: IncomingMessage, response: ServerResponse) => {
@@ -132,17 +122,17 @@ export function servePages(server: Server, pages: HttpPages, guard: HttpGuard): 
     if (ending.has(request.socket)) return;
     const access = guard.isSecured ? accessIn(request.headers.authorization, guard) : OPEN_ACCESS;
     if (access !== undefined) guard.onEntitled?.(remoteOf(request));
-    // A failed attempt on any path: the response reveals whether the credentials were right.
+    // Count a failed login on any path, because the response reveals whether the credentials were right.
     else if (request.headers.authorization !== undefined) guard.onWrongSecret?.(remoteOf(request));
     const answer = answerTo(pages, guard, request, access);
-    // A body is not read, so the connection cannot carry another request.
+    // Request bodies are never read, so a connection that sent one cannot carry another request.
     const isLast = access === undefined || hasBody(request);
     if (isLast) ending.add(request.socket);
     if (!(answer instanceof Promise)) respond(answer, request, response, isLast);
     else
       answer.then(
         (late) => respond(late, request, response, isLast),
-        // A bug. The browser asks again.
+        // A rejection here is a bug. Drop the connection, and the browser retries.
         () => request.socket.destroy(),
       );
   });
@@ -158,7 +148,7 @@ function respond(answer: Answer, request: IncomingMessage, response: ServerRespo
     ...(isLast ? { connection: "close" } : {}),
     ...answer.headers,
   });
-  // Node adds a second to the time that a connection may idle, and only newer versions let it be told not to.
+  // Node adds a second to `keepAliveTimeout`, which only newer versions can disable. Set the exact timeout.
   response.once("finish", () => request.socket.setTimeout(IDLE_MS_MAX));
   response.end(request.method === "HEAD" ? undefined : body);
 }
@@ -179,8 +169,8 @@ function answerTo(
   if (path === "/healthz") return verdict(pages.health());
   if (path === "/readyz") return verdict(pages.ready());
   if (path === "/safez") return pages.safe().then(verdict);
-  // DNS rebinding protection: such a page sends no Origin, but its own name as Host. Without a secret, nodes
-  // listen on loopback only.
+  // DNS rebinding protection: a rebinding page sends no Origin, but its own name as Host. Without a secret,
+  // nodes listen on loopback only, so any other Host is rejected.
   if (!guard.isSecured && !namesThisMachine(host))
     return { status: 403, type: TEXT, body: "Ask at localhost, or by the address\n" };
   // Authenticate before routing, so that a 404 does not reveal which paths exist.
@@ -216,8 +206,7 @@ function verdict({ isGood, line }: Verdict): Answer {
 
 function accessIn(header: string | undefined, guard: HttpGuard): Access | undefined {
   const [, scheme = "", given = ""] = /^(Bearer|Basic) +(.+)$/i.exec(header ?? "") ?? [];
-  // Node reads header bytes as Latin-1, whatever the client meant by them. Missing credentials are treated as
-  // wrong ones.
+  // Node decodes header bytes as Latin-1, so this restores them. Missing credentials count as wrong ones.
   if (scheme.toLowerCase() !== "basic") return guard.accessOf(DEFAULT_USER, Buffer.from(given, "latin1"));
   const pair = Buffer.from(given, "base64");
   const colon = pair.indexOf(":");

@@ -23,7 +23,7 @@ export type WriteSome = (bytes: Uint8Array) => number;
 export class LogSink {
   readonly #writeSome: WriteSome;
   readonly #onGap: (lines: number) => void;
-  /** Unwritten bytes: whole lines, except perhaps the first. */
+  /** Bytes not yet written. They are whole lines, except that the first may be partly written. */
   #waiting: Uint8Array = new Uint8Array(0);
   /** Lines dropped after the buffered ones. */
   #lost = 0;
@@ -35,7 +35,7 @@ export class LogSink {
     this.#onGap = onGap;
   }
 
-  /** Takes one line with its end. Neither throws nor waits. */
+  /** Writes or buffers one line, including its newline. Never throws or blocks. */
   write(line: string): void {
     this.#resume();
     const bytes = Buffer.from(line);
@@ -72,12 +72,12 @@ export class LogSink {
 }
 
 /**
- * Writes to standard error as it is when this is called.
+ * Returns a non-blocking writer for standard error.
  *
  * Writes to a pipe or terminal block unless the descriptor is non-blocking, and that flag would affect every
- * program that shares it. On Linux each write therefore opens the same pipe or terminal anew. Elsewhere, and
- * where that is not allowed, pipes are switched as Node does itself when a program uses `process.stderr`, and
- * a stopped terminal blocks the node.
+ * program that shares it. On Linux each write therefore reopens the pipe or terminal. Elsewhere, or if that
+ * is denied, pipes are made non-blocking by accessing `process.stderr`, and a stopped terminal blocks the
+ * node.
  */
 export function stderrWriter(): WriteSome {
   const writeStderr: WriteSome = (bytes) => writeSync(STDERR, bytes);
@@ -94,7 +94,7 @@ function canReopen(): boolean {
     closeSync(reopen());
     return true;
   } catch {
-    // A socket, or a pipe that belongs to another user.
+    // Standard error is a socket, or a pipe that belongs to another user.
     return false;
   }
 }
@@ -103,7 +103,7 @@ function reopen(): number {
   return openSync(`/proc/self/fd/${STDERR}`, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY);
 }
 
-/** Opens per write, because a logger has no `close`. */
+/** Reopens standard error for each write, because a logger has no `close` that could release a descriptor. */
 function writeReopened(bytes: Uint8Array): number {
   const file = reopen();
   try {

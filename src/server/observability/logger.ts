@@ -1,17 +1,17 @@
-// Where log lines go: pino, as JSON lines on stderr, or whatever logger the embedding program gives. Texts
-// are fixed and facts are fields, so that lines can be counted and searched; values of entries and secrets
-// never get here.
+// The node's logger: pino with JSON lines on stderr, or a logger from the embedding program. Messages are
+// fixed and variable data goes in fields, so that lines are searchable. Values and secrets are never logged.
 
 import { pino } from "pino";
 import { LogSink, stderrWriter } from "./log-sink.ts";
 
-/** In order of verbosity. `"silent"` logs nothing. */
+/** The log levels, least verbose first. `"silent"` logs nothing. */
 export const LOG_LEVELS = ["silent", "error", "warn", "info", "debug"] as const;
 
-/** See {@link LOG_LEVELS}. */
 export type LogLevel = (typeof LOG_LEVELS)[number];
 
-/** The part of pino's interface that a node uses: facts first, then a fixed text. */
+/**
+ * The subset of pino's logger that a node uses. Each method takes structured fields, then a fixed message.
+ */
 export interface NodeLogger {
   error(facts: object, text: string): void;
   warn(facts: object, text: string): void;
@@ -20,10 +20,8 @@ export interface NodeLogger {
 }
 
 /**
- * A pino logger whose lines carry the node's name. A line is written at once: a node logs little, and the
- * last line before a crash is the one that matters. Blocked output does not block the node (log-sink.ts).
- *
- * @param destination where to, instead of stderr; for tests
+ * Creates a pino logger whose lines carry the node's name. Lines are written synchronously, so that the last
+ * one survives a crash, but blocked output does not block the node. Tests may pass a `destination`.
  */
 export function createLogger(
   level: LogLevel,

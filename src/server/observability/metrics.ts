@@ -1,5 +1,4 @@
-// The page behind /metrics: counters of events and requests, the core's status as gauges, and how the process
-// is doing.
+// Renders /metrics: event and request counters, the core's status as gauges, and process statistics.
 
 import type { Liveness } from "../../core/messages/members.ts";
 import type { NodeStatus, SnapshotsStatus } from "../../core/status.ts";
@@ -7,17 +6,17 @@ import type { EventFold } from "./events.ts";
 import { type MetricsOptions, MetricWriter } from "./prometheus.ts";
 import type { RequestMetrics } from "./request-metrics.ts";
 
-/** What the shell itself counts. Totals only grow. */
+/** The counters and gauges that are kept outside the core. */
 export interface ShellCounts {
   readonly clients: number;
   readonly peerLinks: number;
-  /** Messages between nodes given up before they were sent. */
+  /** Messages to other nodes that were dropped unsent. */
   readonly messagesDroppedTotal: number;
-  /** Connections turned away, by code. */
+  /** Refused connections, by reason. */
   readonly refusalsTotal: ReadonlyMap<string, number>;
   /** Requests denied by ACLs. */
   readonly deniedTotal: number;
-  /** The Redis server: its connections, and the commands it was sent; `undefined` without one. */
+  /** The Redis server's open connections and received commands; `undefined` when it is disabled. */
   readonly redis?: { readonly connections: number; readonly commandsTotal: number } | undefined;
   /** The maximum event loop lag since the last scrape. */
   readonly loopLateMsMax: number;
@@ -25,7 +24,6 @@ export interface ShellCounts {
 
 const LIVENESS: readonly Liveness[] = ["alive", "suspect", "dead"];
 
-/** Writes the whole page. */
 export function metricsPage(
   parts: { readonly events: EventFold; readonly requests: RequestMetrics } & MetricsOptions,
   status: NodeStatus,

@@ -1,17 +1,14 @@
 // Writes metrics in the Prometheus text format, version 0.0.4
-// (https://prometheus.io/docs/instrumenting/exposition_formats). A client library would bring a registry and
-// a second event loop's worth of features for what is a few lines of text.
+// (https://prometheus.io/docs/instrumenting/exposition_formats). This is too simple to need a client library.
 
-/** Sent as the content type of such a text. */
 export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
-/** What a scraper may ask for. */
 export interface MetricsOptions {
   /** Whether to include the earlier names of metrics that were renamed. @default true */
   readonly hasDeprecated?: boolean;
 }
 
-/** Collects one exposition: each metric's head, followed by its samples. */
+/** Builds a Prometheus exposition: each metric's HELP and TYPE lines, followed by its samples. */
 export class MetricWriter {
   readonly #lines: string[] = [];
 
@@ -31,7 +28,7 @@ export class MetricWriter {
     this.sample(name, {}, value);
   }
 
-  /** The whole text, ending in a line feed. */
+  /** Returns the exposition text, ending in a newline. */
   toString(): string {
     return `${this.#lines.join("\n")}\n`;
   }

@@ -1,16 +1,16 @@
-// Counts and times the requests of clients: by kind and outcome, and by kind in a histogram with fixed
-// buckets. One request costs a lookup, a short scan and two additions, and no memory.
+// Counts client requests by kind and outcome, and records their latency in a fixed-bucket histogram per kind.
+// Recording costs a lookup, a short scan and two additions, and allocates nothing.
 
 import { ERROR_CODES, type ErrorCode } from "../../base/errors.ts";
 import type { ClientRequest } from "../../core/messages/requests.ts";
 import { HotKeys } from "./hot-keys.ts";
 import type { MetricWriter } from "./prometheus.ts";
 
-/** What is timed: everything a client asks, heartbeats excepted. */
+/** The kinds of client request that are measured: all except pings. */
 export type RequestKind = Exclude<ClientRequest["kind"], "ping">;
 export type RequestOutcome = "ok" | ErrorCode;
 
-/** Excludes `confirm` and `use`, which are only notifications from the client. */
+/** The request kinds with metrics. Excludes `confirm` and `use`, which are only notifications. */
 const KINDS = [
   "get",
   "write",
@@ -26,36 +26,31 @@ const KINDS = [
   "follow",
   "await",
 ] as const satisfies RequestKind[];
-/** These wait for another client, so their latency says nothing about the node. */
+/** Request kinds that wait for another client, so that their latency says nothing about the node. */
 const WAITING: ReadonlySet<string> = new Set<RequestKind>(["claim", "await"]);
 const OUTCOMES: readonly RequestOutcome[] = ["ok", ...ERROR_CODES];
-/** Upper bounds in milliseconds: from a get out of memory to a write that waited for its deadline. */
+/** Upper bounds of the latency buckets: from a local read to a write that waited until its deadline. */
 export const BUCKETS_MS = [
   0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000,
 ] as const;
 
 interface KindMetrics {
   readonly outcomes: Float64Array;
-  /** One more than there are bounds: the last counts what is above them all. */
+  /** Request counts per latency bucket. An extra last bucket counts those above all bounds. */
   readonly buckets: Float64Array;
   sumMs: number;
 }
 
-/** All requests since the node started, whatever their kind. */
+/** Totals over all kinds of request since the node started. */
 export interface RequestTotals {
   readonly calls: number;
-  /** Those of them that failed. */
   readonly errors: number;
   readonly hits: number;
   readonly misses: number;
-  /**
-   * By how long they took: one for each of {@link BUCKETS_MS}, and one for what is above them all. Without
-   * those that wait for other clients.
-   */
+  /** Request counts per {@link BUCKETS_MS} bucket, plus overflow. Excludes waits for other clients. */
   readonly times: readonly number[];
 }
 
-/** Request counters and latency histograms. */
 export class RequestMetrics {
   readonly #kinds = new Map<string, KindMetrics>(
     KINDS.map((kind) => [
@@ -69,18 +64,16 @@ export class RequestMetrics {
   );
   readonly #outcomeIndex = new Map(OUTCOMES.map((outcome, index) => [outcome, index]));
 
-  /** Callers report each read to it. */
   readonly hotKeys = new HotKeys();
   #hits = 0;
   #misses = 0;
 
-  /** Counts a hit or a miss. */
   read(isFound: boolean): void {
     if (isFound) this.#hits++;
     else this.#misses++;
   }
 
-  /** One request that was answered `ms` milliseconds after it arrived. */
+  /** Records a request that was answered `ms` milliseconds after it arrived. */
   observe(kind: RequestKind, outcome: RequestOutcome, ms: number): void {
     const metrics = this.#kinds.get(kind);
     const index = this.#outcomeIndex.get(outcome);
@@ -103,7 +96,7 @@ export class RequestMetrics {
     return { calls, errors: calls - fine, hits: this.#hits, misses: this.#misses, times };
   }
 
-  /** Writes the metrics; outcomes that never happened are left out, kinds are not. */
+  /** Writes the request metrics for every kind, omitting error codes that never occurred. */
   write(writer: MetricWriter): void {
     writer.metric("ringhold_requests_total", "counter", "Requests of clients answered, by kind and outcome");
     for (const [kind, { outcomes }] of this.#kinds) {

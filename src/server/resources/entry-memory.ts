@@ -11,7 +11,7 @@ const SPARE_BYTES = 64 * 2 ** 20;
 /** Minimum interval between warnings; the store retries a refused allocation about every second. */
 const WARN_INTERVAL_MS = 10 * 60_000;
 
-/** Memory that a node needs beyond its entry budget: twice its size at startup, plus the headroom. */
+/** Memory that a node needs beyond its entry budget: twice the process's size at startup, plus headroom. */
 const OVERHEAD_BYTES = 128 * 2 ** 20 + SPARE_BYTES;
 
 /** Warns when a system memory limit is too low for the entry budget. */
@@ -23,7 +23,7 @@ export function warnOfMemory(memoryBytes: number, logger: NodeLogger, limits = m
   logger.warn(facts, "the memory limit is too low for `memory`: values will be evicted before it is used up");
 }
 
-/** Returns the store's allocator. */
+/** Returns the store's allocator, which refuses and warns when the system is short of memory. */
 export function entryMemory(logger: NodeLogger, nowMs: () => number, limits = memoryLimits): AllocateMemory {
   let warnedMs = Number.NEGATIVE_INFINITY;
   const refuse = (limit: MemoryLimit | undefined): undefined => {

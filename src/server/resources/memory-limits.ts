@@ -1,22 +1,22 @@
-// The memory limits of this process: cgroup (container), rlimit and machine. Entries take memory as they
-// come, so a node asks before it takes more, and evicts instead where the answer is no
-// (core/store/segment-pool.ts). That matters most where allocation does not fail cleanly: a full container
-// OOM-kills the process, and a strict limit kills it at Node's own next allocation.
+// Reads the memory limits of this process: cgroup (container), rlimit and machine. A node checks them before
+// it allocates more memory for entries, and evicts instead if there is no room (core/store/segment-pool.ts).
+// That matters most where allocation does not fail cleanly: a full container OOM-kills the process, and a
+// strict limit kills it at Node's own next allocation.
 
 import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
 
-/** A limit and what counts against it, in bytes. */
+/** A memory limit and the current usage that counts against it. */
 export interface MemoryLimit {
   readonly of: "container" | "data segment" | "address space" | "machine" | "strict overcommit";
   readonly bytes: number;
   readonly usedBytes: number;
 }
 
-/** Returns the text of a file, "" where there is none. */
+/** Reads a file; "" if it does not exist. */
 export type ReadText = (path: string) => string;
 
-/** Kernels say "no limit" with numbers beyond this. */
+/** The kernel reports "unlimited" as a number above this. */
 const BYTES_MAX = 2 ** 50;
 
 /** All limits that apply; none outside Linux. */
@@ -24,7 +24,7 @@ export function memoryLimits(read: ReadText = readText): readonly MemoryLimit[] 
   return [...containerLimits(read), ...processLimits(read), ...machineLimits(read)];
 }
 
-/** The limit that leaves the least. */
+/** The limit with the least free memory. */
 export function tightestLimit(limits: readonly MemoryLimit[]): MemoryLimit | undefined {
   const room = ({ bytes, usedBytes }: MemoryLimit) => bytes - usedBytes;
   return [...limits].sort((a, b) => room(a) - room(b))[0];
@@ -63,7 +63,7 @@ function containerLimits(read: ReadText): readonly MemoryLimit[] {
   );
 }
 
-/** A group's folder and those above it. A container may see only the top, which is then its own. */
+/** The directories of a cgroup and its ancestors. A container may see only the root, which is its own. */
 function foldersUpTo(top: string, path: string | undefined): readonly string[] {
   if (path === undefined) return [];
   const folders = [top];
@@ -94,13 +94,13 @@ function machineLimits(read: ReadText): readonly MemoryLimit[] {
   return [machine, { of: "strict overcommit", ...committed }];
 }
 
-/** `undefined` for none: files say "max", or a number beyond all memory. */
+/** Parses a limit in bytes; `undefined` for "max" or another value that means unlimited. */
 function limitIn(text = ""): number | undefined {
   const bytes = Number.parseInt(text, 10);
   return bytes < BYTES_MAX ? bytes : undefined;
 }
 
-/** A figure by its name, in bytes: `anon 4096` in one kind of file, `VmData:   4 kB` in the other. */
+/** Reads a named field in bytes, from a cgroup file (`anon 4096`) or a /proc file (`VmData:   4 kB`). */
 function numberOf(text: string, name: string): number {
   const [, number = 0, unit] = new RegExp(`^${name}:?\\s+(\\d+)( kB)?$`, "m").exec(text) ?? [];
   return Number(number) * (unit === undefined ? 1 : 1024);

@@ -11,19 +11,13 @@
 //
 // A stall that an input has reported is not reported again by the next heartbeat.
 
-/**
- * Milliseconds between beats. Half would double the wake-ups of an idle node; double would hide stalls as
- * long as a probe's timeout.
- */
+/** Heartbeat interval. Half would double idle wake-ups; double would hide stalls of a probe timeout. */
 export const BEAT_MS = 100;
 
-/**
- * Lateness that counts as a stall: less than a probe's timeout (200 ms), more than a minor garbage
- * collection.
- */
+/** Event loop lag above this is a stall. It is below the probe timeout (200 ms) and above a minor GC. */
 export const LATE_MS_MAX = 100;
 
-/** Pure; fed with monotonic milliseconds. */
+/** Detects event loop stalls. Reads no clock itself: callers pass monotonic milliseconds. */
 export class StallWatch {
   #lastSeenMs: number;
   #lastBeatMs: number;
@@ -35,7 +29,7 @@ export class StallWatch {
     this.#lastBeatMs = nowMs;
   }
 
-  /** Before any input. Returns the milliseconds of a stall that has just ended, 0 for none. */
+  /** Call before each input. Returns the duration of a stall that has just ended; 0 for none. */
   enter(nowMs: number): number {
     const gapMs = nowMs - this.#lastSeenMs;
     this.#lastSeenMs = nowMs;
@@ -44,10 +38,7 @@ export class StallWatch {
     return gapMs;
   }
 
-  /**
-   * On each beat. Returns how late it is, and the part of a stall that {@link enter} has not reported yet, 0
-   * for none.
-   */
+  /** Call on each heartbeat. Returns its lag, and any stall time that {@link enter} has not reported. */
   beat(nowMs: number): { readonly lateMs: number; readonly stallMs: number } {
     const lateMs = Math.max(0, nowMs - this.#lastBeatMs - BEAT_MS);
     const unreportedMs = lateMs - this.#reportedMs;

@@ -7,7 +7,7 @@ import type { ClientRequest } from "../../core/messages/requests.ts";
 import type { Change, TransactionItem } from "../../core/messages/values.ts";
 import type { Access } from "../../io/link.ts";
 
-/** Characters of a key that a refusal shows. */
+/** Maximum characters of a key that are shown in a denial message. */
 const KEY_SHOWN_MAX = 64;
 
 /** Why the request is denied, as a message for the user; `undefined` when it is allowed. */
@@ -35,7 +35,7 @@ export function objectionTo(request: ClientRequest, access: Access): string | un
       if (mayUse(grants, "read") && isWithin(grants, request.prefix)) return undefined;
       return denied(access, `list keys that begin with ${show(request.prefix)}`);
     case "follow":
-      // The change feed has hashes of keys under all prefixes.
+      // The change feed contains hashes of keys under all prefixes.
       return mayUseAllKeys(grants, "read") ? undefined : denied(access, "follow the changes of all keys");
     case "count":
       return mayUseAllKeys(grants, "read") ? undefined : denied(access, "count all keys");
@@ -48,7 +48,7 @@ export function objectionTo(request: ClientRequest, access: Access): string | un
       return onKey("read", request.key, access);
     case "invalidateAll":
     case "invalidateUpTo":
-      // Entries with a tag may be anywhere.
+      // Tagged entries may be under any prefix, so invalidating a tag needs permission for all keys.
       if (request.tags.length > 0 && !mayUseAllKeys(grants, "delete"))
         return denied(access, "invalidate tags");
       if (mayUse(grants, "delete") && request.prefixes.every((prefix) => isWithin(grants, prefix)))
@@ -64,7 +64,7 @@ export function objectionTo(request: ClientRequest, access: Access): string | un
   }
 }
 
-/** The refusal of a class of commands on a key; `undefined` when it is granted. */
+/** The denial message for a command class on a key; `undefined` when it is allowed. */
 export function onKey(commandClass: CommandClass, key: string, access: Access): string | undefined {
   if (mayUseKey(access.grants, commandClass, key)) return undefined;
   return denied(access, `${commandClass} ${show(key)}`);

@@ -1,5 +1,5 @@
 // Credential rotation on a running node: applies reloaded certificates, secrets and users to its servers and
-// connections, and exchanges secret fingerprints with the other members. secret-sharing.ts compares them.
+// connections, and exchanges secret fingerprints with the other members.
 
 import type { Server } from "node:http";
 import type { Server as SecureServer } from "node:https";
@@ -15,7 +15,6 @@ import type { CredentialPart, Credentials } from "./credentials.ts";
 import { SecretSharing } from "./secret-sharing.ts";
 import { secureContext } from "./tls.ts";
 
-/** What credential rotation needs from the rest of the shell. */
 export interface CredentialRotationPorts {
   readonly peers: PeerLinks;
   readonly clients: ClientLinks;
@@ -69,9 +68,7 @@ export class CredentialRotation {
     else this.#ports.logger.warn({ behind }, "members have secrets that differ from the majority's");
   }
 
-  /**
-   * Applies reloaded credentials to new connections, and closes connections whose credentials were revoked.
-   */
+  /** Applies reloaded credentials, and closes the connections whose credentials were revoked. */
   #onCredentials(part: CredentialPart, server: Server): void {
     if (part === "certificates") {
       const { tls } = this.#credentials;

@@ -18,7 +18,6 @@ import { readSecretFile, type Secret } from "./secret.ts";
 import { checkTls, isTlsFiles, type NodeTls, type NodeTlsFiles, readTlsFiles } from "./tls.ts";
 import { DEFAULT_USER, readUsersFile, type Users } from "./users.ts";
 
-/** Where credentials come from: the options of a node that concern them. */
 export interface CredentialOptions {
   readonly secret: Secret | undefined;
   readonly secretFile: string | undefined;
@@ -26,7 +25,6 @@ export interface CredentialOptions {
   readonly tls: NodeTls | NodeTlsFiles | undefined;
 }
 
-/** What has changed. */
 export type CredentialPart = "secrets" | "users" | "certificates";
 
 /** Holds the current credentials, checks callers against them, and reloads them from their files. */
@@ -42,9 +40,8 @@ export class Credentials {
   #onChange: (part: CredentialPart) => void = () => {};
 
   /**
-   * Reads the files.
+   * Reads the credential files. Tests may shorten their poll interval.
    *
-   * @param lookIntervalMs for tests
    * @throws {CacheError} ERR_INVALID_OPTION naming the file that cannot be used, and why
    */
   constructor(options: CredentialOptions, logger: NodeLogger, lookIntervalMs?: number) {
@@ -59,7 +56,7 @@ export class Credentials {
     this.#tls = tls === undefined ? undefined : isTlsFiles(tls) ? readTlsFiles(tls) : checkTls(tls);
   }
 
-  /** Begins to watch the files; `onChange` is told of each part that has changed. */
+  /** Starts watching the files, and calls `onChange` for each kind of credential that changes. */
   start(onChange: (part: CredentialPart) => void): void {
     this.#onChange = onChange;
     this.#watch.start();
@@ -70,17 +67,16 @@ export class Credentials {
     this.#onChange = () => {};
   }
 
-  /** Whether authentication is required. It never changes. */
+  /** Whether authentication is required, which never changes while the node runs. */
   get isSecured(): boolean {
     return this.#secret !== undefined;
   }
 
-  /** The secrets that are accepted, the one in use first; none when nothing is asked for. */
+  /** The accepted secrets, the active one first; empty when authentication is off. */
   get secrets(): SecretRing {
     return this.#secret?.ring() ?? [];
   }
 
-  /** Fingerprints of the secrets, in order. */
   get fingerprints(): readonly string[] {
     return this.#secret?.fingerprints() ?? [];
   }
@@ -94,7 +90,7 @@ export class Credentials {
   /**
    * Authenticates a plaintext secret; `undefined` for a wrong one. Takes the same time for any name.
    *
-   * @param name A user's, or {@link DEFAULT_USER} for the cluster's secret.
+   * @param name A user's name, or {@link DEFAULT_USER} for the cluster's secret.
    */
   accessOf(name: string, secret: Uint8Array): Access | undefined {
     const user = this.#users.get(name);
@@ -107,10 +103,7 @@ export class Credentials {
       : undefined;
   }
 
-  /**
-   * Whether an earlier authentication still holds: same user, same grants, and a secret that is still
-   * accepted.
-   */
+  /** Whether an earlier authentication still holds: its secret is accepted and its grants are unchanged. */
   isValid(access: Access): boolean {
     if (!this.isSecured) return true;
     const { user: name, grants, provedBy } = access;
@@ -120,10 +113,7 @@ export class Credentials {
     return user === undefined || grants === undefined || equalGrants(user.grants, grants);
   }
 
-  /**
-   * Reloads the files. Returns false after an I/O error, which is worth retrying; invalid content stays
-   * invalid until it changes.
-   */
+  /** Reloads the files. Returns false after an I/O error, which is worth retrying, unlike invalid content. */
   reload(): boolean {
     const { secretFile, usersFile, tls } = this.#options;
     const reads = [

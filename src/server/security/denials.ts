@@ -1,11 +1,9 @@
-// Counts requests that users were denied, and logs them at most once a second: a denied client tends to retry
-// often.
+// Counts requests that an ACL denied, and logs at most one a second, since denied clients tend to retry.
 
 import type { NodeLogger } from "../observability/logger.ts";
 
 const LOG_INTERVAL_MS = 1_000;
 
-/** A counter and rate-limited log of ACL denials. */
 export class Denials {
   readonly #logger: NodeLogger;
   readonly #nowMs: () => number;
@@ -18,7 +16,6 @@ export class Denials {
     this.#nowMs = nowMs;
   }
 
-  /** Since the start. */
   get total(): number {
     return this.#total;
   }

@@ -58,7 +58,7 @@ export class FileWatch {
 
 const STOPPED = "stopped";
 
-/** What differs when any of the files has changed. */
+/** A signature of the files' metadata, which changes when any of the files changes. */
 async function describeFiles(files: readonly string[]): Promise<string> {
   const parts = files.map((file) => stat(file).then(describe, () => NO_FILE));
   return (await Promise.all(parts)).join(", ");

@@ -1,5 +1,5 @@
-// Tracks secret rotation. Nodes exchange the fingerprints of their secrets, so that a node that lags a step
-// is reported before the step that would lock it out.
+// Tracks secret rotation. Nodes exchange the fingerprints of their secrets, so that a node that missed a
+// rotation step is reported before the next step would lock it out.
 //
 // The majority's list is taken as the cluster's (this node's own when there is no majority); a member with a
 // different list is behind. Fingerprints are sent only over authenticated links.
@@ -7,7 +7,7 @@
 import type { MemberId } from "../../base/ids.ts";
 import type { MemberStatus, SecretsStatus } from "../../core/status.ts";
 
-/** Members tracked; further ones are ignored. */
+/** Maximum members whose fingerprints are recorded; further ones are ignored. */
 const MEMBERS_MAX = 4_096;
 
 /** Records each member's secret fingerprints, and finds the members that differ from the majority. */
@@ -19,16 +19,14 @@ export class SecretSharing {
     this.#self = self;
   }
 
-  /** Takes what a member says of its secrets, the one in use first. */
+  /** Records the fingerprints of a member's secrets, the active one first. */
   heard(member: MemberId, fingerprints: readonly string[]): void {
     if (this.#told.has(member) || this.#told.size < MEMBERS_MAX) this.#told.set(member, fingerprints);
   }
 
   /**
-   * The rotation status. Forgets dead and departed members, but not suspects, which do not resend their list
-   * on recovery.
-   *
-   * @param own This node's fingerprints.
+   * Compares `own` (this node's fingerprints) and the members' with the majority's. Forgets dead and departed
+   * members, but not suspected ones, which do not resend their fingerprints on recovery.
    */
   status(own: readonly string[], members: readonly Pick<MemberStatus, "id" | "liveness">[]): SecretsStatus {
     const there = new Set(members.filter(({ liveness }) => liveness !== "dead").map(({ id }) => id));
@@ -43,7 +41,7 @@ export class SecretSharing {
   }
 }
 
-/** The list that more than half have; `own` when there is none. */
+/** The fingerprint list held by a majority of members; this node's own list if there is no majority. */
 function mostCommon(lists: readonly (readonly string[])[], own: readonly string[]): readonly string[] {
   const counts = new Map<string, number>();
   for (const list of lists) counts.set(list.join(), (counts.get(list.join()) ?? 0) + 1);

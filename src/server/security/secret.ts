@@ -1,5 +1,4 @@
-// The cluster's secrets as a node keeps them: one in use, and those that are accepted beside it while the
-// secret is being changed.
+// Holds and loads the cluster's secrets: the active one, and any others that are accepted during rotation.
 //
 // Secret rotation happens in three steps, each done on every node before the next: install (the new one is
 // accepted beside the old one), use (the new one is proved first), remove (the old one is no longer
@@ -9,31 +8,25 @@ import { CacheError } from "../../base/errors.ts";
 import { fingerprint, SECRETS_MAX, type SecretRing } from "../../io/proofs.ts";
 import { readText, UNREADABLE } from "../../io/text-file.ts";
 
-/**
- * Shortest secret, in bytes: 128 bits, if it is random. Shorter ones can be guessed from one recorded
- * handshake.
- */
+/** Minimum secret length: 128 bits if random. A shorter secret can be guessed from a recorded handshake. */
 export const SECRET_BYTES_MIN = 16;
 const SECRET_BYTES_MAX = 1024;
 
-/**
- * Secrets that neither `inspect` nor `JSON.stringify` nor a template string can show. The one in use comes
- * first.
- */
+/** Hides secrets from `inspect`, `JSON.stringify` and template strings. The active secret comes first. */
 export class Secret {
   readonly #texts: readonly string[];
 
-  /** @param texts One or more. */
+  /** @param texts One or more secrets. */
   constructor(...texts: readonly string[]) {
     this.#texts = texts;
   }
 
-  /** The secret in use: for the handshake and for comparing, never for output. */
+  /** Returns the active secret, for authentication only. Never print it. */
   reveal(): string {
     return this.#texts[0]!;
   }
 
-  /** All that are accepted, the one in use first. */
+  /** Returns all accepted secrets, the active one first. */
   ring(): SecretRing {
     return this.#texts;
   }
@@ -52,11 +45,7 @@ export class Secret {
   }
 }
 
-/**
- * Checks secrets that were given as an option, one or a list.
- *
- * @throws {CacheError} ERR_INVALID_OPTION that shows nothing of them
- */
+/** Validates the `secret` option. @throws {CacheError} ERR_INVALID_OPTION, without revealing a secret */
 export function resolveSecret(value: unknown): Secret | undefined {
   if (value === undefined) return undefined;
   const list: readonly unknown[] = Array.isArray(value) ? value : [value];
@@ -69,21 +58,20 @@ export function resolveSecret(value: unknown): Secret | undefined {
 }
 
 /**
- * Reads a secret file: a secret per line, the one in use first; white space around them, empty lines and
+ * Reads a secret file: one secret per line, the active one first. Surrounding white space, empty lines and
  * lines that begin with # are ignored.
  *
- * @throws {CacheError} ERR_INVALID_OPTION naming the file and the reason, and none of its content
+ * @throws {CacheError} ERR_INVALID_OPTION naming the file and the reason, but none of its content
  */
 export function readSecretFile(file: string): Secret {
   const secrets = secretLines(readTextFile("secretFile", file));
-  // Secrets that differ only in undecodable bytes would collide, and would not match the same secret typed
-  // elsewhere.
+  // Secrets that differ only in undecodable bytes would collide, and would not match a typed copy.
   if (secrets.some((secret) => secret.includes(UNREADABLE)))
     throw invalidSecret(`${file} has a secret that is neither UTF-8 nor UTF-16: save it as UTF-8`);
   return secretOf(secrets, `${file} must`);
 }
 
-/** The secrets in the text of a secret file, unchecked. */
+/** Splits the text of a secret file into secrets, without validating them. */
 export function secretLines(text: string): readonly string[] {
   return text
     .split(/\r\n?|\n/)
@@ -91,11 +79,7 @@ export function secretLines(text: string): readonly string[] {
     .filter((line) => line !== "" && !line.startsWith("#"));
 }
 
-/**
- * Reads a text file that an option names, in any encoding that `readText` knows.
- *
- * @throws {CacheError} ERR_INVALID_OPTION naming the option, the file and the system's code
- */
+/** Reads the file that an option names. @throws {CacheError} ERR_INVALID_OPTION when it is unreadable */
 export function readTextFile(option: string, file: string): string {
   try {
     return readText(file);

@@ -1,15 +1,14 @@
-// Certificates of a node: where they come from, and how its servers use them. A node's links are TLS 1.2 or
-// later. A client certificate is requested on every connection, but required only of nodes
-// (`io/link-acceptor.ts`).
+// Loads a node's TLS certificates and builds its servers' TLS options (TLS 1.2 or later). A client
+// certificate is requested on every connection, but required only of nodes (`io/link-acceptor.ts`).
 
 import { createSecureContext, type SecureContextOptions, type TlsOptions } from "node:tls";
 import { CacheError } from "../../base/errors.ts";
 import { isPem, pemText } from "../../io/pem.ts";
 import { readTextFile } from "./secret.ts";
 
-/** Certificates in PEM. With them every link of the node is TLS; links between nodes prove both sides. */
+/** Certificates in PEM. With them, all connections use TLS, and those between nodes use mutual TLS. */
 export interface NodeTls {
-  /** This node's certificate chain. Also shown to other nodes when this one dials them. */
+  /** This node's certificate chain, which is also its client certificate when it dials other nodes. */
   readonly cert: string | Uint8Array;
   /** The private key of `cert`. */
   readonly key: string | Uint8Array;
@@ -17,22 +16,22 @@ export interface NodeTls {
   readonly ca: string | Uint8Array;
 }
 
-/** Files with what {@link NodeTls} says. They are read again when they change. */
+/** The paths of the PEM files for {@link NodeTls}. The files are reloaded when they change. */
 export interface NodeTlsFiles {
   readonly certFile: string;
   readonly keyFile: string;
   readonly caFile: string;
 }
 
-/** From the connection to the end of the TLS handshake. */
+/** Timeout from accepting a connection to the end of its TLS handshake. */
 const HANDSHAKE_MS_MAX = 2_500;
 
-/** What a server's secure context is made of; for a new server, and for `setSecureContext`. */
+/** The secure context options for a new TLS server, or for `setSecureContext` after a reload. */
 export function secureContext({ cert, key, ca }: NodeTls): SecureContextOptions {
   return { cert: pemText(cert), key: pemText(key), ca: pemText(ca), minVersion: "TLSv1.2" };
 }
 
-/** The options of a TLS server that asks for certificates and leaves it to others to require them. */
+/** Options of a TLS server that requests a client certificate but accepts connections without a valid one. */
 export function tlsServerOptions(tls: NodeTls): TlsOptions {
   return {
     ...secureContext(tls),
@@ -42,17 +41,11 @@ export function tlsServerOptions(tls: NodeTls): TlsOptions {
   };
 }
 
-/** Whether the certificates come from files. */
 export function isTlsFiles(tls: NodeTls | NodeTlsFiles): tls is NodeTlsFiles {
   return "certFile" in tls;
 }
 
-/**
- * Reads certificates.
- *
- * @throws {CacheError} ERR_INVALID_OPTION naming the file, or saying why they do not go together; nothing of
- * a key
- */
+/** Reads the PEM files. @throws {CacheError} ERR_INVALID_OPTION when one is unreadable or they mismatch */
 export function readTlsFiles({ certFile, keyFile, caFile }: NodeTlsFiles): NodeTls {
   const tls = {
     cert: readPemFile("tls.certFile", certFile),
@@ -73,7 +66,7 @@ function readPemFile(option: string, file: string): string {
   );
 }
 
-/** Returns its argument. @throws {CacheError} ERR_INVALID_OPTION when OpenSSL cannot use it */
+/** Validates and returns the certificates. @throws {CacheError} ERR_INVALID_OPTION if OpenSSL rejects them */
 export function checkTls(tls: NodeTls): NodeTls {
   try {
     createSecureContext(secureContext(tls));

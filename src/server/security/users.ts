@@ -1,8 +1,8 @@
 // The users file (ACL): the users that may connect without the cluster's secret, their keys and their
 // permissions. JSON:
 //
-// { "users": [ { "name": "api", "keys": ["ringhold-1:..."], "classes": ["read", "write"], "prefixes":
-// ["api:"] } ] }
+// {"users": [{"name": "api", "keys": ["ringhold-1:..."], "classes": ["read", "write"], "prefixes":
+// ["api:"]}]}
 //
 // `keys` are derived one-way from the user's secret (`ringhold user`; see `io/proofs.ts`). A user has two
 // during rotation. `prefixes` limit the cache keys that it may use, "" for all. Unknown fields are errors, so
@@ -27,22 +27,17 @@ import {
 import { UNREADABLE } from "../../io/text-file.ts";
 import { readTextFile } from "./secret.ts";
 
-/** Users in one file; one with more is refused. */
+/** A users file with more users than this is rejected. */
 export const USERS_MAX = 1_024;
-/** Characters of a users file: room for that many of the largest. */
+/** Maximum length of a users file: room for {@link USERS_MAX} users of the largest size. */
 const FILE_CHARACTERS_MAX = 4 * 1024 * 1024;
 const KEY_FORM = "ringhold-1";
 /** Redis's name for the user when none is given. Here it means the cluster's secret. */
 export const DEFAULT_USER = "default";
 
-/** Users by name. */
 export type Users = ReadonlyMap<string, User>;
 
-/**
- * Reads a users file.
- *
- * @throws {CacheError} ERR_INVALID_OPTION naming the file and what is wrong with it, and no key
- */
+/** Reads a users file. @throws {CacheError} ERR_INVALID_OPTION naming the file and the fault, but no key */
 export function readUsersFile(file: string): Users {
   const text = readTextFile("usersFile", file);
   try {
@@ -56,12 +51,11 @@ export function readUsersFile(file: string): Users {
   }
 }
 
-/** What is wrong with a users file. */
 export class BadUsers extends Error {
   override readonly name = "BadUsers";
 }
 
-/** The users in the text of a users file. @throws {BadUsers} */
+/** Parses the text of a users file. @throws {BadUsers} when it is invalid */
 export function parseUsers(text: string): Users {
   if (text.length > FILE_CHARACTERS_MAX) throw new BadUsers(`more than ${FILE_CHARACTERS_MAX} characters`);
   const { users: list } = record(parsedJson(text), "the file", ["users"]);
@@ -82,7 +76,6 @@ export function userEntry(name: string, secrets: readonly SecretBytes[], grants:
   return { name, keys, classes: grants.classes, prefixes: grants.prefixes };
 }
 
-/** Whether a text can be a user's name. */
 export function isUserName(name: unknown): name is string {
   return typeof name === "string" && /^[A-Za-z0-9._-]{1,64}$/.test(name) && name !== DEFAULT_USER;
 }
@@ -141,14 +134,14 @@ function parsedJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    // The rest of its message would show a piece of the file.
+    // Report only the line number, because the parser's message quotes the file's content.
     const position = /position (\d+)/.exec(String(error))?.[1];
     const line = text.slice(0, Number(position ?? text.length)).split("\n").length;
     throw new BadUsers(`it is no JSON (line ${line})`);
   }
 }
 
-/** An object with no other fields than these. */
+/** Checks that the value is an object with only the given fields. */
 function record(value: unknown, at: string, fields: readonly string[]): Record<string, unknown> {
   if (typeof value !== "object" || value === null || Array.isArray(value))
     throw new BadUsers(`${at} must be an object with ${fields.join(", ")}`);
@@ -158,7 +151,7 @@ function record(value: unknown, at: string, fields: readonly string[]): Record<s
   return value as Record<string, unknown>;
 }
 
-/** A list of 1 to `lengthMax`. */
+/** Checks that the value is an array of 1 to `lengthMax` items. */
 function bounded(value: unknown, at: string, lengthMax: number): readonly unknown[] {
   if (Array.isArray(value) && value.length >= 1 && value.length <= lengthMax) return value;
   throw new BadUsers(`${at} must be a list of 1 to ${lengthMax}`);
