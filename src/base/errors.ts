@@ -74,13 +74,8 @@ export function cacheErrorWithoutStack(
 
 /** Creates the error for an invalid option. Not for secrets: the message shows the received value. */
 export function invalidOption(option: string, expected: string, received: unknown): CacheError {
-  return new CacheError(
-    "ERR_INVALID_OPTION",
-    `Option ${option} must be ${expected}, received ${show(received)}`,
-    {
-      details: { option },
-    },
-  );
+  const message = `Option ${option} must be ${expected}, received ${show(received)}`;
+  return new CacheError("ERR_INVALID_OPTION", message, { details: { option } });
 }
 
 /** Formats a value for a message: short and on one line. Never throws. */

@@ -52,7 +52,10 @@ export function isWithin(grants: Grants | undefined, keyOrPrefix: string): boole
 }
 
 export function equalGrants(a: Grants, b: Grants): boolean {
-  const isSame = (x: readonly string[], y: readonly string[]) =>
-    x.length === y.length && x.every((value, index) => value === y[index]);
-  return isSame(a.classes, b.classes) && isSame(a.prefixes, b.prefixes);
+  return equalLists(a.classes, b.classes) && equalLists(a.prefixes, b.prefixes);
+}
+
+/** Whether two lists hold the same strings in the same order. */
+export function equalLists(a: readonly string[], b: readonly string[]): boolean {
+  return a.length === b.length && a.every((value, index) => value === b[index]);
 }

@@ -28,10 +28,9 @@ export function renderTable(
   const line = (cells: readonly string[], lookOf: (column: number) => ReturnType<CellLook>): string =>
     columns
       .map((column, index) => {
-        const padded = pad(cells[index] ?? "", widths[index]!, {
-          align: column.align ?? "left",
-          isLast: index === columns.length - 1,
-        });
+        const text = cells[index] ?? "";
+        const width = index === columns.length - 1 ? 0 : widths[index]!;
+        const padded = column.align === "right" ? text.padStart(widths[index]!) : text.padEnd(width);
         const look = lookOf(index);
         return look === undefined ? padded : paint(look, padded);
       })
@@ -58,13 +57,4 @@ export function formatCount(count: number): string {
 /** Formats a fraction (0 to 1) as a percentage, such as `20.1 %`. */
 export function formatShare(share: number): string {
   return `${(share * 100).toFixed(1)} %`;
-}
-
-function pad(
-  text: string,
-  width: number,
-  place: { readonly align: "left" | "right"; readonly isLast: boolean },
-): string {
-  if (place.align === "right") return text.padStart(width);
-  return place.isLast ? text : text.padEnd(width);
 }

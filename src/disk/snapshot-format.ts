@@ -67,7 +67,7 @@ export class NewerFormat extends Error {
 }
 
 /** Throws {@link DamagedSnapshot} unless `condition` holds. */
-export function demand(condition: boolean, reason: string): asserts condition {
+export function demand(condition: boolean, reason = "is damaged"): asserts condition {
   if (!condition) throw new DamagedSnapshot(reason);
 }
 
@@ -83,7 +83,7 @@ export function preamble(): Buffer {
 export function checkPreamble(bytes: Buffer): void {
   demand(bytes.subarray(0, MAGIC.length).equals(MAGIC), "is no snapshot");
   const format = bytes.readUInt32LE(MAGIC.length);
-  demand(format > 0, "is damaged");
+  demand(format > 0);
   if (format > FORMAT) throw new NewerFormat(`is of a newer release (format ${format}, here ${FORMAT})`);
 }
 
@@ -246,7 +246,7 @@ export function readFrameHeader(bytes: Buffer, at: number): FrameHeader {
   const [word, length] = [bytes.readUInt32LE(at), bytes.readUInt32LE(at + 4)];
   const isWhole = bytes.readUInt32LE(at + 12) === checksum(bytes, at, 12);
   const slot = word >>> 16;
-  demand(isWhole && length <= PAYLOAD_BYTES_MAX && slot < SLOT_COUNT, "is damaged");
+  demand(isWhole && length <= PAYLOAD_BYTES_MAX && slot < SLOT_COUNT);
   const isLast = ((word >>> 8) & IS_LAST) !== 0;
   return { kind: word & 0xff, isLast, slot: slot as Slot, length, checksum: bytes.readUInt32LE(at + 8) };
 }
@@ -267,22 +267,20 @@ export function readJson(payload: Buffer): unknown {
 
 /** @throws {DamagedSnapshot} when the end frame is malformed */
 export function readEnd(payload: Buffer): SnapshotEnd {
-  demand(payload.length >= 24, "is damaged");
-  const [frames, entries, rulesAt] = [0, 8, 16].map((at) => payload.readDoubleLE(at)) as [
-    number,
-    number,
-    number,
-  ];
-  demand([frames, entries, rulesAt].every(isCount), "is damaged");
+  demand(payload.length >= 24);
+  const frames = payload.readDoubleLE(0);
+  const entries = payload.readDoubleLE(8);
+  const rulesAt = payload.readDoubleLE(16);
+  demand([frames, entries, rulesAt].every(isCount));
   return { frames, entries, rulesAt };
 }
 
 /** Decodes a slot frame into views of `payload`. @throws {DamagedSnapshot} when it is malformed */
 export function readSlot({ slot, isLast }: FrameHeader, payload: Buffer): SlotPiece {
-  demand(payload.length >= SLOT_HEADER_BYTES, "is damaged");
+  demand(payload.length >= SLOT_HEADER_BYTES);
   const view = new DataView(payload.buffer, payload.byteOffset, payload.length);
   const [floor, cleared] = [view.getFloat64(0, true), view.getFloat64(8, true)];
-  demand(isCount(floor) && isCount(cleared), "is damaged");
+  demand(isCount(floor) && isCount(cleared));
   return { slot, isLast, floor, cleared, count: countEntries(view), entries: new EntryReader(view) };
 }
 
@@ -308,7 +306,7 @@ class EntryReader implements IterableIterator<PackedEntry, undefined> {
     const view = this.#view;
     const at = this.#at;
     if (at >= this.#end) return { done: true, value: undefined };
-    demand(at + ENTRY_HEADER_BYTES <= this.#end, "is damaged");
+    demand(at + ENTRY_HEADER_BYTES <= this.#end);
     const entry = this.#result.value;
     entry.version = view.getFloat64(at, true);
     entry.origin = view.getUint32(at + 8, true);
@@ -323,7 +321,7 @@ class EntryReader implements IterableIterator<PackedEntry, undefined> {
     entry.valueAt = entry.keyAt + entry.keyBytes;
     entry.valueBytes = valueBytes === NO_VALUE ? undefined : valueBytes;
     this.#at = entry.valueAt + (entry.valueBytes ?? 0);
-    demand(this.#at <= this.#end && isPossible(entry), "is damaged");
+    demand(this.#at <= this.#end && isPossible(entry));
     return this.#result;
   }
 }

@@ -20,26 +20,25 @@ export interface SnapshotHead {
 
 /** @throws {DamagedSnapshot} when a field of the head is missing or invalid */
 export function parseHead(raw: unknown): SnapshotHead {
-  const head = objectOf(raw);
-  const { cluster, genesisId, node, wallMs, members } = head;
-  demand(typeof cluster === "string" && typeof genesisId === "string", "is damaged");
-  demand(typeof node === "string" && isMemberId(node) && isCount(wallMs), "is damaged");
-  demand(Array.isArray(members), "is damaged");
+  const { cluster, genesisId, node, wallMs, members } = objectOf(raw);
+  demand(typeof cluster === "string" && typeof genesisId === "string");
+  demand(typeof node === "string" && isMemberId(node) && isCount(wallMs));
+  demand(Array.isArray(members));
   return { cluster, genesisId, node, wallMs, members: members.map(parseMember) };
 }
 
 function parseMember(raw: unknown): FormerMember {
   const { id, address, zone, weight, generation } = objectOf(raw);
-  demand(typeof id === "string" && isMemberId(id) && typeof address === "string", "is damaged");
-  demand(typeof zone === "string" && isZone(zone) && isCount(weight) && isCount(generation), "is damaged");
-  demand(weight >= 1 && weight <= 64, "is damaged");
+  demand(typeof id === "string" && isMemberId(id) && typeof address === "string");
+  demand(typeof zone === "string" && isZone(zone) && isCount(weight) && isCount(generation));
+  demand(weight >= 1 && weight <= 64);
   return { id, address, zone, weight, generation };
 }
 
 /** @throws {DamagedSnapshot} when an invalidation rule is malformed */
 export function parseRules(raw: unknown): InvalidationRules {
   const { tags, prefixes, taggedVersion } = objectOf(raw);
-  demand(isCount(taggedVersion) && Array.isArray(tags) && Array.isArray(prefixes), "is damaged");
+  demand(isCount(taggedVersion) && Array.isArray(tags) && Array.isArray(prefixes));
   return {
     tags: tags.map((rule) => parseRule(rule, isCount)),
     prefixes: prefixes.map((rule) => parseRule(rule, (name) => typeof name === "string")),
@@ -48,13 +47,13 @@ export function parseRules(raw: unknown): InvalidationRules {
 }
 
 function parseRule<T>(raw: unknown, isName: (name: unknown) => name is T): readonly [T, number] {
-  demand(Array.isArray(raw) && raw.length === 2, "is damaged");
+  demand(Array.isArray(raw) && raw.length === 2);
   const [name, version] = raw as readonly unknown[];
-  demand(isName(name) && isCount(version), "is damaged");
+  demand(isName(name) && isCount(version));
   return [name, version];
 }
 
 function objectOf(raw: unknown): Readonly<Record<string, unknown>> {
-  demand(typeof raw === "object" && raw !== null, "is damaged");
+  demand(typeof raw === "object" && raw !== null);
   return raw as Readonly<Record<string, unknown>>;
 }

@@ -50,8 +50,8 @@ export class SnapshotReader {
   readonly #end: SnapshotEnd;
   readonly #rules: readonly InvalidationRules[];
 
-  private constructor(file: string, handle: FileHandle, parts: Opened, rules: readonly InvalidationRules[]) {
-    this.#rules = rules;
+  private constructor(file: string, handle: FileHandle, parts: Opened) {
+    this.#rules = parts.rules;
     this.file = file;
     this.#handle = handle;
     this.head = parts.head;
@@ -63,8 +63,7 @@ export class SnapshotReader {
   static async open(file: string): Promise<SnapshotReader> {
     const handle = await open(file, "r");
     try {
-      const opened = await openFrames(handle);
-      return new SnapshotReader(file, handle, opened, await readRules(handle, opened.end));
+      return new SnapshotReader(file, handle, await openFrames(handle));
     } catch (error) {
       await handle.close();
       throw error;
@@ -86,18 +85,8 @@ export class SnapshotReader {
     for await (const piece of this.pieces()) loader.take(piece);
     const { entries, preparedKeys } = loader;
     const bytes = (await this.#handle.stat()).size;
-    return {
-      head: this.head,
-      rules,
-      preparedKeys,
-      entries,
-      bytes,
-      slotsDamaged: loader.finish(this.#isAtEnd()),
-    };
-  }
-
-  #isAtEnd(): boolean {
-    return this.#frames.at >= this.#end.rulesAt;
+    const slotsDamaged = loader.finish(this.#frames.at >= this.#end.rulesAt);
+    return { head: this.head, rules, preparedKeys, entries, bytes, slotsDamaged };
   }
 
   /** Yields slot pieces in file order, and stops where the file becomes unreadable. */
@@ -119,6 +108,7 @@ interface Opened {
   readonly head: SnapshotHead;
   readonly frames: FrameReader;
   readonly end: SnapshotEnd;
+  readonly rules: readonly InvalidationRules[];
 }
 
 async function openFrames(handle: FileHandle): Promise<Opened> {
@@ -131,8 +121,8 @@ async function openFrames(handle: FileHandle): Promise<Opened> {
   const end = wholeEnd(last);
   const frames = new FrameReader(handle, PREAMBLE_BYTES);
   const head = await frames.next();
-  demand(head.header.kind === FRAME.head && head.isIntact, "is damaged");
-  return { head: parseHead(readJson(head.payload)), frames, end };
+  demand(head.header.kind === FRAME.head && head.isIntact);
+  return { head: parseHead(readJson(head.payload)), frames, end, rules: await readRules(handle, end) };
 }
 
 function wholeEnd(bytes: Buffer): SnapshotEnd {
@@ -212,11 +202,8 @@ class FrameReader {
     const { bytes } = this.#chunk;
     const start = this.#offset + FRAME_HEADER_BYTES;
     this.#offset += length;
-    return {
-      header,
-      payload: bytes.subarray(start, start + header.length),
-      isIntact: isIntact(header, bytes, start),
-    };
+    const payload = bytes.subarray(start, start + header.length);
+    return { header, payload, isIntact: isIntact(header, bytes, start) };
   }
 
   #has(length: number): boolean {
@@ -263,7 +250,7 @@ async function readRules(handle: FileHandle, end: SnapshotEnd): Promise<readonly
   const frames = new FrameReader(handle, end.rulesAt);
   for (let frame = await frames.next(); frame.header.kind !== FRAME.end; frame = await frames.next()) {
     if (frame.header.kind !== FRAME.rules) continue;
-    demand(frame.isIntact, "is damaged");
+    demand(frame.isIntact);
     rules.push(parseRules(readJson(frame.payload)));
   }
   return rules;

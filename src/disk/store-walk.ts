@@ -17,8 +17,8 @@ export class StoreWalk {
   #slot = 0;
   /** For a slot written in pieces: the remaining keys, the next one last. */
   #rest: string[] | undefined;
-  #frameCount = 0;
-  #entryCount = 0;
+  frameCount = 0;
+  entryCount = 0;
   readonly #taker: EntryTaker;
 
   constructor(store: Store, frames: FrameBuffer) {
@@ -30,7 +30,7 @@ export class StoreWalk {
       },
       packed: (entry) => {
         frames.packed(entry);
-        this.#entryCount++;
+        this.entryCount++;
       },
       entry: (entry) => this.#write(entry),
     };
@@ -43,14 +43,6 @@ export class StoreWalk {
   /** The fraction of slots done, from 0 to 1. */
   get share(): number {
     return this.#slot / SLOT_COUNT;
-  }
-
-  get frameCount(): number {
-    return this.#frameCount;
-  }
-
-  get entryCount(): number {
-    return this.#entryCount;
   }
 
   /** Writes one slot, or a piece of one. */
@@ -67,7 +59,7 @@ export class StoreWalk {
     const isLast = this.#rest === undefined ? this.#writeSlot(slot) : this.#writeRest(slot, this.#rest);
     const cleared = store.clearedVersion(slot);
     this.#frames.endSlot({ slot, isLast, floor: store.floor(slot), cleared });
-    this.#frameCount++;
+    this.frameCount++;
     if (!isLast) return;
     this.#rest = undefined;
     this.#slot++;
@@ -103,6 +95,6 @@ export class StoreWalk {
 
   #write(entry: Entry): void {
     this.#frames.entry(entry);
-    this.#entryCount++;
+    this.entryCount++;
   }
 }

@@ -11,15 +11,12 @@ let loading: Promise<Hashes> | undefined;
 
 /** Resolves to the xxHash functions: the same frozen object on every call. */
 export function loadHashes(): Promise<Hashes> {
-  loading ??= instantiate();
+  loading ??= xxhash().then(({ h32, h64ToString }) =>
+    Object.freeze({
+      hash32: (text: string, seed = 0) => h32(text, seed),
+      hash64Hex: (text: string) => h64ToString(text),
+      hashWords32: xxh32,
+    }),
+  );
   return loading;
-}
-
-async function instantiate(): Promise<Hashes> {
-  const { h32, h64ToString } = await xxhash();
-  return Object.freeze({
-    hash32: (text: string, seed = 0) => h32(text, seed),
-    hash64Hex: (text: string) => h64ToString(text),
-    hashWords32: xxh32,
-  });
 }

@@ -65,7 +65,7 @@ export class LinkAcceptor {
   readonly #options: AcceptorOptions;
   readonly #limits: LinkLimits;
   /** One WebSocket server per path, because each path has its own frame size limit. */
-  readonly #webSocketServers: ReadonlyMap<Path, WebSocketServer>;
+  readonly #webSocketServers = new Map<Path, WebSocketServer>();
   readonly #httpServers = new Map<Server | SecureServer, UpgradeListener>();
   readonly #handshakes = new Set<WebSocket>();
   readonly #links = new Set<WebSocketLink>();
@@ -80,12 +80,14 @@ export class LinkAcceptor {
     this.#limits = options.limits ?? resolveLinkLimits();
     this.#unread = new UnreadOutput(this.#limits.unreadBytesMax, () => monotonicMs());
     this.#unfinished = new UnfinishedInput(this.#limits.unfinishedBytesMax);
-    const servers = new Map<Path, WebSocketServer>();
     for (const path of PATHS.values()) {
-      const base = hardening(this.#limits.frameBytesMax[path]);
-      servers.set(path, new WebSocketServer({ ...base, noServer: true, clientTracking: false }));
+      const options = {
+        ...hardening(this.#limits.frameBytesMax[path]),
+        noServer: true,
+        clientTracking: false,
+      };
+      this.#webSocketServers.set(path, new WebSocketServer(options));
     }
-    this.#webSocketServers = servers;
   }
 
   /** Handles the WebSocket upgrades of one more HTTP server. Does nothing after {@link close}. */
@@ -195,11 +197,7 @@ export class LinkAcceptor {
         return;
       }
       if (step.kind === "done" && !this.#isOwnAddress(path, socket, step.remote.address)) {
-        refuse(
-          "ERR_UNAUTHORIZED",
-          "Its certificate is not for the address that it gave",
-          FOREIGN_CERTIFICATE,
-        );
+        refuse("ERR_UNAUTHORIZED", "Its certificate is not for the address that it gave", WRONG_ADDRESS);
         return;
       }
       if (step.frame !== undefined) webSocket.send(step.frame);
@@ -229,7 +227,7 @@ export class LinkAcceptor {
   }
 }
 
-const FOREIGN_CERTIFICATE = encodeHandshake({
+const WRONG_ADDRESS = encodeHandshake({
   type: "refused",
   code: "ERR_UNAUTHORIZED",
   reason: "The certificate is not for the address that the node is reached at",

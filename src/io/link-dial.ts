@@ -8,7 +8,7 @@ import { parseAddress } from "../base/address.ts";
 import { CacheError, type ErrorCode } from "../base/errors.ts";
 import { HANDSHAKE_BYTES_MAX, type LinkLimits, resolveLinkLimits } from "../wire/limits.ts";
 import { certificateFaultOf, certificateObjection, FAULT_HEADER } from "./certificate-words.ts";
-import type { DialOptions, Link } from "./link.ts";
+import type { DialOptions, Link, TlsOptions } from "./link.ts";
 import { DialerHandshake, type HandshakeStep } from "./link-handshake.ts";
 import { hardening, WebSocketLink } from "./link-socket.ts";
 import { pemText } from "./pem.ts";
@@ -77,12 +77,10 @@ class Dial {
         });
         request.end();
       },
-      ...(tls === undefined ? PLAIN : definedOf({ cert: tls.cert, key: tls.key, ca: tls.ca })),
+      ...(tls === undefined ? PLAIN : pemOptions(tls)),
     };
-    this.#webSocket = new WebSocket(
-      `${tls === undefined ? "ws" : "wss"}://${address}/${path}`,
-      webSocketOptions,
-    );
+    const scheme = tls === undefined ? "ws" : "wss";
+    this.#webSocket = new WebSocket(`${scheme}://${address}/${path}`, webSocketOptions);
     this.#timer = setTimeout(() => this.#timeOut(), timeoutMs);
     if (unref === true) this.#timer.unref();
     this.#listen();
@@ -154,16 +152,13 @@ class Dial {
     const frame = data as Uint8Array;
     if (!isBinary || frame.length > HANDSHAKE_BYTES_MAX) {
       this.#fail("ERR_PROTOCOL", "it answered the handshake with something else");
-    } else {
-      this.#follow(this.#handshake.receive(frame));
+      return;
     }
-  };
-
-  #follow(step: HandshakeStep): void {
+    const step = this.#handshake.receive(frame);
     if (step.kind === "send") this.#webSocket.send(step.frame);
     else if (step.kind === "refused") this.#fail(step.code, step.reason);
     else this.#succeed(step);
-  }
+  };
 
   #succeed({ remote }: Extract<HandshakeStep, { kind: "done" }>): void {
     if (this.#isSettled || this.#socket === undefined) return;
@@ -194,9 +189,7 @@ class Dial {
     const message = `Cannot open a /${path} link to ${address}: ${problem}`;
     // The dial is already settled, so the events that `terminate` causes are ignored.
     this.#webSocket.terminate();
-    this.#settle.reject(
-      new CacheError(code, message, cause === undefined ? { details } : { details, cause }),
-    );
+    this.#settle.reject(new CacheError(code, message, { details, cause }));
   }
 
   #finish(): void {
@@ -270,11 +263,9 @@ function systemCode(error: Error): string {
 }
 
 /** Normalises the PEM options and omits undefined ones, which ws would pass on to TLS as values. */
-function definedOf(tls: {
-  readonly [name: string]: string | Uint8Array | undefined;
-}): Record<string, string> {
+function pemOptions({ cert, key, ca }: TlsOptions): Record<string, string> {
   const defined: Record<string, string> = {};
-  for (const [name, value] of Object.entries(tls)) {
+  for (const [name, value] of Object.entries({ cert, key, ca })) {
     if (value !== undefined) defined[name] = pemText(value);
   }
   return defined;

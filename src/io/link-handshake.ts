@@ -124,7 +124,7 @@ export class DialerHandshake {
     const message = decodeHandshake(frame);
     switch (message?.type) {
       case "refused":
-        return { kind: "refused", code: message.code, reason: message.reason, frame: undefined };
+        return silentRefusal(message.code, message.reason);
       case "challenge":
         return this.#prove(frame);
       case "ready":
@@ -175,13 +175,8 @@ export class DialerHandshake {
   }
 
   #transcript(welcome: Uint8Array): Transcript {
-    return {
-      path: this.#path,
-      hello: this.hello,
-      challenge: this.#challenge ?? NOTHING,
-      welcome,
-      binding: this.#binding,
-    };
+    const challenge = this.#challenge ?? NOTHING;
+    return { path: this.#path, hello: this.hello, challenge, welcome, binding: this.#binding };
   }
 }
 
@@ -256,12 +251,8 @@ export class AcceptorHandshake {
     return secrets.length === 0 ? undefined : { kind: "secrets", secrets };
   }
 
-  #userProved(
-    { user: name = "", identity }: Hello,
-    input: Uint8Array,
-    proof: Uint8Array,
-  ): Proved | undefined {
-    const user = this.#findUser(name);
+  #userProved({ user: name, identity }: Hello, input: Uint8Array, proof: Uint8Array): Proved | undefined {
+    const user = this.#findUser(name ?? "");
     const key = userKeyProved(user, input, proof);
     const isClient = this.#path === "client" && identity.role === "client";
     return user === undefined || key === undefined || !isClient ? undefined : { kind: "user", user, key };
@@ -273,13 +264,7 @@ export class AcceptorHandshake {
       const { code, reason } = mismatch;
       // An unsecured node gives the full reason. A secured one may withhold details, because clusters that
       // share a secret should not learn about each other.
-      const told = this.#isSecured() ? (mismatch.told ?? reason) : reason;
-      return {
-        kind: "refused",
-        code,
-        reason,
-        frame: encodeHandshake({ type: "refused", code, reason: told }),
-      };
+      return refusal(code, reason, this.#isSecured() ? mismatch.told : undefined);
     }
     const protocol = commonProtocol(this.#mine, hello);
     const capabilities = CAPABILITIES.filter((name) => hello.capabilities.includes(name));
@@ -292,11 +277,7 @@ export class AcceptorHandshake {
       grants: user?.grants,
     };
     const welcome = encodeWelcome(mine);
-    const access = {
-      user: user?.name ?? "",
-      grants: user?.grants,
-      provedBy: provedBy(proved),
-    };
+    const access = { user: user?.name ?? "", grants: user?.grants, provedBy: provedBy(proved) };
     return {
       kind: "done",
       remote: remoteIdentity({ identity: hello.identity, protocol, capabilities: theirs }, access),
@@ -313,13 +294,9 @@ export class AcceptorHandshake {
   }
 
   #transcript(welcome: Uint8Array): Transcript {
-    return {
-      path: this.#path,
-      hello: this.#hello?.frame ?? NOTHING,
-      challenge: this.#challenge ?? NOTHING,
-      welcome,
-      binding: this.#binding,
-    };
+    const hello = this.#hello?.frame ?? NOTHING;
+    const challenge = this.#challenge ?? NOTHING;
+    return { path: this.#path, hello, challenge, welcome, binding: this.#binding };
   }
 }
 
@@ -348,8 +325,9 @@ function remoteIdentity(
   return Object.freeze({ ...rest, replicas: ring.replicas, protocol, capabilities, access });
 }
 
-function refusal(code: ErrorCode, reason: string): HandshakeStep {
-  return { kind: "refused", code, reason, frame: encodeHandshake({ type: "refused", code, reason }) };
+/** Refuses with a reply. The peer receives `told`, and the local log `reason`. */
+function refusal(code: ErrorCode, reason: string, told = reason): HandshakeStep {
+  return { kind: "refused", code, reason, frame: encodeHandshake({ type: "refused", code, reason: told }) };
 }
 
 /** Refuses without a reply: used for peers that break the protocol, and by the dialer. */

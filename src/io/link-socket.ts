@@ -38,7 +38,7 @@ import type { UnreadOutput } from "./unread-output.ts";
 export const CLOSE_CODES = { normal: 1000, protocolError: 1002, notBinary: 1003, policy: 1008 } as const;
 
 /** Milliseconds after `close()` until the socket is destroyed, if the peer does not close too. */
-export const CLOSE_TIMEOUT_MS = 1_000;
+const CLOSE_TIMEOUT_MS = 1_000;
 
 /** Maximum encoding overhead of a frame: the array of messages and the protocol version. */
 const FRAME_COST: FrameCost = { bytes: 16, items: 2 };
@@ -149,7 +149,7 @@ export class WebSocketLink implements Link, Writer {
     register?.add(this);
     webSocket.on("message", (data, isBinary) => this.#receive(data as Uint8Array, isBinary));
     webSocket.on("error", (error) => {
-      this.#noteReason(describeError(error));
+      this.#reason ??= describeError(error);
       this.#leaveOpen();
     });
     webSocket.on("close", (code, reason) => this.#finish(describeClose(code, reason.toString())));
@@ -216,7 +216,7 @@ export class WebSocketLink implements Link, Writer {
 
   terminate(reason = "terminated"): void {
     if (this.#state === "closed") return;
-    this.#noteReason(reason);
+    this.#reason ??= reason;
     this.#leaveOpen();
     this.#parts.webSocket.terminate();
   }
@@ -409,7 +409,7 @@ export class WebSocketLink implements Link, Writer {
   readonly #onStalled = (): void => this.terminate("slow reader");
 
   #close(code: number, reason: string): void {
-    this.#noteReason(reason);
+    this.#reason ??= reason;
     this.#leaveOpen();
     // A paused socket would never see the other side's close.
     if (this.#parts.webSocket.isPaused) this.#parts.webSocket.resume();
@@ -427,10 +427,6 @@ export class WebSocketLink implements Link, Writer {
     this.#noteUnread();
     this.#parts.socket.setTimeout(0, this.#onStalled);
     clearTimeout(this.#batchTimer);
-  }
-
-  #noteReason(reason: string): void {
-    this.#reason ??= reason;
   }
 
   #finish(reason: string): void {

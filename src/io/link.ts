@@ -105,6 +105,9 @@ export interface LinkHandlers {
   onLargeWritten?(messages: readonly Message[]): void;
 }
 
+/** No-op handlers for a link that is closed as soon as it opens. */
+export const NO_HANDLERS: LinkHandlers = Object.freeze({ onMessages: () => {}, onClose: () => {} });
+
 /** Certificates in PEM. */
 export interface TlsOptions {
   readonly cert?: string | Uint8Array | undefined;

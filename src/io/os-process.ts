@@ -73,11 +73,8 @@ function readLinuxFacts(pid: number): Facts | undefined {
 
 function readPsFacts(pid: number): Facts | undefined {
   try {
-    const question = ["-o", "state=,lstart=", "-p", String(pid)];
-    const line = execFileSync("ps", question, {
-      encoding: "utf8",
-      stdio: ["ignore", "pipe", "ignore"],
-    }).trim();
+    const args = ["-o", "state=,lstart=", "-p", String(pid)];
+    const line = execFileSync("ps", args, { encoding: "utf8", stdio: ["ignore", "pipe", "ignore"] }).trim();
     const [letters = "", ...start] = line.split(/\s+/);
     return line === "" ? undefined : { startTime: start.join(" "), state: stateOfLetter(letters[0] ?? "") };
   } catch {

@@ -149,7 +149,7 @@ export function secretsLike(ring: SecretRing, secret: Uint8Array): SecretRing {
 }
 
 /** Compares in constant time. Both inputs are hashed first, so that 32 bytes are always compared. */
-export function isEqual(expected: Uint8Array, received: Uint8Array): boolean {
+function isEqual(expected: Uint8Array, received: Uint8Array): boolean {
   return timingSafeEqual(sha256(expected), sha256(received));
 }
 
@@ -162,10 +162,7 @@ function paddedKeys(user: User | undefined): readonly UserKey[] {
   return Array.from({ length: USER_KEYS_MAX }, (_, index) => keys[index] ?? DUMMY_KEY);
 }
 
-function derive(
-  name: string,
-  secret: SecretBytes,
-): { readonly client: Uint8Array; readonly server: Uint8Array } {
+function derive(name: string, secret: SecretBytes): Record<"client" | "server", Uint8Array> {
   const salted = hmac(secret, `ringhold user 1\0${name}`);
   return { client: hmac(salted, "client"), server: hmac(salted, "server") };
 }

@@ -3,24 +3,24 @@
 
 import type { Server } from "node:http";
 import type { CacheError } from "../base/errors.ts";
-import type { Failure } from "../core/messages/replies.ts";
 import type { SafetyVerdict } from "../core/node/safety-check.ts";
 import type { NodeCore } from "../core/node-core.ts";
 import type { NodeStatus } from "../core/status.ts";
 import type { Store } from "../core/store/store.ts";
-import { readNow } from "../io/clock.ts";
+import { monotonicMs, readNow } from "../io/clock.ts";
 import { sleep } from "../io/timers.ts";
 import { type CoreSetup, type CreateCore, coreOptions, type NodeMachine, realCore } from "./core-factory.ts";
-import { DashboardApi } from "./dashboard/dashboard-api.ts";
+import { createDashboardApi, type DashboardApi } from "./dashboard/dashboard-api.ts";
 import type { PageSources } from "./dashboard/routes.ts";
 import { Driver } from "./driver.ts";
 import { ClientLinks } from "./links/client-links.ts";
 import { ClientRouter } from "./links/client-router.ts";
+import type { ConnectionGate } from "./links/connection-gate.ts";
+import { nodeStopping } from "./links/failures.ts";
 import { LinkEndpoint, type LinkEndpointSetup } from "./links/link-endpoint.ts";
 import { PeerLinks } from "./links/peer-links.ts";
 import { PeerRouter } from "./links/peer-router.ts";
-import { SeedDiscovery } from "./links/seed-discovery.ts";
-import { seedPorts } from "./links/seed-ports.ts";
+import { liveMembers, SeedDiscovery } from "./links/seed-discovery.ts";
 import { EventFold } from "./observability/events.ts";
 import type { NodeLogger } from "./observability/logger.ts";
 import { metricsPage } from "./observability/metrics.ts";
@@ -94,7 +94,7 @@ export class NodeShell {
     this.#core = createCore(coreOptions(options, setup.address, generation), now);
     this.#dashboard = this.#newDashboard(() => store);
     this.#endpoint = this.#newEndpoint(setup, generation);
-    this.#denials = new Denials(logger, nowMs);
+    this.#denials = new Denials(logger, monotonicMs);
     this.#clients = this.#newClientLinks(setup);
     this.#peers = this.#newPeerLinks(setup, generation);
     this.#seedDiscovery = this.#newSeedDiscovery(setup.address);
@@ -103,13 +103,8 @@ export class NodeShell {
     const [driver, clients, peers, dashboard] = [this.#driver, this.#clients, this.#peers, this.#dashboard];
     const redis = (): RedisServerHandle | undefined => this.#redis;
     const status = (): NodeStatus => this.status();
-    const rotation = new CredentialRotation(options.name, credentials, {
-      peers,
-      clients,
-      redis,
-      status,
-      logger,
-    });
+    const rotationPorts = { peers, clients, redis, status, logger };
+    const rotation = new CredentialRotation(options.name, credentials, rotationPorts);
     this.#rotation = rotation;
     this.#clientRouter = new ClientRouter({ driver, clients, dashboard, snapshots, redis });
     this.#peerRouter = new PeerRouter(options.name, { driver, peers, dashboard, rotation, watchers, redis });
@@ -125,14 +120,9 @@ export class NodeShell {
     if (this.#redis !== undefined) this.#driver.feed({ kind: "clientOpened", client: REDIS_HANDLE });
   }
 
-  /** Marks an HTTP connection as authenticated. From then on only the HTTP timeouts apply. */
-  entitled(remoteAddress: string): void {
-    this.#endpoint.gate.proved(remoteAddress);
-  }
-
-  /** Records a failed HTTP authentication. */
-  wrongSecret(remoteAddress: string): void {
-    this.#endpoint.gate.failed(remoteAddress);
+  /** The connection limiter, to which the HTTP routes report successful and failed authentications. */
+  get gate(): ConnectionGate {
+    return this.#endpoint.gate;
   }
 
   /** The Redis server's advertised `host:port`; `undefined` when it is disabled. */
@@ -253,7 +243,7 @@ export class NodeShell {
   }
 
   #newDashboard(store: () => Store | undefined): DashboardApi {
-    return new DashboardApi({
+    return createDashboardApi({
       coreStatus: () => this.#core.status(readNow()),
       status: () => this.status(),
       view: this.#core.view,
@@ -287,9 +277,9 @@ export class NodeShell {
 
   #newClientLinks({ options }: ShellSetup): ClientLinks {
     return new ClientLinks({
-      nowMs,
+      nowMs: monotonicMs,
       waitedMs: (atMs) => this.#driver.waitedMs(atMs),
-      refusal: (id) => stoppingFailure(options.name, id),
+      refusal: (id) => nodeStopping(options.name, id),
       metrics: this.#requests,
       feed: (input) => this.#clientRouter.feed(input),
       onDenied: (user, remoteAddress, reason) => this.#denials.note(user, remoteAddress, reason),
@@ -300,8 +290,8 @@ export class NodeShell {
   #newPeerLinks({ options, logger }: ShellSetup, generation: number): PeerLinks {
     return new PeerLinks({
       feed: (input) => this.#peerRouter.feed(input),
-      nowMs,
-      refusal: (id) => stoppingFailure(options.name, id),
+      nowMs: monotonicMs,
+      refusal: (id) => nodeStopping(options.name, id),
       self: () => ({ id: options.name, generation, genesisId: this.#core.genesisId }),
       dial: (address, path, onLink, ip) => this.#endpoint.dial({ address, path, onLink, ip }),
       onEvent: (event) => this.#events.fold(event),
@@ -314,14 +304,17 @@ export class NodeShell {
   }
 
   #newSeedDiscovery(ownAddress: string): SeedDiscovery {
-    const ports = seedPorts(ownAddress, {
-      peers: this.#peers,
-      endpoint: this.#endpoint,
-      genesisId: () => this.#core.genesisId,
-      status: () => this.status(),
+    return new SeedDiscovery({
+      ownAddress,
+      hasCluster: () => this.genesisId !== "",
+      liveMembers: () => liveMembers(this.genesisId, this.status()),
+      meet: (at, ip) =>
+        this.#peers.meet(at, ip).catch((error) => {
+          if (this.#endpoint.isSelfDial(error)) return undefined;
+          throw error;
+        }),
       feed: (input) => this.#driver.feed(input),
     });
-    return new SeedDiscovery(ports);
   }
 
   #newDriver(logger: NodeLogger, listener: ShellListener): Driver {
@@ -351,13 +344,8 @@ export class NodeShell {
     });
   }
 
-  #newRedisServer({
-    redis,
-    options,
-    credentials,
-    hashes,
-    logger,
-  }: ShellSetup): RedisServerHandle | undefined {
+  #newRedisServer(setup: ShellSetup): RedisServerHandle | undefined {
+    const { redis, options, credentials, hashes, logger } = setup;
     if (redis === undefined) return undefined;
     return newRedisServer(redis, options, {
       ...{ credentials, hashes, logger },
@@ -386,14 +374,4 @@ export class NodeShell {
     const reasons = [...this.seedErrors()].map(([seed, { message }]) => [seed, message]);
     return { reasons: Object.fromEntries(reasons) };
   }
-}
-
-function nowMs(): number {
-  return readNow().monoMs;
-}
-
-/** The reply to a request that arrives while the node is stopping. */
-function stoppingFailure(nodeName: string, id: number): Failure {
-  const message = `Node ${nodeName} is stopping`;
-  return { kind: "failed", id, code: "ERR_CLOSED", message, applied: "no", elsewhere: true };
 }

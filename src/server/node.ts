@@ -17,7 +17,6 @@ import { CacheError } from "../base/errors.ts";
 import { formatDuration } from "../base/units.ts";
 import type { NodeStatus } from "../core/status.ts";
 import { loadHashes } from "../io/hashes.ts";
-import { clearTimeout, setTimeout } from "../io/timers.ts";
 import type { CreateCore } from "./core-factory.ts";
 import { pageAnswer } from "./dashboard/routes.ts";
 import { advertisedAddress, holdConnections, listen } from "./links/listen.ts";
@@ -30,7 +29,7 @@ import { warnOfMemory } from "./resources/entry-memory.ts";
 import { affordableConnections } from "./resources/file-descriptors.ts";
 import { Credentials } from "./security/credentials.ts";
 import type { Snapshots } from "./snapshots.ts";
-import { deferred, until } from "./wait.ts";
+import { deferred, until, withTimeout } from "./wait.ts";
 
 /** How long a stop waits for requests in flight. Most end within a replica's timeout (150 ms). */
 const DRAIN_MS_MAX = 2_000;
@@ -115,7 +114,7 @@ class NodeServer implements RunningServer {
   readonly address: string;
   readonly url: string;
   readonly #options: ResolvedNodeOptions;
-  readonly #credentials: Credentials;
+  readonly credentials: Credentials;
   readonly #snapshots: Snapshots | undefined;
   readonly #logger: NodeLogger;
   readonly #http: Server;
@@ -147,17 +146,10 @@ class NodeServer implements RunningServer {
         ? undefined
         : await (await import("./snapshots.ts")).Snapshots.open(options.data, { options, hashes, logger });
     try {
-      return await NodeServer.#listen({
-        options,
-        credentials,
-        connectionsMax,
-        hashes,
-        logger,
-        createCore,
-        snapshots,
-      });
+      const prepared = { options, credentials, connectionsMax, hashes, logger, createCore, snapshots };
+      return await NodeServer.#listen(prepared);
     } catch (error) {
-      await snapshots?.abandon();
+      await snapshots?.finish(undefined);
       throw error;
     }
   }
@@ -198,7 +190,7 @@ class NodeServer implements RunningServer {
     this.address = address;
     this.url = `ringhold://${address}`;
     this.#options = options;
-    this.#credentials = setup.credentials;
+    this.credentials = setup.credentials;
     this.#snapshots = setup.snapshots;
     this.#logger = logger;
     this.#http = http;
@@ -213,8 +205,8 @@ class NodeServer implements RunningServer {
     servePages(http, this.#pages(), {
       isSecured: setup.credentials.isSecured,
       accessOf: (name, secret) => setup.credentials.accessOf(name, secret),
-      onWrongSecret: (remoteAddress) => this.#shell.wrongSecret(remoteAddress),
-      onEntitled: (remoteAddress) => this.#shell.entitled(remoteAddress),
+      onWrongSecret: (remoteAddress) => this.#shell.gate.failed(remoteAddress),
+      onEntitled: (remoteAddress) => this.#shell.gate.proved(remoteAddress),
     });
     this.#shell.start(http);
     logger.info({ address, seeds: options.seeds, cluster: options.cluster }, "listening");
@@ -232,10 +224,6 @@ class NodeServer implements RunningServer {
     return this.#shell.redisAddress;
   }
 
-  get credentials(): Pick<Credentials, "secrets" | "tls"> {
-    return this.#credentials;
-  }
-
   status(): NodeStatus {
     return this.#shell.status();
   }
@@ -248,12 +236,10 @@ class NodeServer implements RunningServer {
   async readyWithin(timeoutMs: number): Promise<void> {
     const failed = deferred<never>();
     this.#failStart = failed.reject;
-    const onLate = () => failed.reject(this.#lateError(timeoutMs));
-    const timer = timeoutMs > 0 ? setTimeout(onLate, timeoutMs) : undefined;
+    const outcome = Promise.race([this.ready, failed.promise]);
     try {
-      await Promise.race([this.ready, failed.promise]);
+      await (timeoutMs > 0 ? withTimeout(outcome, timeoutMs, () => this.#lateError(timeoutMs)) : outcome);
     } finally {
-      clearTimeout(timer);
       this.#failStart = undefined;
     }
   }
@@ -292,17 +278,11 @@ class NodeServer implements RunningServer {
   }
 
   async #leaveRing(timeoutMs: number): Promise<void> {
-    const late = deferred<never>();
-    const timer = setTimeout(() => {
+    this.#shell.leave();
+    await withTimeout(this.#released.promise, timeoutMs, () => {
       const text = `Node ${this.id} has not handed its slots over within ${formatDuration(timeoutMs)}`;
-      late.reject(new CacheError("ERR_TIMEOUT", `${text}: ${this.status().verdict}`));
-    }, timeoutMs);
-    try {
-      this.#shell.leave();
-      await Promise.race([this.#released.promise, late.promise]);
-    } finally {
-      clearTimeout(timer);
-    }
+      return new CacheError("ERR_TIMEOUT", `${text}: ${this.status().verdict}`);
+    });
   }
 
   /** Drains and shuts down. Peer links close last, because the final writes still need replicating. */

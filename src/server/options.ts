@@ -29,7 +29,7 @@ import {
 import { isPem } from "../io/pem.ts";
 import { LOG_LEVELS, type LogLevel, type NodeLogger } from "./observability/logger.ts";
 import { resolveSecret, type Secret } from "./security/secret.ts";
-import type { NodeTls, NodeTlsFiles } from "./security/tls.ts";
+import { type NodeTls, type NodeTlsFiles, withHiddenKey } from "./security/tls.ts";
 
 const MEMORY_BYTES_DEFAULT = 256 * 1024 * 1024;
 const MEMORY_BYTES_MIN = 1024 * 1024;
@@ -242,12 +242,8 @@ export function resolveNodeOptions(
     checkType(name, input[name] ?? fallback, "string", "a text");
   const listen = address("listen", input.listen ?? `127.0.0.1:${DEFAULT_PORT}`);
   const advertise = input.advertise === undefined ? undefined : address("advertise", input.advertise);
-  const memoryBytes = bytes(
-    "memory",
-    input.memory ?? MEMORY_BYTES_DEFAULT,
-    MEMORY_BYTES_MIN,
-    MEMORY_BYTES_MAX,
-  );
+  const memory = input.memory ?? MEMORY_BYTES_DEFAULT;
+  const memoryBytes = bytes("memory", memory, MEMORY_BYTES_MIN, MEMORY_BYTES_MAX);
   const valueBytesFallback = Math.min(VALUE_BYTES_DEFAULT, Math.floor(memoryBytes / 4));
   const valueBytesMax = bytes("valueBytesMax", input.valueBytesMax ?? valueBytesFallback, 1, VALUE_BYTES_MAX);
   const seeds = resolveSeeds(input.join ?? []);
@@ -313,32 +309,22 @@ export function resolveNodeOptions(
 }
 
 function checkPairs(input: NodeOptions, options: ResolvedNodeOptions, seeds: readonly string[]): void {
-  if (!options.isFounder && seeds.length === 0) {
+  const { advertise, secret, secretFile, usersFile } = options;
+  const forbid = (option: keyof NodeOptions, when: string): never => {
+    throw invalidOption(option, `left out when ${when}`, input[option]);
+  };
+  if (!options.isFounder && seeds.length === 0)
     throw invalidOption("join", "given when bootstrap is false (name a node of the cluster)", input.join);
-  }
-  if (input.logger !== undefined && input.logLevel !== undefined) {
-    throw invalidOption(
-      "logLevel",
-      "left out when logger is given (the logger has its own level)",
-      input.logLevel,
-    );
-  }
-  if (options.advertise !== undefined && isWildcardHost(options.advertise.host)) {
-    throw invalidOption("advertise", "an address that others can reach", formatAddress(options.advertise));
-  }
-  if (options.snapshotEveryMs !== SNAPSHOT_EVERY_MS_DEFAULT && options.data === undefined) {
-    throw invalidOption("snapshotEvery", "left out when data is not given", input.snapshotEvery);
-  }
-  if (options.redisCluster && options.redis === undefined) {
-    throw invalidOption("redisCluster", "left out when redis is not given", true);
-  }
-  if (options.secret !== undefined && options.secretFile !== undefined) {
-    throw invalidOption("secretFile", "left out when secret is given", options.secretFile);
-  }
-  if (options.secret !== undefined || options.secretFile !== undefined) return;
-  if (options.usersFile !== undefined) {
-    throw invalidOption("usersFile", "left out when there is no secret (nodes need one)", options.usersFile);
-  }
+  if (input.logger !== undefined && input.logLevel !== undefined)
+    forbid("logLevel", "logger is given (the logger has its own level)");
+  if (advertise !== undefined && isWildcardHost(advertise.host))
+    throw invalidOption("advertise", "an address that others can reach", formatAddress(advertise));
+  if (options.snapshotEveryMs !== SNAPSHOT_EVERY_MS_DEFAULT && options.data === undefined)
+    forbid("snapshotEvery", "data is not given");
+  if (options.redisCluster && options.redis === undefined) forbid("redisCluster", "redis is not given");
+  if (secret !== undefined && secretFile !== undefined) forbid("secretFile", "secret is given");
+  if (secret !== undefined || secretFile !== undefined) return;
+  if (usersFile !== undefined) forbid("usersFile", "there is no secret (nodes need one)");
   demandLoopback("listen", options.listen);
   if (options.redis !== undefined) demandLoopback("redis", options.redis);
 }
@@ -362,16 +348,14 @@ export function isWildcardHost(host: string): boolean {
 /** Throws for an unknown or null option, and suggests the nearest known name. */
 function checkNames(prefix: string, input: object, known: readonly string[]): void {
   for (const [name, value] of Object.entries(input)) {
+    const option = `${prefix}${name.slice(0, 100)}`;
     // Reject `null`, which would otherwise be treated as an omitted option.
-    if (value === null)
-      throw invalidOption(`${prefix}${name.slice(0, 100)}`, "left out or given a value", value);
+    if (value === null) throw invalidOption(option, "left out or given a value", value);
     if (known.includes(name)) continue;
     const nearest = nearestName(name, known);
     const hint =
       nearest === undefined ? `known are ${known.join(", ")}` : `did you mean ${prefix}${nearest}?`;
-    throw new CacheError("ERR_INVALID_OPTION", `Unknown option ${prefix}${name.slice(0, 100)}: ${hint}`, {
-      details: { option: `${prefix}${name.slice(0, 100)}` },
-    });
+    throw new CacheError("ERR_INVALID_OPTION", `Unknown option ${option}: ${hint}`, { details: { option } });
   }
 }
 
@@ -461,9 +445,7 @@ function resolvePem(value: NodeTls): NodeTls {
     if (!isGiven)
       throw invalidOption(`tls.${name}`, "a PEM text or bytes", pem === undefined ? pem : typeof pem);
   }
-  const tls = { cert: value.cert, ca: value.ca };
-  // The private key is not enumerable, so that printing the options does not reveal it.
-  return Object.freeze(Object.defineProperty(tls, "key", { value: value.key })) as NodeTls;
+  return withHiddenKey(value);
 }
 
 function resolveTlsFiles(value: NodeTlsFiles): NodeTlsFiles {

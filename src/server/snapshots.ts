@@ -10,7 +10,7 @@ import type { SnapshotsStatus } from "../core/status.ts";
 import { SegmentStore } from "../core/store/segment-store.ts";
 import { NO_WATCH, type Store, type StoreWatch } from "../core/store/store.ts";
 import type { WarmStart } from "../core/warm-start.ts";
-import { DataFolder, folderError } from "../disk/data-folder.ts";
+import { DataFolder, type FolderOwner, folderError } from "../disk/data-folder.ts";
 import { type WriteOptions, type Written, writeSnapshot } from "../disk/snapshot-writer.ts";
 import { monotonicMs, readNow } from "../io/clock.ts";
 import { clearTimeout, setTimeout } from "../io/timers.ts";
@@ -21,6 +21,13 @@ import { entryMemory } from "./resources/entry-memory.ts";
 const NOTHING: WarmStart = Object.freeze({ genesisId: "", wallMs: 0, members: [], rules: [] });
 
 const STOPPING = "This node is stopping, and writes its last snapshot";
+
+/** The node's options and services that snapshots depend on. */
+interface SnapshotsSetup {
+  readonly options: ResolvedNodeOptions;
+  readonly hashes: Hashes;
+  readonly logger: NodeLogger;
+}
 
 /** What the snapshot writer needs from the running node. */
 export interface SnapshotSource {
@@ -54,7 +61,7 @@ export class Snapshots {
   private constructor(
     parts: { readonly folder: DataFolder; readonly store: Store; readonly watch: LateWatch },
     warm: WarmStart,
-    { options, logger }: { readonly options: ResolvedNodeOptions; readonly logger: NodeLogger },
+    { options, logger }: SnapshotsSetup,
   ) {
     this.#folder = parts.folder;
     this.store = parts.store;
@@ -65,14 +72,7 @@ export class Snapshots {
   }
 
   /** Locks the folder and loads the newest snapshot. @throws {CacheError} when the folder is unusable */
-  static async open(
-    path: string,
-    setup: {
-      readonly options: ResolvedNodeOptions;
-      readonly hashes: Hashes;
-      readonly logger: NodeLogger;
-    },
-  ): Promise<Snapshots> {
+  static async open(path: string, setup: SnapshotsSetup): Promise<Snapshots> {
     const { options, hashes, logger } = setup;
     const { name: node, cluster, memoryBytes } = options;
     const owner = { node, cluster };
@@ -131,11 +131,6 @@ export class Snapshots {
     return failure;
   }
 
-  /** Releases the folder without writing a snapshot. */
-  async abandon(): Promise<void> {
-    await this.finish(undefined);
-  }
-
   async #writeLast(lineage: NodeCore["lineage"]): Promise<CacheError | undefined> {
     try {
       await this.#write(lineage, { givesWay: () => false });
@@ -155,8 +150,7 @@ export class Snapshots {
       const written = isDue ? this.write() : Promise.resolve();
       // `#write` has already logged and counted any failure.
       void written.catch(() => {}).finally(() => this.#schedule());
-    }, snapshotEveryMs);
-    this.#timer.unref();
+    }, snapshotEveryMs).unref();
   }
 
   async #write(lineage: NodeCore["lineage"], options: WriteOptions): Promise<Written> {
@@ -194,7 +188,7 @@ export class Snapshots {
 
 async function load(
   folder: DataFolder,
-  owner: { readonly node: string; readonly cluster: string },
+  owner: FolderOwner,
   store: Store,
   logger: NodeLogger,
 ): Promise<WarmStart> {

@@ -3,8 +3,7 @@
 // so each dashboard gets only what it has not seen. An up-to-date dashboard long-polls, because a response
 // costs more than a round.
 
-import type { MemberId, Slot } from "../../base/ids.ts";
-import { SLOT_COUNT } from "../../base/ids.ts";
+import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { ReportMessage } from "../../core/messages/nodes.ts";
 import type { NodeStatus } from "../../core/status.ts";
@@ -141,8 +140,7 @@ export class ClusterReports {
 
   #refresh(): Promise<void> {
     clearTimeout(this.#idle);
-    this.#idle = setTimeout(() => this.#forget(), IDLE_MS);
-    this.#idle.unref();
+    this.#idle = setTimeout(() => this.#forget(), IDLE_MS).unref();
     if (this.#inFlight === undefined && this.#ports.nowMs() - this.#endedMs < FRESH_MS)
       return Promise.resolve();
     this.#inFlight ??= this.#ask().finally(() => {

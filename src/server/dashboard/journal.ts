@@ -21,12 +21,10 @@ export function lineOf(event: NodeEvent): Line | undefined {
       if (event.ringState === "left") return about(event.member, "left", "news");
       if (event.ringState === "evicted") return about(event.member, "was evicted", "bad");
       return undefined;
-    case "memberPlace":
-      return about(
-        event.member,
-        `has weight ${event.weight}${event.zone && ` in zone ${event.zone}`}`,
-        "news",
-      );
+    case "memberPlace": {
+      const zone = event.zone && ` in zone ${event.zone}`;
+      return about(event.member, `has weight ${event.weight}${zone}`, "news");
+    }
     case "duplicateId":
       return about(event.member, `has a duplicate process at ${event.address}`, "bad");
     case "quarantined":

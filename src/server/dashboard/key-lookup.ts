@@ -50,10 +50,8 @@ export class KeyLookup {
     this.#lastId = (this.#lastId + 1) % 2 ** 32;
     const id = this.#lastId;
     const found = await new Promise<Found>((resolve) => {
-      const late = setTimeout(
-        () => resolve({ outcome: "failed", reason: "No answer within 2 s" }),
-        LOOKUP_MS_MAX,
-      );
+      const timeOut = () => resolve({ outcome: "failed", reason: "No answer within 2 s" });
+      const late = setTimeout(timeOut, LOOKUP_MS_MAX);
       this.#waiting.set(id, (answer) => {
         clearTimeout(late);
         resolve(answer);

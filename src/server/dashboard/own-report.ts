@@ -1,10 +1,9 @@
 // Builds this node's dashboard report: current status, plus traffic samples and events since a given time.
 // The only background cost is one sample every few seconds; the rest is computed on request.
 
-import type { Slot } from "../../base/ids.ts";
-import { SLOT_COUNT } from "../../base/ids.ts";
+import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { NodeEvent } from "../../core/events.ts";
-import type { Ring } from "../../core/ring/ring.ts";
 import type { NodeStatus, TrafficStatus } from "../../core/status.ts";
 import type { Store } from "../../core/store/store.ts";
 import type { NodeReport } from "../../dashboard/report.ts";
@@ -18,8 +17,8 @@ import { Samples } from "./samples.ts";
 const CENSUS_MS = 10_000;
 
 export interface OwnReportPorts {
-  status(): NodeStatus;
-  ring(): Ring | undefined;
+  coreStatus(): NodeStatus;
+  readonly view: ClusterView;
   /** The node's store; `undefined` when a test supplies the core. */
   store(): Store | undefined;
   clients(): number;
@@ -64,7 +63,7 @@ export class OwnReport {
     this.#lateMs = Math.max(this.#lateMs, lateMs);
     const atMs = this.nowMs;
     if (!this.#samples.isDue(atMs)) return;
-    const status = this.#ports.status();
+    const status = this.#ports.coreStatus();
     this.#noteSafety(status, atMs);
     const { evictionsTotal, bytes, bytesMax } = status.store;
     this.#samples.add(atMs, {
@@ -78,7 +77,7 @@ export class OwnReport {
   /** Builds the report, with the samples and events after `sinceMs`. */
   make(sinceMs: number): NodeReport {
     const untilMs = this.nowMs;
-    const status = this.#ports.status();
+    const status = this.#ports.coreStatus();
     this.#noteSafety(status, untilMs);
     const { slotsDone, slotsTotal, elapsedMs } = status.change;
     return {
@@ -101,7 +100,7 @@ export class OwnReport {
 
   #censusAt(atMs: number, self: string): Census {
     if (this.#census !== undefined && atMs - this.#census.atMs < CENSUS_MS) return this.#census.of;
-    const [ring, store] = [this.#ports.ring(), this.#ports.store()];
+    const [ring, store] = [this.#ports.view.ring, this.#ports.store()];
     if (ring === undefined || store === undefined) return { prefixes: [], largest: [] };
     const owned: Slot[] = [];
     for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++) if (ring.ownerOf(slot) === self) owned.push(slot);

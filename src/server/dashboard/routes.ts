@@ -51,10 +51,6 @@ export async function pageAnswer(
 }
 
 function json(body: string): Answer {
-  return {
-    status: 200,
-    type: "application/json",
-    body: `${body}\n`,
-    headers: { "cross-origin-resource-policy": "same-origin" },
-  };
+  const headers = { "cross-origin-resource-policy": "same-origin" };
+  return { status: 200, type: "application/json", body: `${body}\n`, headers };
 }

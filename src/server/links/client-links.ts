@@ -12,6 +12,7 @@ import type { Access, Link, LinkHandlers } from "../../io/link.ts";
 import type { PublishEffect } from "../driver.ts";
 import type { RequestKind, RequestMetrics } from "../observability/request-metrics.ts";
 import { objectionTo, visible } from "../security/access.ts";
+import { failuresOf, notApplied } from "./failures.ts";
 import { asKnownTo } from "./legacy-peers.ts";
 
 export interface ClientLinksPorts {
@@ -250,7 +251,7 @@ export class ClientLinks {
         ? "A direct write must name its own client"
         : objectionTo(request, access);
       if (reason === undefined || request.kind === "ping") return true;
-      link.send(forbidden(request.id, reason));
+      link.send(notApplied(request.id, { code: "ERR_FORBIDDEN", message: reason }));
       this.#ports.metrics.observe(kindOf(request), "ERR_FORBIDDEN", 0);
       this.#ports.onDenied(access.user, link.remoteAddress, reason);
       return false;
@@ -270,15 +271,8 @@ export class ClientLinks {
   /** Replaces a reply that exceeds the frame size limit with an ERR_TOO_LARGE failure. */
   #oversized(handle: ClientHandle, message: Message): void {
     if (!("id" in message) || message.kind === "failed") return;
-    const { link } = this.#clients.get(handle) ?? {};
-    link?.send({
-      kind: "failed",
-      id: message.id,
-      code: "ERR_TOO_LARGE",
-      message: "The answer is larger than a frame may be",
-      applied: "no",
-      elsewhere: false,
-    });
+    const text = "The answer is larger than a frame may be";
+    this.#clients.get(handle)?.link.send(notApplied(message.id, { code: "ERR_TOO_LARGE", message: text }));
   }
 
   #forget(handle: ClientHandle): void {
@@ -288,23 +282,6 @@ export class ClientLinks {
     this.#inFlightCount -= client.inFlightCount;
     this.#ports.feed({ kind: "clientClosed", client: handle });
   }
-}
-
-/** One failure per request, for clients that do not support the `overloaded` message. */
-export function failuresOf({ ids, retryAfterMs }: Overloaded): readonly Failure[] {
-  const message = `This node has more to do than it can; try again after ${retryAfterMs} ms`;
-  const failure = {
-    kind: "failed",
-    code: "ERR_OVERLOADED",
-    message,
-    applied: "no",
-    elsewhere: false,
-  } as const;
-  return ids.map((id) => ({ ...failure, id }));
-}
-
-function forbidden(id: number, message: string): Failure {
-  return { kind: "failed", id, code: "ERR_FORBIDDEN", message, applied: "no", elsewhere: false };
 }
 
 /** Filters a reply by the user's ACL, or downgrades it for an older client. */

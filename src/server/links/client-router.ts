@@ -2,7 +2,7 @@
 // replies go to the client links, the Redis server or the dashboard, according to their client handle.
 
 import type { ClientHandle, Input } from "../../core/machine.ts";
-import type { ClientReply, CommandReply, Failure } from "../../core/messages/replies.ts";
+import type { ClientReply, CommandReply } from "../../core/messages/replies.ts";
 import { readNow } from "../../io/clock.ts";
 import type { DashboardApi } from "../dashboard/dashboard-api.ts";
 import { DASHBOARD_HANDLE } from "../dashboard/key-lookup.ts";
@@ -10,7 +10,8 @@ import type { Driver, PublishEffect } from "../driver.ts";
 import type { RedisServerHandle } from "../redis/redis-server.ts";
 import { REDIS_HANDLE } from "../redis/server-handle.ts";
 import type { Snapshots } from "../snapshots.ts";
-import { type ClientLinks, failuresOf } from "./client-links.ts";
+import type { ClientLinks } from "./client-links.ts";
+import { failuresOf, notApplied } from "./failures.ts";
 
 export interface ClientRouterPorts {
   readonly driver: Driver;
@@ -35,14 +36,14 @@ export class ClientRouter {
     const { snapshots, driver } = this.#ports;
     const isForDisk = input.kind === "client" && input.request.kind === "snapshot";
     if (isForDisk && snapshots !== undefined)
-      void this.#writeSnapshot(snapshots, input.client, input.request);
+      void this.#writeSnapshot(snapshots, input.client, input.request.id);
     else driver.feed(input);
   }
 
   /** Delivers a reply of the core to the dashboard, the Redis server or a client link. */
   reply(client: ClientHandle, message: ClientReply, atMs: number, isPart?: boolean): void {
     const ports = this.#ports;
-    if (client === DASHBOARD_HANDLE) ports.dashboard.reply(message);
+    if (client === DASHBOARD_HANDLE) ports.dashboard.lookup.reply(message);
     else if (client !== REDIS_HANDLE) ports.clients.reply(client, message, atMs, isPart);
     else if (message.kind === "topology") ports.redis()?.clusterChanged();
     else if (message.kind !== "overloaded") ports.redis()?.reply(message);
@@ -55,17 +56,10 @@ export class ClientRouter {
     this.#ports.redis()?.clusterChanged();
   }
 
-  async #writeSnapshot(
-    snapshots: Snapshots,
-    client: ClientHandle,
-    { id }: { readonly id: number },
-  ): Promise<void> {
+  async #writeSnapshot(snapshots: Snapshots, client: ClientHandle, id: number): Promise<void> {
     const answer = await snapshots.write().then(
       (): CommandReply => ({ kind: "commanded", id }),
-      (error: Error): Failure => {
-        const { message } = error;
-        return { kind: "failed", id, code: "ERR_UNSUPPORTED", message, applied: "no", elsewhere: false };
-      },
+      ({ message }: Error) => notApplied(id, { code: "ERR_UNSUPPORTED", message }),
     );
     this.#ports.clients.reply(client, answer, readNow().monoMs);
   }

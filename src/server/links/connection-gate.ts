@@ -199,14 +199,12 @@ export class ConnectionGate {
   #source(address: string): Source {
     const known = this.#sources.get(address);
     if (known !== undefined) return known;
-    if (this.#sources.size >= ADDRESSES_MAX) this.#forgetIdle();
+    if (this.#sources.size >= ADDRESSES_MAX) {
+      for (const [other, { open }] of this.#sources) if (open === 0) this.#sources.delete(other);
+    }
     const source = { open: 0, unauthenticated: 0, tokens: FAILURES_MAX, refilledMs: this.#options.nowMs() };
     this.#sources.set(address, source);
     return source;
-  }
-
-  #forgetIdle(): void {
-    for (const [address, { open }] of this.#sources) if (open === 0) this.#sources.delete(address);
   }
 
   #sweepIn(ms: number): NodeJS.Timeout {

@@ -8,11 +8,6 @@ const LOOKUP_MS_MAX = 2_000;
 /** A DNS name with more addresses than this is rejected. */
 const NAME_ADDRESSES_MAX = 256;
 
-const PROBLEMS: Readonly<Record<string, string>> = {
-  ENOTFOUND: "no address is known for that name yet",
-  EAI_AGAIN: "the name could not be looked up",
-};
-
 /** @throws {CacheError} ERR_UNREACHABLE when the name has no address or too many, or the lookup times out */
 export function lookUp(host: string): Promise<readonly string[]> {
   return new Promise((resolve, reject) => {
@@ -22,7 +17,9 @@ export function lookUp(host: string): Promise<readonly string[]> {
       clearTimeout(timer);
       if (error !== null) {
         const code = error.code ?? error.message;
-        fail(`${PROBLEMS[code] ?? "the name could not be looked up"} (${code})`);
+        const problem =
+          code === "ENOTFOUND" ? "no address is known for that name yet" : "the name could not be looked up";
+        fail(`${problem} (${code})`);
       } else if (found.length > NAME_ADDRESSES_MAX) fail(`it has more than ${NAME_ADDRESSES_MAX} addresses`);
       else resolve([...new Set(found.map(({ address }) => address))]);
     };

@@ -5,7 +5,13 @@
 import type { Server } from "node:http";
 import type { CacheError } from "../../base/errors.ts";
 import { readNow } from "../../io/clock.ts";
-import type { DialOptions, Link, LinkHandlers, LocalIdentity } from "../../io/link.ts";
+import {
+  type DialOptions,
+  type Link,
+  type LinkHandlers,
+  type LocalIdentity,
+  NO_HANDLERS,
+} from "../../io/link.ts";
 import { LinkAcceptor, type Refusal } from "../../io/link-acceptor.ts";
 import { dialLink } from "../../io/link-dial.ts";
 import { reachedItself } from "../../wire/handshake.ts";
@@ -17,9 +23,6 @@ import { ConnectionGate } from "./connection-gate.ts";
 
 /** Timeout for DNS lookup, TCP, TLS and handshake together: six round trips of 300 ms. */
 const DIAL_TIMEOUT_MS = 2_000;
-
-/** No-op handlers for a link that is closed as it opens. */
-const NO_HANDLERS: LinkHandlers = Object.freeze({ onMessages: () => {}, onClose: () => {} });
 
 export interface LinkEndpointSetup {
   readonly options: ResolvedNodeOptions;
@@ -93,21 +96,16 @@ export class LinkEndpoint {
   }
 
   /** Opens a link to another node. */
-  dial({
-    address,
-    path,
-    onLink,
-    ip,
-  }: Pick<DialOptions, "address" | "path" | "onLink" | "ip">): Promise<unknown> {
+  dial(target: Pick<DialOptions, "address" | "path" | "onLink" | "ip">): Promise<unknown> {
     return dialLink({
-      ...{ address, ip, path },
+      ...target,
       identity: this.#localIdentity(),
       secret: this.#credentials.secrets,
       tls: this.#credentials.tls,
       timeoutMs: DIAL_TIMEOUT_MS,
       signal: this.#dials.signal,
       limits: this.#limits(),
-      onLink: this.#whileValid(onLink),
+      onLink: this.#whileValid(target.onLink),
     });
   }
 

@@ -26,11 +26,12 @@ import type { Message, PeerMessage } from "../../core/messages/message.ts";
 import type { About, ReportMessage, Secrets } from "../../core/messages/nodes.ts";
 import type { RedisServerMessage } from "../../core/messages/redis-server.ts";
 import type { Failure } from "../../core/messages/replies.ts";
-import type { Access, Link, LinkHandlers } from "../../io/link.ts";
+import { type Access, type Link, type LinkHandlers, NO_HANDLERS } from "../../io/link.ts";
 import { setTimeout } from "../../io/timers.ts";
 import { FORMATION, IS_WARM, ONE_LINK } from "../../wire/handshake.ts";
 import type { SendEffect } from "../driver.ts";
 import { Channel, mayReceive, type NodeMessage } from "./channel.ts";
+import { notApplied } from "./failures.ts";
 
 /** The two kinds of link between nodes: `peer` carries data, and `gossip` carries membership messages. */
 export type NodePath = "peer" | "gossip";
@@ -120,9 +121,7 @@ export class PeerLinks {
   /** Closes all links and drops their queued messages, because this node has abandoned its cluster. */
   unlink(): void {
     const links = this.#allLinks();
-    for (const channels of Object.values(this.#members)) {
-      for (const channel of channels.values()) channel.close();
-    }
+    for (const channel of this.#allChannels()) channel.close();
     for (const link of links) this.#cut(link, "its cluster is over");
     for (const channels of Object.values(this.#members)) channels.clear();
   }
@@ -174,13 +173,12 @@ export class PeerLinks {
       if (channel?.links.every((link) => stale.includes(link)) === true) channel.dialNow();
     }
     if (stale.length === 0) return;
-    const timer = setTimeout(() => {
+    setTimeout(() => {
       for (const link of stale) {
         this.#forget(link);
         link.close();
       }
-    }, RENEW_MS);
-    timer.unref();
+    }, RENEW_MS).unref();
   }
 
   /** The number of open data and gossip links. */
@@ -192,14 +190,16 @@ export class PeerLinks {
   close(): void {
     this.#isClosed = true;
     const links = this.#allLinks();
-    for (const path of ["peer", "gossip"] as const) {
-      for (const channel of this.#members[path].values()) channel.close();
-    }
+    for (const channel of this.#allChannels()) channel.close();
     for (const link of links) link.close();
   }
 
+  #allChannels(): readonly Channel[] {
+    return [...this.#members.peer.values(), ...this.#members.gossip.values()];
+  }
+
   #allLinks(): readonly Link[] {
-    return [...this.#members.peer.values(), ...this.#members.gossip.values()].flatMap(({ links }) => links);
+    return this.#allChannels().flatMap(({ links }) => links);
   }
 
   #memberChannel(path: NodePath, member: MemberId): Channel {
@@ -226,14 +226,7 @@ export class PeerLinks {
     if (message.kind !== "forward") return;
     const { id, request } = message;
     const text = `Node ${member} is of an older version, which does not know this request`;
-    const reply: Failure = {
-      kind: "failed",
-      id: request.id,
-      code: "ERR_UNREACHABLE",
-      message: text,
-      applied: "no",
-      elsewhere: true,
-    };
+    const reply = notApplied(request.id, { code: "ERR_UNREACHABLE", message: text, elsewhere: true });
     this.#ports.feed({ kind: "peer", from: member, message: { kind: "forwarded", id, reply } });
   }
 
@@ -275,7 +268,7 @@ export class PeerLinks {
   #reject(link: Link, { reason }: Rejection): LinkHandlers {
     this.#ports.trace("link turned away", { ...describe(link), reason });
     link.terminate(reason);
-    return IGNORE;
+    return NO_HANDLERS;
   }
 
   #open(link: Link): LinkHandlers {
@@ -319,13 +312,9 @@ export class PeerLinks {
       // are fed singly, so that the peer router can intercept them.
       const data = taken as readonly PeerMessage[];
       if (!isUnbatched(first)) while (end < taken.length && !isUnbatched(taken[end]!)) end++;
+      const batch = end - start === data.length ? data : undefined;
       if (end === start + 1) feed({ kind: "peer", from, message: data[start]! });
-      else
-        feed({
-          kind: "peerBatch",
-          from,
-          messages: end - start === data.length ? data : data.slice(start, end),
-        });
+      else feed({ kind: "peerBatch", from, messages: batch ?? data.slice(start, end) });
       start = end;
     }
   }
@@ -379,13 +368,8 @@ export class PeerLinks {
 /** Whether the message is never batched: gossip, and messages that are handled outside the core. */
 function isUnbatched(message: Message): boolean {
   const { kind } = message;
-  return (
-    isGossip(message) ||
-    kind === "secrets" ||
-    kind === "about" ||
-    isReport(message) ||
-    isForRedisServer(message)
-  );
+  const isForShell = kind === "secrets" || kind === "about" || isReport(message);
+  return isGossip(message) || isForShell || isForRedisServer(message);
 }
 
 /** Whether the message is for the dashboard. */
@@ -437,5 +421,3 @@ function introductionOf({ remote }: Link): Introduction {
 function describe({ path, remote, remoteAddress }: Link): object {
   return { member: remote.id, path, remoteAddress };
 }
-
-const IGNORE: LinkHandlers = Object.freeze({ onMessages: () => {}, onClose: () => {} });

@@ -38,23 +38,17 @@ export class PeerRouter {
 
   /** Delivers an input from a peer link to the component that handles it, by default the core. */
   feed(input: Input): void {
-    if (input.kind === "peer" && isForRedisServer(input.message)) {
-      this.#onRedisMessage(input.from, input.message);
+    const { driver, rotation, dashboard } = this.#ports;
+    if (input.kind === "peer") {
+      const { from, message } = input;
+      if (isForRedisServer(message)) this.#onRedisMessage(from, message);
+      else if (message.kind === "secrets") rotation.noteSecrets(from, message.fingerprints);
+      else if (message.kind === "about") this.#builds.set(from, message.build);
+      else if (isReport(message)) dashboard.reports.hear(from, message);
+      else driver.feed(input);
       return;
     }
-    if (input.kind === "peer" && input.message.kind === "secrets") {
-      this.#ports.rotation.noteSecrets(input.from, input.message.fingerprints);
-      return;
-    }
-    if (input.kind === "peer" && input.message.kind === "about") {
-      this.#builds.set(input.from, input.message.build);
-      return;
-    }
-    if (input.kind === "peer" && isReport(input.message)) {
-      this.#ports.dashboard.hear(input.from, input.message);
-      return;
-    }
-    this.#ports.driver.feed(input);
+    driver.feed(input);
     if (input.kind !== "link" || input.path !== "peer") return;
     if (input.isUp) this.#onLinkUp(input.member);
     else this.#onLinkDown(input.member);

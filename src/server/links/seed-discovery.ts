@@ -15,6 +15,7 @@ import {
 } from "../../base/address.ts";
 import { CacheError } from "../../base/errors.ts";
 import type { Input, Introduction, Sight } from "../../core/machine.ts";
+import type { NodeStatus } from "../../core/status.ts";
 import { lookUp } from "./dns.ts";
 
 /** Maximum concurrent dials to seeds. */
@@ -81,11 +82,8 @@ export class SeedDiscovery {
 
   /** Runs one discovery round, and feeds the result to the core as one `looked` input, within seconds. */
   async look(at: readonly string[]): Promise<void> {
-    const look: Round = {
-      live: this.#ports.liveMembers(),
-      hadCluster: this.#ports.hasCluster(),
-      calls: new Map(),
-    };
+    const ports = this.#ports;
+    const look: Round = { live: ports.liveMembers(), hadCluster: ports.hasCluster(), calls: new Map() };
     const results = await Promise.all(at.map((each) => this.#lookAt(each, look)));
     this.#problems = new Map(
       results.flatMap(({ at: each, problem }) => (problem === undefined ? [] : [[each, problem]])),
@@ -152,6 +150,13 @@ export class SeedDiscovery {
     const isNamed = name === own || name.startsWith(`${own}.`);
     return isNamed && port === parseAddress(this.#ports.ownAddress)?.port && ips.every(isOfThisMachine);
   }
+}
+
+/** The members that are not dead, by address; empty while this node has no cluster. */
+export function liveMembers(genesisId: string, { members }: NodeStatus): ReadonlyMap<string, Introduction> {
+  const live = members.filter(({ liveness }) => liveness !== "dead");
+  const rest = { generation: 0, genesisId, founds: true };
+  return new Map(genesisId === "" ? [] : live.map(({ id, address }) => [address, { id, address, ...rest }]));
 }
 
 function isOfThisMachine(ip: string): boolean {

@@ -1,11 +1,9 @@
 // Turns each core event into a log line (fixed text and level, plus the event's fields), a counter, and a
-// call to the embedding program's listener. `describe` is the single table, and the compiler checks that it
-// covers every event.
+// call to the embedding program's listener. The compiler checks that the two tables cover every event type.
 //
 // Levels: `error` needs an operator, `warn` is a fault that heals by itself, `info` is membership and
 // lifecycle, and `debug` is the rest, including everything that can happen per request.
 
-import { assertNever } from "../../base/assert.ts";
 import type { NodeEvent } from "../../core/events.ts";
 import type { NodeLogger } from "./logger.ts";
 import type { MetricsOptions, MetricWriter } from "./prometheus.ts";
@@ -14,267 +12,151 @@ const STALLED_MS = "stalled_milliseconds_total";
 
 export interface EventDescription {
   readonly level: "error" | "warn" | "info" | "debug";
-  /** The log line's text; the event's fields come with it. */
+  /** The log message. The event's fields are logged beside it. */
   readonly text: string;
-  /** The counter, without prefix: name, unit, kind. */
+  /** The counter's name, without the `ringhold_` prefix. */
   readonly counter: string;
-  /** What the counter counts. */
   readonly help: string;
-  /** What is added to it. @default 1 */
+  /** The amount added to the counter. @default 1 */
   readonly by?: number;
-  /** A label of the counter, and its value: one of a closed set. */
+  /** The counter's label, whose value comes from a closed set. */
   readonly label?: readonly [name: string, value: string];
 }
 
-/** The log line and the counter of an event. Pure. */
+const LOG_LINES: Record<NodeEvent["type"], readonly [level: EventDescription["level"], text: string]> = {
+  memberLiveness: ["info", "member liveness changed"],
+  memberRingState: ["info", "member ring state changed"],
+  memberAddress: ["info", "member address changed"],
+  memberPlace: ["info", "member place changed"],
+  refuted: ["warn", "refuted a suspicion of this node"],
+  duplicateId: ["error", "another process uses this name: stop one of them or give it another name"],
+  forged: ["warn", "refused a forged message: check that this member belongs to the cluster"],
+  quarantined: ["error", "a member is quarantined for forged messages: identify its process"],
+  overload: ["warn", "overloaded: requests of clients are refused"],
+  stalled: ["warn", "event loop stalled"],
+  clockLeapt: ["warn", "the clock leapt forward: it was set, or this machine was paused"],
+  genesis: ["info", "founded a cluster"],
+  waitingForSeeds: ["warn", "no cluster yet: waiting for these nodes"],
+  ringChanged: ["info", "ring changed"],
+  peerReachable: ["info", "peer reachable"],
+  fillStarted: ["info", "filling slots"],
+  fillFinished: ["info", "filled slots"],
+  settled: ["info", "settled"],
+  filledFromFew: [
+    "warn",
+    "slots are in sync again, but were copied from too few replicas: writes may be lost",
+  ],
+  hintStored: ["debug", "hint stored"],
+  hintsReplayed: ["info", "hints replayed"],
+  hintsDropped: ["warn", "hints dropped, their slots will be synced instead"],
+  caughtUp: ["info", "caught up"],
+  readRepaired: ["debug", "read repaired"],
+  writeReissued: ["debug", "write re-issued with a newer version"],
+  writeDeduplicated: ["debug", "repeated write recognised"],
+  noQuorum: ["debug", "no quorum"],
+  clockOff: ["error", "this node's clock is off: it coordinates no writes until the clock is set right"],
+  versionRefused: ["warn", "refused a version from the future: the member's clock is ahead"],
+  evicting: ["warn", "evicting a member that is gone"],
+  leaving: ["info", "leaving"],
+  released: ["info", "left the ring"],
+};
+
+const COUNTERS: Record<NodeEvent["type"], readonly [counter: string, help: string]> = {
+  memberLiveness: ["member_liveness_changes_total", "Changes of a member's liveness in this node's view"],
+  memberRingState: [
+    "member_ring_state_changes_total",
+    "Changes of a member's ring state in this node's view",
+  ],
+  memberAddress: ["member_address_changes_total", "Changes of a member's address"],
+  memberPlace: ["member_place_changes_total", "Changes of a member's weight or zone"],
+  refuted: ["refutations_total", "Suspicions of this node that it answered"],
+  duplicateId: ["duplicate_ids_total", "Times two live processes were seen to use one name"],
+  forged: ["forgeries_refused_total", "Seconds in which a member sent forged messages, by kind"],
+  quarantined: ["quarantines_total", "Times a member was quarantined for forged messages"],
+  overload: [
+    "overload_changes_total",
+    "Times this node began or ceased to refuse requests because it had too many",
+  ],
+  stalled: [STALLED_MS, "Milliseconds for which the event loop was stalled"],
+  clockLeapt: ["clock_leaps_total", "Times the wall clock went forward by a second or more at once"],
+  genesis: ["genesis_total", "Clusters founded or found"],
+  waitingForSeeds: ["seed_waits_total", "Times this node said that it waits for nodes it is to join"],
+  ringChanged: ["ring_changes_total", "Rings this node has used"],
+  peerReachable: ["peer_reachability_changes_total", "Changes of whether a peer's data link works"],
+  fillStarted: ["fills_started_total", "Times this node began to fill slots"],
+  fillFinished: ["filled_entries_total", "Entries copied to fill slots"],
+  settled: ["settled_total", "Rings for which all slots of this node were filled"],
+  filledFromFew: [
+    "slots_filled_from_few_total",
+    "Slots marked in sync although they were copied from too few replicas",
+  ],
+  hintStored: ["hints_stored_total", "Hints stored for unreachable replicas"],
+  hintsReplayed: ["hints_replayed_total", "Hints that reached their target"],
+  hintsDropped: ["hints_dropped_total", "Hints given up, by reason"],
+  caughtUp: ["catch_ups_total", "Times this node fetched what it had missed"],
+  readRepaired: ["read_repairs_total", "Replicas brought up to date by a read"],
+  writeReissued: [
+    "writes_reissued_total",
+    "Writes that a replica refused as not newer and that got a newer version",
+  ],
+  writeDeduplicated: ["writes_deduplicated_total", "Repeated writes answered without writing again"],
+  noQuorum: ["no_quorum_total", "Requests that failed because there was no quorum"],
+  clockOff: ["clock_off_total", "Times this node's clock was found to be off"],
+  versionRefused: ["versions_refused_total", "Versions refused because they were too far ahead"],
+  evicting: ["members_evicted_total", "Members this node took out of the ring"],
+  leaving: ["leaves_total", "Times this node began to leave"],
+  released: ["releases_total", "Times this node had handed everything over"],
+};
+
+const CLOCK_RIGHT: EventDescription = {
+  level: "info",
+  text: "this node's clock is right again",
+  counter: "clock_right_total",
+  help: "Times this node's clock was found to be right again",
+};
+
+/** Returns the log line and the counter of an event. */
 export function describe(event: NodeEvent): EventDescription {
+  const [level, text] = LOG_LINES[event.type];
+  const [counter, help] = COUNTERS[event.type];
+  return { level, text, counter, help, ...detailsOf(event) };
+}
+
+/** The parts of a description that depend on the event's fields. They override the tables. */
+function detailsOf(event: NodeEvent): Partial<EventDescription> | undefined {
   switch (event.type) {
     case "memberLiveness":
-      return {
-        level: "info",
-        text: "member liveness changed",
-        counter: "member_liveness_changes_total",
-        help: "Changes of a member's liveness in this node's view",
-        label: ["liveness", event.liveness],
-      };
+      return { label: ["liveness", event.liveness] };
     case "memberRingState":
-      return {
-        level: "info",
-        text: "member ring state changed",
-        counter: "member_ring_state_changes_total",
-        help: "Changes of a member's ring state in this node's view",
-        label: ["state", event.ringState],
-      };
-    case "memberAddress":
-      return {
-        level: "info",
-        text: "member address changed",
-        counter: "member_address_changes_total",
-        help: "Changes of a member's address",
-      };
-    case "memberPlace":
-      return {
-        level: "info",
-        text: "member place changed",
-        counter: "member_place_changes_total",
-        help: "Changes of a member's weight or zone",
-      };
-    case "refuted":
-      return {
-        level: "warn",
-        text: "refuted a suspicion of this node",
-        counter: "refutations_total",
-        help: "Suspicions of this node that it answered",
-      };
-    case "duplicateId":
-      return {
-        level: "error",
-        text: "another process uses this name: stop one of them or give it another name",
-        counter: "duplicate_ids_total",
-        help: "Times two live processes were seen to use one name",
-      };
+      return { label: ["state", event.ringState] };
     case "forged":
-      return {
-        level: "warn",
-        text: "refused a forged message: check that this member belongs to the cluster",
-        counter: "forgeries_refused_total",
-        help: "Seconds in which a member sent forged messages, by kind",
-        label: ["what", event.what],
-      };
-    case "quarantined":
-      return {
-        level: "error",
-        text: "a member is quarantined for forged messages: identify its process",
-        counter: "quarantines_total",
-        help: "Times a member was quarantined for forged messages",
-      };
+      return { label: ["what", event.what] };
     case "overload":
-      return {
-        level: "warn",
-        text: event.isOverloaded ? "overloaded: requests of clients are refused" : "no longer overloaded",
-        counter: "overload_changes_total",
-        help: "Times this node began or ceased to refuse requests because it had too many",
-        label: ["overloaded", String(event.isOverloaded)],
-      };
-    case "stalled":
-      return {
-        level: "warn",
-        text: "event loop stalled",
-        counter: STALLED_MS,
-        help: "Milliseconds for which the event loop was stalled",
-        by: event.ms,
-      };
-    case "clockLeapt":
-      return {
-        level: "warn",
-        text: "the clock leapt forward: it was set, or this machine was paused",
-        counter: "clock_leaps_total",
-        help: "Times the wall clock went forward by a second or more at once",
-      };
-    case "genesis":
-      return {
-        level: "info",
-        text: event.isFounder ? "founded a cluster" : "found the cluster",
-        counter: "genesis_total",
-        help: "Clusters founded or found",
-      };
-    case "waitingForSeeds":
-      return {
-        level: "warn",
-        text: "no cluster yet: waiting for these nodes",
-        counter: "seed_waits_total",
-        help: "Times this node said that it waits for nodes it is to join",
-      };
-    case "ringChanged":
-      return {
-        level: "info",
-        text: "ring changed",
-        counter: "ring_changes_total",
-        help: "Rings this node has used",
-      };
+      if (event.isOverloaded) return { label: ["overloaded", "true"] };
+      return { text: "no longer overloaded", label: ["overloaded", "false"] };
     case "peerReachable":
-      return {
-        level: "info",
-        text: event.isReachable ? "peer reachable" : "peer unreachable",
-        counter: "peer_reachability_changes_total",
-        help: "Changes of whether a peer's data link works",
-        label: ["reachable", String(event.isReachable)],
-      };
-    case "fillStarted":
-      return {
-        level: "info",
-        text: "filling slots",
-        counter: "fills_started_total",
-        help: "Times this node began to fill slots",
-      };
-    case "fillFinished":
-      return {
-        level: "info",
-        text: "filled slots",
-        counter: "filled_entries_total",
-        help: "Entries copied to fill slots",
-        by: event.entries,
-      };
-    case "settled":
-      return {
-        level: "info",
-        text: "settled",
-        counter: "settled_total",
-        help: "Rings for which all slots of this node were filled",
-      };
-    case "filledFromFew":
-      return {
-        level: "warn",
-        text: "slots are in sync again, but were copied from too few replicas: writes may be lost",
-        counter: "slots_filled_from_few_total",
-        help: "Slots marked in sync although they were copied from too few replicas",
-        by: event.slots,
-      };
-    case "hintStored":
-      return {
-        level: "debug",
-        text: "hint stored",
-        counter: "hints_stored_total",
-        help: "Hints stored for unreachable replicas",
-      };
-    case "hintsReplayed":
-      return {
-        level: "info",
-        text: "hints replayed",
-        counter: "hints_replayed_total",
-        help: "Hints that reached their target",
-        by: event.count,
-      };
-    case "hintsDropped":
-      return {
-        level: "warn",
-        text: "hints dropped, their slots will be synced instead",
-        counter: "hints_dropped_total",
-        help: "Hints given up, by reason",
-        by: event.count,
-        label: ["reason", event.reason],
-      };
-    case "caughtUp":
-      return {
-        level: "info",
-        text: "caught up",
-        counter: "catch_ups_total",
-        help: "Times this node fetched what it had missed",
-      };
-    case "readRepaired":
-      return {
-        level: "debug",
-        text: "read repaired",
-        counter: "read_repairs_total",
-        help: "Replicas brought up to date by a read",
-        by: event.replicas,
-      };
-    case "writeReissued":
-      return {
-        level: "debug",
-        text: "write re-issued with a newer version",
-        counter: "writes_reissued_total",
-        help: "Writes that a replica refused as not newer and that got a newer version",
-      };
-    case "writeDeduplicated":
-      return {
-        level: "debug",
-        text: "repeated write recognised",
-        counter: "writes_deduplicated_total",
-        help: "Repeated writes answered without writing again",
-      };
-    case "noQuorum":
-      return {
-        level: "debug",
-        text: "no quorum",
-        counter: "no_quorum_total",
-        help: "Requests that failed because there was no quorum",
-        label: ["operation", event.write ? "write" : "read"],
-      };
+      if (event.isReachable) return { label: ["reachable", "true"] };
+      return { text: "peer unreachable", label: ["reachable", "false"] };
+    case "genesis":
+      return event.isFounder ? undefined : { text: "found the cluster" };
     case "clockOff":
-      return event.isOff
-        ? {
-            level: "error",
-            text: "this node's clock is off: it coordinates no writes until the clock is set right",
-            counter: "clock_off_total",
-            help: "Times this node's clock was found to be off",
-          }
-        : {
-            level: "info",
-            text: "this node's clock is right again",
-            counter: "clock_right_total",
-            help: "Times this node's clock was found to be right again",
-          };
-    case "versionRefused":
-      return {
-        level: "warn",
-        text: "refused a version from the future: the member's clock is ahead",
-        counter: "versions_refused_total",
-        help: "Versions refused because they were too far ahead",
-      };
-    case "evicting":
-      return {
-        level: "warn",
-        text: "evicting a member that is gone",
-        counter: "members_evicted_total",
-        help: "Members this node took out of the ring",
-      };
-    case "leaving":
-      return {
-        level: "info",
-        text: "leaving",
-        counter: "leaves_total",
-        help: "Times this node began to leave",
-      };
-    case "released":
-      return {
-        level: "info",
-        text: "left the ring",
-        counter: "releases_total",
-        help: "Times this node had handed everything over",
-      };
+      return event.isOff ? undefined : CLOCK_RIGHT;
+    case "stalled":
+      return { by: event.ms };
+    case "fillFinished":
+      return { by: event.entries };
+    case "filledFromFew":
+      return { by: event.slots };
+    case "hintsReplayed":
+      return { by: event.count };
+    case "hintsDropped":
+      return { by: event.count, label: ["reason", event.reason] };
+    case "readRepaired":
+      return { by: event.replicas };
+    case "noQuorum":
+      return { label: ["operation", event.write ? "write" : "read"] };
     default:
-      return assertNever(event);
+      return undefined;
   }
 }
 
@@ -282,10 +164,7 @@ export function describe(event: NodeEvent): EventDescription {
 export class EventFold {
   readonly #logger: NodeLogger;
   readonly #listener: ((event: NodeEvent) => void) | undefined;
-  readonly #counters = new Map<
-    string,
-    { readonly help: string; readonly samples: Map<string, CounterSample> }
-  >();
+  readonly #counters = new Map<string, { help: string; samples: Map<string, CounterSample> }>();
 
   constructor(logger: NodeLogger, listener?: (event: NodeEvent) => void) {
     this.#logger = logger;
@@ -315,12 +194,7 @@ export class EventFold {
       // Prometheus expects seconds. The released name in milliseconds stays for existing dashboards.
       if (counter === STALLED_MS) {
         const seconds = (samples.get("")?.value ?? 0) / 1_000;
-        writer.single(
-          "ringhold_stalled_seconds_total",
-          "counter",
-          "Time the event loop was stalled",
-          seconds,
-        );
+        writer.counter("ringhold_stalled_seconds_total", "Time the event loop was stalled", seconds);
         if (!hasDeprecated) continue;
       }
       const name = `ringhold_${counter}`;

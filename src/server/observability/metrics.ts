@@ -41,28 +41,24 @@ export function metricsPage(
 
 function writeStatus(writer: MetricWriter, status: NodeStatus): void {
   const { store, hints } = status;
+  const { id: node, clusterName: cluster, ringId: ring } = status;
   writer.metric("ringhold_node_info", "gauge", "Always 1; the labels say who this is");
-  writer.sample(
-    "ringhold_node_info",
-    { node: status.id, cluster: status.clusterName, ring: status.ringId },
-    1,
-  );
+  writer.sample("ringhold_node_info", { node, cluster, ring }, 1);
+  const build = status.members.find(({ id }) => id === node)?.build ?? "";
   writer.metric("ringhold_build_info", "gauge", "Always 1; the label says which build this node runs");
-  writer.sample(
-    "ringhold_build_info",
-    { build: status.members.find(({ id }) => id === status.id)?.build ?? "" },
-    1,
-  );
+  writer.sample("ringhold_build_info", { build }, 1);
   const earlier = new Set(Object.values(status.lacking ?? {}).flat());
   const earlierHelp = "Members that have to be upgraded before all new features are enabled";
-  writer.single("ringhold_members_to_upgrade", "gauge", earlierHelp, earlier.size);
-  writer.single("ringhold_ready", "gauge", "1 when in the ring and answering", Number(status.isReady));
-  writer.single("ringhold_safe", "gauge", "1 when every slot has all its copies", Number(status.isSafe));
+  writer.gauge("ringhold_members_to_upgrade", earlierHelp, earlier.size);
+  writer.gauge("ringhold_ready", "1 when in the ring and answering", Number(status.isReady));
+  writer.gauge("ringhold_safe", "1 when every slot has all its copies", Number(status.isSafe));
   writer.metric("ringhold_members", "gauge", "Members in this node's view, by liveness");
   for (const liveness of LIVENESS) {
     const count = status.members.filter((member) => member.liveness === liveness).length;
     writer.sample("ringhold_members", { liveness }, count);
   }
+  const pinnedHelp = "Bytes of pinned entries and locks; writes fail at half of the budget";
+  const skewSeconds = status.clockSkewMs / 1000;
   const gauges: readonly (readonly [string, string, number])[] = [
     ["slots_warming", "Slots of this node that are still being filled", status.slotsWarming],
     ["slots_under_replicated", "Slots of which some copy is missing", status.slotsUnderReplicated],
@@ -70,78 +66,59 @@ function writeStatus(writer: MetricWriter, status: NodeStatus): void {
     ["store_tombstones", "Tombstones of deleted keys", store.tombstones],
     ["store_bytes", "Bytes of entries and what is kept about them", store.bytes],
     ["store_bytes_max", "Memory budget for entries", store.bytesMax],
-    [
-      "store_pinned_bytes",
-      "Bytes of pinned entries and locks; writes fail at half of the budget",
-      store.pinnedBytes ?? 0,
-    ],
+    ["store_pinned_bytes", pinnedHelp, store.pinnedBytes ?? 0],
     ["hints", "Hints held for unreachable replicas", hints.count],
     ["hint_bytes", "Bytes of these hints", hints.bytes],
     ["requests_pending", "Requests in flight on this node", status.pending],
-    [
-      "clock_skew_seconds",
-      "Clock skew of this node relative to the other members",
-      status.clockSkewMs / 1000,
-    ],
+    ["clock_skew_seconds", "Clock skew of this node relative to the other members", skewSeconds],
     ["uptime_seconds", "Since the node started", status.uptimeMs / 1000],
   ];
-  for (const [name, help, value] of gauges) writer.single(`ringhold_${name}`, "gauge", help, value);
-  writer.single(
-    "ringhold_store_evictions_total",
-    "counter",
-    "Values evicted for space",
-    store.evictionsTotal,
-  );
-  writer.single("ringhold_store_expirations_total", "counter", "Values that expired", store.expirationsTotal);
+  for (const [name, help, value] of gauges) writer.gauge(`ringhold_${name}`, help, value);
+  writer.counter("ringhold_store_evictions_total", "Values evicted for space", store.evictionsTotal);
+  writer.counter("ringhold_store_expirations_total", "Values that expired", store.expirationsTotal);
   if (status.secrets !== undefined) {
     const help = "Members whose secrets differ from the majority's";
-    writer.single("ringhold_secrets_behind", "gauge", help, status.secrets.behind.length);
+    writer.gauge("ringhold_secrets_behind", help, status.secrets.behind.length);
   }
   const { entriesTotal, bytesTotal } = status.copied;
-  writer.single("ringhold_copied_entries_total", "counter", "Entries copied from other nodes", entriesTotal);
-  writer.single("ringhold_copied_bytes_total", "counter", "Bytes of these entries", bytesTotal);
+  writer.counter("ringhold_copied_entries_total", "Entries copied from other nodes", entriesTotal);
+  writer.counter("ringhold_copied_bytes_total", "Bytes of these entries", bytesTotal);
 }
 
-function writeSnapshots(
-  writer: MetricWriter,
-  { writtenTotal, failuresTotal, problem }: SnapshotsStatus,
-): void {
-  writer.single("ringhold_snapshots_written_total", "counter", "Snapshots written", writtenTotal);
-  writer.single("ringhold_snapshot_failures_total", "counter", "Snapshots that failed", failuresTotal);
+function writeSnapshots(writer: MetricWriter, snapshots: SnapshotsStatus): void {
+  const { writtenTotal, failuresTotal, problem } = snapshots;
+  writer.counter("ringhold_snapshots_written_total", "Snapshots written", writtenTotal);
+  writer.counter("ringhold_snapshot_failures_total", "Snapshots that failed", failuresTotal);
   const help = "1 when the last snapshot failed, or another node has taken the data folder";
-  writer.single("ringhold_snapshot_failing", "gauge", help, Number(problem !== undefined));
+  writer.gauge("ringhold_snapshot_failing", help, Number(problem !== undefined));
 }
 
 function writeShell(writer: MetricWriter, shell: ShellCounts): void {
-  writer.single("ringhold_clients", "gauge", "Clients connected", shell.clients);
-  writer.single("ringhold_peer_links", "gauge", "Links to other nodes, all paths", shell.peerLinks);
-  writer.single(
-    "ringhold_peer_messages_dropped_total",
-    "counter",
-    "Messages between nodes given up before they were sent",
-    shell.messagesDroppedTotal,
-  );
+  writer.gauge("ringhold_clients", "Clients connected", shell.clients);
+  writer.gauge("ringhold_peer_links", "Links to other nodes, all paths", shell.peerLinks);
+  const droppedHelp = "Messages between nodes given up before they were sent";
+  writer.counter("ringhold_peer_messages_dropped_total", droppedHelp, shell.messagesDroppedTotal);
   writer.metric("ringhold_connections_refused_total", "counter", "Connections turned away, by reason");
   for (const [code, count] of shell.refusalsTotal) {
     writer.sample("ringhold_connections_refused_total", { code }, count);
   }
   const deniedHelp = "Requests refused because their user may not make them";
-  writer.single("ringhold_requests_denied_total", "counter", deniedHelp, shell.deniedTotal);
+  writer.counter("ringhold_requests_denied_total", deniedHelp, shell.deniedTotal);
   if (shell.redis !== undefined) {
     const { connections, commandsTotal } = shell.redis;
-    writer.single("ringhold_redis_connections", "gauge", "Connections of Redis clients", connections);
-    writer.single("ringhold_redis_commands_total", "counter", "Commands of Redis clients", commandsTotal);
+    writer.gauge("ringhold_redis_connections", "Connections of Redis clients", connections);
+    writer.counter("ringhold_redis_commands_total", "Commands of Redis clients", commandsTotal);
   }
   const help = "Maximum event loop lag since the last scrape";
-  writer.single("ringhold_event_loop_late_seconds_max", "gauge", help, shell.loopLateMsMax / 1000);
+  writer.gauge("ringhold_event_loop_late_seconds_max", help, shell.loopLateMsMax / 1000);
 }
 
 function writeProcess(writer: MetricWriter): void {
   const { rss, heapUsed, external } = process.memoryUsage();
   const cpu = process.cpuUsage();
-  writer.single("process_resident_memory_bytes", "gauge", "Resident memory", rss);
-  writer.single("nodejs_heap_size_used_bytes", "gauge", "JavaScript heap in use", heapUsed);
-  writer.single("nodejs_external_memory_bytes", "gauge", "Memory outside the JavaScript heap", external);
+  writer.gauge("process_resident_memory_bytes", "Resident memory", rss);
+  writer.gauge("nodejs_heap_size_used_bytes", "JavaScript heap in use", heapUsed);
+  writer.gauge("nodejs_external_memory_bytes", "Memory outside the JavaScript heap", external);
   const seconds = (cpu.user + cpu.system) / 1e6;
-  writer.single("process_cpu_seconds_total", "counter", "Processor time used", seconds);
+  writer.counter("process_cpu_seconds_total", "Processor time used", seconds);
 }

@@ -22,9 +22,15 @@ export class MetricWriter {
     this.#lines.push(`${name}${pairs.length > 0 ? `{${pairs.join(",")}}` : ""} ${formatValue(value)}`);
   }
 
-  /** A metric with a single sample. */
-  single(name: string, type: "counter" | "gauge", help: string, value: number): void {
-    this.metric(name, type, help);
+  /** Writes a counter that has no labels. */
+  counter(name: string, help: string, value: number): void {
+    this.metric(name, "counter", help);
+    this.sample(name, {}, value);
+  }
+
+  /** Writes a gauge that has no labels. */
+  gauge(name: string, help: string, value: number): void {
+    this.metric(name, "gauge", help);
     this.sample(name, {}, value);
   }
 

@@ -105,11 +105,7 @@ export class RequestMetrics {
         if (count > 0 || outcome === "ok") writer.sample("ringhold_requests_total", { kind, outcome }, count);
       }
     }
-    writer.metric(
-      "ringhold_reads_total",
-      "counter",
-      "Reads of clients answered, by whether a value was there",
-    );
+    writer.metric("ringhold_reads_total", "counter", "Client reads answered, by hit or miss");
     writer.sample("ringhold_reads_total", { result: "hit" }, this.#hits);
     writer.sample("ringhold_reads_total", { result: "miss" }, this.#misses);
     this.hotKeys.write(writer);
@@ -120,11 +116,8 @@ export class RequestMetrics {
       for (const [index, inBucket] of buckets.entries()) {
         count += inBucket;
         const bound = BUCKETS_MS[index];
-        writer.sample(
-          `${name}_bucket`,
-          { kind, le: bound === undefined ? "+Inf" : `${bound / 1000}` },
-          count,
-        );
+        const le = bound === undefined ? "+Inf" : `${bound / 1000}`;
+        writer.sample(`${name}_bucket`, { kind, le }, count);
       }
       writer.sample(`${name}_sum`, { kind }, sumMs / 1000);
       writer.sample(`${name}_count`, { kind }, count);

@@ -20,7 +20,7 @@ export type ReadText = (path: string) => string;
 const BYTES_MAX = 2 ** 50;
 
 /** All limits that apply; none outside Linux. */
-export function memoryLimits(read: ReadText = readText): readonly MemoryLimit[] {
+export function memoryLimits(read: ReadText = readSystemFile): readonly MemoryLimit[] {
   return [...containerLimits(read), ...processLimits(read), ...machineLimits(read)];
 }
 
@@ -106,7 +106,8 @@ function numberOf(text: string, name: string): number {
   return Number(number) * (unit === undefined ? 1 : 1024);
 }
 
-function readText(path: string): string {
+/** Reads a file of /proc or /sys; "" if it cannot be read. */
+export function readSystemFile(path: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch {

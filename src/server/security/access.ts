@@ -65,7 +65,7 @@ export function objectionTo(request: ClientRequest, access: Access): string | un
 }
 
 /** The denial message for a command class on a key; `undefined` when it is allowed. */
-export function onKey(commandClass: CommandClass, key: string, access: Access): string | undefined {
+function onKey(commandClass: CommandClass, key: string, access: Access): string | undefined {
   if (mayUseKey(access.grants, commandClass, key)) return undefined;
   return denied(access, `${commandClass} ${show(key)}`);
 }

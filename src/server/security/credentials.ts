@@ -2,7 +2,7 @@
 // change. An invalid file is logged once, and the previous credentials stay in force.
 
 import { CacheError } from "../../base/errors.ts";
-import { equalGrants } from "../../base/grants.ts";
+import { equalGrants, equalLists } from "../../base/grants.ts";
 import type { Access } from "../../io/link.ts";
 import {
   fingerprint,
@@ -129,13 +129,13 @@ export class Credentials {
   // Each `take` method returns whether the part has changed.
 
   #takeSecret(secret: Secret): boolean {
-    const isSame = isSameList(secret.fingerprints(), this.fingerprints);
+    const isSame = equalLists(secret.fingerprints(), this.fingerprints);
     this.#secret = secret;
     return !isSame;
   }
 
   #takeUsers(users: Users): boolean {
-    const isSame = isSameList(textsOf(users), textsOf(this.#users));
+    const isSame = equalLists(textsOf(users), textsOf(this.#users));
     this.#users = users;
     return !isSame;
   }
@@ -164,10 +164,6 @@ export class Credentials {
     this.#onChange(part);
     return true;
   }
-}
-
-function isSameList(a: readonly string[], b: readonly string[]): boolean {
-  return a.length === b.length && a.every((value, index) => value === b[index]);
 }
 
 function textsOf(users: Users): readonly string[] {

@@ -51,8 +51,7 @@ export class FileWatch {
     if (now !== this.#reported && now === this.#seen && this.#onChange()) this.#reported = now;
     if (this.#seen === STOPPED) return;
     this.#seen = now;
-    this.#timer = setTimeout(() => void this.#poll(), this.#intervalMs);
-    this.#timer.unref();
+    this.#timer = setTimeout(() => void this.#poll(), this.#intervalMs).unref();
   }
 }
 

@@ -4,6 +4,7 @@
 // The majority's list is taken as the cluster's (this node's own when there is no majority); a member with a
 // different list is behind. Fingerprints are sent only over authenticated links.
 
+import { equalLists } from "../../base/grants.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { MemberStatus, SecretsStatus } from "../../core/status.ts";
 
@@ -34,7 +35,7 @@ export class SecretSharing {
     const all = new Map<MemberId, readonly string[]>([[this.#self, own], ...this.#told]);
     const common = mostCommon([...all.values()], own);
     const behind = [...all]
-      .filter(([, list]) => !isSame(list, common))
+      .filter(([, list]) => !equalLists(list, common))
       .map(([member, list]) => ({ member, difference: differenceOf(list, common) }))
       .sort((a, b) => (a.member < b.member ? -1 : 1));
     return { inUse: own[0] ?? "", accepted: own, behind };
@@ -46,10 +47,6 @@ function mostCommon(lists: readonly (readonly string[])[], own: readonly string[
   const counts = new Map<string, number>();
   for (const list of lists) counts.set(list.join(), (counts.get(list.join()) ?? 0) + 1);
   return lists.find((list) => 2 * counts.get(list.join())! > lists.length) ?? own;
-}
-
-function isSame(a: readonly string[], b: readonly string[]): boolean {
-  return a.length === b.length && a.every((name, index) => name === b[index]);
 }
 
 /** Describes how a member's list differs from the majority's, most urgent difference first. */

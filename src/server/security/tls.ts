@@ -33,12 +33,8 @@ export function secureContext({ cert, key, ca }: NodeTls): SecureContextOptions 
 
 /** Options of a TLS server that requests a client certificate but accepts connections without a valid one. */
 export function tlsServerOptions(tls: NodeTls): TlsOptions {
-  return {
-    ...secureContext(tls),
-    requestCert: true,
-    rejectUnauthorized: false,
-    handshakeTimeout: HANDSHAKE_MS_MAX,
-  };
+  const policy = { requestCert: true, rejectUnauthorized: false, handshakeTimeout: HANDSHAKE_MS_MAX };
+  return { ...secureContext(tls), ...policy };
 }
 
 export function isTlsFiles(tls: NodeTls | NodeTlsFiles): tls is NodeTlsFiles {
@@ -47,13 +43,14 @@ export function isTlsFiles(tls: NodeTls | NodeTlsFiles): tls is NodeTlsFiles {
 
 /** Reads the PEM files. @throws {CacheError} ERR_INVALID_OPTION when one is unreadable or they mismatch */
 export function readTlsFiles({ certFile, keyFile, caFile }: NodeTlsFiles): NodeTls {
-  const tls = {
-    cert: readPemFile("tls.certFile", certFile),
-    ca: readPemFile("tls.caFile", caFile),
-  };
-  const key = readPemFile("tls.keyFile", keyFile);
-  // Not enumerable: a private key must not be printed with the options.
-  return checkTls(Object.freeze(Object.defineProperty(tls, "key", { value: key })) as NodeTls);
+  const cert = readPemFile("tls.certFile", certFile);
+  const ca = readPemFile("tls.caFile", caFile);
+  return checkTls(withHiddenKey({ cert, ca, key: readPemFile("tls.keyFile", keyFile) }));
+}
+
+/** Returns a frozen copy whose private key is not enumerable, so that printing it does not reveal the key. */
+export function withHiddenKey({ cert, ca, key }: NodeTls): NodeTls {
+  return Object.freeze(Object.defineProperty({ cert, ca }, "key", { value: key })) as NodeTls;
 }
 
 function readPemFile(option: string, file: string): string {
