@@ -9,9 +9,9 @@
 // would distort intervals that began after it.
 
 /** Smaller wall clock jumps are ignored: they come from a time daemon, or from reading two clocks in turn. */
-const AHEAD_MS_MIN = 100;
+const JUMP_MS_MIN = 100;
 /** Tolerance for the boot clock, which has a resolution of 10 ms. */
-const GRAIN_MS = 20;
+const BOOT_CLOCK_TOLERANCE_MS = 20;
 
 /** Detects suspends and adds their duration to the monotonic clock. */
 export class SteadyClock {
@@ -32,9 +32,9 @@ export class SteadyClock {
   /** Returns the monotonic time plus all time spent in suspend. Never decreases. */
   read(monoMs: number, wallMs: number): number {
     const wallOffsetMs = wallMs - monoMs;
-    const aheadMs = wallOffsetMs - this.#wallOffsetMs;
+    const jumpMs = wallOffsetMs - this.#wallOffsetMs;
     this.#wallOffsetMs = wallOffsetMs;
-    if (Math.abs(aheadMs) > AHEAD_MS_MIN) this.#noteSleep(monoMs, aheadMs);
+    if (Math.abs(jumpMs) > JUMP_MS_MIN) this.#noteSleep(monoMs, jumpMs);
     return monoMs + this.#sleptMs;
   }
 
@@ -43,11 +43,11 @@ export class SteadyClock {
     return this.#sleptMs;
   }
 
-  #noteSleep(monoMs: number, aheadMs: number): void {
+  #noteSleep(monoMs: number, jumpMs: number): void {
     const bootOffsetMs = this.#readBootMs() - monoMs;
     const sleptMs = bootOffsetMs - this.#bootOffsetMs;
     this.#bootOffsetMs = bootOffsetMs;
     // Some containers fake the boot clock, so the wall clock's jump bounds the result.
-    if (sleptMs > GRAIN_MS && aheadMs > 0) this.#sleptMs += Math.min(sleptMs, aheadMs);
+    if (sleptMs > BOOT_CLOCK_TOLERANCE_MS && jumpMs > 0) this.#sleptMs += Math.min(sleptMs, jumpMs);
   }
 }

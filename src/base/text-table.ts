@@ -13,25 +13,25 @@ export type Paint = (look: "bold" | "dim" | "red" | "green" | "yellow", text: st
 export const plainPaint: Paint = (_look, text) => text;
 
 /** Chooses a cell's style, which is applied after padding; `undefined` for none. */
-export type CellLook = (row: number, column: number) => Parameters<Paint>[0] | undefined;
+export type CellStyle = (row: number, column: number) => Parameters<Paint>[0] | undefined;
 
 /** Renders the title row, then one line per row, without trailing spaces. Missing cells are empty. */
 export function renderTable(
   columns: readonly Column[],
   rows: readonly (readonly string[])[],
-  options: { readonly paint?: Paint; readonly look?: CellLook } = {},
+  options: { readonly paint?: Paint; readonly look?: CellStyle } = {},
 ): string[] {
   const paint = options.paint ?? plainPaint;
   const widths = columns.map((column, index) =>
     Math.max(column.title.length, ...rows.map((row) => (row[index] ?? "").length)),
   );
-  const line = (cells: readonly string[], lookOf: (column: number) => ReturnType<CellLook>): string =>
+  const line = (cells: readonly string[], styleOf: (column: number) => ReturnType<CellStyle>): string =>
     columns
       .map((column, index) => {
         const text = cells[index] ?? "";
         const width = index === columns.length - 1 ? 0 : widths[index]!;
         const padded = column.align === "right" ? text.padStart(widths[index]!) : text.padEnd(width);
-        const look = lookOf(index);
+        const look = styleOf(index);
         return look === undefined ? padded : paint(look, padded);
       })
       .join("  ")

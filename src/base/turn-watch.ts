@@ -9,7 +9,7 @@
  * A gap between turns counts as idle time if it exceeds both this and half of the previous turn. Shorter gaps
  * are preemption by the operating system, or the decoding of a large frame.
  */
-const REST_MS = 2;
+const IDLE_GAP_MS = 2;
 
 /** Tracks event-loop turns. Pure: the caller passes monotonic milliseconds. */
 export class TurnWatch {
@@ -18,14 +18,15 @@ export class TurnWatch {
   #endedMs = Number.NEGATIVE_INFINITY;
   #lastMs = 0;
   /** Duration of the previous event loop turn; 0 if the loop has been idle since. */
-  #beforeMs = 0;
+  #previousTurnMs = 0;
 
   /** Records an input. Returns true for a turn's first input; the caller must then call {@link end}. */
   enter(nowMs: number): boolean {
     if (this.#isOpen) return false;
     this.#isOpen = true;
     this.#beganMs = nowMs;
-    this.#beforeMs = nowMs - this.#endedMs <= Math.max(REST_MS, this.#lastMs / 2) ? this.#lastMs : 0;
+    this.#previousTurnMs =
+      nowMs - this.#endedMs <= Math.max(IDLE_GAP_MS, this.#lastMs / 2) ? this.#lastMs : 0;
     return true;
   }
 
@@ -40,11 +41,11 @@ export class TurnWatch {
    * the previous turn, or the request was sent only at that turn's end.
    */
   ownMs(nowMs: number): number {
-    return nowMs - this.#beganMs + this.#beforeMs;
+    return nowMs - this.#beganMs + this.#previousTurnMs;
   }
 
   /** The estimated queueing delay of the current input, in milliseconds. Call after {@link enter}. */
   waitedMs(nowMs: number): number {
-    return nowMs - this.#beganMs + this.#beforeMs / 2;
+    return nowMs - this.#beganMs + this.#previousTurnMs / 2;
   }
 }

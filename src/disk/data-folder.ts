@@ -10,9 +10,9 @@ import { FolderLock, FolderTaken } from "./folder-lock.ts";
 import { DamagedSnapshot, NewerFormat } from "./snapshot-format.ts";
 import { SnapshotReader } from "./snapshot-reader.ts";
 
-const KEPT = 2;
+const SNAPSHOTS_KEPT = 2;
 const NAME = /^snapshot-(\d{16})\.ringhold$/;
-const UNFINISHED = /^snapshot-\d{16}\.ringhold\.part$/;
+const PART_FILE_NAME = /^snapshot-\d{16}\.ringhold\.part$/;
 
 export interface FolderOwner {
   readonly node: string;
@@ -43,7 +43,7 @@ export class DataFolder {
       await mkdir(path, { recursive: true });
       await access(path, constants.R_OK | constants.W_OK | constants.X_OK);
       const own = new DataFolder(path, await FolderLock.take(path, node));
-      for (const name of await readdir(path)) if (UNFINISHED.test(name)) await rm(join(path, name));
+      for (const name of await readdir(path)) if (PART_FILE_NAME.test(name)) await rm(join(path, name));
       own.#latest = (await own.#files()).at(-1);
       return own;
     } catch (error) {
@@ -62,12 +62,12 @@ export class DataFolder {
     onDamaged: (file: string, reason: string) => void,
   ): Promise<SnapshotReader | undefined> {
     for (const file of (await this.#files()).reverse()) {
-      const reader = await openWhole(file, onDamaged);
+      const reader = await openIfComplete(file, onDamaged);
       if (reader === undefined) continue;
       if (reader.head.cluster === cluster) return reader;
       await reader.close();
       const whose = `holds snapshots of the cluster ${reader.head.cluster}, and this node is of ${cluster}`;
-      throw unfit(this.path, `${whose}: give the node a folder of its own`, "cluster");
+      throw unusableFolder(this.path, `${whose}: give the node a folder of its own`, "cluster");
     }
     return undefined;
   }
@@ -102,14 +102,14 @@ export class DataFolder {
       throw error;
     }
     await syncFolder(this.path);
-    for (const old of [...earlier, file].slice(0, -KEPT)) await rm(old, { force: true });
+    for (const old of [...earlier, file].slice(0, -SNAPSHOTS_KEPT)) await rm(old, { force: true });
     return file;
   }
 
   /** The error to report while another node holds the folder's lock; otherwise `undefined`. */
   get loss(): CacheError | undefined {
     const { rival } = this.#lock;
-    return rival === undefined ? undefined : lostTo(this.path, rival);
+    return rival === undefined ? undefined : takenOverError(this.path, rival);
   }
 
   /** Releases the folder's lock. */
@@ -122,7 +122,8 @@ export class DataFolder {
     const state = await this.#lock.check();
     if (state === "own") return;
     const isUnused = state === "missing" && ((await this.#files()).at(-1) ?? "") <= (this.#latest ?? "");
-    if (!isUnused || !(await this.#lock.restore())) throw this.loss ?? lostTo(this.path, "another node");
+    if (!isUnused || !(await this.#lock.restore()))
+      throw this.loss ?? takenOverError(this.path, "another node");
   }
 
   /** The paths of the complete snapshots, oldest first. */
@@ -132,16 +133,20 @@ export class DataFolder {
   }
 }
 
-function lostTo(path: string, rival: string): CacheError {
-  const cure = "restart this node with a folder of its own";
-  return unfit(path, `was taken over by ${rival}, so this node writes no snapshots: ${cure}`, "lost");
+function takenOverError(path: string, rival: string): CacheError {
+  const advice = "restart this node with a folder of its own";
+  return unusableFolder(
+    path,
+    `was taken over by ${rival}, so this node writes no snapshots: ${advice}`,
+    "lost",
+  );
 }
 
 function stampOf(file: string): number {
   return Number(/(\d{16})\.ringhold$/.exec(file)?.[1] ?? 0);
 }
 
-async function openWhole(
+async function openIfComplete(
   file: string,
   onDamaged: (file: string, reason: string) => void,
 ): Promise<SnapshotReader | undefined> {
@@ -149,7 +154,11 @@ async function openWhole(
     return await SnapshotReader.open(file);
   } catch (error) {
     if (error instanceof NewerFormat)
-      throw unfit(file, `${error.message}: start that one, or give this node another folder`, "format");
+      throw unusableFolder(
+        file,
+        `${error.message}: start that one, or give this node another folder`,
+        "format",
+      );
     if (!(error instanceof DamagedSnapshot)) throw folderError(file, error);
     onDamaged(file, error.message);
     return undefined;
@@ -177,13 +186,17 @@ const REASONS: Readonly<Record<string, string>> = {
 export function folderError(path: string, error: unknown): unknown {
   if (error instanceof CacheError) return error;
   if (error instanceof FolderTaken)
-    return unfit(path, `is in use by ${error.message}: every node needs a folder of its own`, "taken");
+    return unusableFolder(
+      path,
+      `is in use by ${error.message}: every node needs a folder of its own`,
+      "taken",
+    );
   const { code } = error as NodeJS.ErrnoException;
   if (code === undefined) return error;
-  return unfit(path, REASONS[code] ?? `cannot be used (${code})`, code, error);
+  return unusableFolder(path, REASONS[code] ?? `cannot be used (${code})`, code, error);
 }
 
-function unfit(path: string, why: string, reason: string, cause?: unknown): CacheError {
+function unusableFolder(path: string, why: string, reason: string, cause?: unknown): CacheError {
   return new CacheError("ERR_INVALID_OPTION", `Option data: ${path} ${why}`, {
     details: { option: "data", reason },
     cause,

@@ -17,7 +17,7 @@ import { clearInterval, setInterval, sleep } from "../io/timers.ts";
 const FILE = "ringhold.lock";
 const TOUCH_MS = 500;
 /** A lock file that has not been touched for this long is stale. */
-const ABANDONED_MS = 2_500;
+const STALE_MS = 2_500;
 
 interface Owner {
   readonly node: string;
@@ -51,7 +51,7 @@ export class FolderLock {
     const startTime = identifyProcess(process.pid)?.startTime ?? "";
     const owner: Owner = { node, machine: machine(), pid: process.pid, startTime };
     const text = JSON.stringify({ ...owner, token: randomBytes(8).toString("hex") });
-    while (!(await isCreated(file, text))) await removeAbandoned(file);
+    while (!(await maybeCreate(file, text))) await removeIfStale(file);
     return new FolderLock(file, text);
   }
 
@@ -71,7 +71,7 @@ export class FolderLock {
 
   /** Recreates a missing lock file. Returns false when another process created one first. */
   async restore(): Promise<boolean> {
-    await isCreated(this.#file, this.#text);
+    await maybeCreate(this.#file, this.#text);
     return (await this.check()) === "own";
   }
 
@@ -87,7 +87,7 @@ export class FolderLock {
   }
 }
 
-async function isCreated(file: string, text: string): Promise<boolean> {
+async function maybeCreate(file: string, text: string): Promise<boolean> {
   try {
     await writeFile(file, text, { flag: "wx", mode: 0o600 });
     return true;
@@ -98,12 +98,12 @@ async function isCreated(file: string, text: string): Promise<boolean> {
 }
 
 /** Deletes the lock file if it is stale. @throws {FolderTaken} when its owner is alive */
-async function removeAbandoned(file: string): Promise<void> {
+async function removeIfStale(file: string): Promise<void> {
   const text = await readText(file);
   if (text === undefined) return;
   const owner = parseOwner(text);
-  const lives = owner?.machine === machine() ? processState(owner) !== "gone" : await isTouched(file);
-  if (lives) throw new FolderTaken(describe(owner));
+  const isAlive = owner?.machine === machine() ? processState(owner) !== "gone" : await isTouched(file);
+  if (isAlive) throw new FolderTaken(describe(owner));
   // Another process may also have found the lock stale, and already replaced it with its own.
   const removed = `${file}.${randomBytes(6).toString("hex")}`;
   await rename(file, removed).catch(ignoreMissing);
@@ -113,7 +113,7 @@ async function removeAbandoned(file: string): Promise<void> {
 
 async function isTouched(file: string): Promise<boolean> {
   const before = await stat(file).catch(ignoreMissing);
-  for (let waitedMs = 0; waitedMs < ABANDONED_MS; waitedMs += TOUCH_MS / 2) {
+  for (let waitedMs = 0; waitedMs < STALE_MS; waitedMs += TOUCH_MS / 2) {
     await sleep(TOUCH_MS / 2);
     const now = await stat(file).catch(ignoreMissing);
     if (now === undefined) return false;

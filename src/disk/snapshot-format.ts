@@ -321,7 +321,7 @@ class EntryReader implements IterableIterator<PackedEntry, undefined> {
     entry.valueAt = entry.keyAt + entry.keyBytes;
     entry.valueBytes = valueBytes === NO_VALUE ? undefined : valueBytes;
     this.#at = entry.valueAt + (entry.valueBytes ?? 0);
-    demand(this.#at <= this.#end && isPossible(entry));
+    demand(this.#at <= this.#end && hasValidFields(entry));
     return this.#result;
   }
 }
@@ -337,7 +337,7 @@ function countEntries(view: DataView): number {
   return count;
 }
 
-function isPossible({ version, expiresAt, opClient, opSeq, format }: PackedEntry): boolean {
+function hasValidFields({ version, expiresAt, opClient, opSeq, format }: PackedEntry): boolean {
   const areCounts = isCount(version) && isCount(expiresAt) && isCount(opClient) && isCount(opSeq);
   return areCounts && version > 0 && format <= 3;
 }

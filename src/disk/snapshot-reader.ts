@@ -118,14 +118,14 @@ async function openFrames(handle: FileHandle): Promise<Opened> {
   checkPreamble(first);
   const last = await readAt(handle, Math.max(0, size - END_BYTES), END_BYTES);
   demand(last.length === END_BYTES && (size & 3) === 0, "is cut short");
-  const end = wholeEnd(last);
+  const end = readEndFrame(last);
   const frames = new FrameReader(handle, PREAMBLE_BYTES);
   const head = await frames.next();
   demand(head.header.kind === FRAME.head && head.isIntact);
   return { head: parseHead(readJson(head.payload)), frames, end, rules: await readRules(handle, end) };
 }
 
-function wholeEnd(bytes: Buffer): SnapshotEnd {
+function readEndFrame(bytes: Buffer): SnapshotEnd {
   try {
     const header = readFrameHeader(bytes, 0);
     demand(header.kind === FRAME.end && isIntact(header, bytes, FRAME_HEADER_BYTES), "is cut short");
@@ -222,7 +222,7 @@ class FrameReader {
     this.#offset = 0;
     this.#next = undefined;
     if (chunk.bytes.length < CHUNK_BYTES) return;
-    this.#next = this.#chunkAt(position + wholeFrames(chunk.bytes), CHUNK_BYTES, free);
+    this.#next = this.#chunkAt(position + completeFramesSize(chunk.bytes), CHUNK_BYTES, free);
     // The error surfaces when the chunk is awaited.
     this.#next.catch(() => {});
   }
@@ -233,7 +233,7 @@ class FrameReader {
 }
 
 /** The total size of the complete frames in `bytes`, according to their length fields. */
-function wholeFrames(bytes: Buffer): number {
+function completeFramesSize(bytes: Buffer): number {
   let at = 0;
   while (at + FRAME_HEADER_BYTES <= bytes.length) {
     const length = bytes.readUInt32LE(at + 4);

@@ -17,10 +17,10 @@ const FLUSH_BYTES = BUFFER_BYTES - 256 * 1024;
 /** Length of a time slice, and so the longest delay of a request, unless a slice encodes a large value. */
 export const SLICE_MS = 0.2;
 /** Sleep after each slice while clients are served: a million entries take about a minute. */
-const REST_MS = 10;
+const SLEEP_MS = 10;
 /** Target time for all slots. A writer behind this pace sleeps less, or large stores would take hours. */
-const PACE_MS = 300_000;
-const REST_MS_MIN = 2;
+const TARGET_DURATION_MS = 300_000;
+const SLEEP_MS_MIN = 2;
 /** Maximum invalidation rules per frame. */
 const RULES_MAX = 1_000;
 
@@ -53,8 +53,8 @@ export async function writeSnapshot(
     const untilMs = monotonicMs() + SLICE_MS;
     while (!walk.isDone && frames.length < FLUSH_BYTES && monotonicMs() < untilMs) walk.step();
     if (frames.length >= FLUSH_BYTES) await output.write(frames.take());
-    const isBehind = monotonicMs() - beganMs > walk.share * PACE_MS;
-    await (givesWay() ? sleep(isBehind ? REST_MS_MIN : REST_MS) : nextTurn());
+    const isBehind = monotonicMs() - beganMs > walk.share * TARGET_DURATION_MS;
+    await (givesWay() ? sleep(isBehind ? SLEEP_MS_MIN : SLEEP_MS) : nextTurn());
   }
   const rulesAt = output.bytes + frames.length;
   for (const rules of store.invalidations.since(0, RULES_MAX)) frames.json(FRAME.rules, rules);

@@ -27,7 +27,7 @@ const UNTRUSTED =
   "its certificate is not of an authority that is trusted here, or it does not show the certificates between the two";
 
 /** Faults in the peer's certificate, by Node's error code. */
-const OBJECTIONS: Readonly<Record<string, string>> = {
+const PEER_CERTIFICATE_ERRORS: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: "its certificate has expired, by the clock here",
   CERT_NOT_YET_VALID: "its certificate is not valid yet, by the clock here",
   ERR_TLS_CERT_ALTNAME_INVALID: "its certificate is not for this address",
@@ -41,7 +41,7 @@ const OBJECTIONS: Readonly<Record<string, string>> = {
 
 /** Explains an error code about the peer's certificate; `undefined` for any other code. */
 export function certificateObjection(code: string): string | undefined {
-  const known = OBJECTIONS[code];
+  const known = PEER_CERTIFICATE_ERRORS[code];
   if (known !== undefined) return known;
   if (/ALERT/.test(code)) return "it ended the TLS handshake";
   return /CERT|CRL|INVALID_CA|PATH_LENGTH|UNABLE_TO|UNSPECIFIED/.test(code)

@@ -38,18 +38,18 @@ export function monotonicMs(): number {
   return readNow().monoMs;
 }
 
-let hasLookedForSleep = false;
+let hasCheckedSuspend = false;
 
-function lookAgain(): void {
-  hasLookedForSleep = false;
+function resetSuspendCheck(): void {
+  hasCheckedSuspend = false;
 }
 
 /** A cheaper {@link monotonicMs}: checks for system sleep only once per synchronous run of code. */
 export function quickMs(): number {
-  if (!hasLookedForSleep) {
-    hasLookedForSleep = true;
+  if (!hasCheckedSuspend) {
+    hasCheckedSuspend = true;
     monotonicMs();
-    queueMicrotask(lookAgain);
+    queueMicrotask(resetSuspendCheck);
   }
   return readMonotonic.call(performance) + (steady?.sleptMs ?? 0);
 }

@@ -72,7 +72,7 @@ export class LinkAcceptor {
   readonly #unread: UnreadOutput;
   readonly #unfinished: UnfinishedInput;
   #pollTimer: NodeJS.Timeout | undefined;
-  readonly #turns = new TurnTaking(() => this.#unread.isFull());
+  readonly #roundRobin = new TurnTaking(() => this.#unread.isFull());
   #isClosed = false;
 
   constructor(options: AcceptorOptions) {
@@ -98,7 +98,7 @@ export class LinkAcceptor {
       const socket = duplex as Socket;
       const isWebSocket = request.headers.upgrade?.toLowerCase() === "websocket";
       if (isWebSocket) this.#onUpgrade(request, socket, head);
-      else answerPlainly(server, request, socket);
+      else answerAsPlainHttp(server, request, socket);
     };
     this.#httpServers.set(server, onUpgrade);
     this.#pollTimer ??= setInterval(() => this.#pollInput(), POLL_INTERVAL_MS).unref();
@@ -129,7 +129,7 @@ export class LinkAcceptor {
       refuseUpgrade(socket, "503 Service Unavailable");
     } else if (path === "client" || !this.#refuseCertificate(path, socket)) {
       this.#webSocketServers.get(path)?.handleUpgrade(request, socket, head, (webSocket) => {
-        this.#shakeHands(webSocket, socket, path);
+        this.#runHandshake(webSocket, socket, path);
       });
     }
   }
@@ -157,7 +157,7 @@ export class LinkAcceptor {
   }
 
   /** Runs the handshake with an unauthenticated peer, under tight size and time limits. */
-  #shakeHands(webSocket: WebSocket, socket: Socket, path: Path): void {
+  #runHandshake(webSocket: WebSocket, socket: Socket, path: Path): void {
     const { secret, findUser, identity } = this.#options;
     const handshake = new AcceptorHandshake(identity(), path, {
       secret: typeof secret === "function" ? secret() : secret,
@@ -204,7 +204,7 @@ export class LinkAcceptor {
       if (step.kind === "send") return;
       end();
       const { remote } = step;
-      const sharing = path === "client" ? { turns: this.#turns, unread: this.#unread } : undefined;
+      const sharing = path === "client" ? { turns: this.#roundRobin, unread: this.#unread } : undefined;
       const limits = this.#limits;
       const register = this.#links;
       const parts = { webSocket, socket, path, remote, limits, sharing, isDialler: false, register };
@@ -243,7 +243,7 @@ const TEXT_FRAME: HandshakeStep = {
 type UpgradeListener = (request: IncomingMessage, duplex: Duplex, head: Buffer) => void;
 
 /** Answers a non-WebSocket upgrade as plain HTTP, then closes the socket, which has left the HTTP parser. */
-function answerPlainly(server: Server | SecureServer, request: IncomingMessage, socket: Socket): void {
+function answerAsPlainHttp(server: Server | SecureServer, request: IncomingMessage, socket: Socket): void {
   const response = new ServerResponse(request);
   response.shouldKeepAlive = false;
   response.assignSocket(socket);

@@ -65,7 +65,7 @@ class Dial {
     const webSocketOptions: ClientOptions & { readonly lookup: LookupFunction } = {
       ...hardening(this.#limits.frameBytesMax[path]),
       followRedirects: false,
-      lookup: ip === undefined ? lookUpSome : answering(ip),
+      lookup: ip === undefined ? lookUpSubset : fixedLookup(ip),
       // WebSocket masking protects naive proxies from browser scripts. No browser speaks this protocol, and a
       // zero mask saves a copy and a pass over every frame at both ends.
       generateMask: (mask) => mask.fill(0),
@@ -101,9 +101,9 @@ class Dial {
     webSocket.on("unexpected-response", (_request, response) => {
       const status = response.statusCode ?? 0;
       // A node at its connection limit answers 503; so does a proxy whose node is down.
-      const isAway = status >= 502 && status <= 504;
+      const isUnavailable = status >= 502 && status <= 504;
       if (status === 401) this.#fail("ERR_UNAUTHORIZED", certificateFaultOf(response.headers[FAULT_HEADER]));
-      else if (isAway) this.#fail("ERR_UNREACHABLE", `it answered with HTTP status ${status}`);
+      else if (isUnavailable) this.#fail("ERR_UNREACHABLE", `it answered with HTTP status ${status}`);
       else this.#fail("ERR_PROTOCOL", `it answered with HTTP status ${status} and is no Ringhold node`);
     });
     // This check comes last, because an abort settles the dial synchronously.
@@ -143,8 +143,8 @@ class Dial {
 
   readonly #onClose = (code: number): void => {
     // WebSocket close codes: 1006 is an abnormal closure, 1001 going away, and 1012 a service restart.
-    const isAway = code === 1006 || code === 1001 || code === 1012;
-    if (isAway) this.#fail("ERR_UNREACHABLE", "it closed the connection in the handshake");
+    const isUnavailable = code === 1006 || code === 1001 || code === 1012;
+    if (isUnavailable) this.#fail("ERR_UNREACHABLE", "it closed the connection in the handshake");
     else this.#fail("ERR_PROTOCOL", `it closed the connection in the handshake with code ${code}`);
   };
 
@@ -201,7 +201,7 @@ class Dial {
 }
 
 /** Resolves a name to at most {@link ADDRESSES_MAX} addresses, from a random offset if it has more. */
-const lookUpSome: LookupFunction = (name, options, callback) => {
+const lookUpSubset: LookupFunction = (name, options, callback) => {
   dns.lookup(name, options, (error, found, family) => {
     if (!Array.isArray(found) || found.length <= ADDRESSES_MAX) {
       callback(error, found, family);
@@ -213,7 +213,7 @@ const lookUpSome: LookupFunction = (name, options, callback) => {
 };
 
 /** A lookup function that resolves every name to `address`. */
-function answering(address: string): LookupFunction {
+function fixedLookup(address: string): LookupFunction {
   const family = isIP(address);
   return (_host, options, callback) => {
     if (options.all === true) callback(null, [{ address, family }]);
@@ -233,8 +233,9 @@ function classify(error: Error): { readonly code: ErrorCode; readonly problem: s
   if (system.startsWith("WS_ERR_")) {
     return { code: "ERR_PROTOCOL", problem: `it sent what is not allowed in the handshake (${system})` };
   }
-  const objection = certificateObjection(system);
-  if (objection !== undefined) return { code: "ERR_UNAUTHORIZED", problem: `${objection} (${system})` };
+  const certificateProblem = certificateObjection(system);
+  if (certificateProblem !== undefined)
+    return { code: "ERR_UNAUTHORIZED", problem: `${certificateProblem} (${system})` };
   if (system === "" && /Sec-WebSocket|Upgrade header|subprotocol/i.test(error.message)) {
     return { code: "ERR_PROTOCOL", problem: `it is no WebSocket server (${error.message})` };
   }

@@ -317,17 +317,22 @@ function asIntroduction({ protocol, identity }: Welcome): Introduction {
 }
 
 function remoteIdentity(
-  said: Pick<Welcome, "identity" | "protocol" | "capabilities">,
+  presented: Pick<Welcome, "identity" | "protocol" | "capabilities">,
   access: Access,
 ): RemoteIdentity {
-  const { ring, ...rest } = said.identity;
-  const { protocol, capabilities } = said;
+  const { ring, ...rest } = presented.identity;
+  const { protocol, capabilities } = presented;
   return Object.freeze({ ...rest, replicas: ring.replicas, protocol, capabilities, access });
 }
 
-/** Refuses with a reply. The peer receives `told`, and the local log `reason`. */
-function refusal(code: ErrorCode, reason: string, told = reason): HandshakeStep {
-  return { kind: "refused", code, reason, frame: encodeHandshake({ type: "refused", code, reason: told }) };
+/** Refuses with a reply. The peer receives `peerReason`, and the local log `reason`. */
+function refusal(code: ErrorCode, reason: string, peerReason = reason): HandshakeStep {
+  return {
+    kind: "refused",
+    code,
+    reason,
+    frame: encodeHandshake({ type: "refused", code, reason: peerReason }),
+  };
 }
 
 /** Refuses without a reply: used for peers that break the protocol, and by the dialer. */

@@ -56,9 +56,9 @@ const UNREAD_BYTES_MIN = 16 * 1024;
 // Maximum requests delivered between two checks of the buffered output; fewer after large replies.
 const PORTION_MESSAGES_MAX = 1_024;
 /** Replies above this size are scheduled round-robin: one costs as much as a hundred small requests. */
-const LARGE_ANSWER_BYTES = 64 * 1024;
+const LARGE_REPLY_BYTES = 64 * 1024;
 /** Decay factor, per reply, of the remembered peak reply size. */
-const ANSWER_DECAY = 0.95;
+const REPLY_PEAK_DECAY = 0.95;
 
 /** A batch of this many messages is sent even while the previous frame is unanswered. */
 const BATCH_MESSAGES = 64;
@@ -129,7 +129,7 @@ export class WebSocketLink implements Link, Writer {
   #batchTimer: NodeJS.Timeout | undefined;
   #portion = 1;
   /** Decaying peak of recent read reply sizes, in bytes. */
-  #answerBytes = 0;
+  #replyBytesPeak = 0;
   /** Received messages held back by backpressure. Only on a link that serves requests. */
   #inbox: readonly Message[] = [];
   #isDelivering = false;
@@ -150,7 +150,7 @@ export class WebSocketLink implements Link, Writer {
     webSocket.on("message", (data, isBinary) => this.#receive(data as Uint8Array, isBinary));
     webSocket.on("error", (error) => {
       this.#reason ??= describeError(error);
-      this.#leaveOpen();
+      this.#stopTraffic();
     });
     webSocket.on("close", (code, reason) => this.#finish(describeClose(code, reason.toString())));
     this.#handlers = onLink(this);
@@ -176,7 +176,8 @@ export class WebSocketLink implements Link, Writer {
   send(message: Message): void {
     if (this.#state !== "open") return;
     const { bytes, items } = costOf(message);
-    if (message.kind === "got") this.#answerBytes = Math.max(bytes, ANSWER_DECAY * this.#answerBytes);
+    if (message.kind === "got")
+      this.#replyBytesPeak = Math.max(bytes, REPLY_PEAK_DECAY * this.#replyBytesPeak);
     const count = this.#queue.push(message);
     this.#queuedBytes += bytes;
     this.#queuedItems += items;
@@ -217,7 +218,7 @@ export class WebSocketLink implements Link, Writer {
   terminate(reason = "terminated"): void {
     if (this.#state === "closed") return;
     this.#reason ??= reason;
-    this.#leaveOpen();
+    this.#stopTraffic();
     this.#parts.webSocket.terminate();
   }
 
@@ -344,14 +345,14 @@ export class WebSocketLink implements Link, Writer {
     }
   }
 
-  #isLarge(): boolean {
-    return this.#answerBytes > LARGE_ANSWER_BYTES;
+  #hasLargeReplies(): boolean {
+    return this.#replyBytesPeak > LARGE_REPLY_BYTES;
   }
 
   /** Delivers received messages, now or in this link's round-robin turn. */
   #scheduleDelivery(): void {
     const { sharing } = this.#parts;
-    if (sharing === undefined || !this.#isLarge()) {
+    if (sharing === undefined || !this.#hasLargeReplies()) {
       this.#deliver();
       return;
     }
@@ -373,7 +374,7 @@ export class WebSocketLink implements Link, Writer {
       start += portion.length;
       this.#handlers?.onMessages(portion);
       this.#choosePortion();
-    } while (!this.#isLarge());
+    } while (!this.#hasLargeReplies());
     this.#inbox = start < this.#inbox.length ? this.#inbox.slice(start) : NO_MESSAGES;
     this.#isDelivering = false;
     const bytes = this.#queuedBytes - bytesBefore;
@@ -393,7 +394,7 @@ export class WebSocketLink implements Link, Writer {
 
   /** Sizes the next portion so that its replies stay below the watermark. Grows slowly, shrinks at once. */
   #choosePortion(): void {
-    const portion = Math.floor(OUTPUT_LOW_BYTES / Math.max(1, this.#answerBytes));
+    const portion = Math.floor(OUTPUT_LOW_BYTES / Math.max(1, this.#replyBytesPeak));
     this.#portion = Math.max(1, Math.min(PORTION_MESSAGES_MAX, 2 * this.#portion, portion));
   }
 
@@ -410,14 +411,14 @@ export class WebSocketLink implements Link, Writer {
 
   #close(code: number, reason: string): void {
     this.#reason ??= reason;
-    this.#leaveOpen();
+    this.#stopTraffic();
     // A paused socket would never see the other side's close.
     if (this.#parts.webSocket.isPaused) this.#parts.webSocket.resume();
     this.#parts.webSocket.close(code, reason.slice(0, CLOSE_REASON_MAX));
   }
 
   /** Stops queueing and delivering messages, and drops those that are buffered. */
-  #leaveOpen(): void {
+  #stopTraffic(): void {
     if (this.#state === "open") this.#state = "closing";
     this.#queue = [];
     this.#queuedBytes = 0;
@@ -431,7 +432,7 @@ export class WebSocketLink implements Link, Writer {
 
   #finish(reason: string): void {
     if (this.#state === "closed") return;
-    this.#leaveOpen();
+    this.#stopTraffic();
     this.#state = "closed";
     this.#parts.register?.delete(this);
     this.#handlers?.onClose(this.#reason ?? reason);

@@ -28,14 +28,14 @@ const PEM = /-----BEGIN ((?:X509 )?CERTIFICATE)-----[^-]+-----END \1-----/g;
 /** Why the peer's certificate is not valid for a node, given the CAs in PEM; `undefined` if it is valid. */
 export function nodeCertificateFault(socket: Duplex, ca: string | Uint8Array): CertificateFault | undefined {
   const chain = socket instanceof TLSSocket ? chainOf(socket) : [];
-  const [shown] = chain;
-  if (shown === undefined) return "missing";
+  const [leaf] = chain;
+  if (leaf === undefined) return "missing";
   const { authorized, authorizationError } = socket as TLSSocket;
   // Node's types declare `authorizationError` as an Error, but it is an error code.
   const problem = String(authorizationError);
   if (!authorized && problem !== NOT_FOR_CLIENTS)
     return /EXPIRED|NOT_YET/.test(problem) ? "date" : "untrusted";
-  if (!isForServers(shown)) return "usage";
+  if (!isForServers(leaf)) return "usage";
   return authorized || isTrusted(chain, authoritiesIn(ca)) ? undefined : "untrusted";
 }
 
@@ -66,18 +66,18 @@ function authoritiesIn(ca: string | Uint8Array): readonly X509Certificate[] {
 
 /** Whether the leaf is itself a trusted CA, or chains to one directly or through intermediates. */
 function isTrusted(
-  [shown, ...between]: readonly X509Certificate[],
+  [leaf, ...intermediates]: readonly X509Certificate[],
   authorities: readonly X509Certificate[],
 ): boolean {
-  if (shown === undefined) return false;
-  if (authorities.some((authority) => authority.raw.equals(shown.raw) || hasSigned(authority, shown)))
+  if (leaf === undefined) return false;
+  if (authorities.some((authority) => authority.raw.equals(leaf.raw) || hasSigned(authority, leaf)))
     return true;
   // OpenSSL may have built a different path with other name constraints, so allow only unconstrained CAs.
-  const unbound = authorities.filter(isUnbound);
-  let current = shown;
-  for (const issuer of between) {
-    if (!isUnbound(issuer) || !hasSigned(issuer, current)) return false;
-    if (unbound.some((authority) => hasSigned(authority, issuer))) return true;
+  const unconstrained = authorities.filter(hasNoNameConstraints);
+  let current = leaf;
+  for (const issuer of intermediates) {
+    if (!hasNoNameConstraints(issuer) || !hasSigned(issuer, current)) return false;
+    if (unconstrained.some((authority) => hasSigned(authority, issuer))) return true;
     current = issuer;
   }
   return false;
@@ -100,7 +100,7 @@ function isForServers({ keyUsage }: X509Certificate): boolean {
   return usages === undefined || usages.includes(SERVER_USAGE);
 }
 
-function isUnbound({ raw }: X509Certificate): boolean {
+function hasNoNameConstraints({ raw }: X509Certificate): boolean {
   return !raw.includes(NAME_CONSTRAINTS);
 }
 

@@ -16,16 +16,16 @@ export type ProcessState = "running" | "paused" | "gone";
 
 /** The identity of the process with this PID; `undefined` if there is none. */
 export function identifyProcess(pid: number): ProcessIdentity | undefined {
-  const facts = readFacts(pid);
-  return facts === undefined || facts.state === "gone" ? undefined : { pid, startTime: facts.startTime };
+  const info = readInfo(pid);
+  return info === undefined || info.state === "gone" ? undefined : { pid, startTime: info.startTime };
 }
 
 /** The state of the identified process; "gone" also when its PID has been reused. */
 export function processState(identity: ProcessIdentity): ProcessState {
-  const facts = readFacts(identity.pid);
-  if (facts === undefined) return "gone";
-  if (identity.startTime !== "" && facts.startTime !== identity.startTime) return "gone";
-  return facts.state;
+  const info = readInfo(identity.pid);
+  if (info === undefined) return "gone";
+  if (identity.startTime !== "" && info.startTime !== identity.startTime) return "gone";
+  return info.state;
 }
 
 /** Signals the process unless its PID has been reused. Returns whether it was signalled. */
@@ -49,17 +49,17 @@ export function residentBytesOf(pid: number): number {
   }
 }
 
-interface Facts {
+interface ProcessInfo {
   readonly startTime: string;
   readonly state: ProcessState;
 }
 
-function readFacts(pid: number): Facts | undefined {
-  return process.platform === "linux" ? readLinuxFacts(pid) : readPsFacts(pid);
+function readInfo(pid: number): ProcessInfo | undefined {
+  return process.platform === "linux" ? readLinuxInfo(pid) : readPsInfo(pid);
 }
 
 /** Parses /proc/PID/stat (proc(5)), counting fields from the last ")": the name may contain anything. */
-function readLinuxFacts(pid: number): Facts | undefined {
+function readLinuxInfo(pid: number): ProcessInfo | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
@@ -71,7 +71,7 @@ function readLinuxFacts(pid: number): Facts | undefined {
   }
 }
 
-function readPsFacts(pid: number): Facts | undefined {
+function readPsInfo(pid: number): ProcessInfo | undefined {
   try {
     const args = ["-o", "state=,lstart=", "-p", String(pid)];
     const line = execFileSync("ps", args, { encoding: "utf8", stdio: ["ignore", "pipe", "ignore"] }).trim();

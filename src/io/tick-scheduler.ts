@@ -31,7 +31,7 @@ export class TickScheduler {
   #holds = 0;
   #isHolding = false;
   #keepsAlive = true;
-  #isOver = false;
+  #isStopped = false;
 
   constructor(ports: TickSchedulerPorts) {
     this.#ports = ports;
@@ -50,7 +50,7 @@ export class TickScheduler {
   }
 
   #release(hold: number): void {
-    if (this.#isOver || hold !== this.#holds) return;
+    if (this.#isStopped || hold !== this.#holds) return;
     this.#isHolding = false;
     // An early tick is harmless, and after a stall one is most likely due.
     this.#ports.tick(0);
@@ -58,7 +58,7 @@ export class TickScheduler {
 
   /** Call after each step. Resets the timer only for an earlier deadline: an early tick is harmless. */
   arm(nowMs: number): void {
-    if (this.#isOver || this.#isHolding) return;
+    if (this.#isStopped || this.#isHolding) return;
     const deadlineMs = this.#ports.deadline();
     if (deadlineMs >= this.#armedForMs) return;
     clearTimeout(this.#timer);
@@ -84,7 +84,7 @@ export class TickScheduler {
 
   /** Stops the scheduler permanently. */
   stop(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
     clearTimeout(this.#timer);
   }
 

@@ -12,20 +12,20 @@ const TURN_BYTES = 256 * 1024;
 const TURN_STEPS_MAX = 64;
 
 /** Poll interval while all connections are blocked. */
-const HELD_UP_MS = 25;
+const BLOCKED_POLL_MS = 25;
 
 /** Does a little work; returns the bytes produced. */
 export type Step = () => number;
 
 /** A FIFO queue of steps, run under a byte and step budget per event loop turn. */
 export class TurnTaking {
-  readonly #isHeldUp: () => boolean;
+  readonly #isBlocked: () => boolean;
   readonly #waiting = new Set<Step>();
   #isDue = false;
 
-  /** @param isHeldUp Whether all steps are blocked at present. */
-  constructor(isHeldUp: () => boolean = () => false) {
-    this.#isHeldUp = isHeldUp;
+  /** @param isBlocked Whether all steps are blocked at present. */
+  constructor(isBlocked: () => boolean = () => false) {
+    this.#isBlocked = isBlocked;
   }
 
   /** Runs the step once in a later loop turn, however often it is queued. */
@@ -50,9 +50,9 @@ export class TurnTaking {
     this.#isDue = false;
     let bytes = 0;
     let steps = 0;
-    if (this.#waiting.size > 0 && this.#isHeldUp()) {
+    if (this.#waiting.size > 0 && this.#isBlocked()) {
       this.#isDue = true;
-      setTimeout(this.#onTurn, HELD_UP_MS).unref();
+      setTimeout(this.#onTurn, BLOCKED_POLL_MS).unref();
       return;
     }
     // A step that queues itself again goes to the back of the queue.

@@ -37,9 +37,10 @@ export class UnreadOutput {
     const before = this.#readers.get(reader);
     this.#bytes += bytes - (before?.bytes ?? 0);
     // A growing buffer is not progress, so such a reader keeps its place.
-    const hasTaken = before === undefined || bytes < before.bytes;
-    if (hasTaken) this.#readers.delete(reader);
-    if (bytes > 0) this.#readers.set(reader, { bytes, sinceMs: hasTaken ? this.#nowMs() : before.sinceMs });
+    const hasProgressed = before === undefined || bytes < before.bytes;
+    if (hasProgressed) this.#readers.delete(reader);
+    if (bytes > 0)
+      this.#readers.set(reader, { bytes, sinceMs: hasProgressed ? this.#nowMs() : before.sinceMs });
   }
 
   /** Whether the limit is still exceeded after closing overdue readers as needed. */

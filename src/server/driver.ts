@@ -61,8 +61,8 @@ export class Driver {
   readonly #scheduler: TickScheduler;
   readonly #pending: Input[] = [];
   #isStepping = false;
-  #isOver = false;
-  #beat: NodeJS.Timeout | undefined;
+  #isStopped = false;
+  #heartbeat: NodeJS.Timeout | undefined;
 
   constructor(core: Machine<Input, Effect>, ports: DriverPorts) {
     this.#core = core;
@@ -76,21 +76,21 @@ export class Driver {
   }
 
   start(): void {
-    this.#beat = setInterval(() => this.#onBeat(), BEAT_MS);
+    this.#heartbeat = setInterval(() => this.#onBeat(), BEAT_MS);
     this.#scheduler.arm(this.#ports.now().monoMs);
   }
 
   /** Stops the driver permanently: no step or effect follows. Idempotent. */
   stop(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
     this.#pending.length = 0;
-    clearInterval(this.#beat);
+    clearInterval(this.#heartbeat);
     this.#scheduler.stop();
   }
 
   /** Feeds one input to the core. During a step, the input is queued until the step's effects are done. */
   feed(input: Input): void {
-    if (this.#isOver) return;
+    if (this.#isStopped) return;
     if (this.#isStepping) {
       this.#pending.push(input);
       if (this.#pending.length > PENDING_MAX)
@@ -112,11 +112,11 @@ export class Driver {
    * `undefined` while a step is running or the driver has stopped: the core must not be queried then.
    */
   look(): Now | undefined {
-    if (this.#isOver || this.#isStepping) return undefined;
+    if (this.#isStopped || this.#isStepping) return undefined;
     const now = this.#ports.now();
     const stallMs = this.#watch.enter(now.monoMs);
     if (stallMs > 0) this.#stalled(stallMs, now);
-    return this.#isOver ? undefined : now;
+    return this.#isStopped ? undefined : now;
   }
 
   /** The estimated time that the current input has waited for the event loop. */
@@ -128,9 +128,9 @@ export class Driver {
     let input: Input | undefined = first;
     let now = firstNow;
     this.#isStepping = true;
-    while (input !== undefined && !this.#isOver) {
+    while (input !== undefined && !this.#isStopped) {
       try {
-        for (const effect of this.#core.step(input, now)) this.#carryOut(effect, now);
+        for (const effect of this.#core.step(input, now)) this.#execute(effect, now);
       } catch (error) {
         this.#fail(error, input.kind);
       }
@@ -140,7 +140,7 @@ export class Driver {
     this.#isStepping = false;
   }
 
-  #carryOut(effect: Effect, now: Now): void {
+  #execute(effect: Effect, now: Now): void {
     const ports = this.#ports;
     if (effect.kind === "send") ports.send(effect);
     else if (effect.kind === "reply") ports.reply(effect.client, effect.message, now.monoMs, effect.isPart);

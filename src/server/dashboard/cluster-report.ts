@@ -116,7 +116,7 @@ export class ClusterReports {
       replicas: status.replicas,
       isSecured: status.secrets !== undefined,
       members: status.members,
-      lacking: status.isSafe ? {} : lackingByOwner(this.#ports.view, status),
+      lacking: status.isSafe ? {} : underReplicatedByOwner(this.#ports.view, status),
       phase: status.change.phase,
       moves: status.change.phase === "none" ? [] : movesOf(this.#ports.view),
       nodes,
@@ -134,7 +134,7 @@ export class ClusterReports {
     if (!this.#asked.delete(from)) return;
     const report = parseReport(Buffer.from(message.text).toString());
     // Use the authenticated member ID, not the one in the report.
-    if (report !== undefined) this.#keep({ ...report, id: from });
+    if (report !== undefined) this.#cache({ ...report, id: from });
     if (this.#asked.size === 0) this.#end();
   }
 
@@ -143,7 +143,7 @@ export class ClusterReports {
     this.#idle = setTimeout(() => this.#forget(), IDLE_MS).unref();
     if (this.#inFlight === undefined && this.#ports.nowMs() - this.#endedMs < FRESH_MS)
       return Promise.resolve();
-    this.#inFlight ??= this.#ask().finally(() => {
+    this.#inFlight ??= this.#poll().finally(() => {
       this.#inFlight = undefined;
       this.#noteChanges();
       this.#endedMs = this.#ports.nowMs();
@@ -166,11 +166,11 @@ export class ClusterReports {
     this.#summary = summary;
   }
 
-  async #ask(): Promise<void> {
+  async #poll(): Promise<void> {
     this.#round++;
     this.#answers.clear();
     const { id: self, members } = this.#ports.status();
-    this.#keep(this.#ports.own(this.#reports.get(self)?.last.untilMs ?? 0));
+    this.#cache(this.#ports.own(this.#reports.get(self)?.last.untilMs ?? 0));
     const known = new Set<string>(members.map((member) => member.id));
     for (const member of this.#reports.keys()) if (!known.has(member)) this.#reports.delete(member);
     const hasHistory = members.length <= MEMBERS_WITH_HISTORY;
@@ -191,7 +191,7 @@ export class ClusterReports {
     });
   }
 
-  #keep(report: NodeReport): void {
+  #cache(report: NodeReport): void {
     const cached = this.#reports.get(report.id) ?? { last: report, round: 0, samples: [], journal: [] };
     this.#reports.set(report.id, cached);
     cached.round = this.#round;
@@ -220,7 +220,10 @@ function newIn({ last, samples, journal }: CachedReport, since: number): NodeRep
 }
 
 /** Under-replicated slots by owner: those with a replica that is not alive or not yet in sync. */
-function lackingByOwner({ ring }: ClusterView, { members }: NodeStatus): Readonly<Record<string, number>> {
+function underReplicatedByOwner(
+  { ring }: ClusterView,
+  { members }: NodeStatus,
+): Readonly<Record<string, number>> {
   const counts: Record<string, number> = {};
   if (ring === undefined) return counts;
   const lacking = new Set(

@@ -51,7 +51,7 @@ export interface ChannelPorts {
   onUnknown(message: NodeMessage): void;
 }
 
-interface Waiting {
+interface QueuedMessage {
   readonly message: NodeMessage;
   readonly bytes: number;
   readonly sinceMs: number;
@@ -65,8 +65,8 @@ export class Channel {
   readonly #links: Link[] = [];
   /** When the newest link opened. */
   #openedMs = 0;
-  #waiting: Waiting[] = [];
-  #waitingBytes = 0;
+  #queue: QueuedMessage[] = [];
+  #queuedBytes = 0;
   /** The address to dial, from the latest send. */
   #address = "";
   #isDialing = false;
@@ -94,7 +94,7 @@ export class Channel {
    * Whether there is no link, queued message or dial, so that discarding the channel loses only its backoff.
    */
   get isIdle(): boolean {
-    return this.#links.length === 0 && this.#waiting.length === 0 && !this.#isDialing;
+    return this.#links.length === 0 && this.#queue.length === 0 && !this.#isDialing;
   }
 
   /** Sends on the open link, or queues the message and schedules a dial. */
@@ -106,7 +106,7 @@ export class Channel {
       this.#sendOn(link, message);
       return;
     }
-    this.#wait(message);
+    this.#enqueue(message);
     this.#dialSoon();
   }
 
@@ -121,9 +121,9 @@ export class Channel {
     const link = this.link;
     if (link === undefined) return;
     this.#dropOld();
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    this.#waitingBytes = 0;
+    const waiting = this.#queue;
+    this.#queue = [];
+    this.#queuedBytes = 0;
     for (const { message } of waiting) this.#sendOn(link, message);
   }
 
@@ -159,7 +159,7 @@ export class Channel {
   close(): void {
     this.#isClosed = true;
     clearTimeout(this.#retryTimer);
-    this.#drop(this.#waiting.length);
+    this.#drop(this.#queue.length);
   }
 
   #dialSoon(): void {
@@ -172,7 +172,7 @@ export class Channel {
     this.#retryTimer = setTimeout(() => {
       this.#retryTimer = undefined;
       this.#dropOld();
-      if (this.#waiting.length > 0 && this.link === undefined) this.dialNow();
+      if (this.#queue.length > 0 && this.link === undefined) this.dialNow();
     }, delayMs);
   }
 
@@ -188,7 +188,7 @@ export class Channel {
     if (this.link !== undefined) return this.flush();
     this.#backOff();
     this.#dropOld();
-    if (this.#waiting.length > 0) this.#dialSoon();
+    if (this.#queue.length > 0) this.#dialSoon();
   }
 
   /** Records a failure, and delays the next dial by 50 to 100 % of the backoff. */
@@ -199,14 +199,14 @@ export class Channel {
     this.#failures++;
   }
 
-  #wait(message: NodeMessage): void {
+  #enqueue(message: NodeMessage): void {
     const bytes = roughBytes(message);
-    this.#waiting.push({ message, bytes, sinceMs: this.#ports.nowMs() });
-    this.#waitingBytes += bytes;
-    let excess = Math.max(0, this.#waiting.length - this.#limits.messagesMax);
-    let excessBytes = this.#waitingBytes - this.#limits.bytesMax;
-    for (let index = 0; index < this.#waiting.length - 1 && excessBytes > 0; index++) {
-      excessBytes -= this.#waiting[index]!.bytes;
+    this.#queue.push({ message, bytes, sinceMs: this.#ports.nowMs() });
+    this.#queuedBytes += bytes;
+    let excess = Math.max(0, this.#queue.length - this.#limits.messagesMax);
+    let excessBytes = this.#queuedBytes - this.#limits.bytesMax;
+    for (let index = 0; index < this.#queue.length - 1 && excessBytes > 0; index++) {
+      excessBytes -= this.#queue[index]!.bytes;
       excess = Math.max(excess, index + 1);
     }
     this.#drop(excess);
@@ -214,14 +214,14 @@ export class Channel {
 
   #dropOld(): void {
     const oldestMs = this.#ports.nowMs() - this.#limits.ageMsMax;
-    const fresh = this.#waiting.findIndex(({ sinceMs }) => sinceMs >= oldestMs);
-    this.#drop(fresh === -1 ? this.#waiting.length : fresh);
+    const fresh = this.#queue.findIndex(({ sinceMs }) => sinceMs >= oldestMs);
+    this.#drop(fresh === -1 ? this.#queue.length : fresh);
   }
 
   /** Drops the `count` oldest queued messages. */
   #drop(count: number): void {
     if (count === 0) return;
-    for (const { bytes } of this.#waiting.splice(0, count)) this.#waitingBytes -= bytes;
+    for (const { bytes } of this.#queue.splice(0, count)) this.#queuedBytes -= bytes;
     this.#ports.onDropped(count);
   }
 }

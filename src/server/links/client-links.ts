@@ -47,7 +47,7 @@ interface Client {
 }
 
 /** The requests that the core is processing now. Most are answered at once and never enter `inFlight`. */
-interface Feeding {
+interface CurrentBatch {
   readonly handle: ClientHandle;
   readonly sinceMs: number;
   readonly requests: readonly ClientRequest[];
@@ -69,9 +69,9 @@ const RETRY_AFTER_MS = 100;
 export class ClientLinks {
   readonly #ports: ClientLinksPorts;
   readonly #clients = new Map<ClientHandle, Client>();
-  #feeding: Feeding | undefined;
+  #batch: CurrentBatch | undefined;
   /** The kind under which synchronous failures are recorded: that of the frame's first request. */
-  #feedingKind: RequestKind = "get";
+  #batchKind: RequestKind = "get";
   #lastHandle = 0;
   #isDraining = false;
   #inFlightCount = 0;
@@ -119,8 +119,8 @@ export class ClientLinks {
     if (isPart) return;
     if (arrival !== undefined) {
       this.#observe(message, arrival.kind, nowMs - arrival.sinceMs);
-    } else if (this.#feeding?.handle === handle) {
-      this.#observe(message, this.#kindAtOnce(message, this.#feeding), nowMs - this.#feeding.sinceMs);
+    } else if (this.#batch?.handle === handle) {
+      this.#observe(message, this.#kindOfSyncReply(message, this.#batch), nowMs - this.#batch.sinceMs);
     }
   }
 
@@ -133,8 +133,8 @@ export class ClientLinks {
   /** Marks a request as answered. Returns `undefined` if it is in the current batch or its ID was reused. */
   #settle(handle: ClientHandle, client: Client, id: number): Arrival | undefined {
     const arrival = client.inFlightCount === 0 ? undefined : client.inFlight?.get(id);
-    if (arrival === undefined && this.#feeding?.handle === handle) {
-      this.#feeding.answered.push(id);
+    if (arrival === undefined && this.#batch?.handle === handle) {
+      this.#batch.answered.push(id);
     } else if (client.inFlightCount > 0) {
       client.inFlight?.delete(id);
       client.inFlightCount--;
@@ -150,20 +150,20 @@ export class ClientLinks {
     else for (const failure of failuresOf(message)) client.link.send(failure);
     for (const id of message.ids) {
       this.#settle(handle, client, id);
-      this.#ports.metrics.observe(this.#feedingKind, "ERR_OVERLOADED", 0);
+      this.#ports.metrics.observe(this.#batchKind, "ERR_OVERLOADED", 0);
     }
   }
 
   /** The request kind for a synchronous reply. */
-  #kindAtOnce(message: CountedReply, feeding: Feeding): RequestKind {
-    if (message.kind === "failed") return this.#feedingKind;
+  #kindOfSyncReply(message: CountedReply, batch: CurrentBatch): RequestKind {
+    if (message.kind === "failed") return this.#batchKind;
     const isAmbiguous =
-      message.kind === "cleared" || (message.kind === "written" && this.#feedingKind === "invalidateAll");
+      message.kind === "cleared" || (message.kind === "written" && this.#batchKind === "invalidateAll");
     if (!isAmbiguous) return REQUEST_OF[message.kind];
-    feeding.kinds ??= new Map(
-      feeding.requests.flatMap((request) => (request.kind === "ping" ? [] : [[request.id, kindOf(request)]])),
+    batch.kinds ??= new Map(
+      batch.requests.flatMap((request) => (request.kind === "ping" ? [] : [[request.id, kindOf(request)]])),
     );
-    return feeding.kinds.get(message.id) ?? "clear";
+    return batch.kinds.get(message.id) ?? "clear";
   }
 
   #observe(message: ClientReply, kind: RequestKind, ms: number): void {
@@ -182,8 +182,8 @@ export class ClientLinks {
   }
 
   /** Closes the matching links. Their clients may reconnect. */
-  closeWhere(isMeant: (access: Access) => boolean): void {
-    for (const { link } of [...this.#clients.values()]) if (isMeant(link.remote.access)) link.close();
+  closeWhere(matches: (access: Access) => boolean): void {
+    for (const { link } of [...this.#clients.values()]) if (matches(link.remote.access)) link.close();
   }
 
   #receive(handle: ClientHandle, client: Client, messages: readonly Message[]): void {
@@ -193,9 +193,9 @@ export class ClientLinks {
     if (requests.length === 0) return;
     const sinceMs = this.#ports.nowMs();
     const waitedMs = this.#ports.waitedMs(sinceMs);
-    const feeding: Feeding = { handle, sinceMs, requests, answered: [], kinds: undefined };
-    this.#feeding = feeding;
-    this.#feedingKind = kindOf(requests[0]!);
+    const batch: CurrentBatch = { handle, sinceMs, requests, answered: [], kinds: undefined };
+    this.#batch = batch;
+    this.#batchKind = kindOf(requests[0]!);
     for (const request of requests) if (request.kind === "get") this.#ports.metrics.hotKeys.read(request.key);
     const { inFlightCount } = client;
     if (inFlightCount > 0 && inFlightCount + requests.length > CONNECTION_PENDING_MAX)
@@ -203,8 +203,8 @@ export class ClientLinks {
     else if (requests.length === 1)
       this.#ports.feed({ kind: "client", client: handle, request: requests[0]!, waitedMs });
     else this.#ports.feed({ kind: "clientBatch", client: handle, requests, waitedMs });
-    this.#feeding = undefined;
-    this.#noteUnanswered(handle, requests, feeding);
+    this.#batch = undefined;
+    this.#noteUnanswered(handle, requests, batch);
   }
 
   /** Handles a frame above the connection's in-flight limit: rejects all but pings and lease releases. */
@@ -220,9 +220,9 @@ export class ClientLinks {
   }
 
   /** Records the requests that the core did not answer synchronously. */
-  #noteUnanswered(handle: ClientHandle, requests: readonly ClientRequest[], feeding: Feeding): void {
+  #noteUnanswered(handle: ClientHandle, requests: readonly ClientRequest[], batch: CurrentBatch): void {
     const client = this.#clients.get(handle);
-    const { answered, sinceMs } = feeding;
+    const { answered, sinceMs } = batch;
     if (client === undefined || answered.length >= requests.length) return;
     const isAnswered = answered.length > 0 ? new Set(answered) : undefined;
     let count = -answered.length;

@@ -105,11 +105,11 @@ export class ConnectionGate {
     server.on("connection", (socket: Socket) => {
       if (!this.#admit(socket, number)) return;
       socket.on("error", ignoreError);
-      const handOn = () => {
+      const passToListeners = () => {
         for (const listener of listeners) listener.call(server, socket);
       };
-      if (isOpen) handOn();
-      else socket.once("readable", () => this.#onFirstBytes(socket, handOn));
+      if (isOpen) passToListeners();
+      else socket.once("readable", () => this.#onFirstBytes(socket, passToListeners));
     });
   }
 
@@ -131,14 +131,14 @@ export class ConnectionGate {
   }
 
   /** Called when an unauthenticated connection has sent its first bytes, or has ended without any. */
-  #onFirstBytes(socket: Socket, handOn: () => void): void {
+  #onFirstBytes(socket: Socket, passToListeners: () => void): void {
     if (socket.readableLength === 0) {
       socket.destroy();
       return;
     }
     this.#turns.next(() => {
       if (socket.destroyed) return 0;
-      handOn();
+      passToListeners();
       return WHOLE_TURN;
     });
   }

@@ -114,7 +114,7 @@ export class PeerLinks {
     }
     const channel = this.#members[path].get(member);
     if (channel === undefined || this.#isClosed) return;
-    for (const link of [...channel.links]) this.#cut(link, "silent");
+    for (const link of [...channel.links]) this.#terminate(link, "silent");
     channel.dialNow();
   }
 
@@ -122,7 +122,7 @@ export class PeerLinks {
   unlink(): void {
     const links = this.#allLinks();
     for (const channel of this.#allChannels()) channel.close();
-    for (const link of links) this.#cut(link, "its cluster is over");
+    for (const link of links) this.#terminate(link, "its cluster is over");
     for (const channels of Object.values(this.#members)) channels.clear();
   }
 
@@ -212,7 +212,7 @@ export class PeerLinks {
     const { nowMs, random, onDropped } = this.#ports;
     const channel = new Channel({
       dial: (address) => this.#dial(address, path, member),
-      onUnknown: (message) => this.#sendBack(member, message),
+      onUnknown: (message) => this.#failUnsupportedForward(member, message),
       ...{ nowMs, random, onDropped },
     });
     channels.set(member, channel);
@@ -222,7 +222,7 @@ export class PeerLinks {
   /**
    * Fails a forwarded request that the member's release does not support, so that another node may run it.
    */
-  #sendBack(member: MemberId, message: NodeMessage): void {
+  #failUnsupportedForward(member: MemberId, message: NodeMessage): void {
     if (message.kind !== "forward") return;
     const { id, request } = message;
     const text = `Node ${member} is of an older version, which does not know this request`;
@@ -236,7 +236,7 @@ export class PeerLinks {
       rejection = this.#rejectionOf(link, true);
       if (rejection !== undefined) return this.#reject(link, rejection);
       // Keep the link for the member that answered, but fail the dial for `member`.
-      if (link.remote.id !== member) rejection = later(`is member ${link.remote.id} now`);
+      if (link.remote.id !== member) rejection = temporary(`is member ${link.remote.id} now`);
       return this.#open(link);
     });
     if (rejection !== undefined) throw new CacheError(rejection.code, `${address} ${rejection.reason}`);
@@ -246,21 +246,21 @@ export class PeerLinks {
   #rejectionOf(link: Link, isDialled: boolean): Rejection | undefined {
     const { id, generation, genesisId, address } = link.remote;
     const self = this.#ports.self();
-    if (this.#isClosed) return later("came while this node was stopping");
-    if (!isMemberId(id)) return never("is not a node");
+    if (this.#isClosed) return temporary("came while this node was stopping");
+    if (!isMemberId(id)) return permanent("is not a node");
     if (id === self.id) {
-      if (generation === self.generation) return never("is this node itself");
+      if (generation === self.generation) return permanent("is this node itself");
       this.#ports.onEvent({ type: "duplicateId", member: id, address });
-      return never(`is another process with this node's name, ${id}: names must differ`);
+      return permanent(`is another process with this node's name, ${id}: names must differ`);
     }
     if (self.genesisId === "" && !isDialled) return TOO_EARLY;
     if (genesisId === "" && isDialled) return CLUSTERLESS;
     if (self.genesisId !== "" && genesisId !== "" && genesisId !== self.genesisId) {
-      return never(`belongs to another cluster (genesis ${genesisId}, here ${self.genesisId})`);
+      return permanent(`belongs to another cluster (genesis ${genesisId}, here ${self.genesisId})`);
     }
     const current = this.#members[link.path as NodePath].get(id)?.link;
     if (current !== undefined && current.remote.generation > generation) {
-      return later(`is an older process of ${id} than the one connected`);
+      return temporary(`is an older process of ${id} than the one connected`);
     }
     return undefined;
   }
@@ -276,9 +276,9 @@ export class PeerLinks {
     const member = link.remote.id as MemberId;
     const channel = this.#memberChannel(path, member);
     const kept = channel.links.filter(({ remote }) => remote.generation === link.remote.generation);
-    const kicked = channel.links.filter((other) => !kept.includes(other));
-    kicked.push(...kept.slice(0, Math.max(0, kept.length - LINKS_MAX + 1)));
-    for (const other of kicked) this.#cut(other, "replaced by a newer connection");
+    const replaced = channel.links.filter((other) => !kept.includes(other));
+    replaced.push(...kept.slice(0, Math.max(0, kept.length - LINKS_MAX + 1)));
+    for (const other of replaced) this.#terminate(other, "replaced by a newer connection");
     this.#ports.trace("link opened", describe(link));
     channel.add(link);
     const { address, capabilities } = link.remote;
@@ -328,7 +328,7 @@ export class PeerLinks {
     const known = this.#ports.self().genesisId;
     if (known !== "") {
       if (genesisId === "" || genesisId === known) return true;
-      this.#cut(link, "it belongs to another cluster");
+      this.#terminate(link, "it belongs to another cluster");
       return false;
     }
     const isTable = messages.some(
@@ -349,7 +349,7 @@ export class PeerLinks {
     });
   }
 
-  #cut(link: Link, reason: string): void {
+  #terminate(link: Link, reason: string): void {
     this.#forget(link);
     link.terminate(reason);
   }
@@ -398,18 +398,18 @@ interface Rejection {
 }
 
 /** A temporary rejection: a later dial may succeed. */
-function later(reason: string): Rejection {
+function temporary(reason: string): Rejection {
   return { code: "ERR_UNREACHABLE", reason };
 }
 
 /** A permanent rejection, which only a configuration change can fix. */
-function never(reason: string): Rejection {
+function permanent(reason: string): Rejection {
   return { code: "ERR_PROTOCOL", reason };
 }
 
 /** Rejects a peer that has no cluster yet. Seed discovery still reports that peer to the core. */
-const CLUSTERLESS = later("knows no cluster yet");
-const TOO_EARLY = later("called before this node knew its cluster");
+const CLUSTERLESS = temporary("knows no cluster yet");
+const TOO_EARLY = temporary("called before this node knew its cluster");
 
 function introductionOf({ remote }: Link): Introduction {
   const { id, generation, address, genesisId, capabilities } = remote;

@@ -19,7 +19,7 @@ import type { NodeStatus } from "../../core/status.ts";
 import { lookUp } from "./dns.ts";
 
 /** Maximum concurrent dials to seeds. */
-const CALLS_MAX = 32;
+const DIALS_MAX = 32;
 
 export interface SeedDiscoveryPorts {
   /** This node's advertised `host:port`. */
@@ -61,7 +61,7 @@ export class SeedDiscovery {
   readonly #ports: SeedDiscoveryPorts;
   readonly #lookUp: (host: string) => Promise<readonly string[]>;
   readonly #waiting: (() => void)[] = [];
-  #calling = 0;
+  #dialsInFlight = 0;
   #problems: ReadonlyMap<string, Error> = new Map();
 
   constructor(ports: SeedDiscoveryPorts) {
@@ -84,14 +84,14 @@ export class SeedDiscovery {
   async look(at: readonly string[]): Promise<void> {
     const ports = this.#ports;
     const look: Round = { live: ports.liveMembers(), hadCluster: ports.hasCluster(), calls: new Map() };
-    const results = await Promise.all(at.map((each) => this.#lookAt(each, look)));
+    const results = await Promise.all(at.map((each) => this.#probeSeed(each, look)));
     this.#problems = new Map(
       results.flatMap(({ at: each, problem }) => (problem === undefined ? [] : [[each, problem]])),
     );
     this.#ports.feed({ kind: "looked", sights: results });
   }
 
-  async #lookAt(at: string, look: Round): Promise<SeedResult> {
+  async #probeSeed(at: string, look: Round): Promise<SeedResult> {
     const answers = await this.#answersAt(at, look).catch((error: Error): Answer[] => [
       { ip: "", who: error },
     ]);
@@ -119,16 +119,16 @@ export class SeedDiscovery {
         const key = formatAddress({ host: ip, port });
         const known = look.live.get(key);
         if (known !== undefined) return { ip, who: known };
-        const call = look.calls.get(key) ?? this.#call(at, ip, look);
+        const call = look.calls.get(key) ?? this.#dial(at, ip, look);
         look.calls.set(key, call);
         return call;
       }),
     );
   }
 
-  async #call(at: string, ip: string, look: Round): Promise<Answer> {
-    if (this.#calling >= CALLS_MAX) await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    this.#calling++;
+  async #dial(at: string, ip: string, look: Round): Promise<Answer> {
+    if (this.#dialsInFlight >= DIALS_MAX) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    this.#dialsInFlight++;
     try {
       // Reaching one member is enough, because its membership table lists the others.
       if (!look.hadCluster && this.#ports.hasCluster()) return { ip, who: new Error("was not called") };
@@ -136,7 +136,7 @@ export class SeedDiscovery {
     } catch (error) {
       return { ip, who: error as Error };
     } finally {
-      this.#calling--;
+      this.#dialsInFlight--;
       this.#waiting.shift()?.();
     }
   }

@@ -171,7 +171,7 @@ function answerTo(
   if (path === "/safez") return pages.safe().then(verdict);
   // DNS rebinding protection: a rebinding page sends no Origin, but its own name as Host. Without a secret,
   // nodes listen on loopback only, so any other Host is rejected.
-  if (!guard.isSecured && !namesThisMachine(host))
+  if (!guard.isSecured && !isLocalHostHeader(host))
     return { status: 403, type: TEXT, body: "Ask at localhost, or by the address\n" };
   // Authenticate before routing, so that a 404 does not reveal which paths exist.
   if (access === undefined) {
@@ -191,7 +191,7 @@ function answerTo(
   return pages.browser?.({ path, query, headers, access }).then((answer) => answer ?? NOT_FOUND) ?? NOT_FOUND;
 }
 
-function namesThisMachine(host = "localhost"): boolean {
+function isLocalHostHeader(host = "localhost"): boolean {
   const address = parseAddress(host);
   return address !== undefined && isLoopbackHost(address.host.toLowerCase());
 }

@@ -30,12 +30,12 @@ export function createLogger(
 ): NodeLogger {
   const options = { level, base: { node: name }, timestamp: pino.stdTimeFunctions.isoTime };
   if (level === "silent") return pino(options, { write: () => {} });
-  const tellGap = (lines: number) =>
+  const logGap = (lines: number) =>
     logger[level === "error" ? "error" : "warn"](
       { lines },
       "lines are missing here: the log could not be written",
     );
-  const logger = pino(options, destination ?? new LogSink(stderrWriter(), tellGap));
+  const logger = pino(options, destination ?? new LogSink(stderrWriter(), logGap));
   return logger;
 }
 

@@ -28,13 +28,13 @@ export interface CredentialRotationPorts {
 export class CredentialRotation {
   readonly #credentials: Credentials;
   readonly #ports: CredentialRotationPorts;
-  readonly #sharing: SecretSharing;
+  readonly #tracker: SecretSharing;
   #behindLogged = "[]";
 
   constructor(self: MemberId, credentials: Credentials, ports: CredentialRotationPorts) {
     this.#credentials = credentials;
     this.#ports = ports;
-    this.#sharing = new SecretSharing(self);
+    this.#tracker = new SecretSharing(self);
   }
 
   /** Starts to watch the credentials for changes. */
@@ -49,7 +49,7 @@ export class CredentialRotation {
   /** The state of secret rotation; `undefined` when the node is not secured. */
   status(members: readonly MemberStatus[]): SecretsStatus | undefined {
     if (!this.#credentials.isSecured) return undefined;
-    return this.#sharing.status(this.#credentials.fingerprints, members);
+    return this.#tracker.status(this.#credentials.fingerprints, members);
   }
 
   /** Sends this node's fingerprints to a member that has just connected. */
@@ -59,7 +59,7 @@ export class CredentialRotation {
 
   /** Logs the members whose secrets differ from the majority's, when that set changes. */
   noteSecrets(member: MemberId, fingerprints: readonly string[]): void {
-    this.#sharing.heard(member, fingerprints);
+    this.#tracker.heard(member, fingerprints);
     const behind = this.#ports.status().secrets?.behind ?? [];
     const text = JSON.stringify(behind);
     if (text === this.#behindLogged) return;

@@ -44,13 +44,13 @@ export class Credentials {
    *
    * @throws {CacheError} ERR_INVALID_OPTION naming the file that cannot be used, and why
    */
-  constructor(options: CredentialOptions, logger: NodeLogger, lookIntervalMs?: number) {
+  constructor(options: CredentialOptions, logger: NodeLogger, pollIntervalMs?: number) {
     const { secret, secretFile, usersFile, tls } = options;
     this.#options = options;
     this.#logger = logger;
     const tlsFiles = tls !== undefined && isTlsFiles(tls) ? [tls.certFile, tls.keyFile, tls.caFile] : [];
     const files = [secretFile, usersFile, ...tlsFiles].filter((file) => file !== undefined);
-    this.#watch = new FileWatch(files, () => this.reload(), lookIntervalMs);
+    this.#watch = new FileWatch(files, () => this.reload(), pollIntervalMs);
     this.#secret = secretFile === undefined ? secret : readSecretFile(secretFile);
     this.#users = usersFile === undefined ? new Map() : readUsersFile(usersFile);
     this.#tls = tls === undefined ? undefined : isTlsFiles(tls) ? readTlsFiles(tls) : checkTls(tls);

@@ -14,7 +14,7 @@ const MEMBERS_MAX = 4_096;
 /** Records each member's secret fingerprints, and finds the members that differ from the majority. */
 export class SecretSharing {
   readonly #self: MemberId;
-  readonly #told = new Map<MemberId, readonly string[]>();
+  readonly #fingerprints = new Map<MemberId, readonly string[]>();
 
   constructor(self: MemberId) {
     this.#self = self;
@@ -22,7 +22,8 @@ export class SecretSharing {
 
   /** Records the fingerprints of a member's secrets, the active one first. */
   heard(member: MemberId, fingerprints: readonly string[]): void {
-    if (this.#told.has(member) || this.#told.size < MEMBERS_MAX) this.#told.set(member, fingerprints);
+    if (this.#fingerprints.has(member) || this.#fingerprints.size < MEMBERS_MAX)
+      this.#fingerprints.set(member, fingerprints);
   }
 
   /**
@@ -30,10 +31,11 @@ export class SecretSharing {
    * members, but not suspected ones, which do not resend their fingerprints on recovery.
    */
   status(own: readonly string[], members: readonly Pick<MemberStatus, "id" | "liveness">[]): SecretsStatus {
-    const there = new Set(members.filter(({ liveness }) => liveness !== "dead").map(({ id }) => id));
-    for (const member of this.#told.keys()) if (!there.has(member)) this.#told.delete(member);
-    const all = new Map<MemberId, readonly string[]>([[this.#self, own], ...this.#told]);
-    const common = mostCommon([...all.values()], own);
+    const present = new Set(members.filter(({ liveness }) => liveness !== "dead").map(({ id }) => id));
+    for (const member of this.#fingerprints.keys())
+      if (!present.has(member)) this.#fingerprints.delete(member);
+    const all = new Map<MemberId, readonly string[]>([[this.#self, own], ...this.#fingerprints]);
+    const common = majorityList([...all.values()], own);
     const behind = [...all]
       .filter(([, list]) => !equalLists(list, common))
       .map(([member, list]) => ({ member, difference: differenceOf(list, common) }))
@@ -43,7 +45,7 @@ export class SecretSharing {
 }
 
 /** The fingerprint list held by a majority of members; this node's own list if there is no majority. */
-function mostCommon(lists: readonly (readonly string[])[], own: readonly string[]): readonly string[] {
+function majorityList(lists: readonly (readonly string[])[], own: readonly string[]): readonly string[] {
   const counts = new Map<string, number>();
   for (const list of lists) counts.set(list.join(), (counts.get(list.join()) ?? 0) + 1);
   return lists.find((list) => 2 * counts.get(list.join())! > lists.length) ?? own;
