@@ -8,7 +8,7 @@ export function assert(condition: boolean, expected: string): asserts condition 
 
 /** Marks the unreachable end of a `switch` over a tagged union. */
 export function assertNever(value: never): never {
-  throw new AssertionError(`no other case, received ${JSON.stringify(value)}`);
+  throw new AssertionError(`every case of the switch to be handled, received ${JSON.stringify(value)}`);
 }
 
 /** Thrown by {@link assert}: a bug in Ringhold, not an operating error. */

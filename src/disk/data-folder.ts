@@ -66,7 +66,7 @@ export class DataFolder {
       if (reader === undefined) continue;
       if (reader.head.cluster === cluster) return reader;
       await reader.close();
-      const whose = `holds snapshots of the cluster ${reader.head.cluster}, and this node is of ${cluster}`;
+      const whose = `holds snapshots of the cluster ${reader.head.cluster}, but this node belongs to ${cluster}`;
       throw unusableFolder(this.path, `${whose}: give the node a folder of its own`, "cluster");
     }
     return undefined;
@@ -156,7 +156,7 @@ async function openIfComplete(
     if (error instanceof NewerFormat)
       throw unusableFolder(
         file,
-        `${error.message}: start that one, or give this node another folder`,
+        `${error.message}: run that release, or give this node another folder`,
         "format",
       );
     if (!(error instanceof DamagedSnapshot)) throw folderError(file, error);
@@ -173,13 +173,13 @@ async function syncFolder(path: string): Promise<void> {
 }
 
 const REASONS: Readonly<Record<string, string>> = {
-  EACCES: "cannot be written: give this user the right to, or name another folder",
-  EPERM: "cannot be written: give this user the right to, or name another folder",
-  EROFS: "is on a disk that is read-only: name another folder",
-  ENOSPC: "is on a full disk: free some space, or name another folder",
-  EDQUOT: "is on a disk where this user is over quota: free some space, or name another folder",
-  ENOTDIR: "is no folder: name another one",
-  EEXIST: "is no folder: name another one",
+  EACCES: "cannot be written: grant this user write permission, or choose another folder",
+  EPERM: "cannot be written: grant this user write permission, or choose another folder",
+  EROFS: "is on a read-only disk: choose another folder",
+  ENOSPC: "is on a full disk: free some space, or choose another folder",
+  EDQUOT: "is on a disk where this user is over quota: free some space, or choose another folder",
+  ENOTDIR: "is not a folder: choose another path",
+  EEXIST: "is not a folder: choose another path",
 };
 
 /** Converts a system error into one that says what is wrong with the folder and what to do. */

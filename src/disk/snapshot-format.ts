@@ -81,10 +81,11 @@ export function preamble(): Buffer {
 
 /** @throws {DamagedSnapshot} when the file is not a snapshot; {NewerFormat} when its format is newer */
 export function checkPreamble(bytes: Buffer): void {
-  demand(bytes.subarray(0, MAGIC.length).equals(MAGIC), "is no snapshot");
+  demand(bytes.subarray(0, MAGIC.length).equals(MAGIC), "is not a snapshot");
   const format = bytes.readUInt32LE(MAGIC.length);
   demand(format > 0);
-  if (format > FORMAT) throw new NewerFormat(`is of a newer release (format ${format}, here ${FORMAT})`);
+  if (format > FORMAT)
+    throw new NewerFormat(`was written by a newer release (format ${format}, here ${FORMAT})`);
 }
 
 /** Encodes consecutive frames into one write buffer, which grows when an entry does not fit. */

@@ -114,10 +114,10 @@ interface Opened {
 async function openFrames(handle: FileHandle): Promise<Opened> {
   const { size } = await handle.stat();
   const first = await readAt(handle, 0, PREAMBLE_BYTES);
-  demand(first.length === PREAMBLE_BYTES, size === 0 ? "is empty" : "is no snapshot");
+  demand(first.length === PREAMBLE_BYTES, size === 0 ? "is empty" : "is not a snapshot");
   checkPreamble(first);
   const last = await readAt(handle, Math.max(0, size - END_BYTES), END_BYTES);
-  demand(last.length === END_BYTES && (size & 3) === 0, "is cut short");
+  demand(last.length === END_BYTES && (size & 3) === 0, "is truncated");
   const end = readEndFrame(last);
   const frames = new FrameReader(handle, PREAMBLE_BYTES);
   const head = await frames.next();
@@ -128,10 +128,10 @@ async function openFrames(handle: FileHandle): Promise<Opened> {
 function readEndFrame(bytes: Buffer): SnapshotEnd {
   try {
     const header = readFrameHeader(bytes, 0);
-    demand(header.kind === FRAME.end && isIntact(header, bytes, FRAME_HEADER_BYTES), "is cut short");
+    demand(header.kind === FRAME.end && isIntact(header, bytes, FRAME_HEADER_BYTES), "is truncated");
     return readEnd(bytes.subarray(FRAME_HEADER_BYTES));
   } catch {
-    throw new DamagedSnapshot("is cut short");
+    throw new DamagedSnapshot("is truncated");
   }
 }
 
@@ -217,7 +217,7 @@ class FrameReader {
     let chunk = await this.#next;
     if (chunk?.position !== position || chunk.bytes.length < length)
       chunk = await this.#chunkAt(position, Math.max(length, CHUNK_BYTES), chunk?.bytes);
-    demand(chunk.bytes.length >= length, "is cut short");
+    demand(chunk.bytes.length >= length, "is truncated");
     this.#chunk = chunk;
     this.#offset = 0;
     this.#next = undefined;

@@ -6,12 +6,12 @@ export const FAULT_HEADER = "ringhold-certificate";
 
 /** Faults that the peer found in this node's certificate. */
 export const CERTIFICATE_FAULTS = Object.freeze({
-  missing: "it asks nodes for a certificate, and this one showed none",
+  missing: "the peer requires a certificate, and this node presented none",
   untrusted:
-    "it does not trust the authority of this node's certificate, or a certificate between the two is missing",
-  date: "this node's certificate has expired, or is not valid yet, by its clock",
+    "the peer does not trust the CA of this node's certificate, or an intermediate certificate is missing",
+  date: "this node's certificate has expired, or is not valid yet, by the peer's clock",
   usage:
-    "this node's certificate is one for clients: nodes need one for servers (extendedKeyUsage serverAuth)",
+    "this node has a client certificate, but nodes need a server certificate (extendedKeyUsage serverAuth)",
 });
 
 export type CertificateFault = keyof typeof CERTIFICATE_FAULTS;
@@ -20,18 +20,18 @@ export type CertificateFault = keyof typeof CERTIFICATE_FAULTS;
 export function certificateFaultOf(header: unknown): string {
   const isKnown = typeof header === "string" && Object.hasOwn(CERTIFICATE_FAULTS, header);
   if (isKnown) return CERTIFICATE_FAULTS[header as CertificateFault];
-  return "it does not take this node's certificate: it may trust another authority, or ask for clientAuth as well (extendedKeyUsage)";
+  return "the peer rejects this node's certificate: it may trust another CA, or require clientAuth as well (extendedKeyUsage)";
 }
 
 const UNTRUSTED =
-  "its certificate is not of an authority that is trusted here, or it does not show the certificates between the two";
+  "the peer's certificate is not from a trusted CA, or its intermediate certificates are missing";
 
 /** Faults in the peer's certificate, by Node's error code. */
 const PEER_CERTIFICATE_ERRORS: Readonly<Record<string, string>> = {
-  CERT_HAS_EXPIRED: "its certificate has expired, by the clock here",
-  CERT_NOT_YET_VALID: "its certificate is not valid yet, by the clock here",
+  CERT_HAS_EXPIRED: "its certificate has expired, by this machine's clock",
+  CERT_NOT_YET_VALID: "its certificate is not valid yet, by this machine's clock",
   ERR_TLS_CERT_ALTNAME_INVALID: "its certificate is not for this address",
-  INVALID_PURPOSE: "its certificate is not one for servers (extendedKeyUsage serverAuth)",
+  INVALID_PURPOSE: "its certificate is not a server certificate (extendedKeyUsage serverAuth)",
   DEPTH_ZERO_SELF_SIGNED_CERT: UNTRUSTED,
   SELF_SIGNED_CERT_IN_CHAIN: UNTRUSTED,
   UNABLE_TO_GET_ISSUER_CERT: UNTRUSTED,

@@ -184,11 +184,11 @@ export class LinkAcceptor {
       }
       this.#options.onRefused?.({ path, remoteAddress, code, reason });
     };
-    const onClose = () => refuse("ERR_UNREACHABLE", "It closed the connection in the handshake");
+    const onClose = () => refuse("ERR_UNREACHABLE", "The peer closed the connection during the handshake");
     const onData = (chunk: Buffer) => {
       bytes += chunk.length;
       if (bytes > HANDSHAKE_BYTES_MAX)
-        refuse("ERR_PROTOCOL", "It sent too much before the handshake was over");
+        refuse("ERR_PROTOCOL", "The peer exceeded the size limit of the handshake");
     };
     const onMessage = (data: unknown, isBinary: boolean) => {
       const step: HandshakeStep = isBinary ? handshake.receive(data as Uint8Array) : TEXT_FRAME;
@@ -197,7 +197,11 @@ export class LinkAcceptor {
         return;
       }
       if (step.kind === "done" && !this.#isOwnAddress(path, socket, step.remote.address)) {
-        refuse("ERR_UNAUTHORIZED", "Its certificate is not for the address that it gave", WRONG_ADDRESS);
+        refuse(
+          "ERR_UNAUTHORIZED",
+          "The peer's certificate does not cover its advertised address",
+          WRONG_ADDRESS,
+        );
         return;
       }
       if (step.frame !== undefined) webSocket.send(step.frame);
@@ -211,7 +215,7 @@ export class LinkAcceptor {
       new WebSocketLink(parts).start(this.#options.onLink);
     };
     const timer = setTimeout(() => {
-      refuse("ERR_TIMEOUT", `It did not finish the handshake within ${this.#limits.handshakeMs} ms`);
+      refuse("ERR_TIMEOUT", `The peer did not finish the handshake within ${this.#limits.handshakeMs} ms`);
     }, this.#limits.handshakeMs);
     this.#handshakes.add(webSocket);
     webSocket.on("error", ignoreError);
@@ -230,13 +234,13 @@ export class LinkAcceptor {
 const WRONG_ADDRESS = encodeHandshake({
   type: "refused",
   code: "ERR_UNAUTHORIZED",
-  reason: "The certificate is not for the address that the node is reached at",
+  reason: "The certificate does not cover the node's advertised address",
 });
 
 const TEXT_FRAME: HandshakeStep = {
   kind: "refused",
   code: "ERR_PROTOCOL",
-  reason: "It sent a text frame",
+  reason: "The peer sent a text frame instead of a binary one",
   frame: undefined,
 };
 

@@ -104,7 +104,7 @@ class Dial {
       const isUnavailable = status >= 502 && status <= 504;
       if (status === 401) this.#fail("ERR_UNAUTHORIZED", certificateFaultOf(response.headers[FAULT_HEADER]));
       else if (isUnavailable) this.#fail("ERR_UNREACHABLE", `it answered with HTTP status ${status}`);
-      else this.#fail("ERR_PROTOCOL", `it answered with HTTP status ${status} and is no Ringhold node`);
+      else this.#fail("ERR_PROTOCOL", `it answered with HTTP status ${status} and is not a Ringhold node`);
     });
     // This check comes last, because an abort settles the dial synchronously.
     if (signal?.aborted === true) this.#abort();
@@ -113,7 +113,7 @@ class Dial {
   #limitConnect(socket: Socket): void {
     const check = () => {
       if (socket.connecting)
-        this.#fail("ERR_UNREACHABLE", `it took no connection within ${CONNECT_MS_MAX} ms`);
+        this.#fail("ERR_UNREACHABLE", `the TCP connection was not accepted within ${CONNECT_MS_MAX} ms`);
     };
     const begin = () => {
       clearTimeout(this.#connectTimer);
@@ -127,7 +127,7 @@ class Dial {
     else begin();
   }
 
-  readonly #abort = (): void => this.#fail("ERR_CLOSED", "the attempt was abandoned");
+  readonly #abort = (): void => this.#fail("ERR_CLOSED", "the connection attempt was aborted");
 
   #timeOut(): void {
     const phase = this.#isConnected ? "it did not finish the handshake" : "it did not answer";
@@ -144,14 +144,14 @@ class Dial {
   readonly #onClose = (code: number): void => {
     // WebSocket close codes: 1006 is an abnormal closure, 1001 going away, and 1012 a service restart.
     const isUnavailable = code === 1006 || code === 1001 || code === 1012;
-    if (isUnavailable) this.#fail("ERR_UNREACHABLE", "it closed the connection in the handshake");
-    else this.#fail("ERR_PROTOCOL", `it closed the connection in the handshake with code ${code}`);
+    if (isUnavailable) this.#fail("ERR_UNREACHABLE", "the peer closed the connection during the handshake");
+    else this.#fail("ERR_PROTOCOL", `the peer closed the connection during the handshake with code ${code}`);
   };
 
   readonly #onMessage = (data: WebSocket.RawData, isBinary: boolean): void => {
     const frame = data as Uint8Array;
     if (!isBinary || frame.length > HANDSHAKE_BYTES_MAX) {
-      this.#fail("ERR_PROTOCOL", "it answered the handshake with something else");
+      this.#fail("ERR_PROTOCOL", "the peer sent an invalid handshake reply");
       return;
     }
     const step = this.#handshake.receive(frame);
@@ -226,28 +226,31 @@ function classify(error: Error): { readonly code: ErrorCode; readonly problem: s
   const system = systemCode(error);
   // OpenSSL's errors for a reply that is not TLS.
   if (/wrong version number|packet length too long/.test(error.message))
-    return { code: "ERR_PROTOCOL", problem: `it speaks no TLS, and this side does (${system})` };
+    return { code: "ERR_PROTOCOL", problem: `this side uses TLS, but the peer does not (${system})` };
   if (system.startsWith("HPE_") || system === "EPROTO" || system === "ERR_SSL_WRONG_VERSION_NUMBER") {
     return { code: "ERR_PROTOCOL", problem: `it speaks another protocol (${system})` };
   }
   if (system.startsWith("WS_ERR_")) {
-    return { code: "ERR_PROTOCOL", problem: `it sent what is not allowed in the handshake (${system})` };
+    return {
+      code: "ERR_PROTOCOL",
+      problem: `the peer sent an invalid WebSocket frame during the handshake (${system})`,
+    };
   }
   const certificateProblem = certificateObjection(system);
   if (certificateProblem !== undefined)
     return { code: "ERR_UNAUTHORIZED", problem: `${certificateProblem} (${system})` };
   if (system === "" && /Sec-WebSocket|Upgrade header|subprotocol/i.test(error.message)) {
-    return { code: "ERR_PROTOCOL", problem: `it is no WebSocket server (${error.message})` };
+    return { code: "ERR_PROTOCOL", problem: `the peer is not a WebSocket server (${error.message})` };
   }
   const words = SYSTEM_ERRORS[system] ?? "the connection failed";
   return { code: "ERR_UNREACHABLE", problem: `${words} (${system === "" ? error.message : system})` };
 }
 
-const MAY_WANT_TLS = "a node with certificates does that to connections without TLS";
+const MAY_WANT_TLS = "the node may require TLS";
 
 const SYSTEM_ERRORS: Readonly<Record<string, string>> = {
   ECONNREFUSED: "nothing listens there",
-  ECONNRESET: "it cut the connection",
+  ECONNRESET: "the peer reset the connection",
   ENOTFOUND: "the name is unknown",
   EAI_AGAIN: "the name could not be looked up",
   EHOSTUNREACH: "the host cannot be reached",

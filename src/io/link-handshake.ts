@@ -83,7 +83,7 @@ export interface AcceptorProof {
 
 const NOTHING = new Uint8Array(0);
 const WRONG_SECRET = "The secrets of the two sides differ";
-const WRONG_USER = "The user or its secret is not right";
+const WRONG_USER = "Wrong user name or secret";
 const NO_SECRET_HERE =
   "The dialling side has a secret and this cluster has none: remove it there, or give it to every node with --secret-file or RINGHOLD_SECRET";
 const NO_SECRET_THERE =
@@ -130,7 +130,7 @@ export class DialerHandshake {
       case "ready":
         return this.#finish(message);
       default:
-        return silentRefusal("ERR_PROTOCOL", "It answered the handshake with something else");
+        return silentRefusal("ERR_PROTOCOL", "The peer sent an invalid handshake reply");
     }
   }
 
@@ -140,7 +140,7 @@ export class DialerHandshake {
 
   #prove(challenge: Uint8Array): HandshakeStep {
     if (!this.#isSecured() || this.#challenge !== undefined) {
-      return silentRefusal("ERR_PROTOCOL", "It sent a challenge out of turn");
+      return silentRefusal("ERR_PROTOCOL", "The peer sent an unexpected authentication challenge");
     }
     // Copy the frame, because it is a view of the socket's buffer.
     this.#challenge = new Uint8Array(challenge);
@@ -153,11 +153,11 @@ export class DialerHandshake {
   #finish({ welcome, proof }: Ready): HandshakeStep {
     const provedBy = this.#isSecured() ? this.#check(welcome, proof) : [];
     if (provedBy === undefined) {
-      return silentRefusal("ERR_UNAUTHORIZED", "It did not prove that it knows the secret");
+      return silentRefusal("ERR_UNAUTHORIZED", "The peer did not prove that it knows the secret");
     }
     const theirs = decodeWelcome(welcome);
     if (theirs === undefined || theirs.identity.role !== "node") {
-      return silentRefusal("ERR_PROTOCOL", "It answered the handshake with something else");
+      return silentRefusal("ERR_PROTOCOL", "The peer sent an invalid handshake reply");
     }
     const mismatch = checkHello(this.#mine, asIntroduction(theirs), this.#path);
     if (mismatch !== undefined) return silentRefusal(mismatch.code, mismatch.reason);
@@ -219,7 +219,7 @@ export class AcceptorHandshake {
     if (message?.type === "proof" && this.#hello !== undefined && this.#isSecured()) {
       return this.#verify(this.#hello.message, message.proof);
     }
-    return silentRefusal("ERR_PROTOCOL", "It sent something else than a handshake");
+    return silentRefusal("ERR_PROTOCOL", "The peer sent an invalid handshake message");
   }
 
   #isSecured(): boolean {

@@ -94,7 +94,10 @@ export class Driver {
     if (this.#isStepping) {
       this.#pending.push(input);
       if (this.#pending.length > PENDING_MAX)
-        this.#fail(new Error("Inputs cause inputs without end"), input.kind);
+        this.#fail(
+          new Error("The node's input queue overflowed: handling each input keeps producing new ones"),
+          input.kind,
+        );
       return;
     }
     const now = this.#ports.now();

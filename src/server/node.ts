@@ -138,7 +138,7 @@ class NodeServer implements RunningServer {
     const connectionsMax = affordableConnections(options.connectionsMax);
     if (connectionsMax < options.connectionsMax) {
       const facts = { connectionsMax, option: options.connectionsMax };
-      logger.warn(facts, "fewer connections than connectionsMax: the limit of open files is low");
+      logger.warn(facts, "connectionsMax is reduced because the open file limit is low: raise ulimit -n");
     }
     warnOfMemory(options.memoryBytes, logger);
     const snapshots =
@@ -271,7 +271,7 @@ class NodeServer implements RunningServer {
       try {
         await this.#leaveRing(LEAVE_MS_DEFAULT);
       } catch (error) {
-        this.#logger.warn({ err: error }, "stopping although the slots were not handed over");
+        this.#logger.warn({ err: error }, "stopping although the slots were not transferred to other nodes");
       }
     }
     await this.close();

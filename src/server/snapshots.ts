@@ -20,7 +20,7 @@ import { entryMemory } from "./resources/entry-memory.ts";
 
 const NOTHING: WarmStart = Object.freeze({ genesisId: "", wallMs: 0, members: [], rules: [] });
 
-const STOPPING = "This node is stopping, and writes its last snapshot";
+const STOPPING = "This node is stopping, and will write a final snapshot";
 
 /** The node's options and services that snapshots depend on. */
 interface SnapshotsSetup {
@@ -127,7 +127,9 @@ export class Snapshots {
     clearTimeout(this.#timer);
     await this.#writing?.catch(() => {});
     const failure = lineage === undefined ? undefined : await this.#writeLast(lineage);
-    await this.#folder.close().catch((err) => this.#logger.error({ err }, "the data folder stays locked"));
+    await this.#folder
+      .close()
+      .catch((err) => this.#logger.error({ err }, "could not unlock the data folder"));
     return failure;
   }
 
@@ -182,7 +184,7 @@ export class Snapshots {
   #failed(error: unknown): void {
     this.#failuresTotal++;
     this.#problem = error instanceof Error ? error.message : String(error);
-    this.#logger.error({ err: error }, "no snapshot could be written");
+    this.#logger.error({ err: error }, "snapshot failed");
   }
 }
 

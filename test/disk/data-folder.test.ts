@@ -51,7 +51,7 @@ test("a damaged snapshot is passed over for the one before it, and named", async
   const reader = await folder.newest(OWNER, (...words) => damaged.push(words.join(" ")));
 
   expect(reader?.entryCount).toBe(1);
-  expect(damaged).toEqual([`${file} is cut short`]);
+  expect(damaged).toEqual([`${file} is truncated`]);
   await reader?.close();
   await folder.close();
 });
@@ -177,29 +177,29 @@ test("snapshots of another cluster, or of a newer release, are refused and stay"
   await writeFile(file, bytes);
   await expect(folder.newest(OWNER, () => {})).rejects.toMatchObject({
     code: "ERR_INVALID_OPTION",
-    message: expect.stringContaining("is of a newer release (format 2, here 1)") as string,
+    message: expect.stringContaining("was written by a newer release (format 2, here 1)") as string,
   });
   expect(await readFile(file)).toEqual(bytes);
   await folder.close();
 });
 
-test("a file is no folder", async () => {
+test("a file is not a folder", async () => {
   const file = join(await newFolder(), "file");
   await writeFile(file, "");
 
   await expect(DataFolder.open(file, OWNER)).rejects.toMatchObject({ details: { option: "data" } });
-  await expect(DataFolder.open(join(file, "below"), OWNER)).rejects.toThrow("is no folder");
+  await expect(DataFolder.open(join(file, "below"), OWNER)).rejects.toThrow("is not a folder");
 });
 
 test.runIf(process.getuid?.() !== 0)("a folder that cannot be written is refused", async () => {
   const path = await newFolder();
   await chmod(path, 0o500);
 
-  await expect(DataFolder.open(path, OWNER)).rejects.toThrow("give this user the right to");
+  await expect(DataFolder.open(path, OWNER)).rejects.toThrow("grant this user write permission");
 });
 
 test.each([
-  ["EROFS", "is on a disk that is read-only"],
+  ["EROFS", "is on a read-only disk"],
   ["ENOSPC", "is on a full disk"],
   ["EACCES", "cannot be written"],
   ["EIO", "cannot be used (EIO)"],

@@ -222,7 +222,7 @@ test("a file that was cut short is refused, wherever it was cut", async () => {
     fc.asyncProperty(fc.nat({ max: bytes.length - 1 }), async (length) => {
       await writeFile(file, bytes.subarray(0, length));
 
-      await expect(SnapshotReader.open(file)).rejects.toThrow(/^is (cut short|no snapshot|empty)$/);
+      await expect(SnapshotReader.open(file)).rejects.toThrow(/^is (truncated|not a snapshot|empty)$/);
     }),
     { numRuns: 50, examples: [[0], [bytes.length - 1], [bytes.length - 40]] },
   );
@@ -244,7 +244,9 @@ test("a damaged byte costs its slot, or the file says what is wrong: nothing fal
         const result = await load(file).catch((error: Error) => error);
 
         if (result instanceof Error) {
-          expect(result.message).toMatch(/^is (damaged|cut short|no snapshot|of a newer release)/);
+          expect(result.message).toMatch(
+            /^(is (damaged|truncated|not a snapshot)|was written by a newer release)/,
+          );
           return;
         }
         const slots = contentOf(result.store).map((slot) => JSON.stringify(slot));

@@ -202,9 +202,9 @@ describe("A node with certificates", () => {
   });
 
   test.each([
-    ["does not trust the authority of this node's certificate", () => stranger.issue("why")],
+    ["does not trust the CA of this node's certificate", () => stranger.issue("why")],
     ["this node's certificate has expired", () => authority.issue("why", { days: -1 })],
-    ["certificate is one for clients", () => authority.issue("why", { usages: ["clientAuth"] })],
+    ["has a client certificate", () => authority.issue("why", { usages: ["clientAuth"] })],
   ])("tells a node that it refuses why: %s", async (words, issue) => {
     const shown = { ...pemOf(issue()), ca: ca() };
     const attempt = start({ name: "x", join: node.url, readyTimeout: 5_000, tls: shown });
@@ -217,8 +217,8 @@ describe("A node with certificates", () => {
     extra.push(plain);
     const joiner = { name: "x", readyTimeout: 1_000 };
 
-    await expect(start({ ...joiner, join: plain.url, tls })).rejects.toThrow("it speaks no TLS");
-    await expect(start({ ...joiner, join: node.url })).rejects.toThrow("a node with certificates does that");
+    await expect(start({ ...joiner, join: plain.url, tls })).rejects.toThrow("this side uses TLS");
+    await expect(start({ ...joiner, join: node.url })).rejects.toThrow("the node may require TLS");
   });
 
   test("asks the secret of whoever has a certificate as well", async () => {

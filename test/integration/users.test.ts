@@ -215,7 +215,7 @@ describe("Users of the SDK", () => {
     );
 
     expect(new Set(messages).size).toBe(1);
-    expect(messages[0]).toMatch(/^ERR_UNAUTHORIZED .*The user or its secret is not right/);
+    expect(messages[0]).toMatch(/^ERR_UNAUTHORIZED .*Wrong user name or secret/);
   });
 
   test("may tell nodes to leave only if they are of the class cluster", async () => {

@@ -220,7 +220,7 @@ describe("the handshake of a user", () => {
     expect(refusals[0]!.accepted).toMatchObject({
       kind: "refused",
       code: "ERR_UNAUTHORIZED",
-      reason: "The user or its secret is not right",
+      reason: "Wrong user name or secret",
     });
   });
 

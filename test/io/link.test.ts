@@ -258,7 +258,7 @@ describe("dialLink rejects", () => {
     const error = await failureOf(dial(address));
 
     expect(error.code).toBe("ERR_PROTOCOL");
-    expect(error.message).toMatch(`${address}: it answered with HTTP status 418 and is no Ringhold node`);
+    expect(error.message).toMatch(`${address}: it answered with HTTP status 418 and is not a Ringhold node`);
   });
 
   test("a server that speaks no HTTP with ERR_PROTOCOL", async () => {
@@ -278,7 +278,10 @@ describe("dialLink rejects", () => {
 
     const error = await failureOf(dial(await listen(http)));
 
-    expect(error).toMatchObject({ code: "ERR_PROTOCOL", message: expect.stringMatching("something else") });
+    expect(error).toMatchObject({
+      code: "ERR_PROTOCOL",
+      message: expect.stringMatching("invalid handshake reply"),
+    });
   });
 
   test("a port where nobody listens with ERR_UNREACHABLE and the system's code", async () => {
@@ -320,7 +323,7 @@ describe("dialLink rejects", () => {
 
     expect(error).toMatchObject({
       code: "ERR_UNREACHABLE",
-      message: expect.stringMatching("took no connection within 500 ms"),
+      message: expect.stringMatching("was not accepted within 500 ms"),
     });
     await stop();
   });

@@ -66,7 +66,7 @@ describe("A users file", () => {
   test("is refused with the line where it stops being JSON", () => {
     const file = saved('{\n  "users": [\n  ],\n}\n');
 
-    expect(() => readUsersFile(file)).toThrow(`${file}: it is no JSON (line 4)`);
+    expect(() => readUsersFile(file)).toThrow(`${file}: it is not valid JSON (line 4)`);
   });
 });
 

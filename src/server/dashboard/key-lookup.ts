@@ -46,7 +46,7 @@ export class KeyLookup {
     const slot = slotOfKey(key);
     const place = { key, slot, replicas: view.ring?.preferenceList(slot) ?? [] };
     if (this.#waiting.size >= LOOKUPS_MAX)
-      return { ...place, outcome: "failed", reason: "Too many keys are looked up at once" };
+      return { ...place, outcome: "failed", reason: "Too many concurrent key lookups" };
     this.#lastId = (this.#lastId + 1) % 2 ** 32;
     const id = this.#lastId;
     const found = await new Promise<Found>((resolve) => {

@@ -39,12 +39,20 @@ export async function pageAnswer(
   // Reject cross-site requests, which browsers mark in this header.
   const { "sec-fetch-site": site = "none" } = headers;
   if (site !== "same-origin" && site !== "none")
-    return { status: 403, type: TEXT, body: "Only for the page of this node\n" };
+    return {
+      status: 403,
+      type: TEXT,
+      body: "Cross-site requests are not allowed: use this node's dashboard\n",
+    };
   const asked = new URLSearchParams(query);
   if (path === "/page/cluster") return json(await sources.cluster(Number(asked.get("since")) || 0));
   const key = asked.get("key") ?? "";
   if (key === "" || Buffer.byteLength(key) > KEY_BYTES_MAX)
-    return { status: 400, type: TEXT, body: `Say which key: ?key=... of 1 to ${KEY_BYTES_MAX} bytes\n` };
+    return {
+      status: 400,
+      type: TEXT,
+      body: `Missing or invalid key: pass ?key=... with 1 to ${KEY_BYTES_MAX} bytes\n`,
+    };
   if (!mayUseKey(access.grants, "read", key))
     return json(JSON.stringify({ key, slot: 0, replicas: [], outcome: "forbidden" } satisfies KeyReport));
   return json(JSON.stringify(await sources.key(key)));

@@ -248,7 +248,7 @@ export class ClientLinks {
     if (access.grants === undefined && !received.some(isForged)) return received;
     return received.filter((request) => {
       const reason = isForged(request)
-        ? "A direct write must name its own client"
+        ? "A direct write must carry the client ID of its connection"
         : objectionTo(request, access);
       if (reason === undefined || request.kind === "ping") return true;
       link.send(notApplied(request.id, { code: "ERR_FORBIDDEN", message: reason }));
@@ -271,7 +271,7 @@ export class ClientLinks {
   /** Replaces a reply that exceeds the frame size limit with an ERR_TOO_LARGE failure. */
   #oversized(handle: ClientHandle, message: Message): void {
     if (!("id" in message) || message.kind === "failed") return;
-    const text = "The answer is larger than a frame may be";
+    const text = "The reply exceeds the maximum frame size";
     this.#clients.get(handle)?.link.send(notApplied(message.id, { code: "ERR_TOO_LARGE", message: text }));
   }
 

@@ -17,6 +17,6 @@ export function nodeStopping(nodeName: string, id: number): Failure {
 
 /** One failure per request, for clients that do not support the `overloaded` message. */
 export function failuresOf({ ids, retryAfterMs }: Overloaded): readonly Failure[] {
-  const message = `This node has more to do than it can; try again after ${retryAfterMs} ms`;
+  const message = `This node is overloaded; try again after ${retryAfterMs} ms`;
   return ids.map((id) => notApplied(id, { code: "ERR_OVERLOADED", message }));
 }

@@ -138,7 +138,7 @@ export class LinkEndpoint {
   #whileValid(onLink: (link: Link) => LinkHandlers): (link: Link) => LinkHandlers {
     return (link) => {
       if (this.#credentials.isValid(link.remote.access)) return onLink(link);
-      link.terminate("its secret was removed meanwhile");
+      link.terminate("its secret was revoked during the handshake");
       return NO_HANDLERS;
     };
   }

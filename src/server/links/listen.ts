@@ -81,7 +81,7 @@ export function advertisedAddress(bound: Address, option: Address | undefined): 
   if (host !== undefined) return { host, port: bound.port };
   throw new CacheError(
     "ERR_INVALID_OPTION",
-    `Cannot tell others how to reach ${formatAddress(bound)}: this machine has loopback addresses only; set --advertise HOST:PORT`,
+    `Cannot choose an address to advertise for ${formatAddress(bound)}: this machine has loopback addresses only; set --advertise HOST:PORT`,
     { details: { option: "advertise" } },
   );
 }

@@ -60,7 +60,7 @@ export interface PeerLinksPorts {
   /** Called with the number of messages that were dropped unsent. */
   onDropped(count: number): void;
   /** Debug log of a link being opened, closed or rejected. */
-  trace(text: "link opened" | "link closed" | "link turned away", facts: object): void;
+  trace(text: "link opened" | "link closed" | "link rejected", facts: object): void;
   /** Builds the reply to a request that arrives while this node is stopping. */
   refusal(requestId: number): Failure;
 }
@@ -122,7 +122,7 @@ export class PeerLinks {
   unlink(): void {
     const links = this.#allLinks();
     for (const channel of this.#allChannels()) channel.close();
-    for (const link of links) this.#terminate(link, "its cluster is over");
+    for (const link of links) this.#terminate(link, "this node abandoned its cluster");
     for (const channels of Object.values(this.#members)) channels.clear();
   }
 
@@ -225,7 +225,7 @@ export class PeerLinks {
   #failUnsupportedForward(member: MemberId, message: NodeMessage): void {
     if (message.kind !== "forward") return;
     const { id, request } = message;
-    const text = `Node ${member} is of an older version, which does not know this request`;
+    const text = `Node ${member} runs an older version, which does not support this request`;
     const reply = notApplied(request.id, { code: "ERR_UNREACHABLE", message: text, elsewhere: true });
     this.#ports.feed({ kind: "peer", from: member, message: { kind: "forwarded", id, reply } });
   }
@@ -246,7 +246,7 @@ export class PeerLinks {
   #rejectionOf(link: Link, isDialled: boolean): Rejection | undefined {
     const { id, generation, genesisId, address } = link.remote;
     const self = this.#ports.self();
-    if (this.#isClosed) return temporary("came while this node was stopping");
+    if (this.#isClosed) return temporary("connected while this node was stopping");
     if (!isMemberId(id)) return permanent("is not a node");
     if (id === self.id) {
       if (generation === self.generation) return permanent("is this node itself");
@@ -266,7 +266,7 @@ export class PeerLinks {
   }
 
   #reject(link: Link, { reason }: Rejection): LinkHandlers {
-    this.#ports.trace("link turned away", { ...describe(link), reason });
+    this.#ports.trace("link rejected", { ...describe(link), reason });
     link.terminate(reason);
     return NO_HANDLERS;
   }
@@ -409,7 +409,7 @@ function permanent(reason: string): Rejection {
 
 /** Rejects a peer that has no cluster yet. Seed discovery still reports that peer to the core. */
 const CLUSTERLESS = temporary("knows no cluster yet");
-const TOO_EARLY = temporary("called before this node knew its cluster");
+const TOO_EARLY = temporary("connected before this node had joined a cluster");
 
 function introductionOf({ remote }: Link): Introduction {
   const { id, generation, address, genesisId, capabilities } = remote;

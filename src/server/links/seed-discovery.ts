@@ -131,7 +131,8 @@ export class SeedDiscovery {
     this.#dialsInFlight++;
     try {
       // Reaching one member is enough, because its membership table lists the others.
-      if (!look.hadCluster && this.#ports.hasCluster()) return { ip, who: new Error("was not called") };
+      if (!look.hadCluster && this.#ports.hasCluster())
+        return { ip, who: new Error("was skipped, because another seed had answered") };
       return { ip, who: await this.#ports.meet(at, ip) };
     } catch (error) {
       return { ip, who: error as Error };

@@ -27,7 +27,7 @@ const LOG_LINES: Record<NodeEvent["type"], readonly [level: EventDescription["le
   memberLiveness: ["info", "member liveness changed"],
   memberRingState: ["info", "member ring state changed"],
   memberAddress: ["info", "member address changed"],
-  memberPlace: ["info", "member place changed"],
+  memberPlace: ["info", "member weight or zone changed"],
   refuted: ["warn", "refuted a suspicion of this node"],
   duplicateId: ["error", "another process uses this name: stop one of them or give it another name"],
   forged: ["warn", "refused a forged message: check that this member belongs to the cluster"],
@@ -69,43 +69,40 @@ const COUNTERS: Record<NodeEvent["type"], readonly [counter: string, help: strin
   ],
   memberAddress: ["member_address_changes_total", "Changes of a member's address"],
   memberPlace: ["member_place_changes_total", "Changes of a member's weight or zone"],
-  refuted: ["refutations_total", "Suspicions of this node that it answered"],
+  refuted: ["refutations_total", "Times this node refuted a suspicion that it had failed"],
   duplicateId: ["duplicate_ids_total", "Times two live processes were seen to use one name"],
   forged: ["forgeries_refused_total", "Seconds in which a member sent forged messages, by kind"],
   quarantined: ["quarantines_total", "Times a member was quarantined for forged messages"],
-  overload: [
-    "overload_changes_total",
-    "Times this node began or ceased to refuse requests because it had too many",
-  ],
+  overload: ["overload_changes_total", "Times this node started or stopped shedding load"],
   stalled: [STALLED_MS, "Milliseconds for which the event loop was stalled"],
   clockLeapt: ["clock_leaps_total", "Times the wall clock went forward by a second or more at once"],
-  genesis: ["genesis_total", "Clusters founded or found"],
-  waitingForSeeds: ["seed_waits_total", "Times this node said that it waits for nodes it is to join"],
+  genesis: ["genesis_total", "Clusters that this node bootstrapped or discovered"],
+  waitingForSeeds: ["seed_waits_total", "Times this node logged that it is waiting for its seeds"],
   ringChanged: ["ring_changes_total", "Rings this node has used"],
   peerReachable: ["peer_reachability_changes_total", "Changes of whether a peer's data link works"],
-  fillStarted: ["fills_started_total", "Times this node began to fill slots"],
-  fillFinished: ["filled_entries_total", "Entries copied to fill slots"],
-  settled: ["settled_total", "Rings for which all slots of this node were filled"],
+  fillStarted: ["fills_started_total", "Times this node began to copy slots from other replicas"],
+  fillFinished: ["filled_entries_total", "Entries copied from other replicas into new or empty slots"],
+  settled: ["settled_total", "Rings for which all slots of this node became in sync"],
   filledFromFew: [
     "slots_filled_from_few_total",
     "Slots marked in sync although they were copied from too few replicas",
   ],
   hintStored: ["hints_stored_total", "Hints stored for unreachable replicas"],
   hintsReplayed: ["hints_replayed_total", "Hints that reached their target"],
-  hintsDropped: ["hints_dropped_total", "Hints given up, by reason"],
-  caughtUp: ["catch_ups_total", "Times this node fetched what it had missed"],
+  hintsDropped: ["hints_dropped_total", "Hints dropped, by reason"],
+  caughtUp: ["catch_ups_total", "Times this node fetched the writes that it had missed"],
   readRepaired: ["read_repairs_total", "Replicas brought up to date by a read"],
   writeReissued: [
     "writes_reissued_total",
-    "Writes that a replica refused as not newer and that got a newer version",
+    "Writes retried with a newer version after a replica rejected theirs",
   ],
-  writeDeduplicated: ["writes_deduplicated_total", "Repeated writes answered without writing again"],
+  writeDeduplicated: ["writes_deduplicated_total", "Retried writes that were deduplicated"],
   noQuorum: ["no_quorum_total", "Requests that failed because there was no quorum"],
   clockOff: ["clock_off_total", "Times this node's clock was found to be off"],
   versionRefused: ["versions_refused_total", "Versions refused because they were too far ahead"],
   evicting: ["members_evicted_total", "Members this node took out of the ring"],
   leaving: ["leaves_total", "Times this node began to leave"],
-  released: ["releases_total", "Times this node had handed everything over"],
+  released: ["releases_total", "Times this node finished transferring its slots and left"],
 };
 
 const CLOCK_RIGHT: EventDescription = {
@@ -184,7 +181,7 @@ export class EventFold {
     try {
       this.#listener?.(event);
     } catch (error) {
-      this.#logger.error({ err: error, event: event.type }, "the listener of events threw");
+      this.#logger.error({ err: error, event: event.type }, "the onEvent listener threw an exception");
     }
   }
 

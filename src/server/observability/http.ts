@@ -161,7 +161,8 @@ function answerTo(
 ): Answer | Promise<Answer> {
   if (hasTooManyHeaders(request)) return { status: 431, type: TEXT, body: "Too many headers\n" };
   // Reject cross-origin browser requests, as links do (io/link-acceptor.ts).
-  if (request.headers.origin !== undefined) return { status: 403, type: TEXT, body: "Not for web pages\n" };
+  if (request.headers.origin !== undefined)
+    return { status: 403, type: TEXT, body: "Cross-origin requests are not allowed\n" };
   if (request.method !== "GET" && request.method !== "HEAD") {
     return { status: 405, type: TEXT, body: "Only GET and HEAD\n", headers: { allow: "GET, HEAD" } };
   }
@@ -172,14 +173,18 @@ function answerTo(
   // DNS rebinding protection: a rebinding page sends no Origin, but its own name as Host. Without a secret,
   // nodes listen on loopback only, so any other Host is rejected.
   if (!guard.isSecured && !isLocalHostHeader(host))
-    return { status: 403, type: TEXT, body: "Ask at localhost, or by the address\n" };
+    return {
+      status: 403,
+      type: TEXT,
+      body: "Host header not allowed: use localhost or a loopback address\n",
+    };
   // Authenticate before routing, so that a 404 does not reveal which paths exist.
   if (access === undefined) {
     const headers = { "www-authenticate": CHALLENGES };
     return { status: 401, type: TEXT, body: "The cluster's secret is required\n", headers };
   }
   if (!mayUse(access.grants, "admin"))
-    return { status: 403, type: TEXT, body: "This user may not read that\n" };
+    return { status: 403, type: TEXT, body: "This user lacks the admin permission\n" };
   if (path === "/status")
     return { status: 200, type: "application/json", body: `${JSON.stringify(pages.status())}\n` };
   const { headers, url = "" } = request;

@@ -42,7 +42,11 @@ export function metricsPage(
 function writeStatus(writer: MetricWriter, status: NodeStatus): void {
   const { store, hints } = status;
   const { id: node, clusterName: cluster, ringId: ring } = status;
-  writer.metric("ringhold_node_info", "gauge", "Always 1; the labels say who this is");
+  writer.metric(
+    "ringhold_node_info",
+    "gauge",
+    "Always 1; the labels identify this node, its cluster and its ring",
+  );
   writer.sample("ringhold_node_info", { node, cluster, ring }, 1);
   const build = status.members.find(({ id }) => id === node)?.build ?? "";
   writer.metric("ringhold_build_info", "gauge", "Always 1; the label says which build this node runs");
@@ -60,18 +64,22 @@ function writeStatus(writer: MetricWriter, status: NodeStatus): void {
   const pinnedHelp = "Bytes of pinned entries and locks; writes fail at half of the budget";
   const skewSeconds = status.clockSkewMs / 1000;
   const gauges: readonly (readonly [string, string, number])[] = [
-    ["slots_warming", "Slots of this node that are still being filled", status.slotsWarming],
-    ["slots_under_replicated", "Slots of which some copy is missing", status.slotsUnderReplicated],
+    ["slots_warming", "Slots that this node is still copying from other replicas", status.slotsWarming],
+    [
+      "slots_under_replicated",
+      "Slots with a replica that is dead or not in sync",
+      status.slotsUnderReplicated,
+    ],
     ["store_entries", "Live values", store.entries],
     ["store_tombstones", "Tombstones of deleted keys", store.tombstones],
-    ["store_bytes", "Bytes of entries and what is kept about them", store.bytes],
+    ["store_bytes", "Bytes of entries and their metadata", store.bytes],
     ["store_bytes_max", "Memory budget for entries", store.bytesMax],
     ["store_pinned_bytes", pinnedHelp, store.pinnedBytes ?? 0],
     ["hints", "Hints held for unreachable replicas", hints.count],
-    ["hint_bytes", "Bytes of these hints", hints.bytes],
+    ["hint_bytes", "Bytes of hints held for unreachable replicas", hints.bytes],
     ["requests_pending", "Requests in flight on this node", status.pending],
     ["clock_skew_seconds", "Clock skew of this node relative to the other members", skewSeconds],
-    ["uptime_seconds", "Since the node started", status.uptimeMs / 1000],
+    ["uptime_seconds", "Time since the node started", status.uptimeMs / 1000],
   ];
   for (const [name, help, value] of gauges) writer.gauge(`ringhold_${name}`, help, value);
   writer.counter("ringhold_store_evictions_total", "Values evicted for space", store.evictionsTotal);
@@ -82,7 +90,7 @@ function writeStatus(writer: MetricWriter, status: NodeStatus): void {
   }
   const { entriesTotal, bytesTotal } = status.copied;
   writer.counter("ringhold_copied_entries_total", "Entries copied from other nodes", entriesTotal);
-  writer.counter("ringhold_copied_bytes_total", "Bytes of these entries", bytesTotal);
+  writer.counter("ringhold_copied_bytes_total", "Bytes of entries copied from other nodes", bytesTotal);
 }
 
 function writeSnapshots(writer: MetricWriter, snapshots: SnapshotsStatus): void {
@@ -96,13 +104,13 @@ function writeSnapshots(writer: MetricWriter, snapshots: SnapshotsStatus): void 
 function writeShell(writer: MetricWriter, shell: ShellCounts): void {
   writer.gauge("ringhold_clients", "Clients connected", shell.clients);
   writer.gauge("ringhold_peer_links", "Links to other nodes, all paths", shell.peerLinks);
-  const droppedHelp = "Messages between nodes given up before they were sent";
+  const droppedHelp = "Messages to other nodes that were dropped unsent";
   writer.counter("ringhold_peer_messages_dropped_total", droppedHelp, shell.messagesDroppedTotal);
-  writer.metric("ringhold_connections_refused_total", "counter", "Connections turned away, by reason");
+  writer.metric("ringhold_connections_refused_total", "counter", "Connections refused, by reason");
   for (const [code, count] of shell.refusalsTotal) {
     writer.sample("ringhold_connections_refused_total", { code }, count);
   }
-  const deniedHelp = "Requests refused because their user may not make them";
+  const deniedHelp = "Requests denied by a user's ACL";
   writer.counter("ringhold_requests_denied_total", deniedHelp, shell.deniedTotal);
   if (shell.redis !== undefined) {
     const { connections, commandsTotal } = shell.redis;

@@ -110,7 +110,7 @@ export class RequestMetrics {
     writer.sample("ringhold_reads_total", { result: "miss" }, this.#misses);
     this.hotKeys.write(writer);
     const name = "ringhold_request_seconds";
-    writer.metric(name, "histogram", "From the arrival of a request to its answer, within the node");
+    writer.metric(name, "histogram", "Request latency within the node, from arrival to reply");
     for (const [kind, { buckets, sumMs }] of this.#kinds) {
       let count = 0;
       for (const [index, inBucket] of buckets.entries()) {

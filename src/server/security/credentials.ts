@@ -156,7 +156,7 @@ export class Credentials {
     } catch (error) {
       const reason = error instanceof Error ? error.message : "unknown reason";
       if (this.#errors.get(part) !== reason)
-        this.#logger.error({ part, reason }, "credentials cannot be used: the old ones stay valid");
+        this.#logger.error({ part, reason }, "credentials cannot be used: the previous ones stay valid");
       this.#errors.set(part, reason);
       return !(error instanceof CacheError && error.details.systemCode !== undefined);
     }

@@ -52,7 +52,7 @@ export function resolveSecret(value: unknown): Secret | undefined {
   // The invalid value may be the secret in another form, so only its type is shown.
   if (!list.every((text) => typeof text === "string"))
     throw invalidSecret(
-      `must be a text, or a list of texts, received ${typeof list.find((text) => typeof text !== "string")}`,
+      `must be a string or a list of strings, received ${typeof list.find((text) => typeof text !== "string")}`,
     );
   return secretOf(list as readonly string[], "must");
 }

@@ -109,7 +109,8 @@ function parsePrefixes(value: unknown, user: string): readonly string[] {
   const given = bounded(value, `${user}: prefixes`, PREFIXES_MAX);
   for (const prefix of given) {
     const isShort = typeof prefix === "string" && Buffer.byteLength(prefix) <= PREFIX_BYTES_MAX;
-    if (!isShort) throw new BadUsers(`${user}: prefixes must be texts of at most ${PREFIX_BYTES_MAX} bytes`);
+    if (!isShort)
+      throw new BadUsers(`${user}: prefixes must be strings of at most ${PREFIX_BYTES_MAX} bytes`);
   }
   const prefixes = [...new Set(given as string[])].sort();
   // Drops prefixes that a shorter one covers.
@@ -137,7 +138,7 @@ function parsedJson(text: string): unknown {
     // Report only the line number, because the parser's message quotes the file's content.
     const position = /position (\d+)/.exec(String(error))?.[1];
     const line = text.slice(0, Number(position ?? text.length)).split("\n").length;
-    throw new BadUsers(`it is no JSON (line ${line})`);
+    throw new BadUsers(`it is not valid JSON (line ${line})`);
   }
 }
 
