@@ -1,5 +1,5 @@
-// Assertions for bugs. They stay on in production: a machine that has lost an invariant must stop before it
-// corrupts what other members trust. Input from a peer or a caller is never checked with these.
+// Assertions for bugs. They stay on in production: a node with a broken invariant must stop before it
+// corrupts data that other members trust. Never use them to validate input from a peer or a caller.
 
 /** Throws when `condition` is false. For bugs only, never for input. */
 export function assert(condition: boolean, expected: string): asserts condition {
@@ -8,7 +8,7 @@ export function assert(condition: boolean, expected: string): asserts condition 
 
 /** Marks the unreachable end of a `switch` over a tagged union. */
 export function assertNever(value: never): never {
-  throw new AssertionError(`no other case, received ${JSON.stringify(value)}`);
+  throw new AssertionError(`every case of the switch to be handled, received ${JSON.stringify(value)}`);
 }
 
 /** Thrown by {@link assert}: a bug in Ringhold, not an operating error. */

@@ -9,7 +9,7 @@
  * A gap between turns counts as idle time if it exceeds both this and half of the previous turn. Shorter gaps
  * are preemption by the operating system, or the decoding of a large frame.
  */
-const REST_MS = 2;
+const IDLE_GAP_MS = 2;
 
 /** Tracks event-loop turns. Pure: the caller passes monotonic milliseconds. */
 export class TurnWatch {
@@ -17,22 +17,19 @@ export class TurnWatch {
   #beganMs = 0;
   #endedMs = Number.NEGATIVE_INFINITY;
   #lastMs = 0;
-  /** Length of the previous turn; 0 if the loop was idle since. */
-  #beforeMs = 0;
+  /** Duration of the previous event loop turn; 0 if the loop has been idle since. */
+  #previousTurnMs = 0;
 
-  /**
-   * Notes an input. Returns true for the first of its turn: the caller must then call {@link end} when the
-   * turn ends.
-   */
+  /** Records an input. Returns true for a turn's first input; the caller must then call {@link end}. */
   enter(nowMs: number): boolean {
     if (this.#isOpen) return false;
     this.#isOpen = true;
     this.#beganMs = nowMs;
-    this.#beforeMs = nowMs - this.#endedMs <= Math.max(REST_MS, this.#lastMs / 2) ? this.#lastMs : 0;
+    this.#previousTurnMs =
+      nowMs - this.#endedMs <= Math.max(IDLE_GAP_MS, this.#lastMs / 2) ? this.#lastMs : 0;
     return true;
   }
 
-  /** The turn has ended. */
   end(nowMs: number): void {
     this.#isOpen = false;
     this.#endedMs = nowMs;
@@ -40,15 +37,15 @@ export class TurnWatch {
   }
 
   /**
-   * How much of a round trip that ends now may be this process's own delay: the reply arrived during the
-   * previous turn, or the request was sent only at that turn's end.
+   * The part of a round trip ending now that may be event loop lag in this process: the reply arrived during
+   * the previous turn, or the request was sent only at that turn's end.
    */
   ownMs(nowMs: number): number {
-    return nowMs - this.#beganMs + this.#beforeMs;
+    return nowMs - this.#beganMs + this.#previousTurnMs;
   }
 
   /** The estimated queueing delay of the current input, in milliseconds. Call after {@link enter}. */
   waitedMs(nowMs: number): number {
-    return nowMs - this.#beganMs + this.#beforeMs / 2;
+    return nowMs - this.#beganMs + this.#previousTurnMs / 2;
   }
 }

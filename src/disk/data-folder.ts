@@ -10,11 +10,10 @@ import { FolderLock, FolderTaken } from "./folder-lock.ts";
 import { DamagedSnapshot, NewerFormat } from "./snapshot-format.ts";
 import { SnapshotReader } from "./snapshot-reader.ts";
 
-const KEPT = 2;
+const SNAPSHOTS_KEPT = 2;
 const NAME = /^snapshot-(\d{16})\.ringhold$/;
-const UNFINISHED = /^snapshot-\d{16}\.ringhold\.part$/;
+const PART_FILE_NAME = /^snapshot-\d{16}\.ringhold\.part$/;
 
-/** The node that uses the folder. */
 export interface FolderOwner {
   readonly node: string;
   /** The cluster's name. */
@@ -36,8 +35,7 @@ export class DataFolder {
   /**
    * Locks the folder, creating it if it is missing.
    *
-   * @throws {CacheError} ERR_INVALID_OPTION (option `data`) when it is not writable or another process holds
-   * it
+   * @throws {CacheError} ERR_INVALID_OPTION when the folder is not writable or another process has locked it
    */
   static async open(folder: string, { node }: FolderOwner): Promise<DataFolder> {
     const path = resolve(folder);
@@ -45,7 +43,7 @@ export class DataFolder {
       await mkdir(path, { recursive: true });
       await access(path, constants.R_OK | constants.W_OK | constants.X_OK);
       const own = new DataFolder(path, await FolderLock.take(path, node));
-      for (const name of await readdir(path)) if (UNFINISHED.test(name)) await rm(join(path, name));
+      for (const name of await readdir(path)) if (PART_FILE_NAME.test(name)) await rm(join(path, name));
       own.#latest = (await own.#files()).at(-1);
       return own;
     } catch (error) {
@@ -56,20 +54,20 @@ export class DataFolder {
   /**
    * Opens the newest complete snapshot; `undefined` when there is none.
    *
-   * @param onDamaged called for each damaged file that is skipped
-   * @throws {CacheError} ERR_INVALID_OPTION when the folder is another cluster's, or a newer release's
+   * @param onDamaged Called for each damaged file that is skipped.
+   * @throws {CacheError} ERR_INVALID_OPTION when the snapshot is from another cluster or a newer release
    */
   async newest(
     { cluster }: FolderOwner,
     onDamaged: (file: string, reason: string) => void,
   ): Promise<SnapshotReader | undefined> {
     for (const file of (await this.#files()).reverse()) {
-      const reader = await openWhole(file, onDamaged);
+      const reader = await openIfComplete(file, onDamaged);
       if (reader === undefined) continue;
       if (reader.head.cluster === cluster) return reader;
       await reader.close();
-      const whose = `holds snapshots of the cluster ${reader.head.cluster}, and this node is of ${cluster}`;
-      throw unfit(this.path, `${whose}: give the node a folder of its own`, "cluster");
+      const whose = `holds snapshots of the cluster ${reader.head.cluster}, but this node belongs to ${cluster}`;
+      throw unusableFolder(this.path, `${whose}: give the node a folder of its own`, "cluster");
     }
     return undefined;
   }
@@ -95,7 +93,7 @@ export class DataFolder {
       } finally {
         await handle.close();
       }
-      // A pause after this check does no harm: a node that takes the folder deletes unfinished files.
+      // A process pause after this check is harmless: a node that takes over the folder deletes .part files.
       await this.#confirmOwnership();
       await rename(part, file);
       this.#latest = file;
@@ -104,14 +102,14 @@ export class DataFolder {
       throw error;
     }
     await syncFolder(this.path);
-    for (const old of [...earlier, file].slice(0, -KEPT)) await rm(old, { force: true });
+    for (const old of [...earlier, file].slice(0, -SNAPSHOTS_KEPT)) await rm(old, { force: true });
     return file;
   }
 
   /** The error to report while another node holds the folder's lock; otherwise `undefined`. */
   get loss(): CacheError | undefined {
     const { rival } = this.#lock;
-    return rival === undefined ? undefined : lostTo(this.path, rival);
+    return rival === undefined ? undefined : takenOverError(this.path, rival);
   }
 
   /** Releases the folder's lock. */
@@ -124,26 +122,31 @@ export class DataFolder {
     const state = await this.#lock.check();
     if (state === "own") return;
     const isUnused = state === "missing" && ((await this.#files()).at(-1) ?? "") <= (this.#latest ?? "");
-    if (!isUnused || !(await this.#lock.restore())) throw this.loss ?? lostTo(this.path, "another node");
+    if (!isUnused || !(await this.#lock.restore()))
+      throw this.loss ?? takenOverError(this.path, "another node");
   }
 
-  /** The oldest first. */
+  /** The paths of the complete snapshots, oldest first. */
   async #files(): Promise<string[]> {
     const names = (await readdir(this.path)).filter((name) => NAME.test(name)).sort();
     return names.map((name) => join(this.path, name));
   }
 }
 
-function lostTo(path: string, rival: string): CacheError {
-  const cure = "restart this node with a folder of its own";
-  return unfit(path, `was taken over by ${rival}, so this node writes no snapshots: ${cure}`, "lost");
+function takenOverError(path: string, rival: string): CacheError {
+  const advice = "restart this node with a folder of its own";
+  return unusableFolder(
+    path,
+    `was taken over by ${rival}, so this node writes no snapshots: ${advice}`,
+    "lost",
+  );
 }
 
 function stampOf(file: string): number {
   return Number(/(\d{16})\.ringhold$/.exec(file)?.[1] ?? 0);
 }
 
-async function openWhole(
+async function openIfComplete(
   file: string,
   onDamaged: (file: string, reason: string) => void,
 ): Promise<SnapshotReader | undefined> {
@@ -151,7 +154,11 @@ async function openWhole(
     return await SnapshotReader.open(file);
   } catch (error) {
     if (error instanceof NewerFormat)
-      throw unfit(file, `${error.message}: start that one, or give this node another folder`, "format");
+      throw unusableFolder(
+        file,
+        `${error.message}: run that release, or give this node another folder`,
+        "format",
+      );
     if (!(error instanceof DamagedSnapshot)) throw folderError(file, error);
     onDamaged(file, error.message);
     return undefined;
@@ -166,26 +173,30 @@ async function syncFolder(path: string): Promise<void> {
 }
 
 const REASONS: Readonly<Record<string, string>> = {
-  EACCES: "cannot be written: give this user the right to, or name another folder",
-  EPERM: "cannot be written: give this user the right to, or name another folder",
-  EROFS: "is on a disk that is read-only: name another folder",
-  ENOSPC: "is on a full disk: free some space, or name another folder",
-  EDQUOT: "is on a disk where this user is over quota: free some space, or name another folder",
-  ENOTDIR: "is no folder: name another one",
-  EEXIST: "is no folder: name another one",
+  EACCES: "cannot be written: grant this user write permission, or choose another folder",
+  EPERM: "cannot be written: grant this user write permission, or choose another folder",
+  EROFS: "is on a read-only disk: choose another folder",
+  ENOSPC: "is on a full disk: free some space, or choose another folder",
+  EDQUOT: "is on a disk where this user is over quota: free some space, or choose another folder",
+  ENOTDIR: "is not a folder: choose another path",
+  EEXIST: "is not a folder: choose another path",
 };
 
 /** Converts a system error into one that says what is wrong with the folder and what to do. */
 export function folderError(path: string, error: unknown): unknown {
   if (error instanceof CacheError) return error;
   if (error instanceof FolderTaken)
-    return unfit(path, `is in use by ${error.message}: every node needs a folder of its own`, "taken");
+    return unusableFolder(
+      path,
+      `is in use by ${error.message}: every node needs a folder of its own`,
+      "taken",
+    );
   const { code } = error as NodeJS.ErrnoException;
   if (code === undefined) return error;
-  return unfit(path, REASONS[code] ?? `cannot be used (${code})`, code, error);
+  return unusableFolder(path, REASONS[code] ?? `cannot be used (${code})`, code, error);
 }
 
-function unfit(path: string, why: string, reason: string, cause?: unknown): CacheError {
+function unusableFolder(path: string, why: string, reason: string, cause?: unknown): CacheError {
   return new CacheError("ERR_INVALID_OPTION", `Option data: ${path} ${why}`, {
     details: { option: "data", reason },
     cause,

@@ -17,9 +17,8 @@ import { clearInterval, setInterval, sleep } from "../io/timers.ts";
 const FILE = "ringhold.lock";
 const TOUCH_MS = 500;
 /** A lock file that has not been touched for this long is stale. */
-const ABANDONED_MS = 2_500;
+const STALE_MS = 2_500;
 
-/** Who holds a lock. */
 interface Owner {
   readonly node: string;
   readonly machine: string;
@@ -42,21 +41,17 @@ export class FolderLock {
   private constructor(file: string, text: string) {
     this.#file = file;
     this.#text = text;
-    // A deleted folder is detected at the next snapshot.
+    // Errors are ignored: the next snapshot detects a deleted folder.
     this.#timer = setInterval(() => void this.#touch().catch(() => {}), TOUCH_MS).unref();
   }
 
-  /**
-   * Acquires the lock. Takes seconds when another machine has left a stale one.
-   *
-   * @throws {FolderTaken}
-   */
+  /** Acquires the lock, which takes seconds if it is stale. @throws {FolderTaken} when its owner is alive */
   static async take(folder: string, node: string): Promise<FolderLock> {
     const file = join(folder, FILE);
     const startTime = identifyProcess(process.pid)?.startTime ?? "";
     const owner: Owner = { node, machine: machine(), pid: process.pid, startTime };
     const text = JSON.stringify({ ...owner, token: randomBytes(8).toString("hex") });
-    while (!(await isCreated(file, text))) await removeAbandoned(file);
+    while (!(await maybeCreate(file, text))) await removeIfStale(file);
     return new FolderLock(file, text);
   }
 
@@ -65,7 +60,7 @@ export class FolderLock {
     return this.#rival;
   }
 
-  /** Reads the lock file, and says whose it is. */
+  /** Reads the lock file, and reports whether this process still owns the lock. */
   async check(): Promise<"own" | "missing" | "taken"> {
     const text = await readText(this.#file);
     if (text === undefined) return "missing";
@@ -76,7 +71,7 @@ export class FolderLock {
 
   /** Recreates a missing lock file. Returns false when another process created one first. */
   async restore(): Promise<boolean> {
-    await isCreated(this.#file, this.#text);
+    await maybeCreate(this.#file, this.#text);
     return (await this.check()) === "own";
   }
 
@@ -92,7 +87,7 @@ export class FolderLock {
   }
 }
 
-async function isCreated(file: string, text: string): Promise<boolean> {
+async function maybeCreate(file: string, text: string): Promise<boolean> {
   try {
     await writeFile(file, text, { flag: "wx", mode: 0o600 });
     return true;
@@ -102,13 +97,13 @@ async function isCreated(file: string, text: string): Promise<boolean> {
   }
 }
 
-/** @throws {FolderTaken} when the owner is alive */
-async function removeAbandoned(file: string): Promise<void> {
+/** Deletes the lock file if it is stale. @throws {FolderTaken} when its owner is alive */
+async function removeIfStale(file: string): Promise<void> {
   const text = await readText(file);
   if (text === undefined) return;
   const owner = parseOwner(text);
-  const lives = owner?.machine === machine() ? processState(owner) !== "gone" : await isTouched(file);
-  if (lives) throw new FolderTaken(describe(owner));
+  const isAlive = owner?.machine === machine() ? processState(owner) !== "gone" : await isTouched(file);
+  if (isAlive) throw new FolderTaken(describe(owner));
   // Another process may also have found the lock stale, and already replaced it with its own.
   const removed = `${file}.${randomBytes(6).toString("hex")}`;
   await rename(file, removed).catch(ignoreMissing);
@@ -118,7 +113,7 @@ async function removeAbandoned(file: string): Promise<void> {
 
 async function isTouched(file: string): Promise<boolean> {
   const before = await stat(file).catch(ignoreMissing);
-  for (let waitedMs = 0; waitedMs < ABANDONED_MS; waitedMs += TOUCH_MS / 2) {
+  for (let waitedMs = 0; waitedMs < STALE_MS; waitedMs += TOUCH_MS / 2) {
     await sleep(TOUCH_MS / 2);
     const now = await stat(file).catch(ignoreMissing);
     if (now === undefined) return false;
@@ -133,10 +128,7 @@ function describe(owner: Owner | undefined): string {
   return `node ${owner.node} (process ${owner.pid}${where})`;
 }
 
-/**
- * Identifies the PID namespace: a machine, or a container on it. After a reboot, a reused PID has a different
- * start time.
- */
+/** Identifies the machine or container (PID namespace). Start times tell PIDs apart across reboots. */
 function machine(): string {
   return `${hostname()} ${namespace()}`;
 }

@@ -7,8 +7,8 @@
 //
 // Frame kinds:
 // - head: JSON that identifies the node and its cluster.
-// - slot: a piece of one slot: its floor and cleared version (final in the last piece), then entries. A
-//   damaged piece loses only its own slot.
+// - slot: a piece of one slot: its floor and cleared version (see store.ts; final in the last piece), then
+//   entries. A damaged piece loses only its own slot.
 // - rules: JSON with the invalidation rules, as known after all slots were written.
 // - end: the frame and entry counts, and the offset of the rules.
 //
@@ -28,13 +28,13 @@ export const PREAMBLE_BYTES = MAGIC.length + 4;
 export const FRAME = { head: 1, slot: 2, rules: 3, end: 4 } as const;
 export const FRAME_HEADER_BYTES = 16;
 export const END_BYTES = FRAME_HEADER_BYTES + 24;
-/** Exceeds the largest configurable value plus its key. */
+/** Larger than any entry, that is, the largest configurable value plus its key. */
 const PAYLOAD_BYTES_MAX = 512 * 1024 * 1024;
 
 const SLOT_HEADER_BYTES = 16;
 const ENTRY_HEADER_BYTES = 48;
 const NO_VALUE = 0xffff_ffff;
-/** Flag of a slot's last piece. */
+/** Frame flag that marks the last piece of a slot. */
 const IS_LAST = 1;
 
 /** The piece of a slot that one frame holds. */
@@ -44,21 +44,15 @@ export interface SlotPiece {
   readonly isLast: boolean;
   readonly floor: number;
   readonly cleared: number;
-  /** How many entries there are. */
   readonly count: number;
-  /**
-   * Each entry is valid only until the next is read.
-   *
-   * @throws {DamagedSnapshot} while they are read
-   */
+  /** Each entry is valid until the next is read. Iterating throws {@link DamagedSnapshot} at a bad one. */
   readonly entries: Iterable<PackedEntry>;
 }
 
-/** The contents of the end frame. */
 export interface SnapshotEnd {
   readonly frames: number;
   readonly entries: number;
-  /** Where the first frame of the rules begins in the file. */
+  /** The file offset of the first frame of invalidation rules. */
   readonly rulesAt: number;
 }
 
@@ -73,7 +67,7 @@ export class NewerFormat extends Error {
 }
 
 /** Throws {@link DamagedSnapshot} unless `condition` holds. */
-export function demand(condition: boolean, reason: string): asserts condition {
+export function demand(condition: boolean, reason = "is damaged"): asserts condition {
   if (!condition) throw new DamagedSnapshot(reason);
 }
 
@@ -85,14 +79,13 @@ export function preamble(): Buffer {
   return bytes;
 }
 
-/**
- * @throws {DamagedSnapshot} when it is no snapshot; {NewerFormat} when this build cannot read what follows
- */
+/** @throws {DamagedSnapshot} when the file is not a snapshot; {NewerFormat} when its format is newer */
 export function checkPreamble(bytes: Buffer): void {
-  demand(bytes.subarray(0, MAGIC.length).equals(MAGIC), "is no snapshot");
+  demand(bytes.subarray(0, MAGIC.length).equals(MAGIC), "is not a snapshot");
   const format = bytes.readUInt32LE(MAGIC.length);
-  demand(format > 0, "is damaged");
-  if (format > FORMAT) throw new NewerFormat(`is of a newer release (format ${format}, here ${FORMAT})`);
+  demand(format > 0);
+  if (format > FORMAT)
+    throw new NewerFormat(`was written by a newer release (format ${format}, here ${FORMAT})`);
 }
 
 /** Encodes consecutive frames into one write buffer, which grows when an entry does not fit. */
@@ -109,7 +102,7 @@ export class FrameBuffer {
     this.#view = new DataView(this.#bytes.buffer);
   }
 
-  /** Bytes written since {@link take}. */
+  /** Bytes encoded since the last {@link take}. */
   get length(): number {
     return this.#at;
   }
@@ -130,7 +123,6 @@ export class FrameBuffer {
     return bytes;
   }
 
-  /** A whole frame of JSON. */
   json(kind: number, value: unknown): void {
     const text = Buffer.from(JSON.stringify(value), "utf8");
     this.#begin();
@@ -153,7 +145,7 @@ export class FrameBuffer {
     this.#at += SLOT_HEADER_BYTES;
   }
 
-  /** Bytes of the frame that is being written. */
+  /** The size so far of the frame being encoded. */
   get frameBytes(): number {
     return this.#at - this.#frameAt;
   }
@@ -208,7 +200,7 @@ export class FrameBuffer {
     this.#at += FRAME_HEADER_BYTES;
   }
 
-  /** @param word Kind, flags and slot. */
+  /** Finishes the frame by writing its header. @param word The frame's kind, flags and slot. */
   #end(word: number): void {
     const from = this.#frameAt;
     const length = this.#at - from - FRAME_HEADER_BYTES;
@@ -236,10 +228,9 @@ export class FrameBuffer {
   }
 }
 
-/** What goes before a frame's payload. */
 export interface FrameHeader {
   readonly kind: number;
-  /** Only meaningful for slot frames. */
+  /** Whether the frame is the last piece of its slot. Only meaningful for slot frames. */
   readonly isLast: boolean;
   readonly slot: Slot;
   readonly length: number;
@@ -256,7 +247,7 @@ export function readFrameHeader(bytes: Buffer, at: number): FrameHeader {
   const [word, length] = [bytes.readUInt32LE(at), bytes.readUInt32LE(at + 4)];
   const isWhole = bytes.readUInt32LE(at + 12) === checksum(bytes, at, 12);
   const slot = word >>> 16;
-  demand(isWhole && length <= PAYLOAD_BYTES_MAX && slot < SLOT_COUNT, "is damaged");
+  demand(isWhole && length <= PAYLOAD_BYTES_MAX && slot < SLOT_COUNT);
   const isLast = ((word >>> 8) & IS_LAST) !== 0;
   return { kind: word & 0xff, isLast, slot: slot as Slot, length, checksum: bytes.readUInt32LE(at + 8) };
 }
@@ -266,7 +257,7 @@ export function isIntact(header: FrameHeader, bytes: Buffer, at: number): boolea
   return checksum(bytes, at, header.length) === header.checksum;
 }
 
-/** @throws {DamagedSnapshot} */
+/** @throws {DamagedSnapshot} when the payload is not JSON */
 export function readJson(payload: Buffer): unknown {
   try {
     return JSON.parse(payload.toString("utf8"));
@@ -275,28 +266,22 @@ export function readJson(payload: Buffer): unknown {
   }
 }
 
-/** @throws {DamagedSnapshot} */
+/** @throws {DamagedSnapshot} when the end frame is malformed */
 export function readEnd(payload: Buffer): SnapshotEnd {
-  demand(payload.length >= 24, "is damaged");
-  const [frames, entries, rulesAt] = [0, 8, 16].map((at) => payload.readDoubleLE(at)) as [
-    number,
-    number,
-    number,
-  ];
-  demand([frames, entries, rulesAt].every(isCount), "is damaged");
+  demand(payload.length >= 24);
+  const frames = payload.readDoubleLE(0);
+  const entries = payload.readDoubleLE(8);
+  const rulesAt = payload.readDoubleLE(16);
+  demand([frames, entries, rulesAt].every(isCount));
   return { frames, entries, rulesAt };
 }
 
-/**
- * Decodes a slot frame. The result is valid as long as `payload` is.
- *
- * @throws {DamagedSnapshot}
- */
+/** Decodes a slot frame into views of `payload`. @throws {DamagedSnapshot} when it is malformed */
 export function readSlot({ slot, isLast }: FrameHeader, payload: Buffer): SlotPiece {
-  demand(payload.length >= SLOT_HEADER_BYTES, "is damaged");
+  demand(payload.length >= SLOT_HEADER_BYTES);
   const view = new DataView(payload.buffer, payload.byteOffset, payload.length);
   const [floor, cleared] = [view.getFloat64(0, true), view.getFloat64(8, true)];
-  demand(isCount(floor) && isCount(cleared), "is damaged");
+  demand(isCount(floor) && isCount(cleared));
   return { slot, isLast, floor, cleared, count: countEntries(view), entries: new EntryReader(view) };
 }
 
@@ -322,7 +307,7 @@ class EntryReader implements IterableIterator<PackedEntry, undefined> {
     const view = this.#view;
     const at = this.#at;
     if (at >= this.#end) return { done: true, value: undefined };
-    demand(at + ENTRY_HEADER_BYTES <= this.#end, "is damaged");
+    demand(at + ENTRY_HEADER_BYTES <= this.#end);
     const entry = this.#result.value;
     entry.version = view.getFloat64(at, true);
     entry.origin = view.getUint32(at + 8, true);
@@ -337,7 +322,7 @@ class EntryReader implements IterableIterator<PackedEntry, undefined> {
     entry.valueAt = entry.keyAt + entry.keyBytes;
     entry.valueBytes = valueBytes === NO_VALUE ? undefined : valueBytes;
     this.#at = entry.valueAt + (entry.valueBytes ?? 0);
-    demand(this.#at <= this.#end && isPossible(entry), "is damaged");
+    demand(this.#at <= this.#end && hasValidFields(entry));
     return this.#result;
   }
 }
@@ -353,7 +338,7 @@ function countEntries(view: DataView): number {
   return count;
 }
 
-function isPossible({ version, expiresAt, opClient, opSeq, format }: PackedEntry): boolean {
+function hasValidFields({ version, expiresAt, opClient, opSeq, format }: PackedEntry): boolean {
   const areCounts = isCount(version) && isCount(expiresAt) && isCount(opClient) && isCount(opSeq);
   return areCounts && version > 0 && format <= 3;
 }
@@ -363,7 +348,7 @@ export function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0;
 }
 
-/** Frames begin at multiples of 4, in files and in buffers. */
+/** xxHash32 of a byte range. `at` must be a multiple of 4, as the offset of every frame is. */
 function checksum(bytes: Buffer, at: number, length: number): number {
   return xxh32(new Int32Array(bytes.buffer, bytes.byteOffset + at, (length + 3) >> 2), length);
 }

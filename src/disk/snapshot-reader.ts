@@ -27,14 +27,13 @@ import {
 } from "./snapshot-format.ts";
 import { parseHead, parseRules, type SnapshotHead } from "./snapshot-head.ts";
 
-/** Read size; larger for a frame that does not fit. */
+/** Bytes per file read. A larger frame is read in one larger chunk. */
 const CHUNK_BYTES = 1024 * 1024;
 
-/** What was loaded. */
 export interface Loaded {
   readonly head: SnapshotHead;
   readonly rules: readonly InvalidationRules[];
-  /** See `WarmStart.preparedKeys`. */
+  /** The loaded keys that hold a prepared, uncommitted transaction value. */
   readonly preparedKeys: readonly string[];
   readonly entries: number;
   readonly bytes: number;
@@ -51,8 +50,8 @@ export class SnapshotReader {
   readonly #end: SnapshotEnd;
   readonly #rules: readonly InvalidationRules[];
 
-  private constructor(file: string, handle: FileHandle, parts: Opened, rules: readonly InvalidationRules[]) {
-    this.#rules = rules;
+  private constructor(file: string, handle: FileHandle, parts: Opened) {
+    this.#rules = parts.rules;
     this.file = file;
     this.#handle = handle;
     this.head = parts.head;
@@ -60,19 +59,17 @@ export class SnapshotReader {
     this.#end = parts.end;
   }
 
-  /** @throws {DamagedSnapshot} when it is no snapshot or is truncated; {NewerFormat} for a newer format */
+  /** @throws {DamagedSnapshot} when the file is invalid or truncated; {NewerFormat} for a newer format */
   static async open(file: string): Promise<SnapshotReader> {
     const handle = await open(file, "r");
     try {
-      const opened = await openFrames(handle);
-      return new SnapshotReader(file, handle, opened, await readRules(handle, opened.end));
+      return new SnapshotReader(file, handle, await openFrames(handle));
     } catch (error) {
       await handle.close();
       throw error;
     }
   }
 
-  /** Entries in the file. */
   get entryCount(): number {
     return this.#end.entries;
   }
@@ -88,18 +85,8 @@ export class SnapshotReader {
     for await (const piece of this.pieces()) loader.take(piece);
     const { entries, preparedKeys } = loader;
     const bytes = (await this.#handle.stat()).size;
-    return {
-      head: this.head,
-      rules,
-      preparedKeys,
-      entries,
-      bytes,
-      slotsDamaged: loader.finish(this.#isAtEnd()),
-    };
-  }
-
-  #isAtEnd(): boolean {
-    return this.#frames.at >= this.#end.rulesAt;
+    const slotsDamaged = loader.finish(this.#frames.at >= this.#end.rulesAt);
+    return { head: this.head, rules, preparedKeys, entries, bytes, slotsDamaged };
   }
 
   /** Yields slot pieces in file order, and stops where the file becomes unreadable. */
@@ -121,33 +108,34 @@ interface Opened {
   readonly head: SnapshotHead;
   readonly frames: FrameReader;
   readonly end: SnapshotEnd;
+  readonly rules: readonly InvalidationRules[];
 }
 
 async function openFrames(handle: FileHandle): Promise<Opened> {
   const { size } = await handle.stat();
   const first = await readAt(handle, 0, PREAMBLE_BYTES);
-  demand(first.length === PREAMBLE_BYTES, size === 0 ? "is empty" : "is no snapshot");
+  demand(first.length === PREAMBLE_BYTES, size === 0 ? "is empty" : "is not a snapshot");
   checkPreamble(first);
   const last = await readAt(handle, Math.max(0, size - END_BYTES), END_BYTES);
-  demand(last.length === END_BYTES && (size & 3) === 0, "is cut short");
-  const end = wholeEnd(last);
+  demand(last.length === END_BYTES && (size & 3) === 0, "is truncated");
+  const end = readEndFrame(last);
   const frames = new FrameReader(handle, PREAMBLE_BYTES);
   const head = await frames.next();
-  demand(head.header.kind === FRAME.head && head.isIntact, "is damaged");
-  return { head: parseHead(readJson(head.payload)), frames, end };
+  demand(head.header.kind === FRAME.head && head.isIntact);
+  return { head: parseHead(readJson(head.payload)), frames, end, rules: await readRules(handle, end) };
 }
 
-function wholeEnd(bytes: Buffer): SnapshotEnd {
+function readEndFrame(bytes: Buffer): SnapshotEnd {
   try {
     const header = readFrameHeader(bytes, 0);
-    demand(header.kind === FRAME.end && isIntact(header, bytes, FRAME_HEADER_BYTES), "is cut short");
+    demand(header.kind === FRAME.end && isIntact(header, bytes, FRAME_HEADER_BYTES), "is truncated");
     return readEnd(bytes.subarray(FRAME_HEADER_BYTES));
   } catch {
-    throw new DamagedSnapshot("is cut short");
+    throw new DamagedSnapshot("is truncated");
   }
 }
 
-/** @param room A buffer to reuse if it is large enough */
+/** Reads up to `length` bytes at `position`. @param room A buffer to reuse if it is large enough. */
 async function readAt(
   handle: FileHandle,
   position: number,
@@ -165,7 +153,7 @@ async function readAt(
   return bytes.subarray(0, filled);
 }
 
-/** `payload` is valid until the next frame is read. */
+/** A frame read from the file. Its `payload` is valid until the next frame is read. */
 interface Frame {
   readonly header: FrameHeader;
   readonly payload: Buffer;
@@ -181,7 +169,6 @@ function ignoreDamage(error: unknown): undefined {
   if (!(error instanceof DamagedSnapshot)) throw error;
 }
 
-/** A piece of the file. */
 interface Chunk {
   readonly position: number;
   readonly bytes: Buffer<ArrayBuffer>;
@@ -190,10 +177,10 @@ interface Chunk {
 /** Reads frames sequentially, with read-ahead: the next chunk loads while the current one is parsed. */
 class FrameReader {
   readonly #handle: FileHandle;
-  /** Begins at a frame. */
+  /** The buffered part of the file, which starts at a frame boundary. */
   #chunk: Chunk;
   #offset = 0;
-  /** Begins at the first frame that is not whole in {@link #chunk}, if that is undamaged. */
+  /** The read-ahead, which starts at the first frame that is incomplete in {@link #chunk}. */
   #next: Promise<Chunk> | undefined;
 
   constructor(handle: FileHandle, position: number) {
@@ -201,12 +188,12 @@ class FrameReader {
     this.#chunk = { position, bytes: Buffer.alloc(0) };
   }
 
-  /** Where in the file the next frame begins. */
+  /** The file offset of the next frame. */
   get at(): number {
     return this.#chunk.position + this.#offset;
   }
 
-  /** @throws {DamagedSnapshot} when it cannot be told where the frame ends */
+  /** @throws {DamagedSnapshot} when the frame's header is corrupt or the file is truncated */
   async next(): Promise<Frame> {
     if (!this.#has(FRAME_HEADER_BYTES)) await this.#read(FRAME_HEADER_BYTES);
     const header = readFrameHeader(this.#chunk.bytes, this.#offset);
@@ -215,11 +202,8 @@ class FrameReader {
     const { bytes } = this.#chunk;
     const start = this.#offset + FRAME_HEADER_BYTES;
     this.#offset += length;
-    return {
-      header,
-      payload: bytes.subarray(start, start + header.length),
-      isIntact: isIntact(header, bytes, start),
-    };
+    const payload = bytes.subarray(start, start + header.length);
+    return { header, payload, isIntact: isIntact(header, bytes, start) };
   }
 
   #has(length: number): boolean {
@@ -233,12 +217,12 @@ class FrameReader {
     let chunk = await this.#next;
     if (chunk?.position !== position || chunk.bytes.length < length)
       chunk = await this.#chunkAt(position, Math.max(length, CHUNK_BYTES), chunk?.bytes);
-    demand(chunk.bytes.length >= length, "is cut short");
+    demand(chunk.bytes.length >= length, "is truncated");
     this.#chunk = chunk;
     this.#offset = 0;
     this.#next = undefined;
     if (chunk.bytes.length < CHUNK_BYTES) return;
-    this.#next = this.#chunkAt(position + wholeFrames(chunk.bytes), CHUNK_BYTES, free);
+    this.#next = this.#chunkAt(position + completeFramesSize(chunk.bytes), CHUNK_BYTES, free);
     // The error surfaces when the chunk is awaited.
     this.#next.catch(() => {});
   }
@@ -249,7 +233,7 @@ class FrameReader {
 }
 
 /** The total size of the complete frames in `bytes`, according to their length fields. */
-function wholeFrames(bytes: Buffer): number {
+function completeFramesSize(bytes: Buffer): number {
   let at = 0;
   while (at + FRAME_HEADER_BYTES <= bytes.length) {
     const length = bytes.readUInt32LE(at + 4);
@@ -260,13 +244,13 @@ function wholeFrames(bytes: Buffer): number {
   return at;
 }
 
-/** What was invalidated when the snapshot was written. Without it no entry of the file can be trusted. */
+/** Reads the invalidation rules. Without them, no entry of the file can be trusted. */
 async function readRules(handle: FileHandle, end: SnapshotEnd): Promise<readonly InvalidationRules[]> {
   const rules: InvalidationRules[] = [];
   const frames = new FrameReader(handle, end.rulesAt);
   for (let frame = await frames.next(); frame.header.kind !== FRAME.end; frame = await frames.next()) {
     if (frame.header.kind !== FRAME.rules) continue;
-    demand(frame.isIntact, "is damaged");
+    demand(frame.isIntact);
     rules.push(parseRules(readJson(frame.payload)));
   }
   return rules;

@@ -25,7 +25,6 @@ import { TurnTaking } from "./turn-taking.ts";
 import { POLL_INTERVAL_MS, UnfinishedInput } from "./unfinished-input.ts";
 import { UnreadOutput } from "./unread-output.ts";
 
-/** A rejected connection. */
 export interface Refusal {
   readonly path: string;
   readonly remoteAddress: string;
@@ -34,7 +33,9 @@ export interface Refusal {
 }
 
 export interface AcceptorOptions {
-  /** Read at each handshake: the cluster ID may become known later. */
+  /**
+   * Returns this node's identity. Called at each handshake, because the cluster ID may become known later.
+   */
   readonly identity: () => LocalIdentity;
   /** Dialers must prove one of these secrets. A function is called at each handshake. */
   readonly secret?: SecretBytes | SecretRing | (() => SecretRing) | undefined;
@@ -42,9 +43,8 @@ export interface AcceptorOptions {
   readonly findUser?: FindUser | undefined;
   readonly limits?: LinkLimits | undefined;
   /**
-   * Mutual TLS: the CAs, in PEM. A dialling node must present a server certificate from one of them, valid
-   * for its advertised address. Needs a server with `requestCert`. Called for each node connection. @default
-   * nodes need no certificate
+   * For mutual TLS: returns the CAs (PEM) that must have signed a dialling node's server certificate, for its
+   * advertised address. Needs a server with `requestCert`. @default nodes need no certificate
    */
   readonly nodeAuthorities?: (() => string | Uint8Array) | undefined;
   readonly onLink: (link: Link) => LinkHandlers;
@@ -64,15 +64,15 @@ const PATHS: ReadonlyMap<string, Path> = new Map([
 export class LinkAcceptor {
   readonly #options: AcceptorOptions;
   readonly #limits: LinkLimits;
-  /** One per path, because each path has its own largest frame. */
-  readonly #webSocketServers: ReadonlyMap<Path, WebSocketServer>;
+  /** One WebSocket server per path, because each path has its own frame size limit. */
+  readonly #webSocketServers = new Map<Path, WebSocketServer>();
   readonly #httpServers = new Map<Server | SecureServer, UpgradeListener>();
   readonly #handshakes = new Set<WebSocket>();
   readonly #links = new Set<WebSocketLink>();
   readonly #unread: UnreadOutput;
   readonly #unfinished: UnfinishedInput;
   #pollTimer: NodeJS.Timeout | undefined;
-  readonly #turns = new TurnTaking(() => this.#unread.isFull());
+  readonly #roundRobin = new TurnTaking(() => this.#unread.isFull());
   #isClosed = false;
 
   constructor(options: AcceptorOptions) {
@@ -80,26 +80,25 @@ export class LinkAcceptor {
     this.#limits = options.limits ?? resolveLinkLimits();
     this.#unread = new UnreadOutput(this.#limits.unreadBytesMax, () => monotonicMs());
     this.#unfinished = new UnfinishedInput(this.#limits.unfinishedBytesMax);
-    const servers = new Map<Path, WebSocketServer>();
     for (const path of PATHS.values()) {
-      const base = hardening(this.#limits.frameBytesMax[path]);
-      servers.set(path, new WebSocketServer({ ...base, noServer: true, clientTracking: false }));
+      const options = {
+        ...hardening(this.#limits.frameBytesMax[path]),
+        noServer: true,
+        clientTracking: false,
+      };
+      this.#webSocketServers.set(path, new WebSocketServer(options));
     }
-    this.#webSocketServers = servers;
   }
 
-  /**
-   * Starts to handle the server's upgrades. May be called for several servers. Does nothing after
-   * {@link close}.
-   */
+  /** Handles the WebSocket upgrades of one more HTTP server. Does nothing after {@link close}. */
   attach(server: Server | SecureServer): void {
     if (this.#isClosed || this.#httpServers.has(server)) return;
     const onUpgrade: UpgradeListener = (request, duplex, head) => {
-      // Only an HTTP parser of TCP or TLS connections emits upgrades.
+      // The HTTP server emits upgrades only for TCP or TLS connections, so the stream is a socket.
       const socket = duplex as Socket;
       const isWebSocket = request.headers.upgrade?.toLowerCase() === "websocket";
       if (isWebSocket) this.#onUpgrade(request, socket, head);
-      else answerPlainly(server, request, socket);
+      else answerAsPlainHttp(server, request, socket);
     };
     this.#httpServers.set(server, onUpgrade);
     this.#pollTimer ??= setInterval(() => this.#pollInput(), POLL_INTERVAL_MS).unref();
@@ -130,7 +129,7 @@ export class LinkAcceptor {
       refuseUpgrade(socket, "503 Service Unavailable");
     } else if (path === "client" || !this.#refuseCertificate(path, socket)) {
       this.#webSocketServers.get(path)?.handleUpgrade(request, socket, head, (webSocket) => {
-        this.#shakeHands(webSocket, socket, path);
+        this.#runHandshake(webSocket, socket, path);
       });
     }
   }
@@ -158,7 +157,7 @@ export class LinkAcceptor {
   }
 
   /** Runs the handshake with an unauthenticated peer, under tight size and time limits. */
-  #shakeHands(webSocket: WebSocket, socket: Socket, path: Path): void {
+  #runHandshake(webSocket: WebSocket, socket: Socket, path: Path): void {
     const { secret, findUser, identity } = this.#options;
     const handshake = new AcceptorHandshake(identity(), path, {
       secret: typeof secret === "function" ? secret() : secret,
@@ -185,11 +184,11 @@ export class LinkAcceptor {
       }
       this.#options.onRefused?.({ path, remoteAddress, code, reason });
     };
-    const onClose = () => refuse("ERR_UNREACHABLE", "It closed the connection in the handshake");
+    const onClose = () => refuse("ERR_UNREACHABLE", "The peer closed the connection during the handshake");
     const onData = (chunk: Buffer) => {
       bytes += chunk.length;
       if (bytes > HANDSHAKE_BYTES_MAX)
-        refuse("ERR_PROTOCOL", "It sent too much before the handshake was over");
+        refuse("ERR_PROTOCOL", "The peer exceeded the size limit of the handshake");
     };
     const onMessage = (data: unknown, isBinary: boolean) => {
       const step: HandshakeStep = isBinary ? handshake.receive(data as Uint8Array) : TEXT_FRAME;
@@ -200,8 +199,8 @@ export class LinkAcceptor {
       if (step.kind === "done" && !this.#isOwnAddress(path, socket, step.remote.address)) {
         refuse(
           "ERR_UNAUTHORIZED",
-          "Its certificate is not for the address that it gave",
-          FOREIGN_CERTIFICATE,
+          "The peer's certificate does not cover its advertised address",
+          WRONG_ADDRESS,
         );
         return;
       }
@@ -209,14 +208,14 @@ export class LinkAcceptor {
       if (step.kind === "send") return;
       end();
       const { remote } = step;
-      const sharing = path === "client" ? { turns: this.#turns, unread: this.#unread } : undefined;
+      const sharing = path === "client" ? { turns: this.#roundRobin, unread: this.#unread } : undefined;
       const limits = this.#limits;
       const register = this.#links;
       const parts = { webSocket, socket, path, remote, limits, sharing, isDialler: false, register };
       new WebSocketLink(parts).start(this.#options.onLink);
     };
     const timer = setTimeout(() => {
-      refuse("ERR_TIMEOUT", `It did not finish the handshake within ${this.#limits.handshakeMs} ms`);
+      refuse("ERR_TIMEOUT", `The peer did not finish the handshake within ${this.#limits.handshakeMs} ms`);
     }, this.#limits.handshakeMs);
     this.#handshakes.add(webSocket);
     webSocket.on("error", ignoreError);
@@ -232,26 +231,23 @@ export class LinkAcceptor {
   }
 }
 
-const FOREIGN_CERTIFICATE = encodeHandshake({
+const WRONG_ADDRESS = encodeHandshake({
   type: "refused",
   code: "ERR_UNAUTHORIZED",
-  reason: "The certificate is not for the address that the node is reached at",
+  reason: "The certificate does not cover the node's advertised address",
 });
 
 const TEXT_FRAME: HandshakeStep = {
   kind: "refused",
   code: "ERR_PROTOCOL",
-  reason: "It sent a text frame",
+  reason: "The peer sent a text frame instead of a binary one",
   frame: undefined,
 };
 
 type UpgradeListener = (request: IncomingMessage, duplex: Duplex, head: Buffer) => void;
 
-/**
- * Answers a non-WebSocket upgrade as plain HTTP. The socket has left the HTTP parser, so it closes
- * afterwards.
- */
-function answerPlainly(server: Server | SecureServer, request: IncomingMessage, socket: Socket): void {
+/** Answers a non-WebSocket upgrade as plain HTTP, then closes the socket, which has left the HTTP parser. */
+function answerAsPlainHttp(server: Server | SecureServer, request: IncomingMessage, socket: Socket): void {
   const response = new ServerResponse(request);
   response.shouldKeepAlive = false;
   response.assignSocket(socket);

@@ -8,7 +8,7 @@ import { parseAddress } from "../base/address.ts";
 import { CacheError, type ErrorCode } from "../base/errors.ts";
 import { HANDSHAKE_BYTES_MAX, type LinkLimits, resolveLinkLimits } from "../wire/limits.ts";
 import { certificateFaultOf, certificateObjection, FAULT_HEADER } from "./certificate-words.ts";
-import type { DialOptions, Link } from "./link.ts";
+import type { DialOptions, Link, TlsOptions } from "./link.ts";
 import { DialerHandshake, type HandshakeStep } from "./link-handshake.ts";
 import { hardening, WebSocketLink } from "./link-socket.ts";
 import { pemText } from "./pem.ts";
@@ -18,34 +18,31 @@ import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
 import { tlsBinding } from "./tls-binding.ts";
 
 /**
- * TCP connect timeout, however much of the dial's time is left. The kernel would retransmit after one and
- * three seconds; redialling is faster when a host has just come up or a partition has just healed.
- *
- * The timeout is per address. A name's addresses are tried in turn, all but the last for 250 ms each.
+ * TCP connect timeout per IP address. The kernel would retransmit after one and three seconds; redialling is
+ * faster when a host has just come up or a partition has just healed. A name's addresses are tried in turn,
+ * all but the last for 250 ms each.
  */
 const CONNECT_MS_MAX = 500;
 /** Addresses tried per dial: as many as fit in its timeout. With more, each dial picks a different subset. */
 const ADDRESSES_MAX = 6;
 
-/** Of the forms of `net.connect` that its type has, ws uses the one with options. */
+/** The ws options for a connection without TLS. ws calls only the options overload of `net.connect`. */
 const PLAIN = { createConnection: connectPlain as typeof connect };
 
 /**
- * Opens a link. The message of a rejection says what happened and where.
+ * Opens a link (an authenticated WebSocket connection) to a node.
  *
- * @throws {CacheError} ERR_UNREACHABLE on a timeout, or when the name is unknown or the connection was
- * refused; ERR_UNAUTHORIZED when the secrets differ or one is missing, or a certificate was not accepted;
- * ERR_PROTOCOL when something other than a Ringhold node of this cluster answered, or this node itself;
- * ERR_CLOSED when aborted
+ * @throws {CacheError} ERR_UNREACHABLE on a timeout, an unknown name or a refused connection;
+ * ERR_UNAUTHORIZED for a wrong or missing secret or a rejected certificate; ERR_PROTOCOL when the peer is not
+ * a node of this cluster, or is this node itself; ERR_CLOSED when aborted
  */
 export function dialLink(options: DialOptions): Promise<Link> {
   return new Promise((resolve, reject) => {
-    // It settles the promise; there is nothing else to do with it.
+    // The constructor starts the dial, which settles the promise.
     void new Dial(options, resolve, reject);
   });
 }
 
-/** One attempt. Settles exactly once; when it fails, nothing of it is left open. */
 class Dial {
   readonly #options: DialOptions;
   readonly #limits: LinkLimits;
@@ -53,13 +50,12 @@ class Dial {
   readonly #webSocket: WebSocket;
   readonly #settle: { readonly resolve: (link: Link) => void; readonly reject: (error: Error) => void };
   readonly #timer: NodeJS.Timeout;
-  /** For the address that is being tried. */
+  /** The TCP connect timeout of the IP address being tried. */
   #connectTimer: NodeJS.Timeout | undefined;
   #socket: Socket | undefined;
   #isConnected = false;
   #isSettled = false;
 
-  /** Begins at once. */
   constructor(options: DialOptions, resolve: (link: Link) => void, reject: (error: Error) => void) {
     this.#options = options;
     this.#settle = { resolve, reject };
@@ -69,7 +65,7 @@ class Dial {
     const webSocketOptions: ClientOptions & { readonly lookup: LookupFunction } = {
       ...hardening(this.#limits.frameBytesMax[path]),
       followRedirects: false,
-      lookup: ip === undefined ? lookUpSome : answering(ip),
+      lookup: ip === undefined ? lookUpSubset : fixedLookup(ip),
       // WebSocket masking protects naive proxies from browser scripts. No browser speaks this protocol, and a
       // zero mask saves a copy and a pass over every frame at both ends.
       generateMask: (mask) => mask.fill(0),
@@ -81,12 +77,10 @@ class Dial {
         });
         request.end();
       },
-      ...(tls === undefined ? PLAIN : definedOf({ cert: tls.cert, key: tls.key, ca: tls.ca })),
+      ...(tls === undefined ? PLAIN : pemOptions(tls)),
     };
-    this.#webSocket = new WebSocket(
-      `${tls === undefined ? "ws" : "wss"}://${address}/${path}`,
-      webSocketOptions,
-    );
+    const scheme = tls === undefined ? "ws" : "wss";
+    this.#webSocket = new WebSocket(`${scheme}://${address}/${path}`, webSocketOptions);
     this.#timer = setTimeout(() => this.#timeOut(), timeoutMs);
     if (unref === true) this.#timer.unref();
     this.#listen();
@@ -107,19 +101,19 @@ class Dial {
     webSocket.on("unexpected-response", (_request, response) => {
       const status = response.statusCode ?? 0;
       // A node at its connection limit answers 503; so does a proxy whose node is down.
-      const isAway = status >= 502 && status <= 504;
+      const isUnavailable = status >= 502 && status <= 504;
       if (status === 401) this.#fail("ERR_UNAUTHORIZED", certificateFaultOf(response.headers[FAULT_HEADER]));
-      else if (isAway) this.#fail("ERR_UNREACHABLE", `it answered with HTTP status ${status}`);
-      else this.#fail("ERR_PROTOCOL", `it answered with HTTP status ${status} and is no Ringhold node`);
+      else if (isUnavailable) this.#fail("ERR_UNREACHABLE", `it answered with HTTP status ${status}`);
+      else this.#fail("ERR_PROTOCOL", `it answered with HTTP status ${status} and is not a Ringhold node`);
     });
-    // Last, because an abort settles at once.
+    // This check comes last, because an abort settles the dial synchronously.
     if (signal?.aborted === true) this.#abort();
   }
 
   #limitConnect(socket: Socket): void {
     const check = () => {
       if (socket.connecting)
-        this.#fail("ERR_UNREACHABLE", `it took no connection within ${CONNECT_MS_MAX} ms`);
+        this.#fail("ERR_UNREACHABLE", `the TCP connection was not accepted within ${CONNECT_MS_MAX} ms`);
     };
     const begin = () => {
       clearTimeout(this.#connectTimer);
@@ -133,7 +127,7 @@ class Dial {
     else begin();
   }
 
-  readonly #abort = (): void => this.#fail("ERR_CLOSED", "the attempt was abandoned");
+  readonly #abort = (): void => this.#fail("ERR_CLOSED", "the connection attempt was aborted");
 
   #timeOut(): void {
     const phase = this.#isConnected ? "it did not finish the handshake" : "it did not answer";
@@ -148,26 +142,23 @@ class Dial {
   };
 
   readonly #onClose = (code: number): void => {
-    // 1006: no close frame. 1001 and 1012: it is going away or restarting.
-    const isAway = code === 1006 || code === 1001 || code === 1012;
-    if (isAway) this.#fail("ERR_UNREACHABLE", "it closed the connection in the handshake");
-    else this.#fail("ERR_PROTOCOL", `it closed the connection in the handshake with code ${code}`);
+    // WebSocket close codes: 1006 is an abnormal closure, 1001 going away, and 1012 a service restart.
+    const isUnavailable = code === 1006 || code === 1001 || code === 1012;
+    if (isUnavailable) this.#fail("ERR_UNREACHABLE", "the peer closed the connection during the handshake");
+    else this.#fail("ERR_PROTOCOL", `the peer closed the connection during the handshake with code ${code}`);
   };
 
   readonly #onMessage = (data: WebSocket.RawData, isBinary: boolean): void => {
     const frame = data as Uint8Array;
     if (!isBinary || frame.length > HANDSHAKE_BYTES_MAX) {
-      this.#fail("ERR_PROTOCOL", "it answered the handshake with something else");
-    } else {
-      this.#follow(this.#handshake.receive(frame));
+      this.#fail("ERR_PROTOCOL", "the peer sent an invalid handshake reply");
+      return;
     }
-  };
-
-  #follow(step: HandshakeStep): void {
+    const step = this.#handshake.receive(frame);
     if (step.kind === "send") this.#webSocket.send(step.frame);
     else if (step.kind === "refused") this.#fail(step.code, step.reason);
     else this.#succeed(step);
-  }
+  };
 
   #succeed({ remote }: Extract<HandshakeStep, { kind: "done" }>): void {
     if (this.#isSettled || this.#socket === undefined) return;
@@ -196,11 +187,9 @@ class Dial {
     const { address, path } = this.#options;
     const details = { address, path, reason: problem };
     const message = `Cannot open a /${path} link to ${address}: ${problem}`;
-    // Its own events after this change nothing: the attempt is settled.
+    // The dial is already settled, so the events that `terminate` causes are ignored.
     this.#webSocket.terminate();
-    this.#settle.reject(
-      new CacheError(code, message, cause === undefined ? { details } : { details, cause }),
-    );
+    this.#settle.reject(new CacheError(code, message, { details, cause }));
   }
 
   #finish(): void {
@@ -212,7 +201,7 @@ class Dial {
 }
 
 /** Resolves a name to at most {@link ADDRESSES_MAX} addresses, from a random offset if it has more. */
-const lookUpSome: LookupFunction = (name, options, callback) => {
+const lookUpSubset: LookupFunction = (name, options, callback) => {
   dns.lookup(name, options, (error, found, family) => {
     if (!Array.isArray(found) || found.length <= ADDRESSES_MAX) {
       callback(error, found, family);
@@ -224,7 +213,7 @@ const lookUpSome: LookupFunction = (name, options, callback) => {
 };
 
 /** A lookup function that resolves every name to `address`. */
-function answering(address: string): LookupFunction {
+function fixedLookup(address: string): LookupFunction {
   const family = isIP(address);
   return (_host, options, callback) => {
     if (options.all === true) callback(null, [{ address, family }]);
@@ -237,27 +226,31 @@ function classify(error: Error): { readonly code: ErrorCode; readonly problem: s
   const system = systemCode(error);
   // OpenSSL's errors for a reply that is not TLS.
   if (/wrong version number|packet length too long/.test(error.message))
-    return { code: "ERR_PROTOCOL", problem: `it speaks no TLS, and this side does (${system})` };
+    return { code: "ERR_PROTOCOL", problem: `this side uses TLS, but the peer does not (${system})` };
   if (system.startsWith("HPE_") || system === "EPROTO" || system === "ERR_SSL_WRONG_VERSION_NUMBER") {
     return { code: "ERR_PROTOCOL", problem: `it speaks another protocol (${system})` };
   }
   if (system.startsWith("WS_ERR_")) {
-    return { code: "ERR_PROTOCOL", problem: `it sent what is not allowed in the handshake (${system})` };
+    return {
+      code: "ERR_PROTOCOL",
+      problem: `the peer sent an invalid WebSocket frame during the handshake (${system})`,
+    };
   }
-  const objection = certificateObjection(system);
-  if (objection !== undefined) return { code: "ERR_UNAUTHORIZED", problem: `${objection} (${system})` };
+  const certificateProblem = certificateObjection(system);
+  if (certificateProblem !== undefined)
+    return { code: "ERR_UNAUTHORIZED", problem: `${certificateProblem} (${system})` };
   if (system === "" && /Sec-WebSocket|Upgrade header|subprotocol/i.test(error.message)) {
-    return { code: "ERR_PROTOCOL", problem: `it is no WebSocket server (${error.message})` };
+    return { code: "ERR_PROTOCOL", problem: `the peer is not a WebSocket server (${error.message})` };
   }
   const words = SYSTEM_ERRORS[system] ?? "the connection failed";
   return { code: "ERR_UNREACHABLE", problem: `${words} (${system === "" ? error.message : system})` };
 }
 
-const MAY_WANT_TLS = "a node with certificates does that to connections without TLS";
+const MAY_WANT_TLS = "the node may require TLS";
 
 const SYSTEM_ERRORS: Readonly<Record<string, string>> = {
   ECONNREFUSED: "nothing listens there",
-  ECONNRESET: "it cut the connection",
+  ECONNRESET: "the peer reset the connection",
   ENOTFOUND: "the name is unknown",
   EAI_AGAIN: "the name could not be looked up",
   EHOSTUNREACH: "the host cannot be reached",
@@ -266,22 +259,17 @@ const SYSTEM_ERRORS: Readonly<Record<string, string>> = {
   EMFILE: "this process has too many open files",
 };
 
-/**
- * The code of an error, or of the first one behind it (a name with several addresses fails with one error per
- * address).
- */
+/** The error's system code. For a name with several addresses, the code of the first address's error. */
 function systemCode(error: Error): string {
   if ("code" in error && typeof error.code === "string") return error.code;
   const first: unknown = error instanceof AggregateError ? error.errors[0] : undefined;
   return first instanceof Error && "code" in first && typeof first.code === "string" ? first.code : "";
 }
 
-/** The properties that have a value: ws passes `undefined` on to TLS, which treats it as a value. */
-function definedOf(tls: {
-  readonly [name: string]: string | Uint8Array | undefined;
-}): Record<string, string> {
+/** Normalises the PEM options and omits undefined ones, which ws would pass on to TLS as values. */
+function pemOptions({ cert, key, ca }: TlsOptions): Record<string, string> {
   const defined: Record<string, string> = {};
-  for (const [name, value] of Object.entries(tls)) {
+  for (const [name, value] of Object.entries({ cert, key, ca })) {
     if (value !== undefined) defined[name] = pemText(value);
   }
   return defined;

@@ -50,7 +50,7 @@ import {
   userKeyProved,
 } from "./proofs.ts";
 
-/** What a side does after a frame. */
+/** The action that one side of the handshake takes after receiving a frame. */
 export type HandshakeStep =
   | { readonly kind: "send"; readonly frame: Uint8Array }
   /** The link is established; `frame`, if any, is sent first. */
@@ -77,21 +77,21 @@ export interface AcceptorProof {
   readonly secret?: SecretBytes | SecretRing | undefined;
   /** @default no users */
   readonly findUser?: FindUser | undefined;
-  /** See {@link Transcript.binding}. */
+  /** The TLS channel binding; see {@link Transcript.binding}. */
   readonly binding?: Uint8Array | undefined;
 }
 
 const NOTHING = new Uint8Array(0);
 const WRONG_SECRET = "The secrets of the two sides differ";
-const WRONG_USER = "The user or its secret is not right";
+const WRONG_USER = "Wrong user name or secret";
 const NO_SECRET_HERE =
   "The dialling side has a secret and this cluster has none: remove it there, or give it to every node with --secret-file or RINGHOLD_SECRET";
 const NO_SECRET_THERE =
   "This cluster asks for a secret and the dialling side has none: give it with --secret-file or RINGHOLD_SECRET";
 
-/** The side that opened the connection. */
+/** The handshake state machine of the side that opened the connection. */
 export class DialerHandshake {
-  /** To be sent first. */
+  /** The first frame of the handshake, which the caller must send. */
   readonly hello: Uint8Array;
   readonly #mine: Introduction;
   readonly #path: Path;
@@ -115,10 +115,7 @@ export class DialerHandshake {
     });
   }
 
-  /**
-   * Binds the proofs to the TLS connection, see {@link Transcript.binding}. Before
-   * {@link DialerHandshake.receive}.
-   */
+  /** Sets the TLS channel binding ({@link Transcript.binding}). Call it before the first `receive`. */
   bind(binding: Uint8Array): void {
     this.#binding = binding;
   }
@@ -127,13 +124,13 @@ export class DialerHandshake {
     const message = decodeHandshake(frame);
     switch (message?.type) {
       case "refused":
-        return { kind: "refused", code: message.code, reason: message.reason, frame: undefined };
+        return silentRefusal(message.code, message.reason);
       case "challenge":
         return this.#prove(frame);
       case "ready":
         return this.#finish(message);
       default:
-        return silentRefusal("ERR_PROTOCOL", "It answered the handshake with something else");
+        return silentRefusal("ERR_PROTOCOL", "The peer sent an invalid handshake reply");
     }
   }
 
@@ -143,9 +140,9 @@ export class DialerHandshake {
 
   #prove(challenge: Uint8Array): HandshakeStep {
     if (!this.#isSecured() || this.#challenge !== undefined) {
-      return silentRefusal("ERR_PROTOCOL", "It sent a challenge out of turn");
+      return silentRefusal("ERR_PROTOCOL", "The peer sent an unexpected authentication challenge");
     }
-    // Copied: the frame is a view of a buffer that is not ours.
+    // Copy the frame, because it is a view of the socket's buffer.
     this.#challenge = new Uint8Array(challenge);
     const input = proofInput("dialer", this.#transcript(NOTHING));
     const proof =
@@ -156,11 +153,11 @@ export class DialerHandshake {
   #finish({ welcome, proof }: Ready): HandshakeStep {
     const provedBy = this.#isSecured() ? this.#check(welcome, proof) : [];
     if (provedBy === undefined) {
-      return silentRefusal("ERR_UNAUTHORIZED", "It did not prove that it knows the secret");
+      return silentRefusal("ERR_UNAUTHORIZED", "The peer did not prove that it knows the secret");
     }
     const theirs = decodeWelcome(welcome);
     if (theirs === undefined || theirs.identity.role !== "node") {
-      return silentRefusal("ERR_PROTOCOL", "It answered the handshake with something else");
+      return silentRefusal("ERR_PROTOCOL", "The peer sent an invalid handshake reply");
     }
     const mismatch = checkHello(this.#mine, asIntroduction(theirs), this.#path);
     if (mismatch !== undefined) return silentRefusal(mismatch.code, mismatch.reason);
@@ -178,13 +175,8 @@ export class DialerHandshake {
   }
 
   #transcript(welcome: Uint8Array): Transcript {
-    return {
-      path: this.#path,
-      hello: this.hello,
-      challenge: this.#challenge ?? NOTHING,
-      welcome,
-      binding: this.#binding,
-    };
+    const challenge = this.#challenge ?? NOTHING;
+    return { path: this.#path, hello: this.hello, challenge, welcome, binding: this.#binding };
   }
 }
 
@@ -198,7 +190,7 @@ function provedBy(proved: Proved | undefined): readonly string[] {
   return proved.kind === "user" ? [keyFingerprint(proved.key)] : proved.secrets.map(fingerprint);
 }
 
-/** The side that was connected to. */
+/** The handshake state machine of the side that accepted the connection. */
 export class AcceptorHandshake {
   readonly #mine: Introduction;
   readonly #traits: readonly string[];
@@ -221,13 +213,13 @@ export class AcceptorHandshake {
   receive(frame: Uint8Array): HandshakeStep {
     const message = decodeHandshake(frame);
     if (message?.type === "hello" && this.#hello === undefined) {
-      // Copied: the frame is a view of a buffer that is not ours.
+      // Copy the frame, because it is a view of the socket's buffer.
       return this.#greet(message, new Uint8Array(frame));
     }
     if (message?.type === "proof" && this.#hello !== undefined && this.#isSecured()) {
       return this.#verify(this.#hello.message, message.proof);
     }
-    return silentRefusal("ERR_PROTOCOL", "It sent something else than a handshake");
+    return silentRefusal("ERR_PROTOCOL", "The peer sent an invalid handshake message");
   }
 
   #isSecured(): boolean {
@@ -259,12 +251,8 @@ export class AcceptorHandshake {
     return secrets.length === 0 ? undefined : { kind: "secrets", secrets };
   }
 
-  #userProved(
-    { user: name = "", identity }: Hello,
-    input: Uint8Array,
-    proof: Uint8Array,
-  ): Proved | undefined {
-    const user = this.#findUser(name);
+  #userProved({ user: name, identity }: Hello, input: Uint8Array, proof: Uint8Array): Proved | undefined {
+    const user = this.#findUser(name ?? "");
     const key = userKeyProved(user, input, proof);
     const isClient = this.#path === "client" && identity.role === "client";
     return user === undefined || key === undefined || !isClient ? undefined : { kind: "user", user, key };
@@ -276,13 +264,7 @@ export class AcceptorHandshake {
       const { code, reason } = mismatch;
       // An unsecured node gives the full reason. A secured one may withhold details, because clusters that
       // share a secret should not learn about each other.
-      const told = this.#isSecured() ? (mismatch.told ?? reason) : reason;
-      return {
-        kind: "refused",
-        code,
-        reason,
-        frame: encodeHandshake({ type: "refused", code, reason: told }),
-      };
+      return refusal(code, reason, this.#isSecured() ? mismatch.told : undefined);
     }
     const protocol = commonProtocol(this.#mine, hello);
     const capabilities = CAPABILITIES.filter((name) => hello.capabilities.includes(name));
@@ -295,11 +277,7 @@ export class AcceptorHandshake {
       grants: user?.grants,
     };
     const welcome = encodeWelcome(mine);
-    const access = {
-      user: user?.name ?? "",
-      grants: user?.grants,
-      provedBy: provedBy(proved),
-    };
+    const access = { user: user?.name ?? "", grants: user?.grants, provedBy: provedBy(proved) };
     return {
       kind: "done",
       remote: remoteIdentity({ identity: hello.identity, protocol, capabilities: theirs }, access),
@@ -316,13 +294,9 @@ export class AcceptorHandshake {
   }
 
   #transcript(welcome: Uint8Array): Transcript {
-    return {
-      path: this.#path,
-      hello: this.#hello?.frame ?? NOTHING,
-      challenge: this.#challenge ?? NOTHING,
-      welcome,
-      binding: this.#binding,
-    };
+    const hello = this.#hello?.frame ?? NOTHING;
+    const challenge = this.#challenge ?? NOTHING;
+    return { path: this.#path, hello, challenge, welcome, binding: this.#binding };
   }
 }
 
@@ -337,22 +311,28 @@ function introduction(local: LocalIdentity): Introduction {
   return { protocolMin: PROTOCOL_MIN, protocolMax: PROTOCOL_MAX, identity };
 }
 
-/** The acceptor has chosen the version, so its range is that one version. */
+/** The acceptor has already chosen the protocol version, so its version range is that single version. */
 function asIntroduction({ protocol, identity }: Welcome): Introduction {
   return { protocolMin: protocol, protocolMax: protocol, identity };
 }
 
 function remoteIdentity(
-  said: Pick<Welcome, "identity" | "protocol" | "capabilities">,
+  presented: Pick<Welcome, "identity" | "protocol" | "capabilities">,
   access: Access,
 ): RemoteIdentity {
-  const { ring, ...rest } = said.identity;
-  const { protocol, capabilities } = said;
+  const { ring, ...rest } = presented.identity;
+  const { protocol, capabilities } = presented;
   return Object.freeze({ ...rest, replicas: ring.replicas, protocol, capabilities, access });
 }
 
-function refusal(code: ErrorCode, reason: string): HandshakeStep {
-  return { kind: "refused", code, reason, frame: encodeHandshake({ type: "refused", code, reason }) };
+/** Refuses with a reply. The peer receives `peerReason`, and the local log `reason`. */
+function refusal(code: ErrorCode, reason: string, peerReason = reason): HandshakeStep {
+  return {
+    kind: "refused",
+    code,
+    reason,
+    frame: encodeHandshake({ type: "refused", code, reason: peerReason }),
+  };
 }
 
 /** Refuses without a reply: used for peers that break the protocol, and by the dialer. */

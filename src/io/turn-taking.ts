@@ -6,29 +6,26 @@
 
 import { setImmediate, setTimeout } from "./timers.ts";
 
-/**
- * Reply byte budget per loop turn. Copying, framing and handing them to the system takes less than half a
- * millisecond. One more reply may exceed it.
- */
+/** Reply bytes per event loop turn: under 0.5 ms to copy and send. The last reply may exceed the budget. */
 const TURN_BYTES = 256 * 1024;
 /** Step budget per loop turn, for connections whose replies are asynchronous. */
 const TURN_STEPS_MAX = 64;
 
 /** Poll interval while all connections are blocked. */
-const HELD_UP_MS = 25;
+const BLOCKED_POLL_MS = 25;
 
 /** Does a little work; returns the bytes produced. */
 export type Step = () => number;
 
 /** A FIFO queue of steps, run under a byte and step budget per event loop turn. */
 export class TurnTaking {
-  readonly #isHeldUp: () => boolean;
+  readonly #isBlocked: () => boolean;
   readonly #waiting = new Set<Step>();
   #isDue = false;
 
-  /** @param isHeldUp Whether all steps are blocked at present. */
-  constructor(isHeldUp: () => boolean = () => false) {
-    this.#isHeldUp = isHeldUp;
+  /** @param isBlocked Whether all steps are blocked at present. */
+  constructor(isBlocked: () => boolean = () => false) {
+    this.#isBlocked = isBlocked;
   }
 
   /** Runs the step once in a later loop turn, however often it is queued. */
@@ -53,12 +50,12 @@ export class TurnTaking {
     this.#isDue = false;
     let bytes = 0;
     let steps = 0;
-    if (this.#waiting.size > 0 && this.#isHeldUp()) {
+    if (this.#waiting.size > 0 && this.#isBlocked()) {
       this.#isDue = true;
-      setTimeout(this.#onTurn, HELD_UP_MS).unref();
+      setTimeout(this.#onTurn, BLOCKED_POLL_MS).unref();
       return;
     }
-    // A connection that queues itself again goes to the back.
+    // A step that queues itself again goes to the back of the queue.
     for (const step of this.#waiting) {
       this.#waiting.delete(step);
       bytes += step();

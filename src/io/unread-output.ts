@@ -9,7 +9,6 @@
 /** How long a reader may make no progress while the limit is exceeded. */
 const GRACE_MS = 2_000;
 
-/** A connection with buffered output. */
 export interface Reader {
   terminate(reason: string): void;
 }
@@ -23,11 +22,11 @@ interface Waiting {
 export class UnreadOutput {
   readonly #bytesMax: number;
   readonly #nowMs: () => number;
-  /** Ordered by the time of the last progress, oldest first. */
+  /** The connections with buffered output, ordered by when they last read any, oldest first. */
   readonly #readers = new Map<Reader, Waiting>();
   #bytes = 0;
 
-  /** @param nowMs Monotonic milliseconds. */
+  /** @param nowMs Reads the monotonic clock. */
   constructor(bytesMax: number, nowMs: () => number) {
     this.#bytesMax = bytesMax;
     this.#nowMs = nowMs;
@@ -38,9 +37,10 @@ export class UnreadOutput {
     const before = this.#readers.get(reader);
     this.#bytes += bytes - (before?.bytes ?? 0);
     // A growing buffer is not progress, so such a reader keeps its place.
-    const hasTaken = before === undefined || bytes < before.bytes;
-    if (hasTaken) this.#readers.delete(reader);
-    if (bytes > 0) this.#readers.set(reader, { bytes, sinceMs: hasTaken ? this.#nowMs() : before.sinceMs });
+    const hasProgressed = before === undefined || bytes < before.bytes;
+    if (hasProgressed) this.#readers.delete(reader);
+    if (bytes > 0)
+      this.#readers.set(reader, { bytes, sinceMs: hasProgressed ? this.#nowMs() : before.sinceMs });
   }
 
   /** Whether the limit is still exceeded after closing overdue readers as needed. */

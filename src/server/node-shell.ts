@@ -1,26 +1,26 @@
-// Wires a running node together: core, driver, links, events and metrics. The shell can run, drain and close;
-// the lifecycle (node.ts) decides when.
+// The node's shell: the I/O around its core state machine. Wires together core, driver, links, events and
+// metrics, and can start, drain and close them. The lifecycle (node.ts) decides when.
 
 import type { Server } from "node:http";
 import type { CacheError } from "../base/errors.ts";
-import type { Failure } from "../core/messages/replies.ts";
 import type { SafetyVerdict } from "../core/node/safety-check.ts";
 import type { NodeCore } from "../core/node-core.ts";
 import type { NodeStatus } from "../core/status.ts";
 import type { Store } from "../core/store/store.ts";
-import { readNow } from "../io/clock.ts";
+import { monotonicMs, readNow } from "../io/clock.ts";
 import { sleep } from "../io/timers.ts";
 import { type CoreSetup, type CreateCore, coreOptions, type NodeMachine, realCore } from "./core-factory.ts";
-import { DashboardApi } from "./dashboard/dashboard-api.ts";
+import { createDashboardApi, type DashboardApi } from "./dashboard/dashboard-api.ts";
 import type { PageSources } from "./dashboard/routes.ts";
 import { Driver } from "./driver.ts";
 import { ClientLinks } from "./links/client-links.ts";
 import { ClientRouter } from "./links/client-router.ts";
+import type { ConnectionGate } from "./links/connection-gate.ts";
+import { nodeStopping } from "./links/failures.ts";
 import { LinkEndpoint, type LinkEndpointSetup } from "./links/link-endpoint.ts";
 import { PeerLinks } from "./links/peer-links.ts";
 import { PeerRouter } from "./links/peer-router.ts";
-import { SeedDiscovery } from "./links/seed-discovery.ts";
-import { seedPorts } from "./links/seed-ports.ts";
+import { liveMembers, SeedDiscovery } from "./links/seed-discovery.ts";
 import { EventFold } from "./observability/events.ts";
 import type { NodeLogger } from "./observability/logger.ts";
 import { metricsPage } from "./observability/metrics.ts";
@@ -37,18 +37,18 @@ import type { Snapshots } from "./snapshots.ts";
 /** Poll interval for the members' replies to a /safez check. */
 const SAFETY_POLL_MS = 5;
 
-/** What a shell is built from, all of it known only once the port is bound. */
+/** The settings and resources of a node whose ports are already bound. */
 export interface ShellSetup extends CoreSetup, LinkEndpointSetup {
-  /** `host:port` that others reach this node at. */
+  /** This node's advertised `host:port`. */
   readonly address: string;
   readonly createCore: CreateCore | undefined;
   /** The Redis server's listening socket and advertised address; `undefined` when it is disabled. */
   readonly redis: ListeningRedisServer | undefined;
 }
 
-/** Callbacks to the lifecycle. */
+/** Callbacks from the running node to its lifecycle (node.ts). */
 export interface ShellListener {
-  /** Something happened; {@link NodeShell.status} may say something else now. At least each 100 ms. */
+  /** Called when {@link NodeShell.status} may have changed, and at least every 100 ms. */
   onChange(): void;
   onReleased(): void;
   onFatal(error: unknown): void;
@@ -94,7 +94,7 @@ export class NodeShell {
     this.#core = createCore(coreOptions(options, setup.address, generation), now);
     this.#dashboard = this.#newDashboard(() => store);
     this.#endpoint = this.#newEndpoint(setup, generation);
-    this.#denials = new Denials(logger, nowMs);
+    this.#denials = new Denials(logger, monotonicMs);
     this.#clients = this.#newClientLinks(setup);
     this.#peers = this.#newPeerLinks(setup, generation);
     this.#seedDiscovery = this.#newSeedDiscovery(setup.address);
@@ -103,13 +103,8 @@ export class NodeShell {
     const [driver, clients, peers, dashboard] = [this.#driver, this.#clients, this.#peers, this.#dashboard];
     const redis = (): RedisServerHandle | undefined => this.#redis;
     const status = (): NodeStatus => this.status();
-    const rotation = new CredentialRotation(options.name, credentials, {
-      peers,
-      clients,
-      redis,
-      status,
-      logger,
-    });
+    const rotationPorts = { peers, clients, redis, status, logger };
+    const rotation = new CredentialRotation(options.name, credentials, rotationPorts);
     this.#rotation = rotation;
     this.#clientRouter = new ClientRouter({ driver, clients, dashboard, snapshots, redis });
     this.#peerRouter = new PeerRouter(options.name, { driver, peers, dashboard, rotation, watchers, redis });
@@ -125,22 +120,16 @@ export class NodeShell {
     if (this.#redis !== undefined) this.#driver.feed({ kind: "clientOpened", client: REDIS_HANDLE });
   }
 
-  /** Marks an HTTP connection as authenticated. From then on only the HTTP timeouts apply. */
-  entitled(remoteAddress: string): void {
-    this.#endpoint.gate.proved(remoteAddress);
+  /** The connection limiter, to which the HTTP routes report successful and failed authentications. */
+  get gate(): ConnectionGate {
+    return this.#endpoint.gate;
   }
 
-  /** Records a failed HTTP authentication. */
-  wrongSecret(remoteAddress: string): void {
-    this.#endpoint.gate.failed(remoteAddress);
-  }
-
-  /** `host:port` that Redis clients reach this node at; `undefined` without a Redis server. */
+  /** The Redis server's advertised `host:port`; `undefined` when it is disabled. */
   get redisAddress(): string | undefined {
     return this.#redis?.address;
   }
 
-  /** The dashboard's data sources. */
   get page(): PageSources {
     return this.#dashboard;
   }
@@ -159,7 +148,9 @@ export class NodeShell {
     return secrets === undefined ? status : { ...status, secrets };
   }
 
-  /** Asks the other members, and resolves within a second. */
+  /**
+   * Asks the other members whether the cluster can lose a node without data loss. Resolves within a second.
+   */
   async checkSafety(): Promise<SafetyVerdict> {
     const askedMs = readNow().monoMs;
     this.#driver.feed({ kind: "checkSafety" });
@@ -174,12 +165,12 @@ export class NodeShell {
     return this.#core.isReady;
   }
 
-  /** "" until a seed has answered. */
+  /** The cluster ID; "" until a seed has answered. */
   get genesisId(): string {
     return this.#core.genesisId;
   }
 
-  /** By seed: why the last discovery round found no cluster there. */
+  /** Why the last discovery round found no cluster at each seed. */
   seedErrors(): ReadonlyMap<string, Error> {
     return this.#seedDiscovery.problems;
   }
@@ -189,28 +180,26 @@ export class NodeShell {
     return this.#seedDiscovery.refusal;
   }
 
-  /** Refuses new requests from now on, of clients and of other nodes, so that they go elsewhere. */
+  /** Rejects new requests of clients and other nodes from now on, so that they fail over. */
   drain(): void {
     this.#clients.drain();
     this.#peers.drain();
     this.#redis?.drain();
   }
 
-  /** Whether every request that was taken on has been answered. */
+  /** Whether every accepted request has been answered. */
   get isDrained(): boolean {
     const isRedisDrained = this.#redis === undefined || this.#redis.isDrained;
     return this.#clients.inFlightCount === 0 && isRedisDrained && this.status().pending === 0;
   }
 
-  /** Sends what is queued for the clients, then closes their links. */
+  /** Flushes and closes the connections of all clients, including Redis clients. */
   closeClients(): void {
     this.#clients.close();
     this.#redis?.close();
   }
 
-  /**
-   * Sends the other nodes a farewell after their queued messages, then closes their links and stops dialling.
-   */
+  /** Tells the other nodes that this node is stopping, then flushes and closes their links. */
   closePeers(): void {
     this.#driver.feed({ kind: "farewell" });
     this.#endpoint.stopDialling();
@@ -225,7 +214,7 @@ export class NodeShell {
     return this.#peers.openCount;
   }
 
-  /** See {@link NodeCore.lineage}: for the snapshot that is written when all has ended. */
+  /** The cluster ID and ring members, for the final snapshot. See {@link NodeCore.lineage}. */
   get lineage(): NodeCore["lineage"] {
     return this.#core.lineage;
   }
@@ -238,7 +227,7 @@ export class NodeShell {
     this.#endpoint.close();
   }
 
-  /** In the Prometheus text format. Reading resets the event loop's worst lateness. */
+  /** Renders the metrics in the Prometheus text format, and resets the maximum event loop lag. */
   metrics(options?: MetricsOptions): string {
     const loopLateMsMax = this.#loopLateMsMax;
     this.#loopLateMsMax = 0;
@@ -254,7 +243,7 @@ export class NodeShell {
   }
 
   #newDashboard(store: () => Store | undefined): DashboardApi {
-    return new DashboardApi({
+    return createDashboardApi({
       coreStatus: () => this.#core.status(readNow()),
       status: () => this.status(),
       view: this.#core.view,
@@ -288,9 +277,9 @@ export class NodeShell {
 
   #newClientLinks({ options }: ShellSetup): ClientLinks {
     return new ClientLinks({
-      nowMs,
+      nowMs: monotonicMs,
       waitedMs: (atMs) => this.#driver.waitedMs(atMs),
-      refusal: (id) => stoppingFailure(options.name, id),
+      refusal: (id) => nodeStopping(options.name, id),
       metrics: this.#requests,
       feed: (input) => this.#clientRouter.feed(input),
       onDenied: (user, remoteAddress, reason) => this.#denials.note(user, remoteAddress, reason),
@@ -301,8 +290,8 @@ export class NodeShell {
   #newPeerLinks({ options, logger }: ShellSetup, generation: number): PeerLinks {
     return new PeerLinks({
       feed: (input) => this.#peerRouter.feed(input),
-      nowMs,
-      refusal: (id) => stoppingFailure(options.name, id),
+      nowMs: monotonicMs,
+      refusal: (id) => nodeStopping(options.name, id),
       self: () => ({ id: options.name, generation, genesisId: this.#core.genesisId }),
       dial: (address, path, onLink, ip) => this.#endpoint.dial({ address, path, onLink, ip }),
       onEvent: (event) => this.#events.fold(event),
@@ -315,14 +304,17 @@ export class NodeShell {
   }
 
   #newSeedDiscovery(ownAddress: string): SeedDiscovery {
-    const ports = seedPorts(ownAddress, {
-      peers: this.#peers,
-      endpoint: this.#endpoint,
-      genesisId: () => this.#core.genesisId,
-      status: () => this.status(),
+    return new SeedDiscovery({
+      ownAddress,
+      hasCluster: () => this.genesisId !== "",
+      liveMembers: () => liveMembers(this.genesisId, this.status()),
+      meet: (at, ip) =>
+        this.#peers.meet(at, ip).catch((error) => {
+          if (this.#endpoint.isSelfDial(error)) return undefined;
+          throw error;
+        }),
       feed: (input) => this.#driver.feed(input),
     });
-    return new SeedDiscovery(ports);
   }
 
   #newDriver(logger: NodeLogger, listener: ShellListener): Driver {
@@ -352,13 +344,8 @@ export class NodeShell {
     });
   }
 
-  #newRedisServer({
-    redis,
-    options,
-    credentials,
-    hashes,
-    logger,
-  }: ShellSetup): RedisServerHandle | undefined {
+  #newRedisServer(setup: ShellSetup): RedisServerHandle | undefined {
+    const { redis, options, credentials, hashes, logger } = setup;
     if (redis === undefined) return undefined;
     return newRedisServer(redis, options, {
       ...{ credentials, hashes, logger },
@@ -387,14 +374,4 @@ export class NodeShell {
     const reasons = [...this.seedErrors()].map(([seed, { message }]) => [seed, message]);
     return { reasons: Object.fromEntries(reasons) };
   }
-}
-
-function nowMs(): number {
-  return readNow().monoMs;
-}
-
-/** The reply to a request that arrives while the node is stopping. */
-function stoppingFailure(nodeName: string, id: number): Failure {
-  const message = `Node ${nodeName} is stopping`;
-  return { kind: "failed", id, code: "ERR_CLOSED", message, applied: "no", elsewhere: true };
 }

@@ -10,7 +10,7 @@ import type { SnapshotsStatus } from "../core/status.ts";
 import { SegmentStore } from "../core/store/segment-store.ts";
 import { NO_WATCH, type Store, type StoreWatch } from "../core/store/store.ts";
 import type { WarmStart } from "../core/warm-start.ts";
-import { DataFolder, folderError } from "../disk/data-folder.ts";
+import { DataFolder, type FolderOwner, folderError } from "../disk/data-folder.ts";
 import { type WriteOptions, type Written, writeSnapshot } from "../disk/snapshot-writer.ts";
 import { monotonicMs, readNow } from "../io/clock.ts";
 import { clearTimeout, setTimeout } from "../io/timers.ts";
@@ -20,21 +20,28 @@ import { entryMemory } from "./resources/entry-memory.ts";
 
 const NOTHING: WarmStart = Object.freeze({ genesisId: "", wallMs: 0, members: [], rules: [] });
 
-const STOPPING = "This node is stopping, and writes its last snapshot";
+const STOPPING = "This node is stopping, and will write a final snapshot";
+
+/** The node's options and services that snapshots depend on. */
+interface SnapshotsSetup {
+  readonly options: ResolvedNodeOptions;
+  readonly hashes: Hashes;
+  readonly logger: NodeLogger;
+}
 
 /** What the snapshot writer needs from the running node. */
 export interface SnapshotSource {
-  /** See {@link NodeCore.lineage}. */
+  /** The cluster ID and ring members to record; see {@link NodeCore.lineage}. */
   readonly lineage: NodeCore["lineage"];
   /** The cluster's wall time. */
   wallMs(): number;
-  /** Whether callers are being served now. */
+  /** Whether the node is currently serving clients. */
   isServing(): boolean;
 }
 
 /** Loads the newest snapshot at startup, and schedules and writes new ones. */
 export class Snapshots {
-  /** Holds what was loaded. */
+  /** The node's store, filled from the snapshot if there was one. */
   readonly store: Store;
   readonly warm: WarmStart;
   readonly #folder: DataFolder;
@@ -46,7 +53,7 @@ export class Snapshots {
   #writing: Promise<Written> | undefined;
   #writtenTotal = 0;
   #failuresTotal = 0;
-  /** The error of the last attempt. */
+  /** The error message of the last snapshot attempt; `undefined` if it succeeded. */
   #problem: string | undefined;
   /** Aborted when the node stops. */
   readonly #abort = new AbortController();
@@ -54,7 +61,7 @@ export class Snapshots {
   private constructor(
     parts: { readonly folder: DataFolder; readonly store: Store; readonly watch: LateWatch },
     warm: WarmStart,
-    { options, logger }: { readonly options: ResolvedNodeOptions; readonly logger: NodeLogger },
+    { options, logger }: SnapshotsSetup,
   ) {
     this.#folder = parts.folder;
     this.store = parts.store;
@@ -64,19 +71,8 @@ export class Snapshots {
     this.#logger = logger;
   }
 
-  /**
-   * Locks the folder and loads the newest complete snapshot.
-   *
-   * @throws {CacheError} ERR_INVALID_OPTION of the option `data` when the folder is unusable
-   */
-  static async open(
-    path: string,
-    setup: {
-      readonly options: ResolvedNodeOptions;
-      readonly hashes: Hashes;
-      readonly logger: NodeLogger;
-    },
-  ): Promise<Snapshots> {
+  /** Locks the folder and loads the newest snapshot. @throws {CacheError} when the folder is unusable */
+  static async open(path: string, setup: SnapshotsSetup): Promise<Snapshots> {
     const { options, hashes, logger } = setup;
     const { name: node, cluster, memoryBytes } = options;
     const owner = { node, cluster };
@@ -93,14 +89,13 @@ export class Snapshots {
     }
   }
 
-  /** For /status and the metrics. */
   get status(): SnapshotsStatus {
     const problem = this.#folder.loss?.message ?? this.#problem;
     const totals = { writtenTotal: this.#writtenTotal, failuresTotal: this.#failuresTotal };
     return problem === undefined ? totals : { ...totals, problem };
   }
 
-  /** From now on the watch is told what changes in the store. */
+  /** Reports all further changes of the store to `watch`. */
   watchWith(watch: StoreWatch): void {
     this.#watch.target = watch;
   }
@@ -126,22 +121,16 @@ export class Snapshots {
     return this.#writing;
   }
 
-  /**
-   * Aborts a write in progress, and writes the final snapshot of the stopped store. Resolves to the error if
-   * that fails.
-   */
+  /** Aborts any write in progress and writes the final snapshot. Resolves to the error if that fails. */
   async finish(lineage: NodeCore["lineage"]): Promise<CacheError | undefined> {
     this.#abort.abort();
     clearTimeout(this.#timer);
     await this.#writing?.catch(() => {});
     const failure = lineage === undefined ? undefined : await this.#writeLast(lineage);
-    await this.#folder.close().catch((err) => this.#logger.error({ err }, "the data folder stays locked"));
+    await this.#folder
+      .close()
+      .catch((err) => this.#logger.error({ err }, "could not unlock the data folder"));
     return failure;
-  }
-
-  /** Releases the folder without writing a snapshot. */
-  async abandon(): Promise<void> {
-    await this.finish(undefined);
   }
 
   async #writeLast(lineage: NodeCore["lineage"]): Promise<CacheError | undefined> {
@@ -161,10 +150,9 @@ export class Snapshots {
     this.#timer = setTimeout(() => {
       const isDue = this.#source?.lineage !== undefined;
       const written = isDue ? this.write() : Promise.resolve();
-      // A failure was logged and counted where it happened.
+      // `#write` has already logged and counted any failure.
       void written.catch(() => {}).finally(() => this.#schedule());
-    }, snapshotEveryMs);
-    this.#timer.unref();
+    }, snapshotEveryMs).unref();
   }
 
   async #write(lineage: NodeCore["lineage"], options: WriteOptions): Promise<Written> {
@@ -196,13 +184,13 @@ export class Snapshots {
   #failed(error: unknown): void {
     this.#failuresTotal++;
     this.#problem = error instanceof Error ? error.message : String(error);
-    this.#logger.error({ err: error }, "no snapshot could be written");
+    this.#logger.error({ err: error }, "snapshot failed");
   }
 }
 
 async function load(
   folder: DataFolder,
-  owner: { readonly node: string; readonly cluster: string },
+  owner: FolderOwner,
   store: Store,
   logger: NodeLogger,
 ): Promise<WarmStart> {
@@ -227,7 +215,7 @@ async function load(
   }
 }
 
-/** A watch whose target is set later, because the store is loaded before its observers exist. */
+/** A store observer that forwards to a target set later, since the store is loaded before observers exist. */
 class LateWatch implements StoreWatch {
   target = NO_WATCH;
 

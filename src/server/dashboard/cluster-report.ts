@@ -3,8 +3,7 @@
 // so each dashboard gets only what it has not seen. An up-to-date dashboard long-polls, because a response
 // costs more than a round.
 
-import type { MemberId, Slot } from "../../base/ids.ts";
-import { SLOT_COUNT } from "../../base/ids.ts";
+import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { ReportMessage } from "../../core/messages/nodes.ts";
 import type { NodeStatus } from "../../core/status.ts";
@@ -21,23 +20,20 @@ import {
 } from "../../dashboard/report.ts";
 import { clearTimeout, setTimeout, sleep } from "../../io/timers.ts";
 
-/** How long a round's result is reused. */
+/** How long the result of a polling round is reused. */
 const FRESH_MS = 800;
 /** Long-poll timeout, after which the dashboard gets a report with nothing new. */
 const LONG_POLL_MS = 2_500;
 /** How long a round waits for replies. */
 const REPLY_TIMEOUT_MS = 300;
-/** A node's last report is shown for this many rounds: the node may only be busy. */
+/** A silent node's last report is shown for this many polling rounds, since the node may only be busy. */
 const RECENT_ROUNDS = 3;
-/** Cached reports are dropped after this long without a request. */
 const IDLE_MS = 60_000;
-/**
- * In larger clusters the charts have no history from before the dashboard opened, and it polls less often.
- */
+/** Above this cluster size, the dashboard polls less often and its charts start without history. */
 const MEMBERS_WITH_HISTORY = 64;
-/** Responses cached per round; further ones are built per request. */
+/** Responses cached per polling round; further ones are built per request. */
 const ANSWERS_MAX = 4;
-/** Transfer pairs (source, target) reported; more would be unreadable. */
+/** Maximum slot transfers (source and target pairs) in a report; more would be unreadable. */
 const MOVES_MAX = 100;
 
 export interface ClusterReportPorts {
@@ -45,7 +41,7 @@ export interface ClusterReportPorts {
   readonly view: ClusterView;
   own(sinceMs: number): NodeReport;
   nowMs(): number;
-  /** Sends to another member; false when that is not possible. */
+  /** Sends a message to another member. Returns false if it cannot be sent. */
   tell(member: MemberId, message: ReportMessage): boolean;
 }
 
@@ -68,7 +64,7 @@ export class ClusterReports {
   #round = 0;
   /** The oldest round still cached. */
   #firstRound = 1;
-  /** The last round that brought a change, and a summary of the state then. */
+  /** The last polling round that brought a change, and a summary of the cluster's state in that round. */
   #changedRound = 0;
   #summary = "";
   #endedMs = 0;
@@ -120,7 +116,7 @@ export class ClusterReports {
       replicas: status.replicas,
       isSecured: status.secrets !== undefined,
       members: status.members,
-      lacking: status.isSafe ? {} : lackingByOwner(this.#ports.view, status),
+      lacking: status.isSafe ? {} : underReplicatedByOwner(this.#ports.view, status),
       phase: status.change.phase,
       moves: status.change.phase === "none" ? [] : movesOf(this.#ports.view),
       nodes,
@@ -134,21 +130,20 @@ export class ClusterReports {
       this.#ports.tell(from, { kind: "report", text });
       return;
     }
-    // The reply may be to an earlier request. The next one then fills the gap.
+    // A late reply to an earlier request is accepted too. The next request then fills the gap.
     if (!this.#asked.delete(from)) return;
     const report = parseReport(Buffer.from(message.text).toString());
     // Use the authenticated member ID, not the one in the report.
-    if (report !== undefined) this.#keep({ ...report, id: from });
+    if (report !== undefined) this.#cache({ ...report, id: from });
     if (this.#asked.size === 0) this.#end();
   }
 
   #refresh(): Promise<void> {
     clearTimeout(this.#idle);
-    this.#idle = setTimeout(() => this.#forget(), IDLE_MS);
-    this.#idle.unref();
+    this.#idle = setTimeout(() => this.#forget(), IDLE_MS).unref();
     if (this.#inFlight === undefined && this.#ports.nowMs() - this.#endedMs < FRESH_MS)
       return Promise.resolve();
-    this.#inFlight ??= this.#ask().finally(() => {
+    this.#inFlight ??= this.#poll().finally(() => {
       this.#inFlight = undefined;
       this.#noteChanges();
       this.#endedMs = this.#ports.nowMs();
@@ -171,11 +166,11 @@ export class ClusterReports {
     this.#summary = summary;
   }
 
-  async #ask(): Promise<void> {
+  async #poll(): Promise<void> {
     this.#round++;
     this.#answers.clear();
     const { id: self, members } = this.#ports.status();
-    this.#keep(this.#ports.own(this.#reports.get(self)?.last.untilMs ?? 0));
+    this.#cache(this.#ports.own(this.#reports.get(self)?.last.untilMs ?? 0));
     const known = new Set<string>(members.map((member) => member.id));
     for (const member of this.#reports.keys()) if (!known.has(member)) this.#reports.delete(member);
     const hasHistory = members.length <= MEMBERS_WITH_HISTORY;
@@ -196,7 +191,7 @@ export class ClusterReports {
     });
   }
 
-  #keep(report: NodeReport): void {
+  #cache(report: NodeReport): void {
     const cached = this.#reports.get(report.id) ?? { last: report, round: 0, samples: [], journal: [] };
     this.#reports.set(report.id, cached);
     cached.round = this.#round;
@@ -225,7 +220,10 @@ function newIn({ last, samples, journal }: CachedReport, since: number): NodeRep
 }
 
 /** Under-replicated slots by owner: those with a replica that is not alive or not yet in sync. */
-function lackingByOwner({ ring }: ClusterView, { members }: NodeStatus): Readonly<Record<string, number>> {
+function underReplicatedByOwner(
+  { ring }: ClusterView,
+  { members }: NodeStatus,
+): Readonly<Record<string, number>> {
   const counts: Record<string, number> = {};
   if (ring === undefined) return counts;
   const lacking = new Set(
@@ -238,7 +236,7 @@ function lackingByOwner({ ring }: ClusterView, { members }: NodeStatus): Readonl
   return counts;
 }
 
-/** Slot transfers, by source and target, of the ring change in progress. */
+/** The slot transfers of the ring change in progress, grouped by source and target. */
 function movesOf(view: ClusterView): readonly Move[] {
   const { ring, previousRing } = view;
   const counts = new Map<string, { to: MemberId; from: MemberId; slots: number }>();

@@ -13,9 +13,9 @@ import { clearTimeout, setTimeout } from "../../io/timers.ts";
 export const DASHBOARD_HANDLE = -1;
 
 const LOOKUP_MS_MAX = 2_000;
-/** Concurrent lookups; further ones fail at once. */
+/** Maximum concurrent key lookups; further ones fail at once. */
 const LOOKUPS_MAX = 64;
-/** Longer values are not shown. */
+/** The dashboard does not show values larger than this. */
 const SHOWN_BYTES_MAX = 64 * 1024;
 
 const FORMATS = Object.fromEntries(
@@ -46,14 +46,12 @@ export class KeyLookup {
     const slot = slotOfKey(key);
     const place = { key, slot, replicas: view.ring?.preferenceList(slot) ?? [] };
     if (this.#waiting.size >= LOOKUPS_MAX)
-      return { ...place, outcome: "failed", reason: "Too many keys are looked up at once" };
+      return { ...place, outcome: "failed", reason: "Too many concurrent key lookups" };
     this.#lastId = (this.#lastId + 1) % 2 ** 32;
     const id = this.#lastId;
     const found = await new Promise<Found>((resolve) => {
-      const late = setTimeout(
-        () => resolve({ outcome: "failed", reason: "No answer within 2 s" }),
-        LOOKUP_MS_MAX,
-      );
+      const timeOut = () => resolve({ outcome: "failed", reason: "No answer within 2 s" });
+      const late = setTimeout(timeOut, LOOKUP_MS_MAX);
       this.#waiting.set(id, (answer) => {
         clearTimeout(late);
         resolve(answer);
@@ -66,7 +64,7 @@ export class KeyLookup {
     return { ...place, ...found };
   }
 
-  /** Takes an answer of the core for {@link DASHBOARD_HANDLE}. Its bytes are valid during the call. */
+  /** Handles the core's reply to a lookup. The reply's bytes are valid only during this call. */
   reply(message: ClientReply): void {
     if (message.kind === "got") this.#waiting.get(message.id)?.(this.#reportOf(message));
     if (message.kind === "failed")

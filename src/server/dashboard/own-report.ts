@@ -1,10 +1,9 @@
-// This node's report for any node's dashboard: samples and event log since a given time, and current status.
-// The only standing cost is a sample every few seconds; the rest is computed on request.
+// Builds this node's dashboard report: current status, plus traffic samples and events since a given time.
+// The only background cost is one sample every few seconds; the rest is computed on request.
 
-import type { Slot } from "../../base/ids.ts";
-import { SLOT_COUNT } from "../../base/ids.ts";
+import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { NodeEvent } from "../../core/events.ts";
-import type { Ring } from "../../core/ring/ring.ts";
 import type { NodeStatus, TrafficStatus } from "../../core/status.ts";
 import type { Store } from "../../core/store/store.ts";
 import type { NodeReport } from "../../dashboard/report.ts";
@@ -14,13 +13,13 @@ import { type Census, takeCensus } from "./census.ts";
 import { Journal } from "./journal.ts";
 import { Samples } from "./samples.ts";
 
-/** How long a census is cached. */
+/** How long the sampled key statistics are cached. */
 const CENSUS_MS = 10_000;
 
 export interface OwnReportPorts {
-  status(): NodeStatus;
-  ring(): Ring | undefined;
-  /** `undefined` with a test's core. */
+  coreStatus(): NodeStatus;
+  readonly view: ClusterView;
+  /** The node's store; `undefined` when a test supplies the core. */
   store(): Store | undefined;
   clients(): number;
   readonly metrics: RequestMetrics;
@@ -41,12 +40,11 @@ export class OwnReport {
     this.say("started", "news");
   }
 
-  /** Wall time at startup plus monotonic time since, so it never goes back. */
+  /** The wall time at startup plus the monotonic time since, which never decreases. */
   get nowMs(): number {
     return this.#begun.wallMs + readNow().monoMs - this.#begun.monoMs;
   }
 
-  /** Recent client traffic. */
   get traffic(): TrafficStatus {
     return this.#samples.traffic;
   }
@@ -65,7 +63,7 @@ export class OwnReport {
     this.#lateMs = Math.max(this.#lateMs, lateMs);
     const atMs = this.nowMs;
     if (!this.#samples.isDue(atMs)) return;
-    const status = this.#ports.status();
+    const status = this.#ports.coreStatus();
     this.#noteSafety(status, atMs);
     const { evictionsTotal, bytes, bytesMax } = status.store;
     this.#samples.add(atMs, {
@@ -79,7 +77,7 @@ export class OwnReport {
   /** Builds the report, with the samples and events after `sinceMs`. */
   make(sinceMs: number): NodeReport {
     const untilMs = this.nowMs;
-    const status = this.#ports.status();
+    const status = this.#ports.coreStatus();
     this.#noteSafety(status, untilMs);
     const { slotsDone, slotsTotal, elapsedMs } = status.change;
     return {
@@ -102,7 +100,7 @@ export class OwnReport {
 
   #censusAt(atMs: number, self: string): Census {
     if (this.#census !== undefined && atMs - this.#census.atMs < CENSUS_MS) return this.#census.of;
-    const [ring, store] = [this.#ports.ring(), this.#ports.store()];
+    const [ring, store] = [this.#ports.view.ring, this.#ports.store()];
     if (ring === undefined || store === undefined) return { prefixes: [], largest: [] };
     const owned: Slot[] = [];
     for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++) if (ring.ownerOf(slot) === self) owned.push(slot);

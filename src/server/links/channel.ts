@@ -16,18 +16,17 @@ import { asKnownTo } from "./legacy-peers.ts";
 
 export type NodeMessage = PeerMessage | GossipMessage;
 
-/** Bounds of one channel. */
 export interface ChannelLimits {
-  /** Messages that wait for a link. Past it the oldest is dropped. */
+  /** Maximum messages queued while no link is open. Above it, the oldest is dropped. */
   readonly messagesMax: number;
-  /** Their bytes, roughly. Past it the oldest are dropped, a single larger message excepted. */
+  /** Maximum estimated bytes queued. Above it the oldest messages are dropped, but never the newest. */
   readonly bytesMax: number;
-  /** Age at which a waiting message is dropped: by then its sender has timed out. */
+  /** Age at which a queued message is dropped, because its sender has timed out by then. */
   readonly ageMsMax: number;
   /** Initial and maximum backoff between dials. */
   readonly backoffMsMin: number;
   readonly backoffMsMax: number;
-  /** A link lost before this age counts as a failed attempt. */
+  /** A link that closes before this age counts as a failed dial. */
   readonly stableMsMin: number;
 }
 
@@ -40,20 +39,19 @@ export const CHANNEL_LIMITS: ChannelLimits = Object.freeze({
   stableMsMin: 1_000,
 });
 
-/** What a channel needs. */
 export interface ChannelPorts {
   /** Opens a link and passes it to the channel's owner; rejects with the reason on failure. */
   dial(address: string): Promise<unknown>;
   nowMs(): number;
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1), for jitter. */
   random(): number;
-  /** Messages given up before they were sent. */
+  /** Called with the number of queued messages that were dropped unsent. */
   onDropped(count: number): void;
-  /** A message was not sent, because the peer's version does not support it. */
+  /** Called for a message that was not sent because the peer's release does not support it. */
   onUnknown(message: NodeMessage): void;
 }
 
-interface Waiting {
+interface QueuedMessage {
   readonly message: NodeMessage;
   readonly bytes: number;
   readonly sinceMs: number;
@@ -65,10 +63,10 @@ export class Channel {
   readonly #limits: ChannelLimits;
   /** Open links, oldest first. All lead to the same process of the member. */
   readonly #links: Link[] = [];
-  /** When the latest link opened. */
+  /** When the newest link opened. */
   #openedMs = 0;
-  #waiting: Waiting[] = [];
-  #waitingBytes = 0;
+  #queue: QueuedMessage[] = [];
+  #queuedBytes = 0;
   /** The address to dial, from the latest send. */
   #address = "";
   #isDialing = false;
@@ -83,7 +81,7 @@ export class Channel {
     this.#limits = limits;
   }
 
-  /** The link that sends use, the newest (the one most likely to work); `undefined` while there is none. */
+  /** The newest open link, which is the most likely to work and so carries all sends; `undefined` if none. */
   get link(): Link | undefined {
     return this.#links.at(-1);
   }
@@ -92,9 +90,11 @@ export class Channel {
     return this.#links;
   }
 
-  /** No link, queued message or dial: discarding the channel loses only its failure count. */
+  /**
+   * Whether there is no link, queued message or dial, so that discarding the channel loses only its backoff.
+   */
   get isIdle(): boolean {
-    return this.#links.length === 0 && this.#waiting.length === 0 && !this.#isDialing;
+    return this.#links.length === 0 && this.#queue.length === 0 && !this.#isDialing;
   }
 
   /** Sends on the open link, or queues the message and schedules a dial. */
@@ -106,11 +106,11 @@ export class Channel {
       this.#sendOn(link, message);
       return;
     }
-    this.#wait(message);
+    this.#enqueue(message);
     this.#dialSoon();
   }
 
-  /** Takes an open link; from now on it is the one that is used. */
+  /** Adds an open link, which carries all sends from now on. */
   add(link: Link): void {
     this.#links.push(link);
     this.#openedMs = this.#ports.nowMs();
@@ -121,9 +121,9 @@ export class Channel {
     const link = this.link;
     if (link === undefined) return;
     this.#dropOld();
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    this.#waitingBytes = 0;
+    const waiting = this.#queue;
+    this.#queue = [];
+    this.#queuedBytes = 0;
     for (const { message } of waiting) this.#sendOn(link, message);
   }
 
@@ -132,7 +132,7 @@ export class Channel {
     else this.#ports.onUnknown(message);
   }
 
-  /** Forgets a link. Returns whether it was one of this channel's. */
+  /** Removes a link. Returns whether it belonged to this channel. */
   remove(link: Link): boolean {
     const index = this.#links.indexOf(link);
     if (index === -1) return false;
@@ -145,9 +145,7 @@ export class Channel {
   }
 
   /**
-   * Dials at once, ignoring the backoff. Does nothing while a dial is in flight or without an address.
-   *
-   * @param address where to, if nothing was sent yet
+   * Dials at once despite the backoff, unless already dialling. `address` is used if nothing was sent yet.
    */
   dialNow(address = ""): void {
     if (this.#address === "") this.#address = address;
@@ -161,7 +159,7 @@ export class Channel {
   close(): void {
     this.#isClosed = true;
     clearTimeout(this.#retryTimer);
-    this.#drop(this.#waiting.length);
+    this.#drop(this.#queue.length);
   }
 
   #dialSoon(): void {
@@ -174,7 +172,7 @@ export class Channel {
     this.#retryTimer = setTimeout(() => {
       this.#retryTimer = undefined;
       this.#dropOld();
-      if (this.#waiting.length > 0 && this.link === undefined) this.dialNow();
+      if (this.#queue.length > 0 && this.link === undefined) this.dialNow();
     }, delayMs);
   }
 
@@ -183,14 +181,14 @@ export class Channel {
     try {
       await this.#ports.dial(address);
     } catch {
-      // The sender times out by itself; the retry is scheduled below.
+      // The core times out its own requests. The next dial is scheduled below.
     }
     this.#isDialing = false;
     if (this.#isClosed) return;
     if (this.link !== undefined) return this.flush();
     this.#backOff();
     this.#dropOld();
-    if (this.#waiting.length > 0) this.#dialSoon();
+    if (this.#queue.length > 0) this.#dialSoon();
   }
 
   /** Records a failure, and delays the next dial by 50 to 100 % of the backoff. */
@@ -201,14 +199,14 @@ export class Channel {
     this.#failures++;
   }
 
-  #wait(message: NodeMessage): void {
+  #enqueue(message: NodeMessage): void {
     const bytes = roughBytes(message);
-    this.#waiting.push({ message, bytes, sinceMs: this.#ports.nowMs() });
-    this.#waitingBytes += bytes;
-    let excess = Math.max(0, this.#waiting.length - this.#limits.messagesMax);
-    let excessBytes = this.#waitingBytes - this.#limits.bytesMax;
-    for (let index = 0; index < this.#waiting.length - 1 && excessBytes > 0; index++) {
-      excessBytes -= this.#waiting[index]!.bytes;
+    this.#queue.push({ message, bytes, sinceMs: this.#ports.nowMs() });
+    this.#queuedBytes += bytes;
+    let excess = Math.max(0, this.#queue.length - this.#limits.messagesMax);
+    let excessBytes = this.#queuedBytes - this.#limits.bytesMax;
+    for (let index = 0; index < this.#queue.length - 1 && excessBytes > 0; index++) {
+      excessBytes -= this.#queue[index]!.bytes;
       excess = Math.max(excess, index + 1);
     }
     this.#drop(excess);
@@ -216,14 +214,14 @@ export class Channel {
 
   #dropOld(): void {
     const oldestMs = this.#ports.nowMs() - this.#limits.ageMsMax;
-    const fresh = this.#waiting.findIndex(({ sinceMs }) => sinceMs >= oldestMs);
-    this.#drop(fresh === -1 ? this.#waiting.length : fresh);
+    const fresh = this.#queue.findIndex(({ sinceMs }) => sinceMs >= oldestMs);
+    this.#drop(fresh === -1 ? this.#queue.length : fresh);
   }
 
-  /** Drops the `count` oldest. */
+  /** Drops the `count` oldest queued messages. */
   #drop(count: number): void {
     if (count === 0) return;
-    for (const { bytes } of this.#waiting.splice(0, count)) this.#waitingBytes -= bytes;
+    for (const { bytes } of this.#queue.splice(0, count)) this.#queuedBytes -= bytes;
     this.#ports.onDropped(count);
   }
 }

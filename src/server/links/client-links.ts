@@ -12,34 +12,32 @@ import type { Access, Link, LinkHandlers } from "../../io/link.ts";
 import type { PublishEffect } from "../driver.ts";
 import type { RequestKind, RequestMetrics } from "../observability/request-metrics.ts";
 import { objectionTo, visible } from "../security/access.ts";
+import { failuresOf, notApplied } from "./failures.ts";
 import { asKnownTo } from "./legacy-peers.ts";
 
-/** What the links need from the rest of the shell. */
 export interface ClientLinksPorts {
-  /** Must process the input synchronously, unless called within a step. */
+  /** Feeds an input to the core. Must process it synchronously, unless called within a step. */
   feed(input: Input): void;
   nowMs(): number;
-  /** How long an input that arrives now has already waited. */
+  /** The estimated time that the current input has waited for the event loop. */
   waitedMs(nowMs: number): number;
   readonly metrics: RequestMetrics;
-  /** The answer to a request that came while this node was stopping. */
+  /** Builds the reply to a request that arrives while this node is stopping. */
   refusal(requestId: number): Failure;
-  /** A request was denied by its user's ACL. */
+  /** Called when a user's ACL denies a request. */
   onDenied(user: string, remoteAddress: string, reason: string): void;
-  /** A value has been written out, so the store may reuse its memory. */
+  /** Called once a value has been encoded for sending, so that the store may reuse its memory. */
   giveBack?(value: Uint8Array): void;
 }
 
 /** Replies that are recorded in the request metrics. */
 type CountedReply = Exclude<ClientReply, { kind: "pong" | "topology" | "topologyNews" | "overloaded" }>;
 
-/** What kind of request it is, and when it came. */
 interface Arrival {
   readonly kind: RequestKind;
   readonly sinceMs: number;
 }
 
-/** One client. */
 interface Client {
   readonly link: Link;
   /** In-flight requests by ID, allocated lazily. If a client wrongly reuses an ID, the latest is kept. */
@@ -48,15 +46,12 @@ interface Client {
   inFlightCount: number;
 }
 
-/**
- * The batch that the core is processing now. Most requests are answered synchronously and never enter
- * `inFlight`.
- */
-interface Feeding {
+/** The requests that the core is processing now. Most are answered at once and never enter `inFlight`. */
+interface CurrentBatch {
   readonly handle: ClientHandle;
   readonly sinceMs: number;
   readonly requests: readonly ClientRequest[];
-  /** Ids of the answers that came meanwhile. */
+  /** The IDs of the requests in this batch that the core has already answered. */
   readonly answered: number[];
   /** Request kinds by ID, built only when a reply does not identify the kind. */
   kinds: ReadonlyMap<number, RequestKind> | undefined;
@@ -67,16 +62,16 @@ interface Feeding {
  * is rejected, so that one client cannot use up the node's capacity.
  */
 export const CONNECTION_PENDING_MAX = 16_384;
-/** The retry delay sent to a client above that limit. */
+/** The retry delay sent to a client that exceeds {@link CONNECTION_PENDING_MAX}. */
 const RETRY_AFTER_MS = 100;
 
 /** Routes requests and replies between client links and the core. */
 export class ClientLinks {
   readonly #ports: ClientLinksPorts;
   readonly #clients = new Map<ClientHandle, Client>();
-  #feeding: Feeding | undefined;
+  #batch: CurrentBatch | undefined;
   /** The kind under which synchronous failures are recorded: that of the frame's first request. */
-  #feedingKind: RequestKind = "get";
+  #batchKind: RequestKind = "get";
   #lastHandle = 0;
   #isDraining = false;
   #inFlightCount = 0;
@@ -85,17 +80,16 @@ export class ClientLinks {
     this.#ports = ports;
   }
 
-  /** Connected clients. */
   get count(): number {
     return this.#clients.size;
   }
 
-  /** Requests taken on and not answered yet. */
+  /** The number of accepted requests that have not been answered yet. */
   get inFlightCount(): number {
     return this.#inFlightCount;
   }
 
-  /** Takes a link that a client opened. */
+  /** Registers a link that a client opened, and returns its handlers. */
   accept(link: Link): LinkHandlers {
     const handle = ++this.#lastHandle;
     const client: Client = { link, inFlight: undefined, inFlightCount: 0 };
@@ -111,11 +105,7 @@ export class ClientLinks {
     };
   }
 
-  /**
-   * Carries out a `reply`; does nothing when the client has gone.
-   *
-   * @param isPart skips the metrics, because another node records this call
-   */
+  /** Sends a reply, if the client is still connected. Records no metrics if another node records the call. */
   reply(handle: ClientHandle, message: ClientReply, nowMs: number, isPart = false): void {
     const client = this.#clients.get(handle);
     if (client === undefined) return;
@@ -129,25 +119,22 @@ export class ClientLinks {
     if (isPart) return;
     if (arrival !== undefined) {
       this.#observe(message, arrival.kind, nowMs - arrival.sinceMs);
-    } else if (this.#feeding?.handle === handle) {
-      this.#observe(message, this.#kindAtOnce(message, this.#feeding), nowMs - this.#feeding.sinceMs);
+    } else if (this.#batch?.handle === handle) {
+      this.#observe(message, this.#kindOfSyncReply(message, this.#batch), nowMs - this.#batch.sinceMs);
     }
   }
 
-  /** Tells every client what has changed in the topology. */
+  /** Sends a topology update to every client, or the whole topology to those that do not support updates. */
   publish({ topology, news }: PublishEffect): void {
     for (const { link } of this.#clients.values())
       link.send(link.remote.capabilities.includes(TOPOLOGY_NEWS) ? news : topology);
   }
 
-  /**
-   * Marks a request as answered. Returns its arrival; `undefined` if it is in the current batch or shared its
-   * ID.
-   */
+  /** Marks a request as answered. Returns `undefined` if it is in the current batch or its ID was reused. */
   #settle(handle: ClientHandle, client: Client, id: number): Arrival | undefined {
     const arrival = client.inFlightCount === 0 ? undefined : client.inFlight?.get(id);
-    if (arrival === undefined && this.#feeding?.handle === handle) {
-      this.#feeding.answered.push(id);
+    if (arrival === undefined && this.#batch?.handle === handle) {
+      this.#batch.answered.push(id);
     } else if (client.inFlightCount > 0) {
       client.inFlight?.delete(id);
       client.inFlightCount--;
@@ -163,20 +150,20 @@ export class ClientLinks {
     else for (const failure of failuresOf(message)) client.link.send(failure);
     for (const id of message.ids) {
       this.#settle(handle, client, id);
-      this.#ports.metrics.observe(this.#feedingKind, "ERR_OVERLOADED", 0);
+      this.#ports.metrics.observe(this.#batchKind, "ERR_OVERLOADED", 0);
     }
   }
 
   /** The request kind for a synchronous reply. */
-  #kindAtOnce(message: CountedReply, feeding: Feeding): RequestKind {
-    if (message.kind === "failed") return this.#feedingKind;
+  #kindOfSyncReply(message: CountedReply, batch: CurrentBatch): RequestKind {
+    if (message.kind === "failed") return this.#batchKind;
     const isAmbiguous =
-      message.kind === "cleared" || (message.kind === "written" && this.#feedingKind === "invalidateAll");
+      message.kind === "cleared" || (message.kind === "written" && this.#batchKind === "invalidateAll");
     if (!isAmbiguous) return REQUEST_OF[message.kind];
-    feeding.kinds ??= new Map(
-      feeding.requests.flatMap((request) => (request.kind === "ping" ? [] : [[request.id, kindOf(request)]])),
+    batch.kinds ??= new Map(
+      batch.requests.flatMap((request) => (request.kind === "ping" ? [] : [[request.id, kindOf(request)]])),
     );
-    return feeding.kinds.get(message.id) ?? "clear";
+    return batch.kinds.get(message.id) ?? "clear";
   }
 
   #observe(message: ClientReply, kind: RequestKind, ms: number): void {
@@ -184,19 +171,19 @@ export class ClientLinks {
     if (message.kind === "got") this.#ports.metrics.read(message.found);
   }
 
-  /** From now on every new request is refused. */
+  /** Rejects all new requests from now on. */
   drain(): void {
     this.#isDraining = true;
   }
 
-  /** Sends what the links have queued, then closes them all. */
+  /** Flushes and closes all client links. */
   close(): void {
     this.closeWhere(() => true);
   }
 
   /** Closes the matching links. Their clients may reconnect. */
-  closeWhere(isMeant: (access: Access) => boolean): void {
-    for (const { link } of [...this.#clients.values()]) if (isMeant(link.remote.access)) link.close();
+  closeWhere(matches: (access: Access) => boolean): void {
+    for (const { link } of [...this.#clients.values()]) if (matches(link.remote.access)) link.close();
   }
 
   #receive(handle: ClientHandle, client: Client, messages: readonly Message[]): void {
@@ -206,9 +193,9 @@ export class ClientLinks {
     if (requests.length === 0) return;
     const sinceMs = this.#ports.nowMs();
     const waitedMs = this.#ports.waitedMs(sinceMs);
-    const feeding: Feeding = { handle, sinceMs, requests, answered: [], kinds: undefined };
-    this.#feeding = feeding;
-    this.#feedingKind = kindOf(requests[0]!);
+    const batch: CurrentBatch = { handle, sinceMs, requests, answered: [], kinds: undefined };
+    this.#batch = batch;
+    this.#batchKind = kindOf(requests[0]!);
     for (const request of requests) if (request.kind === "get") this.#ports.metrics.hotKeys.read(request.key);
     const { inFlightCount } = client;
     if (inFlightCount > 0 && inFlightCount + requests.length > CONNECTION_PENDING_MAX)
@@ -216,11 +203,11 @@ export class ClientLinks {
     else if (requests.length === 1)
       this.#ports.feed({ kind: "client", client: handle, request: requests[0]!, waitedMs });
     else this.#ports.feed({ kind: "clientBatch", client: handle, requests, waitedMs });
-    this.#feeding = undefined;
-    this.#noteUnanswered(handle, requests, feeding);
+    this.#batch = undefined;
+    this.#noteUnanswered(handle, requests, batch);
   }
 
-  /** Above the connection's limit: accepts pings and releases, and rejects the rest. */
+  /** Handles a frame above the connection's in-flight limit: rejects all but pings and lease releases. */
   #refuseExcess(handle: ClientHandle, client: Client, requests: readonly ClientRequest[]): void {
     const ids: number[] = [];
     for (const request of requests) {
@@ -233,9 +220,9 @@ export class ClientLinks {
   }
 
   /** Records the requests that the core did not answer synchronously. */
-  #noteUnanswered(handle: ClientHandle, requests: readonly ClientRequest[], feeding: Feeding): void {
+  #noteUnanswered(handle: ClientHandle, requests: readonly ClientRequest[], batch: CurrentBatch): void {
     const client = this.#clients.get(handle);
-    const { answered, sinceMs } = feeding;
+    const { answered, sinceMs } = batch;
     if (client === undefined || answered.length >= requests.length) return;
     const isAnswered = answered.length > 0 ? new Set(answered) : undefined;
     let count = -answered.length;
@@ -261,17 +248,17 @@ export class ClientLinks {
     if (access.grants === undefined && !received.some(isForged)) return received;
     return received.filter((request) => {
       const reason = isForged(request)
-        ? "A direct write must name its own client"
+        ? "A direct write must carry the client ID of its connection"
         : objectionTo(request, access);
       if (reason === undefined || request.kind === "ping") return true;
-      link.send(forbidden(request.id, reason));
+      link.send(notApplied(request.id, { code: "ERR_FORBIDDEN", message: reason }));
       this.#ports.metrics.observe(kindOf(request), "ERR_FORBIDDEN", 0);
       this.#ports.onDenied(access.user, link.remoteAddress, reason);
       return false;
     });
   }
 
-  /** While draining: refuses all requests, and returns the heartbeats among them. */
+  /** Rejects requests while the node is draining. Returns the pings, which are still answered. */
   #refuse(client: Client, requests: readonly ClientRequest[]): readonly ClientRequest[] {
     return requests.filter((request) => {
       if (request.kind === "ping") return true;
@@ -281,18 +268,11 @@ export class ClientLinks {
     });
   }
 
-  /** A reply larger than a frame may be is replaced by one that says so. */
+  /** Replaces a reply that exceeds the frame size limit with an ERR_TOO_LARGE failure. */
   #oversized(handle: ClientHandle, message: Message): void {
     if (!("id" in message) || message.kind === "failed") return;
-    const { link } = this.#clients.get(handle) ?? {};
-    link?.send({
-      kind: "failed",
-      id: message.id,
-      code: "ERR_TOO_LARGE",
-      message: "The answer is larger than a frame may be",
-      applied: "no",
-      elsewhere: false,
-    });
+    const text = "The reply exceeds the maximum frame size";
+    this.#clients.get(handle)?.link.send(notApplied(message.id, { code: "ERR_TOO_LARGE", message: text }));
   }
 
   #forget(handle: ClientHandle): void {
@@ -302,23 +282,6 @@ export class ClientLinks {
     this.#inFlightCount -= client.inFlightCount;
     this.#ports.feed({ kind: "clientClosed", client: handle });
   }
-}
-
-/** One failure per request, for clients that do not support the `overloaded` message. */
-export function failuresOf({ ids, retryAfterMs }: Overloaded): readonly Failure[] {
-  const message = `This node has more to do than it can; try again after ${retryAfterMs} ms`;
-  const failure = {
-    kind: "failed",
-    code: "ERR_OVERLOADED",
-    message,
-    applied: "no",
-    elsewhere: false,
-  } as const;
-  return ids.map((id) => ({ ...failure, id }));
-}
-
-function forbidden(id: number, message: string): Failure {
-  return { kind: "failed", id, code: "ERR_FORBIDDEN", message, applied: "no", elsewhere: false };
 }
 
 /** Filters a reply by the user's ACL, or downgrades it for an older client. */

@@ -5,7 +5,13 @@
 import type { Server } from "node:http";
 import type { CacheError } from "../../base/errors.ts";
 import { readNow } from "../../io/clock.ts";
-import type { DialOptions, Link, LinkHandlers, LocalIdentity } from "../../io/link.ts";
+import {
+  type DialOptions,
+  type Link,
+  type LinkHandlers,
+  type LocalIdentity,
+  NO_HANDLERS,
+} from "../../io/link.ts";
 import { LinkAcceptor, type Refusal } from "../../io/link-acceptor.ts";
 import { dialLink } from "../../io/link-dial.ts";
 import { reachedItself } from "../../wire/handshake.ts";
@@ -15,35 +21,30 @@ import type { ResolvedNodeOptions } from "../options.ts";
 import type { Credentials } from "../security/credentials.ts";
 import { ConnectionGate } from "./connection-gate.ts";
 
-/** Covers DNS lookup, TCP, TLS and handshake: six round trips of 300 ms. */
+/** Timeout for DNS lookup, TCP, TLS and handshake together: six round trips of 300 ms. */
 const DIAL_TIMEOUT_MS = 2_000;
 
-/** No-op handlers for a link that is closed as it opens. */
-const NO_HANDLERS: LinkHandlers = Object.freeze({ onMessages: () => {}, onClose: () => {} });
-
-/** What an endpoint is built from. */
 export interface LinkEndpointSetup {
   readonly options: ResolvedNodeOptions;
   readonly credentials: Credentials;
-  /** The option's value, capped by the file descriptor limit. */
+  /** The `connectionsMax` option, capped by the file descriptor limit. */
   readonly connectionsMax: number;
   readonly logger: NodeLogger;
 }
 
-/** What an endpoint needs from the rest of the shell. */
 export interface LinkEndpointPorts {
   readonly identity: Omit<LocalIdentity, "genesisId">;
   /** The cluster ID; "" while unknown. */
   genesisId(): string;
   /** Takes over an incoming link. */
   accept(link: Link): LinkHandlers;
-  /** A connection was refused, by the gate or in its handshake. */
+  /** Called when a connection is refused, by a connection limit or in its handshake. */
   onRefused(code: string): void;
 }
 
 /** Dials and accepts links, and counts refused connections. */
 export class LinkEndpoint {
-  /** Also guards the HTTP routes and the Redis server. */
+  /** Limits incoming connections, also for the HTTP routes and the Redis server. */
   readonly gate: ConnectionGate;
   readonly #options: ResolvedNodeOptions;
   readonly #credentials: Credentials;
@@ -73,7 +74,7 @@ export class LinkEndpoint {
       secret: () => this.#credentials.secrets,
       findUser: this.#credentials.findUser,
       limits: this.#limits(),
-      // Certificates are renewed, not taken away.
+      // A reload may replace the certificates but never removes them, so `tls` stays defined.
       nodeAuthorities: options.tls === undefined ? undefined : () => this.#credentials.tls!.ca,
       onLink: this.#whileValid((link) => {
         this.gate.proved(link.remoteAddress);
@@ -95,21 +96,16 @@ export class LinkEndpoint {
   }
 
   /** Opens a link to another node. */
-  dial({
-    address,
-    path,
-    onLink,
-    ip,
-  }: Pick<DialOptions, "address" | "path" | "onLink" | "ip">): Promise<unknown> {
+  dial(target: Pick<DialOptions, "address" | "path" | "onLink" | "ip">): Promise<unknown> {
     return dialLink({
-      ...{ address, ip, path },
+      ...target,
       identity: this.#localIdentity(),
       secret: this.#credentials.secrets,
       tls: this.#credentials.tls,
       timeoutMs: DIAL_TIMEOUT_MS,
       signal: this.#dials.signal,
       limits: this.#limits(),
-      onLink: this.#whileValid(onLink),
+      onLink: this.#whileValid(target.onLink),
     });
   }
 
@@ -142,7 +138,7 @@ export class LinkEndpoint {
   #whileValid(onLink: (link: Link) => LinkHandlers): (link: Link) => LinkHandlers {
     return (link) => {
       if (this.#credentials.isValid(link.remote.access)) return onLink(link);
-      link.terminate("its secret was removed meanwhile");
+      link.terminate("its secret was revoked during the handshake");
       return NO_HANDLERS;
     };
   }

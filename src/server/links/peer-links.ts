@@ -26,16 +26,17 @@ import type { Message, PeerMessage } from "../../core/messages/message.ts";
 import type { About, ReportMessage, Secrets } from "../../core/messages/nodes.ts";
 import type { RedisServerMessage } from "../../core/messages/redis-server.ts";
 import type { Failure } from "../../core/messages/replies.ts";
-import type { Access, Link, LinkHandlers } from "../../io/link.ts";
+import { type Access, type Link, type LinkHandlers, NO_HANDLERS } from "../../io/link.ts";
 import { setTimeout } from "../../io/timers.ts";
 import { FORMATION, IS_WARM, ONE_LINK } from "../../wire/handshake.ts";
 import type { SendEffect } from "../driver.ts";
 import { Channel, mayReceive, type NodeMessage } from "./channel.ts";
+import { notApplied } from "./failures.ts";
 
-/** The paths between nodes. */
+/** The two kinds of link between nodes: `peer` carries data, and `gossip` carries membership messages. */
 export type NodePath = "peer" | "gossip";
 
-/** Members (or seeds) remembered per path, connected ones excepted; past it idle ones are forgotten. */
+/** Maximum channels (one per member) on each path. At the limit, the idle channels are discarded. */
 const CHANNELS_MAX = 1_024;
 /** Open links per member and path, as both sides may dial at once. At the limit the oldest is closed. */
 const LINKS_MAX = 4;
@@ -46,32 +47,28 @@ const RENEW_MS = 3_000;
 /** Gossip does not share a data link with more bytes than this buffered. */
 const SHARED_BUFFERED_BYTES_MAX = 64 * 1024;
 
-/** What the links need from the rest of the shell. */
 export interface PeerLinksPorts {
-  /** This node: its id, boot number, and the cluster ID, "" while unknown. */
+  /** Returns this node's ID, generation and cluster ID ("" while unknown). */
   self(): { readonly id: MemberId; readonly generation: number; readonly genesisId: string };
-  /**
-   * Opens a link; `onLink` is called once, before any message is delivered. Rejects with a reason for people.
-   * `ip`: which of the name's addresses to dial.
-   */
+  /** Opens a link, optionally to one `ip` of a name. `onLink` is called once, before any message arrives. */
   dial(address: string, path: NodePath, onLink: (link: Link) => LinkHandlers, ip?: string): Promise<unknown>;
-  /** Must process the input synchronously, unless called within a step. */
+  /** Feeds an input to the core. Must process it synchronously, unless called within a step. */
   feed(input: Input): void;
   onEvent(event: NodeEvent): void;
   nowMs(): number;
   random(): number;
-  /** Messages given up before they were sent. */
+  /** Called with the number of messages that were dropped unsent. */
   onDropped(count: number): void;
   /** Debug log of a link being opened, closed or rejected. */
-  trace(text: "link opened" | "link closed" | "link turned away", facts: object): void;
-  /** The answer to a request that came while this node was stopping. */
+  trace(text: "link opened" | "link closed" | "link rejected", facts: object): void;
+  /** Builds the reply to a request that arrives while this node is stopping. */
   refusal(requestId: number): Failure;
 }
 
 /** Owns the channels to all members, validates new links, and feeds their messages to the core. */
 export class PeerLinks {
   readonly #ports: PeerLinksPorts;
-  /** By path, then by member. */
+  /** The outgoing channels, by path and then by member. */
   readonly #members: Record<NodePath, Map<MemberId, Channel>> = { peer: new Map(), gossip: new Map() };
   #isDraining = false;
   #isClosed = false;
@@ -80,7 +77,7 @@ export class PeerLinks {
     this.#ports = ports;
   }
 
-  /** Carries out a `send`: at once when a link is open, otherwise when one is, or never. */
+  /** Sends a message at once if a link is open. Otherwise queues it for a dial, and may drop it. */
   send(effect: SendEffect): void {
     if (this.#isClosed) return;
     const { to, address, path, message } = effect;
@@ -97,10 +94,7 @@ export class PeerLinks {
       : undefined;
   }
 
-  /**
-   * Sends on an open link, without dialling. False when there is none or the member's version does not
-   * support the message.
-   */
+  /** Sends without dialling. Returns false if no link is open or the member does not support the message. */
   tell(member: MemberId, message: RedisServerMessage | ReportMessage | Secrets | About): boolean {
     const link = this.#members.peer.get(member)?.link;
     if (this.#isClosed || link === undefined || !mayReceive(link, message)) return false;
@@ -109,7 +103,7 @@ export class PeerLinks {
   }
 
   /**
-   * Executes a `redial`: closes the open links and dials again. A shared link stays open, and gossip gets its
+   * Closes the member's links and dials again. A data link that gossip shares stays open: gossip gets its
    * own.
    */
   redial(member: MemberId, path: NodePath): void {
@@ -120,17 +114,15 @@ export class PeerLinks {
     }
     const channel = this.#members[path].get(member);
     if (channel === undefined || this.#isClosed) return;
-    for (const link of [...channel.links]) this.#cut(link, "silent");
+    for (const link of [...channel.links]) this.#terminate(link, "silent");
     channel.dialNow();
   }
 
-  /** Executes an `unlink`: drops all links and channels, whose knowledge of the peers is obsolete. */
+  /** Closes all links and drops their queued messages, because this node has abandoned its cluster. */
   unlink(): void {
     const links = this.#allLinks();
-    for (const channels of Object.values(this.#members)) {
-      for (const channel of channels.values()) channel.close();
-    }
-    for (const link of links) this.#cut(link, "its cluster is over");
+    for (const channel of this.#allChannels()) channel.close();
+    for (const link of links) this.#terminate(link, "this node abandoned its cluster");
     for (const channels of Object.values(this.#members)) channels.clear();
   }
 
@@ -155,10 +147,10 @@ export class PeerLinks {
     return met;
   }
 
-  /** Takes a link that another node opened. */
+  /** Validates and registers a link that another node opened, and returns its handlers. */
   accept(link: Link): LinkHandlers {
     const rejection = this.#rejectionOf(link, false);
-    // Before the peer can act on the handshake reply: membership/formation.ts relies on that.
+    // Tell the core before the peer can act on the handshake reply: cluster bootstrap relies on this order.
     if (rejection === TOO_EARLY) this.#ports.feed({ kind: "called", by: introductionOf(link) });
     return rejection === undefined ? this.#open(link) : this.#reject(link, rejection);
   }
@@ -181,32 +173,33 @@ export class PeerLinks {
       if (channel?.links.every((link) => stale.includes(link)) === true) channel.dialNow();
     }
     if (stale.length === 0) return;
-    const timer = setTimeout(() => {
+    setTimeout(() => {
       for (const link of stale) {
         this.#forget(link);
         link.close();
       }
-    }, RENEW_MS);
-    timer.unref();
+    }, RENEW_MS).unref();
   }
 
-  /** Links open on both paths. */
+  /** The number of open data and gossip links. */
   get openCount(): number {
     return this.#allLinks().length;
   }
 
-  /** Sends what the links have queued, then closes them all and dials no more. */
+  /** Flushes and closes all links, and stops dialling. */
   close(): void {
     this.#isClosed = true;
     const links = this.#allLinks();
-    for (const path of ["peer", "gossip"] as const) {
-      for (const channel of this.#members[path].values()) channel.close();
-    }
+    for (const channel of this.#allChannels()) channel.close();
     for (const link of links) link.close();
   }
 
+  #allChannels(): readonly Channel[] {
+    return [...this.#members.peer.values(), ...this.#members.gossip.values()];
+  }
+
   #allLinks(): readonly Link[] {
-    return [...this.#members.peer.values(), ...this.#members.gossip.values()].flatMap(({ links }) => links);
+    return this.#allChannels().flatMap(({ links }) => links);
   }
 
   #memberChannel(path: NodePath, member: MemberId): Channel {
@@ -219,7 +212,7 @@ export class PeerLinks {
     const { nowMs, random, onDropped } = this.#ports;
     const channel = new Channel({
       dial: (address) => this.#dial(address, path, member),
-      onUnknown: (message) => this.#sendBack(member, message),
+      onUnknown: (message) => this.#failUnsupportedForward(member, message),
       ...{ nowMs, random, onDropped },
     });
     channels.set(member, channel);
@@ -227,21 +220,13 @@ export class PeerLinks {
   }
 
   /**
-   * Fails a forwarded request that the member's version does not support. It was not applied, so another node
-   * may run it.
+   * Fails a forwarded request that the member's release does not support, so that another node may run it.
    */
-  #sendBack(member: MemberId, message: NodeMessage): void {
+  #failUnsupportedForward(member: MemberId, message: NodeMessage): void {
     if (message.kind !== "forward") return;
     const { id, request } = message;
-    const text = `Node ${member} is of an older version, which does not know this request`;
-    const reply: Failure = {
-      kind: "failed",
-      id: request.id,
-      code: "ERR_UNREACHABLE",
-      message: text,
-      applied: "no",
-      elsewhere: true,
-    };
+    const text = `Node ${member} runs an older version, which does not support this request`;
+    const reply = notApplied(request.id, { code: "ERR_UNREACHABLE", message: text, elsewhere: true });
     this.#ports.feed({ kind: "peer", from: member, message: { kind: "forwarded", id, reply } });
   }
 
@@ -251,7 +236,7 @@ export class PeerLinks {
       rejection = this.#rejectionOf(link, true);
       if (rejection !== undefined) return this.#reject(link, rejection);
       // Keep the link for the member that answered, but fail the dial for `member`.
-      if (link.remote.id !== member) rejection = later(`is member ${link.remote.id} now`);
+      if (link.remote.id !== member) rejection = temporary(`is member ${link.remote.id} now`);
       return this.#open(link);
     });
     if (rejection !== undefined) throw new CacheError(rejection.code, `${address} ${rejection.reason}`);
@@ -261,29 +246,29 @@ export class PeerLinks {
   #rejectionOf(link: Link, isDialled: boolean): Rejection | undefined {
     const { id, generation, genesisId, address } = link.remote;
     const self = this.#ports.self();
-    if (this.#isClosed) return later("came while this node was stopping");
-    if (!isMemberId(id)) return never("is not a node");
+    if (this.#isClosed) return temporary("connected while this node was stopping");
+    if (!isMemberId(id)) return permanent("is not a node");
     if (id === self.id) {
-      if (generation === self.generation) return never("is this node itself");
+      if (generation === self.generation) return permanent("is this node itself");
       this.#ports.onEvent({ type: "duplicateId", member: id, address });
-      return never(`is another process with this node's name, ${id}: names must differ`);
+      return permanent(`is another process with this node's name, ${id}: names must differ`);
     }
     if (self.genesisId === "" && !isDialled) return TOO_EARLY;
     if (genesisId === "" && isDialled) return CLUSTERLESS;
     if (self.genesisId !== "" && genesisId !== "" && genesisId !== self.genesisId) {
-      return never(`belongs to another cluster (genesis ${genesisId}, here ${self.genesisId})`);
+      return permanent(`belongs to another cluster (genesis ${genesisId}, here ${self.genesisId})`);
     }
     const current = this.#members[link.path as NodePath].get(id)?.link;
     if (current !== undefined && current.remote.generation > generation) {
-      return later(`is an older process of ${id} than the one connected`);
+      return temporary(`is an older process of ${id} than the one connected`);
     }
     return undefined;
   }
 
   #reject(link: Link, { reason }: Rejection): LinkHandlers {
-    this.#ports.trace("link turned away", { ...describe(link), reason });
+    this.#ports.trace("link rejected", { ...describe(link), reason });
     link.terminate(reason);
-    return IGNORE;
+    return NO_HANDLERS;
   }
 
   #open(link: Link): LinkHandlers {
@@ -291,9 +276,9 @@ export class PeerLinks {
     const member = link.remote.id as MemberId;
     const channel = this.#memberChannel(path, member);
     const kept = channel.links.filter(({ remote }) => remote.generation === link.remote.generation);
-    const kicked = channel.links.filter((other) => !kept.includes(other));
-    kicked.push(...kept.slice(0, Math.max(0, kept.length - LINKS_MAX + 1)));
-    for (const other of kicked) this.#cut(other, "replaced by a newer connection");
+    const replaced = channel.links.filter((other) => !kept.includes(other));
+    replaced.push(...kept.slice(0, Math.max(0, kept.length - LINKS_MAX + 1)));
+    for (const other of replaced) this.#terminate(other, "replaced by a newer connection");
     this.#ports.trace("link opened", describe(link));
     channel.add(link);
     const { address, capabilities } = link.remote;
@@ -323,17 +308,13 @@ export class PeerLinks {
         start = end;
         continue;
       }
-      // The decoder admits no other kinds between nodes. Messages for the shell are fed singly, so that it
-      // can intercept them.
+      // The decoder admits only gossip and peer messages between nodes. Messages that are not for the core
+      // are fed singly, so that the peer router can intercept them.
       const data = taken as readonly PeerMessage[];
       if (!isUnbatched(first)) while (end < taken.length && !isUnbatched(taken[end]!)) end++;
+      const batch = end - start === data.length ? data : undefined;
       if (end === start + 1) feed({ kind: "peer", from, message: data[start]! });
-      else
-        feed({
-          kind: "peerBatch",
-          from,
-          messages: end - start === data.length ? data : data.slice(start, end),
-        });
+      else feed({ kind: "peerBatch", from, messages: batch ?? data.slice(start, end) });
       start = end;
     }
   }
@@ -347,7 +328,7 @@ export class PeerLinks {
     const known = this.#ports.self().genesisId;
     if (known !== "") {
       if (genesisId === "" || genesisId === known) return true;
-      this.#cut(link, "it belongs to another cluster");
+      this.#terminate(link, "it belongs to another cluster");
       return false;
     }
     const isTable = messages.some(
@@ -358,7 +339,7 @@ export class PeerLinks {
     return true;
   }
 
-  /** Returns the messages that are no forwarded requests. */
+  /** Rejects forwarded requests while the node is draining, and returns the other messages. */
   #refuseForwards(link: Link, messages: readonly Message[]): readonly Message[] {
     return messages.filter((message) => {
       if (message.kind !== "forward") return true;
@@ -368,12 +349,12 @@ export class PeerLinks {
     });
   }
 
-  #cut(link: Link, reason: string): void {
+  #terminate(link: Link, reason: string): void {
     this.#forget(link);
     link.terminate(reason);
   }
 
-  /** Does nothing for a link that is forgotten already. */
+  /** Removes the link, and tells the core if it was the member's last on its path. Idempotent. */
   #forget(link: Link): void {
     const path = link.path as NodePath;
     const member = link.remote.id as MemberId;
@@ -384,16 +365,11 @@ export class PeerLinks {
   }
 }
 
-/** Whether the message is never batched: gossip, and messages that the shell handles. */
+/** Whether the message is never batched: gossip, and messages that are handled outside the core. */
 function isUnbatched(message: Message): boolean {
   const { kind } = message;
-  return (
-    isGossip(message) ||
-    kind === "secrets" ||
-    kind === "about" ||
-    isReport(message) ||
-    isForRedisServer(message)
-  );
+  const isForShell = kind === "secrets" || kind === "about" || isReport(message);
+  return isGossip(message) || isForShell || isForRedisServer(message);
 }
 
 /** Whether the message is for the dashboard. */
@@ -415,25 +391,25 @@ export function isForRedisServer(message: Message): message is RedisServerMessag
   );
 }
 
-/** Why a link is not used. Reads as "<address> <reason>". */
+/** Why a peer link is rejected. `reason` completes the sentence "<address> ...". */
 interface Rejection {
   readonly code: "ERR_UNREACHABLE" | "ERR_PROTOCOL";
   readonly reason: string;
 }
 
-/** Trying again may help. */
-function later(reason: string): Rejection {
+/** A temporary rejection: a later dial may succeed. */
+function temporary(reason: string): Rejection {
   return { code: "ERR_UNREACHABLE", reason };
 }
 
-/** Only a configuration change helps. */
-function never(reason: string): Rejection {
+/** A permanent rejection, which only a configuration change can fix. */
+function permanent(reason: string): Rejection {
   return { code: "ERR_PROTOCOL", reason };
 }
 
-/** The link is rejected, but seed discovery still reports the peer. */
-const CLUSTERLESS = later("knows no cluster yet");
-const TOO_EARLY = later("called before this node knew its cluster");
+/** Rejects a peer that has no cluster yet. Seed discovery still reports that peer to the core. */
+const CLUSTERLESS = temporary("knows no cluster yet");
+const TOO_EARLY = temporary("connected before this node had joined a cluster");
 
 function introductionOf({ remote }: Link): Introduction {
   const { id, generation, address, genesisId, capabilities } = remote;
@@ -445,5 +421,3 @@ function introductionOf({ remote }: Link): Introduction {
 function describe({ path, remote, remoteAddress }: Link): object {
   return { member: remote.id, path, remoteAddress };
 }
-
-const IGNORE: LinkHandlers = Object.freeze({ onMessages: () => {}, onClose: () => {} });

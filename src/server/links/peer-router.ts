@@ -1,5 +1,5 @@
-// Routes what arrives on the peer links. Messages for the Redis server, the dashboard and credential rotation
-// go to those parts, build names are recorded here, and the rest goes to the core.
+// Routes messages from other nodes. Those for the Redis server, the dashboard and credential rotation go to
+// these components, build names are recorded here, and the rest goes to the core.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { Input } from "../../core/machine.ts";
@@ -13,7 +13,6 @@ import type { CredentialRotation } from "../security/credential-rotation.ts";
 import type { SlotWatchers } from "../slot-watchers.ts";
 import { isForRedisServer, isReport, type PeerLinks } from "./peer-links.ts";
 
-/** The receivers of peer messages, and the links for replying. */
 export interface PeerRouterPorts {
   readonly driver: Driver;
   readonly peers: PeerLinks;
@@ -37,31 +36,25 @@ export class PeerRouter {
     this.#builds.set(self, BUILD);
   }
 
-  /** Handles the shell's own peer messages, and feeds the rest to the core. */
+  /** Delivers an input from a peer link to the component that handles it, by default the core. */
   feed(input: Input): void {
-    if (input.kind === "peer" && isForRedisServer(input.message)) {
-      this.#onRedisMessage(input.from, input.message);
+    const { driver, rotation, dashboard } = this.#ports;
+    if (input.kind === "peer") {
+      const { from, message } = input;
+      if (isForRedisServer(message)) this.#onRedisMessage(from, message);
+      else if (message.kind === "secrets") rotation.noteSecrets(from, message.fingerprints);
+      else if (message.kind === "about") this.#builds.set(from, message.build);
+      else if (isReport(message)) dashboard.reports.hear(from, message);
+      else driver.feed(input);
       return;
     }
-    if (input.kind === "peer" && input.message.kind === "secrets") {
-      this.#ports.rotation.noteSecrets(input.from, input.message.fingerprints);
-      return;
-    }
-    if (input.kind === "peer" && input.message.kind === "about") {
-      this.#builds.set(input.from, input.message.build);
-      return;
-    }
-    if (input.kind === "peer" && isReport(input.message)) {
-      this.#ports.dashboard.hear(input.from, input.message);
-      return;
-    }
-    this.#ports.driver.feed(input);
+    driver.feed(input);
     if (input.kind !== "link" || input.path !== "peer") return;
     if (input.isUp) this.#onLinkUp(input.member);
     else this.#onLinkDown(input.member);
   }
 
-  /** Sends to a member or to this node itself; false when that is not possible. */
+  /** Sends a Redis server message to a member or to this node itself. Returns false if it cannot be sent. */
   tell(member: MemberId, message: RedisServerMessage): boolean {
     if (member !== this.#self) return this.#ports.peers.tell(member, message);
     this.#onRedisMessage(member, message);

@@ -1,5 +1,5 @@
 // Credential rotation on a running node: applies reloaded certificates, secrets and users to its servers and
-// connections, and exchanges secret fingerprints with the other members. secret-sharing.ts compares them.
+// connections, and exchanges secret fingerprints with the other members.
 
 import type { Server } from "node:http";
 import type { Server as SecureServer } from "node:https";
@@ -15,7 +15,6 @@ import type { CredentialPart, Credentials } from "./credentials.ts";
 import { SecretSharing } from "./secret-sharing.ts";
 import { secureContext } from "./tls.ts";
 
-/** What credential rotation needs from the rest of the shell. */
 export interface CredentialRotationPorts {
   readonly peers: PeerLinks;
   readonly clients: ClientLinks;
@@ -29,13 +28,13 @@ export interface CredentialRotationPorts {
 export class CredentialRotation {
   readonly #credentials: Credentials;
   readonly #ports: CredentialRotationPorts;
-  readonly #sharing: SecretSharing;
+  readonly #tracker: SecretSharing;
   #behindLogged = "[]";
 
   constructor(self: MemberId, credentials: Credentials, ports: CredentialRotationPorts) {
     this.#credentials = credentials;
     this.#ports = ports;
-    this.#sharing = new SecretSharing(self);
+    this.#tracker = new SecretSharing(self);
   }
 
   /** Starts to watch the credentials for changes. */
@@ -50,7 +49,7 @@ export class CredentialRotation {
   /** The state of secret rotation; `undefined` when the node is not secured. */
   status(members: readonly MemberStatus[]): SecretsStatus | undefined {
     if (!this.#credentials.isSecured) return undefined;
-    return this.#sharing.status(this.#credentials.fingerprints, members);
+    return this.#tracker.status(this.#credentials.fingerprints, members);
   }
 
   /** Sends this node's fingerprints to a member that has just connected. */
@@ -60,7 +59,7 @@ export class CredentialRotation {
 
   /** Logs the members whose secrets differ from the majority's, when that set changes. */
   noteSecrets(member: MemberId, fingerprints: readonly string[]): void {
-    this.#sharing.heard(member, fingerprints);
+    this.#tracker.heard(member, fingerprints);
     const behind = this.#ports.status().secrets?.behind ?? [];
     const text = JSON.stringify(behind);
     if (text === this.#behindLogged) return;
@@ -69,9 +68,7 @@ export class CredentialRotation {
     else this.#ports.logger.warn({ behind }, "members have secrets that differ from the majority's");
   }
 
-  /**
-   * Applies reloaded credentials to new connections, and closes connections whose credentials were revoked.
-   */
+  /** Applies reloaded credentials, and closes the connections whose credentials were revoked. */
   #onCredentials(part: CredentialPart, server: Server): void {
     if (part === "certificates") {
       const { tls } = this.#credentials;

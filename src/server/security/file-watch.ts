@@ -51,14 +51,13 @@ export class FileWatch {
     if (now !== this.#reported && now === this.#seen && this.#onChange()) this.#reported = now;
     if (this.#seen === STOPPED) return;
     this.#seen = now;
-    this.#timer = setTimeout(() => void this.#poll(), this.#intervalMs);
-    this.#timer.unref();
+    this.#timer = setTimeout(() => void this.#poll(), this.#intervalMs).unref();
   }
 }
 
 const STOPPED = "stopped";
 
-/** What differs when any of the files has changed. */
+/** A signature of the files' metadata, which changes when any of the files changes. */
 async function describeFiles(files: readonly string[]): Promise<string> {
   const parts = files.map((file) => stat(file).then(describe, () => NO_FILE));
   return (await Promise.all(parts)).join(", ");

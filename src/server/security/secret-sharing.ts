@@ -1,57 +1,54 @@
-// Tracks secret rotation. Nodes exchange the fingerprints of their secrets, so that a node that lags a step
-// is reported before the step that would lock it out.
+// Tracks secret rotation. Nodes exchange the fingerprints of their secrets, so that a node that missed a
+// rotation step is reported before the next step would lock it out.
 //
 // The majority's list is taken as the cluster's (this node's own when there is no majority); a member with a
 // different list is behind. Fingerprints are sent only over authenticated links.
 
+import { equalLists } from "../../base/grants.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { MemberStatus, SecretsStatus } from "../../core/status.ts";
 
-/** Members tracked; further ones are ignored. */
+/** Maximum members whose fingerprints are recorded; further ones are ignored. */
 const MEMBERS_MAX = 4_096;
 
 /** Records each member's secret fingerprints, and finds the members that differ from the majority. */
 export class SecretSharing {
   readonly #self: MemberId;
-  readonly #told = new Map<MemberId, readonly string[]>();
+  readonly #fingerprints = new Map<MemberId, readonly string[]>();
 
   constructor(self: MemberId) {
     this.#self = self;
   }
 
-  /** Takes what a member says of its secrets, the one in use first. */
+  /** Records the fingerprints of a member's secrets, the active one first. */
   heard(member: MemberId, fingerprints: readonly string[]): void {
-    if (this.#told.has(member) || this.#told.size < MEMBERS_MAX) this.#told.set(member, fingerprints);
+    if (this.#fingerprints.has(member) || this.#fingerprints.size < MEMBERS_MAX)
+      this.#fingerprints.set(member, fingerprints);
   }
 
   /**
-   * The rotation status. Forgets dead and departed members, but not suspects, which do not resend their list
-   * on recovery.
-   *
-   * @param own This node's fingerprints.
+   * Compares `own` (this node's fingerprints) and the members' with the majority's. Forgets dead and departed
+   * members, but not suspected ones, which do not resend their fingerprints on recovery.
    */
   status(own: readonly string[], members: readonly Pick<MemberStatus, "id" | "liveness">[]): SecretsStatus {
-    const there = new Set(members.filter(({ liveness }) => liveness !== "dead").map(({ id }) => id));
-    for (const member of this.#told.keys()) if (!there.has(member)) this.#told.delete(member);
-    const all = new Map<MemberId, readonly string[]>([[this.#self, own], ...this.#told]);
-    const common = mostCommon([...all.values()], own);
+    const present = new Set(members.filter(({ liveness }) => liveness !== "dead").map(({ id }) => id));
+    for (const member of this.#fingerprints.keys())
+      if (!present.has(member)) this.#fingerprints.delete(member);
+    const all = new Map<MemberId, readonly string[]>([[this.#self, own], ...this.#fingerprints]);
+    const common = majorityList([...all.values()], own);
     const behind = [...all]
-      .filter(([, list]) => !isSame(list, common))
+      .filter(([, list]) => !equalLists(list, common))
       .map(([member, list]) => ({ member, difference: differenceOf(list, common) }))
       .sort((a, b) => (a.member < b.member ? -1 : 1));
     return { inUse: own[0] ?? "", accepted: own, behind };
   }
 }
 
-/** The list that more than half have; `own` when there is none. */
-function mostCommon(lists: readonly (readonly string[])[], own: readonly string[]): readonly string[] {
+/** The fingerprint list held by a majority of members; this node's own list if there is no majority. */
+function majorityList(lists: readonly (readonly string[])[], own: readonly string[]): readonly string[] {
   const counts = new Map<string, number>();
   for (const list of lists) counts.set(list.join(), (counts.get(list.join()) ?? 0) + 1);
   return lists.find((list) => 2 * counts.get(list.join())! > lists.length) ?? own;
-}
-
-function isSame(a: readonly string[], b: readonly string[]): boolean {
-  return a.length === b.length && a.every((name, index) => name === b[index]);
 }
 
 /** Describes how a member's list differs from the majority's, most urgent difference first. */
