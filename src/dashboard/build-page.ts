@@ -9,7 +9,7 @@ import { build, type Metafile } from "esbuild";
 
 export interface Page {
   readonly html: string;
-  /** For the header `content-security-policy`. */
+  /** Value of the `content-security-policy` response header. */
   readonly policy: string;
 }
 

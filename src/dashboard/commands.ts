@@ -2,8 +2,7 @@
 
 import type { MemberStatus } from "../core/status.ts";
 
-export const CHANGES = ["add", "remove", "weight", "zone"] as const;
-export type Change = (typeof CHANGES)[number];
+export type Change = "add" | "remove" | "weight" | "zone";
 
 export interface ChangeInput {
   readonly change: Change;
@@ -13,7 +12,6 @@ export interface ChangeInput {
   readonly isSecured: boolean;
 }
 
-/** A command, and what it does. */
 export interface Step {
   readonly what: string;
   readonly command: string;

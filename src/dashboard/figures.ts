@@ -33,11 +33,10 @@ export function sumOfNodes(samples: readonly Sample[]): Sample {
     bytesMax: sum(({ bytesMax }) => bytesMax),
     clients: sum(({ clients }) => clients),
     lateMs: most(({ lateMs }) => lateMs),
-    times: addedUp(samples.map(({ times }) => times)),
+    times: sumByBucket(samples.map(({ times }) => times)),
   };
 }
 
-/** The figures of one sample. */
 export function figuresOf(sample: Sample, boundsMs: readonly number[]): Figures {
   const { ms, calls, errors, evictions, hits, misses, times } = sample;
   const seconds = Math.max(1, ms) / 1000;
@@ -84,7 +83,7 @@ export function quantile(
   return boundsMs.at(-1);
 }
 
-function addedUp(lists: readonly (readonly number[])[]): readonly number[] {
+function sumByBucket(lists: readonly (readonly number[])[]): readonly number[] {
   const length = lists.reduce((longest, list) => Math.max(longest, list.length), 0);
   return Array.from({ length }, (_, index) => lists.reduce((sum, list) => sum + (list[index] ?? 0), 0));
 }

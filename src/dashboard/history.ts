@@ -4,13 +4,13 @@
 import { sumOfNodes } from "./figures.ts";
 import { type ClusterReport, type JournalEntry, SAMPLE_MS, SAMPLES_MAX, type Sample } from "./report.ts";
 
-/** Equal events within this time are merged: nodes learn of an event at different moments. */
+/** Equal events within this interval become one journal line: nodes learn of an event at different times. */
 const SAME_MS = 15_000;
 const LINES_MAX = 500;
 
-/** A line of the journal. */
+/** A journal event, merged from the reports of one or more nodes. */
 export interface Line extends JournalEntry {
-  /** The nodes that reported it. */
+  /** IDs of the nodes that reported the event. */
   readonly by: readonly string[];
 }
 
@@ -36,7 +36,7 @@ export class History {
     this.#lines.length = Math.min(this.#lines.length, LINES_MAX);
   }
 
-  /** The latest first. */
+  /** The merged journal lines, newest first. */
   get lines(): readonly Line[] {
     return this.#lines;
   }

@@ -5,19 +5,17 @@ import type { MemberStatus } from "../core/status.ts";
 
 /** One node's metrics for an interval of a few seconds. Counts cover that interval only. */
 export interface Sample {
-  /** When it ended, in milliseconds since 1970. */
+  /** End of the interval, in milliseconds since the Unix epoch. */
   readonly atMs: number;
-  /** How long it was. */
+  /** Length of the interval. */
   readonly ms: number;
-  /** Calls answered, and those of them that failed. */
+  /** Calls answered, including the failed calls that `errors` counts. */
   readonly calls: number;
   readonly errors: number;
-  /** Reads that found a value, and that found none. */
   readonly hits: number;
   readonly misses: number;
-  /** Values evicted for space. */
   readonly evictions: number;
-  /** Memory of the store, and its budget. */
+  /** Memory that the store uses; `bytesMax` is the store's budget. */
   readonly bytes: number;
   readonly bytesMax: number;
   readonly clients: number;
@@ -27,7 +25,6 @@ export interface Sample {
   readonly times: readonly number[];
 }
 
-/** One event in the journal. */
 export interface JournalEntry {
   readonly atMs: number;
   /** The member that the event is about; "" for the reporting node. */
@@ -44,10 +41,9 @@ export interface PrefixShare {
   readonly bytes: number;
 }
 
-/** One node's report about itself. */
 export interface NodeReport {
   readonly id: string;
-  /** Samples and journal cover the period from the requested time to this one. */
+  /** End of the period that `samples` and `journal` cover. The request gives the start. */
   readonly untilMs: number;
   readonly uptimeMs: number;
   readonly isSafe: boolean;
@@ -55,22 +51,21 @@ export interface NodeReport {
   /** When `isSafe` last changed. */
   readonly safeSinceMs: number;
   readonly keys: number;
-  /** Progress of its slot transfers for the current ring change. */
+  /** Progress of the node's slot transfers for the current ring change. */
   readonly slotsDone: number;
   readonly slotsTotal: number;
   readonly copyingMs: number;
-  /** Upper bounds of `Sample.times`. */
+  /** Upper bounds of the latency histogram's buckets (`Sample.times`). */
   readonly boundsMs: readonly number[];
   readonly samples: readonly Sample[];
   readonly journal: readonly JournalEntry[];
-  /** Its busiest keys, each with its share of the reads. */
+  /** The node's most frequently read keys, each with its share of the reads. */
   readonly busiest: readonly (readonly [key: string, share: number])[];
   readonly prefixes: readonly PrefixShare[];
-  /** Keys with their sizes in bytes. */
   readonly largest: readonly (readonly [key: string, bytes: number])[];
 }
 
-/** Slots that a member copies from another one. */
+/** A slot transfer in progress: member `to` copies this many slots from member `from`. */
 export interface Move {
   readonly to: string;
   readonly from: string;
@@ -84,9 +79,9 @@ export interface ClusterReport {
   /** Whether samples and journals are complete rather than incremental. */
   readonly isWhole: boolean;
   readonly nowMs: number;
-  /** When to ask again. */
+  /** Delay before the dashboard should poll again. */
   readonly nextMs: number;
-  /** The node that answers. */
+  /** ID of the node that serves this report. */
   readonly self: string;
   readonly clusterName: string;
   readonly replicas: number;
@@ -101,15 +96,14 @@ export interface ClusterReport {
   readonly nodes: readonly NodeReport[];
 }
 
-/** The result of a key lookup. */
 export interface KeyReport {
   readonly key: string;
   readonly slot: number;
-  /** The owner first. */
+  /** IDs of the key's replicas, in preference list order. */
   readonly replicas: readonly string[];
   /** `found`, or the reason why there is no value to show. */
   readonly outcome: "found" | "absent" | "failed" | "forbidden";
-  /** Says why it failed. */
+  /** The error message, if `outcome` is `failed`. */
   readonly reason?: string;
   readonly version?: number;
   /** Remaining TTL in milliseconds; 0 for no expiry. */
@@ -117,7 +111,7 @@ export interface KeyReport {
   readonly tags?: readonly string[];
   readonly format?: "bytes" | "text" | "number" | "msgpack" | undefined;
   readonly bytes?: number;
-  /** The value in base64; missing where it is too long to be shown. */
+  /** The value in base64; omitted if the value is too large to display. */
   readonly value?: string;
 }
 
@@ -129,13 +123,13 @@ export const JOURNAL_MAX = 200;
 const LIST_MAX = 64;
 const TEXT_MAX = 512;
 
-/** Samples travel as lists of numbers, in this order, with `times` at the end. */
+/** To save space, a sample is serialized as an array of numbers: these fields in order, then `times`. */
 const COLUMNS = [
   ...["atMs", "ms", "calls", "errors", "hits", "misses", "evictions"],
   ...["bytes", "bytesMax", "clients", "lateMs"],
 ] as readonly Exclude<keyof Sample, "times">[];
 
-/** The report as text. */
+/** Serializes a node's report as JSON, for sending to another node. */
 export function packReport(report: NodeReport): string {
   const samples = report.samples.map((sample) => [...COLUMNS.map((name) => sample[name]), ...sample.times]);
   return JSON.stringify({ ...report, samples });

@@ -11,40 +11,34 @@ export interface Verdict {
 }
 
 /** Returns the verdict of the first node that reports the cluster as not safe, or else the serving node's. */
-export function verdictOf({ nodes, self, members, phase, replicas }: ClusterReport): Verdict | undefined {
+export function verdictOf(report: ClusterReport): Verdict | undefined {
+  const { nodes, self } = report;
   const own = nodes.find(({ id }) => id === self);
   if (own === undefined) return undefined;
   const unsafeNode = [own, ...nodes].find(({ isSafe }) => !isSafe);
   if (unsafeNode === undefined) {
     const sinceMs = nodes.reduce((latest, node) => Math.max(latest, node.safeSinceMs), 0);
-    return {
-      degree: "safe",
-      sentence: own.verdict,
-      sinceMs,
-      advice: "Any one node may stop or fail now, and nothing is lost.",
-    };
+    const advice = "Any one node may stop or fail now, and nothing is lost.";
+    return { degree: "safe", sentence: own.verdict, sinceMs, advice };
   }
   const sinceMs = nodes
     .filter(({ isSafe }) => !isSafe)
     .reduce((first, node) => Math.min(first, node.safeSinceMs), unsafeNode.safeSinceMs);
   const isUnsafe = unsafeNode.verdict.startsWith("UNSAFE");
   const by = unsafeNode === own ? "" : ` (as ${unsafeNode.id} sees it)`;
-  const dead = members.filter(({ liveness, ringState }) => liveness === "dead" && isInRing(ringState));
   return {
     degree: isUnsafe ? "unsafe" : "degraded",
     sentence: `${unsafeNode.verdict}${by}`,
     sinceMs,
-    advice: adviceFor({ dead: dead.map(({ id }) => id), isUnsafe, isChanging: phase !== "none", replicas }),
+    advice: adviceFor(report, isUnsafe),
   };
 }
 
-function adviceFor(facts: {
-  readonly dead: readonly string[];
-  readonly isUnsafe: boolean;
-  readonly isChanging: boolean;
-  readonly replicas: number;
-}): string {
-  const { dead, isUnsafe, isChanging, replicas } = facts;
+function adviceFor({ members, phase, replicas }: ClusterReport, isUnsafe: boolean): string {
+  const isChanging = phase !== "none";
+  const dead = members
+    .filter((each) => each.liveness === "dead" && isInRing(each.ringState))
+    .map(({ id }) => id);
   if (dead.length > 0 && isChanging)
     return `Others take the place of ${dead.join(", ")}: copies are being made. Stop no node until this is green.`;
   if (dead.length > 0)

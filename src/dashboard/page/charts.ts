@@ -2,8 +2,8 @@
 
 import { type Figures, figuresOf } from "../figures.ts";
 import type { Sample } from "../report.ts";
-import { make, say } from "./dom.ts";
-import { words } from "./words.ts";
+import { make, setText } from "./dom.ts";
+import { formats } from "./words.ts";
 
 const SPAN_MS = 15 * 60_000;
 const [WIDTH, HEIGHT] = [300, 56];
@@ -14,7 +14,7 @@ interface Kind {
   readonly title: string;
   pick(figures: Figures): number | undefined;
   word(value: number | undefined): string;
-  /** A fixed top for the y axis. Without it the axis scales to the data. */
+  /** A fixed maximum for the y axis. By default the axis scales to the data. */
   readonly top?: (figures: Figures) => number;
 }
 
@@ -22,43 +22,34 @@ const numeric = (word: (value: number) => string) => (value: number | undefined)
   value === undefined ? "–" : word(value);
 
 const KINDS: readonly Kind[] = [
-  { title: "Calls per second", pick: ({ callsPerSecond }) => callsPerSecond, word: numeric(words.rate) },
-  { title: "Hit ratio", pick: ({ hitRatio }) => hitRatio, word: words.share, top: () => 1 },
-  { title: "p50 latency", pick: ({ p50Ms }) => p50Ms, word: words.ms },
-  { title: "p99 latency", pick: ({ p99Ms }) => p99Ms, word: words.ms },
+  { title: "Calls per second", pick: ({ callsPerSecond }) => callsPerSecond, word: numeric(formats.rate) },
+  { title: "Hit ratio", pick: ({ hitRatio }) => hitRatio, word: formats.share, top: () => 1 },
+  { title: "p50 latency", pick: ({ p50Ms }) => p50Ms, word: formats.ms },
+  { title: "p99 latency", pick: ({ p99Ms }) => p99Ms, word: formats.ms },
   {
     title: "Memory",
     pick: ({ bytes }) => bytes,
-    word: numeric(words.bytes),
+    word: numeric(formats.bytes),
     top: ({ bytesMax }) => bytesMax,
   },
   {
     title: "Evictions per second",
     pick: ({ evictionsPerSecond }) => evictionsPerSecond,
-    word: numeric(words.rate),
+    word: numeric(formats.rate),
   },
-  { title: "Event loop lag", pick: ({ lateMs }) => lateMs, word: words.ms },
-  { title: "Clients", pick: ({ clients }) => clients, word: numeric(words.count) },
+  { title: "Event loop lag", pick: ({ lateMs }) => lateMs, word: formats.ms },
+  { title: "Clients", pick: ({ clients }) => clients, word: numeric(formats.count) },
 ];
 
 /** Draws all charts into one element. */
 export class Charts {
-  readonly #charts: readonly {
-    readonly kind: Kind;
-    readonly now: Element;
-    readonly most: Element;
-    readonly line: Element;
-    readonly area: Element;
-  }[];
+  readonly #charts: readonly ({ readonly kind: Kind } & Record<"now" | "most" | "line" | "area", Element>)[];
 
   constructor(parent: Element) {
     this.#charts = KINDS.map((kind) => {
       const [now, most] = [make("strong"), make("small")];
-      const svg = svgPart("svg", {
-        viewBox: `0 0 ${WIDTH} ${HEIGHT}`,
-        preserveAspectRatio: "none",
-        "aria-hidden": "true",
-      });
+      const viewBox = `0 0 ${WIDTH} ${HEIGHT}`;
+      const svg = svgPart("svg", { viewBox, preserveAspectRatio: "none", "aria-hidden": "true" });
       const [area, line] = [svgPart("path", { class: "area" }), svgPart("path", { class: "line" })];
       svg.append(area, line);
       parent.append(make("figure", {}, make("figcaption", {}, kind.title), now, svg, most));
@@ -73,13 +64,9 @@ export class Charts {
       const values = points.map(({ figures }) => kind.pick(figures));
       const high = values.reduce<number>((top, value) => Math.max(top, value ?? 0), 0);
       const top = (last && kind.top?.(last)) || high || 1;
-      say(now, kind.word(last && kind.pick(last)));
-      say(
-        most,
-        kind.title === "Memory" && last !== undefined
-          ? `of ${words.bytes(last.bytesMax)}`
-          : `at most ${kind.word(high)}`,
-      );
+      setText(now, kind.word(last && kind.pick(last)));
+      const isMemory = kind.title === "Memory" && last !== undefined;
+      setText(most, isMemory ? `of ${formats.bytes(last.bytesMax)}` : `at most ${kind.word(high)}`);
       const runs = runsOf(points.map(({ atMs }, index) => ({ atMs, value: values[index] })));
       const x = (atMs: number) => (WIDTH * (1 - (nowMs - atMs) / SPAN_MS)).toFixed(1);
       const y = (value: number) => (HEIGHT - 1 - (HEIGHT - 3) * Math.min(1, value / top)).toFixed(1);
@@ -99,9 +86,7 @@ interface Point {
 }
 
 /** Splits the points into runs without gaps. */
-function runsOf(
-  points: readonly { readonly atMs: number; readonly value: number | undefined }[],
-): readonly (readonly Point[])[] {
+function runsOf(points: readonly { atMs: number; value: number | undefined }[]): readonly Point[][] {
   const runs: Point[][] = [];
   let lastMs = Number.NEGATIVE_INFINITY;
   for (const { atMs, value } of points) {

@@ -1,11 +1,10 @@
 // DOM helpers. Text is always set as text and never parsed as HTML.
 
-/** The element of the page with that id. */
 export function byId<E extends Element = HTMLElement>(id: string): E {
   return document.getElementById(id) as unknown as E;
 }
 
-/** A new element with texts and elements in it. */
+/** Creates an element with the given attributes and children. */
 export function make<K extends keyof HTMLElementTagNameMap>(
   tag: K,
   attributes: Readonly<Record<string, string>> = {},
@@ -18,13 +17,13 @@ export function make<K extends keyof HTMLElementTagNameMap>(
 }
 
 /** Sets the text only if it differs, which preserves the user's selection. */
-export function say(element: Element, text: string): void {
+export function setText(element: Element, text: string): void {
   if (element.textContent !== text) element.textContent = text;
 }
 
-/** Rebuilds a list's children if the data in `of` has changed. */
-export function fill(list: Element, of: unknown, items: () => readonly Node[]): void {
-  const now = JSON.stringify(of);
+/** Rebuilds a list's children from `items`, unless `data` is the same as at the previous call. */
+export function fill(list: Element, data: unknown, items: () => readonly Node[]): void {
+  const now = JSON.stringify(data);
   if (drawn.get(list) === now) return;
   drawn.set(list, now);
   list.replaceChildren(...items());
@@ -33,7 +32,7 @@ export function fill(list: Element, of: unknown, items: () => readonly Node[]): 
 const drawn = new WeakMap<Element, string>();
 
 /** Sets the options of a `select`, keeping the selected one if it still exists. */
-export function offer(
+export function setOptions(
   select: HTMLSelectElement,
   choices: readonly (readonly [value: string, text: string])[],
 ): void {

@@ -3,29 +3,27 @@
 import type { ClusterReport, KeyReport, NodeReport } from "../report.ts";
 import { byId, fill, make } from "./dom.ts";
 import { textOfValue } from "./value.ts";
-import { words } from "./words.ts";
+import { formats } from "./words.ts";
 
 const SHOWN = 8;
 
+type Ranking = readonly (readonly [name: string, value: number])[];
+
 /** Attaches the lookup form's handler. */
 export function startLookup(): void {
-  const [form, input, found] = [
-    byId<HTMLFormElement>("lookup"),
-    byId<HTMLInputElement>("key"),
-    byId("found"),
-  ];
-  form.addEventListener("submit", (event) => {
+  const found = byId("found");
+  byId("lookup").addEventListener("submit", (event) => {
     event.preventDefault();
-    const key = input.value;
+    const key = byId<HTMLInputElement>("key").value;
     found.replaceChildren("Looking…");
-    look(key).then(
+    fetchKey(key).then(
       (report) => found.replaceChildren(...factsOf(report)),
       (error: Error) => found.replaceChildren(error.message),
     );
   });
 }
 
-async function look(key: string): Promise<KeyReport> {
+async function fetchKey(key: string): Promise<KeyReport> {
   const answer = await fetch(`/page/key?key=${encodeURIComponent(key)}`);
   if (!answer.ok) throw new Error(await answer.text());
   return (await answer.json()) as KeyReport;
@@ -38,22 +36,17 @@ function factsOf(report: KeyReport): readonly Node[] {
   if (outcome === "failed") facts.push(["not read", report.reason ?? ""]);
   if (outcome === "absent") facts.push(["value", "none"]);
   if (outcome === "found") {
-    facts.push(
-      ["time left", ttlMs === 0 ? "no expiry" : words.duration(ttlMs)],
-      ["version", String(version)],
-    );
+    facts.push(["time left", ttlMs === 0 ? "no expiry" : formats.duration(ttlMs)]);
+    facts.push(["version", String(version)]);
     if (tags.length > 0) facts.push(["tags", tags.join(", ")]);
-    facts.push(["size", `${words.bytes(bytes)}, ${format}`]);
+    facts.push(["size", `${formats.bytes(bytes)}, ${format}`]);
   }
-  const list = make(
-    "dl",
-    {},
-    ...facts.flatMap(([name, text]) => [make("dt", {}, name), make("dd", {}, text)]),
-  );
+  const rows = facts.flatMap(([name, text]) => [make("dt", {}, name), make("dd", {}, text)]);
+  const list = make("dl", {}, ...rows);
   return outcome === "found" ? [list, make("pre", { tabindex: "0" }, textOfValue(report))] : [list];
 }
 
-/** The lists below the form. */
+/** Renders the lists of hot keys, largest keys and usage by prefix. */
 export function showCensus({ nodes }: ClusterReport): void {
   const reads = nodes.map(({ samples }) => samples.reduce((sum, { hits, misses }) => sum + hits + misses, 0));
   const all = reads.reduce((sum, count) => sum + count, 0);
@@ -63,25 +56,21 @@ export function showCensus({ nodes }: ClusterReport): void {
     lastBusiest = summed(nodes, ({ busiest }, index) =>
       busiest.map(([key, share]) => [key, share * weights[index]!]),
     );
-  list("busiest", lastBusiest, words.share);
+  list("busiest", lastBusiest, formats.share);
   const largest = new Map(nodes.flatMap((node) => node.largest));
-  list("largest", highest([...largest]), words.bytes);
+  list("largest", highest([...largest]), formats.bytes);
   const bytes = summed(nodes, ({ prefixes }) => prefixes.map((each) => [each.prefix, each.bytes]));
   const keys = new Map(summed(nodes, ({ prefixes }) => prefixes.map((each) => [each.prefix, each.keys])));
   const prefixes = bytes.map(
     ([prefix, sum]) =>
-      [prefix || "(others)", `${words.rate(keys.get(prefix) ?? 0)} keys, ${words.bytes(sum)}`] as const,
+      [prefix || "(others)", `${formats.rate(keys.get(prefix) ?? 0)} keys, ${formats.bytes(sum)}`] as const,
   );
   fill(byId("prefixes"), prefixes, () => items(prefixes));
 }
 
-let lastBusiest: readonly (readonly [string, number])[] = [];
+let lastBusiest: Ranking = [];
 
-function list(
-  id: string,
-  pairs: readonly (readonly [string, number])[],
-  word: (value: number) => string,
-): void {
+function list(id: string, pairs: Ranking, word: (value: number) => string): void {
   const lines = pairs.map(([key, value]) => [key, word(value)] as const);
   fill(byId(id), lines, () => items(lines));
 }
@@ -95,14 +84,14 @@ function items(lines: readonly (readonly [name: string, text: string])[]): reado
 
 function summed(
   nodes: readonly NodeReport[],
-  pairsOf: (node: NodeReport, index: number) => readonly (readonly [string, number])[],
-): readonly (readonly [string, number])[] {
+  pairsOf: (node: NodeReport, index: number) => Ranking,
+): Ranking {
   const sums = new Map<string, number>();
   for (const [index, node] of nodes.entries())
     for (const [name, value] of pairsOf(node, index)) sums.set(name, (sums.get(name) ?? 0) + value);
   return highest([...sums]);
 }
 
-function highest(pairs: readonly (readonly [string, number])[]): readonly (readonly [string, number])[] {
+function highest(pairs: Ranking): Ranking {
   return [...pairs].sort((a, b) => b[1] - a[1]).slice(0, SHOWN);
 }

@@ -1,27 +1,27 @@
 // The dashboard's entry point: polls its node once a second and renders the report. Polling pauses while the
 // tab is hidden.
 
+import { SLOT_COUNT } from "../../base/ids.ts";
 import { isInRing } from "../../core/messages/members.ts";
 import type { MemberStatus } from "../../core/status.ts";
 import { type Change, stepsFor } from "../commands.ts";
 import { History, type Line } from "../history.ts";
-import type { ClusterReport } from "../report.ts";
+import type { ClusterReport, Move, NodeReport } from "../report.ts";
 import { verdictOf } from "../verdict.ts";
 import { Charts } from "./charts.ts";
 import { Colours } from "./colours.ts";
-import { byId, fill, make, offer, say } from "./dom.ts";
+import { byId, fill, make, setOptions, setText } from "./dom.ts";
 import { showCensus, startLookup } from "./keys.ts";
 import { NodeTable, stateOf } from "./nodes.ts";
 import { RingView } from "./ring-view.ts";
-import { words } from "./words.ts";
+import { formats } from "./words.ts";
 
-const SLOTS = 16_384;
 const ASK_MS_MAX = 5_000;
 const AGAIN_MS = 1_000;
 const LINES_SHOWN = 100;
-/** Rows that are visible without scrolling. */
+/** Rows of the node table that are visible without scrolling. */
 const ROWS_SEEN = 11;
-/** A browser needs a third of a second to lay out a thousand rows, each time that one of them changes. */
+/** Limit on the node table's rows: a browser needs 0.3 s to lay out a thousand rows after each change. */
 const ROWS_MAX = 100;
 
 const history = new History();
@@ -54,22 +54,20 @@ async function poll(): Promise<void> {
 
 function untilVisible(): Promise<void> {
   return new Promise((resolve) => {
-    const look = () => {
+    const check = () => {
       if (document.hidden) return;
-      document.removeEventListener("visibilitychange", look);
+      document.removeEventListener("visibilitychange", check);
       resolve();
     };
-    document.addEventListener("visibilitychange", look);
-    look();
+    document.addEventListener("visibilitychange", check);
+    check();
   });
 }
 
 function show(report: ClusterReport): void {
   const members = report.members.filter(({ ringState }) => isInRing(ringState) || ringState === "joining");
-  say(
-    byId("cluster"),
-    `${report.clusterName} · ${words.count(members.length)} nodes · as ${report.self} sees it`,
-  );
+  const size = `${formats.count(members.length)} nodes`;
+  setText(byId("cluster"), `${report.clusterName} · ${size} · as ${report.self} sees it`);
   showVerdict(report);
   showRing(report, members);
   const rows = members.map((member) => ({
@@ -84,11 +82,9 @@ function show(report: ClusterReport): void {
   const shown = rows.filter(({ member }, index) => index < ROWS_MAX || member.id === chosen.value);
   table.show(shown, chosen.value);
   const left = rows.length - shown.length;
-  say(
-    byId("nodes-left"),
-    left === 0 ? "" : `${words.count(left)} more. Choose one below to see it here, too.`,
-  );
-  offer(chosen, [["", "all nodes"], ...members.map(({ id }) => [id, id] as const)]);
+  const more = `${formats.count(left)} more. Choose one below to see it here, too.`;
+  setText(byId("nodes-left"), left === 0 ? "" : more);
+  setOptions(chosen, [["", "all nodes"], ...members.map(({ id }) => [id, id] as const)]);
   showCharts(report);
   showJournal(report);
   showCensus(report);
@@ -101,15 +97,15 @@ function showVerdict(report: ClusterReport): void {
   const { degree, sentence, advice, sinceMs } = verdict;
   byId("verdict").dataset.degree = degree;
   document.title = `${degree.toUpperCase()} · Ringhold ${report.clusterName}`;
-  say(byId("sentence"), sentence);
-  say(byId("advice"), `For ${words.duration(report.nowMs - sinceMs)}. ${advice}`);
+  setText(byId("sentence"), sentence);
+  setText(byId("advice"), `For ${formats.duration(report.nowMs - sinceMs)}. ${advice}`);
 }
 
 /** Shows that the serving node does not answer, with links to the dashboards of other nodes. */
 function showNoAnswer(reason: string): void {
   byId("verdict").dataset.degree = "silent";
   document.title = "No answer · Ringhold";
-  say(byId("sentence"), `${latest?.self ?? "This node"} is not responding`);
+  setText(byId("sentence"), `${latest?.self ?? "This node"} is not responding`);
   const others =
     latest?.members.filter(({ id, liveness }) => id !== latest?.self && liveness === "alive") ?? [];
   const links = others
@@ -125,39 +121,30 @@ function showRing(report: ClusterReport, members: readonly MemberStatus[]): void
   const { lacking, moves, nodes, replicas } = report;
   const arcs = members.map(({ id, zone, share, liveness }) => ({
     ...{ id, zone, share, colour: colours.of(id) },
-    lacking: (lacking[id] ?? 0) / SLOTS,
+    lacking: (lacking[id] ?? 0) / SLOT_COUNT,
     isAlive: liveness !== "dead",
   }));
   const copies = Math.min(replicas, members.filter(({ slotsOwned }) => slotsOwned > 0).length);
   ring.show({ arcs, moves, centre: [copies === 1 ? "1 copy" : `${copies} copies`, "of every key"] });
   const bare = Object.values(lacking).reduce((sum, count) => sum + count, 0);
-  const text = `${words.count(SLOTS - bare)} of ${words.count(SLOTS)} slots have all their copies`;
-  byId("ring").setAttribute(
-    "aria-label",
-    `${text}. ${members.map(({ id, share }) => `${id} ${words.share(share)}`).join(", ")}`,
-  );
-  if (!isPointed) say(byId("ring-note"), text);
+  const text = `${formats.count(SLOT_COUNT - bare)} of ${formats.count(SLOT_COUNT)} slots have all their copies`;
+  const shares = members.map(({ id, share }) => `${id} ${formats.share(share)}`);
+  byId("ring").setAttribute("aria-label", `${text}. ${shares.join(", ")}`);
+  if (!isPointed) setText(byId("ring-note"), text);
   const copying = nodes.filter(({ slotsTotal }) => slotsTotal > 0);
-  fill(byId("moves"), [copying.map((node) => [node.id, node.slotsDone, node.slotsTotal]), moves], () =>
-    copying.map(({ id, slotsDone, slotsTotal, copyingMs }) => {
-      const from = moves
-        .filter(({ to }) => to === id)
-        .map((move) => `${move.from} ${words.count(move.slots)}`);
-      const leftMs = slotsDone === 0 ? undefined : ((slotsTotal - slotsDone) * copyingMs) / slotsDone;
-      const left =
-        leftMs === undefined || slotsDone === slotsTotal
-          ? ""
-          : `, about ${words.duration(leftMs + 500)} left`;
-      const progress = make("progress", { max: String(slotsTotal), value: String(slotsDone) });
-      const label = `${id} copies slots: ${words.count(slotsDone)} of ${words.count(slotsTotal)}${left}`;
-      return make(
-        "li",
-        {},
-        make("label", {}, label, progress),
-        ...(from.length > 0 ? [make("small", {}, `from ${from.join(", ")}`)] : []),
-      );
-    }),
-  );
+  const progress = copying.map((node) => [node.id, node.slotsDone, node.slotsTotal]);
+  fill(byId("moves"), [progress, moves], () => copying.map((node) => transferItem(node, moves)));
+}
+
+function transferItem({ id, slotsDone, slotsTotal, copyingMs }: NodeReport, moves: readonly Move[]): Node {
+  const from = moves.filter(({ to }) => to === id).map((move) => `${move.from} ${formats.count(move.slots)}`);
+  const leftMs = ((slotsTotal - slotsDone) * copyingMs) / slotsDone;
+  const hasEstimate = slotsDone !== 0 && slotsDone !== slotsTotal;
+  const left = hasEstimate ? `, about ${formats.duration(leftMs + 500)} left` : "";
+  const progress = make("progress", { max: String(slotsTotal), value: String(slotsDone) });
+  const label = `${id} copies slots: ${formats.count(slotsDone)} of ${formats.count(slotsTotal)}${left}`;
+  const sources = from.length > 0 ? [make("small", {}, `from ${from.join(", ")}`)] : [];
+  return make("li", {}, make("label", {}, label, progress), ...sources);
 }
 
 let isPointed = false;
@@ -168,11 +155,9 @@ function describeArc(id: string | undefined): void {
   const member = latest?.members.find((each) => each.id === id);
   if (member === undefined || latest === undefined) return;
   const lacking = latest.lacking[member.id] ?? 0;
-  const missing = lacking === 0 ? "" : `; ${words.count(lacking)} lack a copy`;
-  say(
-    byId("ring-note"),
-    `${member.id}: ${words.count(member.slotsOwned)} slots, ${words.share(member.share)}${missing}`,
-  );
+  const missing = lacking === 0 ? "" : `; ${formats.count(lacking)} lack a copy`;
+  const slots = `${formats.count(member.slotsOwned)} slots, ${formats.share(member.share)}`;
+  setText(byId("ring-note"), `${member.id}: ${slots}${missing}`);
 }
 
 function choose(member: string): void {
@@ -192,7 +177,7 @@ function showJournal({ nodes }: ClusterReport): void {
 }
 
 function journalItem({ atMs, member, what, degree, by }: Line, nodes: number): Node {
-  const time = make("time", { datetime: new Date(atMs).toISOString() }, words.clock(atMs));
+  const time = make("time", { datetime: new Date(atMs).toISOString() }, formats.clock(atMs));
   // Name the reporter if only one node saw the event: the fault may be the reporter's own.
   const isAlone = by.length === 1 && by[0] !== member && nodes > 2;
   const text = make("span", { "data-degree": degree }, make("b", {}, member), ` ${what}`);
@@ -202,18 +187,15 @@ function journalItem({ atMs, member, what, degree, by }: Line, nodes: number): N
 function showSteps(): void {
   if (latest === undefined) return;
   const change = byId<HTMLSelectElement>("what").value as Change;
-  const members = latest.members.filter(
-    ({ ringState, liveness }) => isInRing(ringState) && liveness === "alive",
-  );
+  const inRing = latest.members.filter(({ ringState }) => isInRing(ringState));
+  const members = inRing.filter(({ liveness }) => liveness === "alive");
   byId("whom-part").hidden = change === "add";
   byId("value-part").hidden = change === "add" || change === "remove";
-  offer(
-    byId<HTMLSelectElement>("whom"),
-    latest.members.filter(({ ringState }) => isInRing(ringState)).map(({ id }) => [id, id] as const),
-  );
-  const member = byId<HTMLSelectElement>("whom").value;
+  const whom = byId<HTMLSelectElement>("whom");
+  const choices = inRing.map(({ id }) => [id, id] as const);
+  setOptions(whom, choices);
   const value = byId<HTMLInputElement>("value").value.trim();
-  const steps = stepsFor({ change, member, value, members, isSecured: latest.isSecured });
+  const steps = stepsFor({ change, member: whom.value, value, members, isSecured: latest.isSecured });
   fill(byId("steps"), steps, () =>
     steps.map(({ what, command }) => {
       const copy = make("button", { type: "button" }, "Copy");
@@ -229,7 +211,7 @@ async function copyText(text: string, button: HTMLElement): Promise<void> {
     () => true,
     () => false,
   );
-  say(button, isCopied === true ? "Copied" : "Select it");
+  setText(button, isCopied === true ? "Copied" : "Select it");
 }
 
 startLookup();

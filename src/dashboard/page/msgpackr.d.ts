@@ -1,8 +1,7 @@
-// The build of the unpacker that runs without `eval`, which the page's policy forbids. It comes without
-// types.
+// Types for msgpackr's `no-eval` build, which ships none. The page's Content Security Policy forbids `eval`.
 
 declare module "msgpackr/unpack-no-eval" {
-  /** `read` gets what was unpacked, and `unpack` the bytes. */
+  /** Registers an extension type: `read` receives the decoded payload, and `unpack` its raw bytes. */
   export function addExtension(extension: {
     readonly type: number;
     read?(value: readonly unknown[]): unknown;

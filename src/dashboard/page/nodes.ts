@@ -4,14 +4,14 @@ import type { MemberStatus } from "../../core/status.ts";
 import { figuresOf } from "../figures.ts";
 import type { NodeReport, Sample } from "../report.ts";
 import type { Colours } from "./colours.ts";
-import { byId, make, say } from "./dom.ts";
-import { words } from "./words.ts";
+import { byId, make, setText } from "./dom.ts";
+import { formats } from "./words.ts";
 
 const COLUMNS = 9;
 
 export interface NodeRow {
   readonly member: MemberStatus;
-  /** `undefined` when it did not answer. */
+  /** The member's own report; `undefined` if the member did not answer. */
   readonly report: NodeReport | undefined;
   readonly last: Sample | undefined;
 }
@@ -55,7 +55,7 @@ export class NodeTable {
       const [state, degree] = stateOf(each.member);
       cells[0]!.dataset.degree = degree;
       for (const [column, text] of [state, ...figures(each), each.member.zone || "–"].entries())
-        say(cells[column]!, text);
+        setText(cells[column]!, text);
     }
   }
 
@@ -73,15 +73,15 @@ export class NodeTable {
 
 function figures({ report, last }: NodeRow): readonly string[] {
   if (report === undefined) return ["–", "–", "–", "–", "–", "–"];
-  if (last === undefined) return ["–", "–", "–", "–", words.count(report.keys), "–"];
+  if (last === undefined) return ["–", "–", "–", "–", formats.count(report.keys), "–"];
   const { callsPerSecond, hitRatio, p99Ms, bytes, bytesMax, lateMs } = figuresOf(last, report.boundsMs);
-  const memory = `${words.bytes(bytes)} (${words.share(bytes / Math.max(1, bytesMax))})`;
+  const memory = `${formats.bytes(bytes)} (${formats.share(bytes / Math.max(1, bytesMax))})`;
   return [
-    words.rate(callsPerSecond),
-    words.share(hitRatio),
-    words.ms(p99Ms),
+    formats.rate(callsPerSecond),
+    formats.share(hitRatio),
+    formats.ms(p99Ms),
     memory,
-    words.count(report.keys),
-    words.ms(lateMs),
+    formats.count(report.keys),
+    formats.ms(lateMs),
   ];
 }

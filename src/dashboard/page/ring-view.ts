@@ -3,7 +3,7 @@
 
 import type { Move } from "../report.ts";
 
-/** A member on the ring. Shares are of all slots, 0 to 1. */
+/** A member's arc in the ring diagram. `share` and `lacking` are fractions of all slots, 0 to 1. */
 export interface Arc {
   readonly id: string;
   readonly zone: string;
@@ -23,6 +23,14 @@ export interface RingPicture {
 interface Placed extends Arc {
   readonly from: number;
   readonly to: number;
+}
+
+interface Stroke {
+  readonly radius: number;
+  readonly width: number;
+  readonly from: number;
+  readonly to: number;
+  readonly colour: string;
 }
 
 /** A joining node owns no slots yet, but needs an arc for its transfer lines. */
@@ -127,10 +135,7 @@ export class RingView {
     return still;
   }
 
-  #drawZones(
-    pen: CanvasRenderingContext2D,
-    line: { readonly radius: number; readonly width: number; readonly colour: string },
-  ): void {
+  #drawZones(pen: CanvasRenderingContext2D, line: Omit<Stroke, "from" | "to">): void {
     const zones = new Map<string, [from: number, to: number]>();
     for (const { zone, from, to } of this.#placed) zones.set(zone, [zones.get(zone)?.[0] ?? from, to]);
     zones.delete("");
@@ -183,7 +188,7 @@ export class RingView {
 
 const TOP = -TURN / 4;
 
-/** Where the nodes' arcs lie, and how wide the zones' band around them is. */
+/** Returns the radii and width of the band of node arcs, and the width of the zone band around it. */
 function bandOf(size: number): Readonly<Record<"middle" | "width" | "inside" | "zone", number>> {
   const [width, zone] = [size * 0.1, size * 0.0225];
   const middle = size / 2 - zone - 5 - width / 2;
@@ -212,16 +217,7 @@ function compare(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-function stroke(
-  pen: CanvasRenderingContext2D,
-  line: {
-    readonly radius: number;
-    readonly width: number;
-    readonly from: number;
-    readonly to: number;
-    readonly colour: string;
-  },
-): void {
+function stroke(pen: CanvasRenderingContext2D, line: Stroke): void {
   pen.beginPath();
   pen.arc(0, 0, line.radius, line.from, Math.max(line.from, line.to));
   pen.lineWidth = line.width;

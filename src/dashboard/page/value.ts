@@ -6,7 +6,7 @@ import type { KeyReport } from "../report.ts";
 const INDENT = 2;
 const HEX_BYTES_MAX = 512;
 
-// As `client/values/values.ts` writes them.
+// The msgpack extension types that the client's value encoder writes: Map, negative zero and text.
 addExtension({ type: 0x6d, read: mapOf });
 addExtension({ type: 0x6e, unpack: () => -0 });
 addExtension({ type: 0x6f, unpack: (bytes: Uint8Array) => new TextDecoder().decode(bytes) });

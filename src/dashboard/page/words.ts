@@ -8,7 +8,7 @@ const NONE = "–";
 const SECOND = [1_000, "s"] as const;
 const UNITS = [[86_400_000, "days"], [3_600_000, "h"], [60_000, "min"], SECOND] as const;
 
-export const words = {
+export const formats = {
   count: (value: number): string => counts.format(value),
   rate: (value: number): string => (value < 10_000 ? counts.format(value) : short.format(value)),
   share: (value: number | undefined): string =>
