@@ -30,7 +30,7 @@ const KEY_CLASSES: Readonly<Record<string, readonly CommandClass[]>> = {
   ...{ eval: [], evalsha: [], eval_ro: [], evalsha_ro: [] },
 };
 
-/** Commands about all keys. */
+/** Commands on the whole keyspace, and the permission that the user needs on all keys to run them. */
 const ALL_KEYS: Readonly<Record<string, CommandClass>> = {
   dbsize: "read",
   randomkey: "read",
@@ -49,11 +49,14 @@ const FOR_ADMINS: ReadonlySet<string> = new Set([
   ...["script|flush", "script|kill"],
 ]);
 
-/** Why the request is refused; `undefined` when it may run. The arguments include the command's name. */
+/** Returns a NOPERM error if the user may not run the request, and otherwise `undefined`. */
 export function checkAccess(spec: CommandSpec, request: Request, access: Access): ErrorReply | undefined {
   const { grants } = access;
   if (grants === undefined || isGranted(spec, request, grants)) return undefined;
-  return denied(spec, access);
+  // The error code is that of Redis; the text differs.
+  return new ErrorReply(
+    `NOPERM User ${access.user} has no permission for '${spec.name}' or for one of its keys`,
+  );
 }
 
 function isGranted(spec: CommandSpec, request: Request, grants: Grants): boolean {
@@ -66,11 +69,6 @@ function isGranted(spec: CommandSpec, request: Request, grants: Grants): boolean
   if (flags.includes("admin") || FOR_ADMINS.has(name)) return mayUse(grants, "admin");
   const classes = classesOf(spec, args);
   return keysIn(spec, request).every((key) => classes.every((one) => mayUseKey(grants, one, key)));
-}
-
-/** The NOPERM reply. The code is that of Redis; the text differs. */
-function denied({ name }: CommandSpec, { user }: Access): ErrorReply {
-  return new ErrorReply(`NOPERM User ${user} has no permission for '${name}' or for one of its keys`);
 }
 
 function classesOf(spec: CommandSpec, args: readonly Uint8Array[]): readonly CommandClass[] {
@@ -103,10 +101,7 @@ function mayTrack(args: readonly Uint8Array[], grants: Grants): boolean {
   return prefixes.length > 0 && prefixes.every((prefix) => mayUseKey(grants, "read", prefix));
 }
 
-/**
- * Invalid UTF-8 cannot be a key and matches only a user with access to all keys. The command itself reports
- * the error.
- */
+/** Decodes an argument. Invalid UTF-8 matches only a user with access to all keys; the command rejects it. */
 function text(bytes: Uint8Array | undefined): string {
   return bytes === undefined
     ? ""

@@ -6,21 +6,20 @@ import type { Want } from "../../core/messages/requests.ts";
 import type { Change } from "../../core/messages/values.ts";
 import { setImmediate } from "../../io/timers.ts";
 import type { Answer, Keyspace, Waiter } from "./keyspace.ts";
-import type { CommandSpec } from "./protocol/command-table.ts";
-import { keyIndexes } from "./protocol/command-table.ts";
-import { CommandError, errorOf } from "./protocol/errors.ts";
+import { type CommandSpec, isWrite, keyIndexes } from "./protocol/command-table.ts";
+import { CommandError, errorOf, replyToError } from "./protocol/errors.ts";
+import { requireInt64 } from "./protocol/numbers.ts";
 import { ErrorReply, type Reply } from "./protocol/reply.ts";
 import type { Request } from "./protocol/request.ts";
 import { ReadWindow } from "./read-window.ts";
 
-/** Is notified when a call ends. */
 export interface CallListener {
-  /** Called once. */
+  /** Called once, when the call has its reply. */
   callDone(call: Call): void;
 }
 
 /** Converts a successful answer into the reply. May throw a {@link CommandError}. */
-export type Convert = (answer: Answer) => Reply;
+type Convert = (answer: Answer) => Reply;
 
 /** Holds one Redis request while it runs, and turns the keyspace's answer into its reply. */
 export class Call implements Waiter {
@@ -45,7 +44,7 @@ export class Call implements Waiter {
     this.#listener = listener;
   }
 
-  /** `undefined` while the call is in flight. */
+  /** The call's reply; `undefined` while the call is in flight. */
   get reply(): Reply | undefined {
     return this.#reply;
   }
@@ -54,12 +53,12 @@ export class Call implements Waiter {
     return this.#reply !== undefined;
   }
 
-  /** The arguments, the name included. */
+  /** The request's arguments. Index 0 is the command name. */
   get args(): readonly Buffer[] {
     return this.request.all;
   }
 
-  /** How many arguments there are, the name included. */
+  /** Number of arguments, including the command name. */
   get count(): number {
     return this.request.length;
   }
@@ -69,7 +68,22 @@ export class Call implements Waiter {
     return this.request.text(index);
   }
 
-  /** The key in an argument. @throws {CommandError} when it cannot be one */
+  /** An argument in lower case, for case-insensitive options such as NX. */
+  option(index: number): string {
+    return this.word(index).toLowerCase();
+  }
+
+  /** The arguments from index `from` on, in lower case. */
+  optionsFrom(from: number): string[] {
+    return this.args.slice(from).map((_arg, index) => this.option(from + index));
+  }
+
+  /** Parses an argument as a signed 64-bit integer. @throws {CommandError} for any other text */
+  integer(index: number): bigint {
+    return requireInt64(this.word(index));
+  }
+
+  /** Decodes an argument as a key. @throws {CommandError} if it is empty, too long or not UTF-8 */
   key(index: number): string {
     return this.request.key(index);
   }
@@ -98,21 +112,11 @@ export class Call implements Waiter {
     return this.#keyTexts;
   }
 
-  /** Ends the call. Does nothing when it has ended. */
+  /** Ends the call with this reply. Does nothing if the call has already ended. */
   done(reply: Reply): void {
     if (this.#reply !== undefined) return;
     this.#reply = reply;
     this.#listener.callDone(this);
-  }
-
-  /** Ends the call with what `reply` returns, or with the {@link CommandError} that it throws. */
-  doneWith(reply: () => Reply): void {
-    try {
-      this.done(reply());
-    } catch (error) {
-      if (!(error instanceof CommandError)) throw error;
-      this.done(new ErrorReply(error.message));
-    }
   }
 
   /** Ends the call with an error. Anything other than a {@link CommandError} is a bug and goes to `onBug`. */
@@ -140,13 +144,13 @@ export class Call implements Waiter {
     if (this.#reply instanceof Uint8Array) this.#reply = Uint8Array.prototype.slice.call(this.#reply);
   }
 
-  /** Reads a key; `convert` makes the reply. */
+  /** Reads a key, and ends the call with the reply that `convert` builds from the result. */
   get(key: string, want: Want, convert: (reply: GetReply) => Reply): undefined {
     this.#convert = convert as Convert;
     this.keyspace.get(key, want, this);
   }
 
-  /** Writes a key; `convert` makes the reply out of the outcome. */
+  /** Writes a key, and ends the call with the reply that `convert` builds from the write's outcome. */
   write(key: string, change: Change, convert: (outcome: boolean | number) => Reply): undefined {
     this.#outcome = convert;
     this.keyspace.write(key, change, this);
@@ -154,22 +158,20 @@ export class Call implements Waiter {
 
   settle(answer: Answer): void {
     if (answer.kind === "failed") {
-      this.done(errorOf(answer, this.spec.flags.includes("write")));
+      this.done(errorOf(answer, isWrite(this.spec)));
       return;
     }
     if (answer.kind === "got") this.valueBytes = answer.value.length;
-    // Same as `doneWith`, without allocating a closure per call.
     try {
       if (this.#outcome === undefined) this.done(this.#convert!(answer));
       else this.done(this.#outcome(answer.kind === "written" ? answer.outcome : false));
     } catch (error) {
-      if (!(error instanceof CommandError)) throw error;
-      this.done(new ErrorReply(error.message));
+      this.done(replyToError(error));
     }
   }
 }
 
-/** In-flight operations per request. A node also limits the total over all its clients. */
+/** Limit on the in-flight key operations of one request. A node also limits the total over all clients. */
 const IN_FLIGHT_MAX = 2_048;
 /**
  * Operations that one request starts per event loop turn. Local reads complete synchronously, so without this
@@ -181,7 +183,7 @@ interface FanOutOptions {
   readonly done: (answers: readonly Answer[]) => void;
   /** Selects what to keep of an answer until all have arrived. The answer's bytes are borrowed. */
   readonly keep?: ((answer: Answer) => Answer) | undefined;
-  /** See {@link Keyspace.isSynchronous}. */
+  /** Whether operations complete synchronously, as in a script. The fan-out then never yields. */
   readonly isSynchronous?: boolean | undefined;
 }
 
@@ -267,15 +269,15 @@ export function callAll<T>(
 ): undefined {
   forAll(call, items, start, (answers) => {
     const failure = failureOf(answers);
-    if (failure !== undefined) call.done(errorOf(failure, call.spec.flags.includes("write")));
-    else call.doneWith(() => combine(answers));
+    try {
+      call.done(failure === undefined ? combine(answers) : errorOf(failure, isWrite(call.spec)));
+    } catch (error) {
+      call.done(replyToError(error));
+    }
   });
 }
 
-/**
- * Runs `start` for each item of a request. Calls `done` with the answers once all have arrived, or after the
- * first failure.
- */
+/** Runs `start` for each item, then calls `done` with the answers. Starts no more items after a failure. */
 export function forAll<T>(
   call: Call,
   items: readonly T[],
@@ -299,15 +301,13 @@ export function askAll<T>(
   return new Promise((resolve) => new FanOut(items, start, { done: resolve, keep }).run());
 }
 
-/**
- * The first failure among a request's operations, with `applied: "maybe"` if any of them may have written.
- */
+/** Returns the first failed answer, marked `applied: "maybe"` if any operation may have written. */
 export function failureOf(answers: readonly Answer[]): Failure | undefined {
   const failure = answers.find((answer) => answer?.kind === "failed");
   return failure?.kind === "failed" && answers.some(mayHaveWritten) ? asMaybeApplied(failure) : failure;
 }
 
-/** Marks a failure as `applied: "maybe"`, for a request that has already written a part. */
+/** Marks a failure as `applied: "maybe"`, because an earlier write of the same request has succeeded. */
 export function asMaybeApplied(failure: Failure): Failure {
   return { ...failure, applied: "maybe" };
 }
@@ -317,7 +317,7 @@ function mayHaveWritten(answer: Answer): boolean {
   return answer?.kind === "cleared" || (answer?.kind === "written" && answer.outcome !== false);
 }
 
-/** The answer to one operation as a promise, for commands that can afford the overhead. */
+/** Runs one keyspace operation and returns its answer as a promise. The hot path uses callbacks instead. */
 export function ask(start: (waiter: Waiter) => void): Promise<Answer> {
   return new Promise((resolve) => {
     start({ settle: (answer) => resolve(copyOf(answer)) });

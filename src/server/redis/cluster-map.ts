@@ -4,7 +4,7 @@
 // recomputed from the ring whenever that changes.
 
 import { createHash } from "node:crypto";
-import { parseAddress } from "../../base/address.ts";
+import { type Address, parseAddress } from "../../base/address.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import type { Ring } from "../../core/ring/ring.ts";
@@ -12,19 +12,18 @@ import type { Ring } from "../../core/ring/ring.ts";
 /** A member as Redis clients see it. */
 export interface MapNode {
   readonly member: MemberId;
-  /** 40 hex digits, made from the member's id: the same on every node. */
   readonly nodeId: string;
   readonly host: string;
   readonly port: number;
-  /** First and last slots, ascending. */
+  /** The member's slot ranges as inclusive [first, last] pairs, in ascending order. */
   readonly ranges: readonly (readonly [number, number])[];
 }
 
 /** Computes and caches the Redis Cluster slot map for the current ring. */
 export class ClusterMap {
   readonly #view: ClusterView;
-  readonly #self: { readonly host: string; readonly port: number };
-  readonly #addresses = new Map<MemberId, { readonly host: string; readonly port: number }>();
+  readonly #self: Address;
+  readonly #addresses = new Map<MemberId, Address>();
   #made:
     | { readonly ring: Ring | undefined; readonly key: string; readonly nodes: readonly MapNode[] }
     | undefined;
@@ -33,7 +32,7 @@ export class ClusterMap {
   #epoch = 0;
 
   /** @param self Where Redis clients reach this node. */
-  constructor(view: ClusterView, self: { readonly host: string; readonly port: number }) {
+  constructor(view: ClusterView, self: Address) {
     this.#view = view;
     this.#self = self;
   }
@@ -51,10 +50,7 @@ export class ClusterMap {
     return this.#epoch;
   }
 
-  /**
-   * The members in the map, this node first. Unreachable members are omitted, and their slots go to the next
-   * replica or to this node.
-   */
+  /** Returns this node, then the other reachable members that run a Redis server and serve slots. */
   nodes(): readonly MapNode[] {
     const { ring } = this.#view;
     const shown = (ring?.members ?? [])
@@ -101,7 +97,7 @@ export class ClusterMap {
   }
 }
 
-/** 40 hex digits that stand for a member. */
+/** Derives a Redis Cluster node ID (40 hex digits) from a member ID, so all nodes report the same ID. */
 export function nodeIdOf(member: MemberId): string {
   return createHash("sha1").update(`ringhold:${member}`).digest("hex");
 }

@@ -36,12 +36,10 @@ const OUTPUT_BYTES_HIGH = 1024 * 1024;
 const OUTPUT_BYTES_MAX = 32 * 1024 * 1024;
 /** Unparsed input above which the socket is paused. */
 const INPUT_BYTES_HIGH = 64 * 1024;
-/** Requests and their bytes that one transaction may hold. */
+/** Limits on the number and total size of the commands queued between MULTI and EXEC. */
 const QUEUE_MAX = 10_000;
 const QUEUE_BYTES_MAX = 32 * 1024 * 1024;
-/**
- * Grace period for a closing connection. After it the socket is destroyed, even if the client still sends.
- */
+/** Grace period for a closing connection. The socket is then destroyed, even if the client still sends. */
 const ENDING_MS_MAX = 2_000;
 /** Limits for an unauthenticated connection, the same as in Redis: 10 arguments of 16 KiB. */
 const UNAUTHENTICATED_LIMITS: RequestLimits = {
@@ -103,16 +101,16 @@ export class Connection implements Session, CallListener {
   readonly #running: Call[] = [];
   readonly #window = new ReadWindow(RUNNING_MAX);
   readonly #busyKeys = new Set<string>();
-  /** How many of `#running` are concurrent key commands: either all, or another command is running alone. */
+  /** Number of key commands in `#running`: all of them, or 0 while another kind of command runs alone. */
   #runningOnKeys = 0;
-  /** Parsed, and waiting for others to end. */
+  /** The next parsed request, which waits until the in-flight requests that it conflicts with have ended. */
   #next: { readonly command: Command; readonly call: Call } | undefined;
   /** The call being started. If it ends synchronously while no other runs, it never enters `#running`. */
   #starting: Call | undefined;
   #access: Access | undefined;
   #isAwake = false;
   #isPaused = false;
-  /** Whether the connection is waiting for the core to have room. */
+  /** Whether backpressure from the core (too many in-flight operations) has paused this connection. */
   #isHeld = false;
   /** Whether the client has half-closed. The connection ends once its requests are answered. */
   #isInputOver = false;
@@ -229,7 +227,7 @@ export class Connection implements Session, CallListener {
       this.#ports.hold(this);
       return false;
     }
-    if (this.#writer.length + this.#socket.writableLength > OUTPUT_BYTES_HIGH) {
+    if (this.#isOutputBackedUp()) {
       // Flush first: the client can only drain bytes that have reached the socket.
       this.flush();
       if (this.#socket.writableLength > OUTPUT_BYTES_HIGH) return false;
@@ -240,7 +238,7 @@ export class Connection implements Session, CallListener {
       return false;
     }
     if (request instanceof RequestError) {
-      // Replies to the requests before it come first; there are none after it.
+      // Report the protocol error only after the replies to all earlier requests.
       if (this.#running.length > 0) return false;
       this.#writer.write(new ErrorReply(`ERR Protocol error: ${request.message}`), this.protocol);
       this.#isEnding = true;
@@ -293,7 +291,7 @@ export class Connection implements Session, CallListener {
     return keyspace;
   }
 
-  /** Why the request cannot run; `undefined` when it can. */
+  /** Returns the error reply if the request may not run, and otherwise `undefined`. */
   #validate(command: Command | undefined, request: Request): Reply | undefined {
     const access = this.#access;
     if (access === undefined && !command?.spec.flags.includes("no_auth")) {
@@ -324,20 +322,16 @@ export class Connection implements Session, CallListener {
   #enqueue(spec: CommandSpec, request: Request): Reply {
     const queue = this.queue!;
     const bytes = request.bytes + 32 * request.length;
-    if (NOT_IN_QUEUE.has(spec.name)) {
+    const refuse = (text: string): Reply => {
       this.isQueueBroken = true;
-      return new ErrorReply("ERR Command not allowed inside a transaction");
-    }
+      return new ErrorReply(text);
+    };
+    if (NOT_IN_QUEUE.has(spec.name)) return refuse("ERR Command not allowed inside a transaction");
     // A queued SELECT would take effect only at EXEC, after later commands have passed the database check.
-    if (spec.name === "select" && request.text(1) !== "0") {
-      this.isQueueBroken = true;
-      return new ErrorReply(NO_SUCH_DATABASE);
-    }
-    if (queue.length >= QUEUE_MAX || this.queueBytes + bytes > QUEUE_BYTES_MAX) {
-      this.isQueueBroken = true;
-      return new ErrorReply(`ERR a transaction may hold ${QUEUE_MAX} commands and ${QUEUE_BYTES_MAX} bytes`);
-    }
-    // A transaction may be held for long: its arguments must not keep whole chunks of input alive.
+    if (spec.name === "select" && request.text(1) !== "0") return refuse(NO_SUCH_DATABASE);
+    if (queue.length >= QUEUE_MAX || this.queueBytes + bytes > QUEUE_BYTES_MAX)
+      return refuse(`ERR a transaction may hold ${QUEUE_MAX} commands and ${QUEUE_BYTES_MAX} bytes`);
+    // Copy the arguments, so that a long-lived transaction does not keep whole input chunks in memory.
     queue.push({ spec, request: Request.of(request.all) });
     this.queueBytes += bytes;
     return QUEUED;
@@ -391,7 +385,7 @@ export class Connection implements Session, CallListener {
 
   #writeReply(call: Call): void {
     const { replies } = this;
-    // CLIENT REPLY SKIP concerns the next request, and itself has no reply either.
+    // CLIENT REPLY SKIP suppresses its own reply and the reply to the next request.
     if (replies === "skip next") this.replies = "skip";
     else if (replies === "skip") this.replies = "on";
     const before = this.#writer.length;
@@ -400,7 +394,7 @@ export class Connection implements Session, CallListener {
   }
 
   #readOrPause(): void {
-    const isWaiting = this.#isHeld || this.pending > 0 || this.#isBehind();
+    const isWaiting = this.#isHeld || this.pending > 0 || this.#isOutputBackedUp();
     const isFull = this.#parser.pendingBytes > INPUT_BYTES_HIGH && isWaiting;
     if (isFull === this.#isPaused) return;
     this.#isPaused = isFull;
@@ -408,11 +402,11 @@ export class Connection implements Session, CallListener {
     else this.#socket.resume();
   }
 
-  #isBehind(): boolean {
+  #isOutputBackedUp(): boolean {
     return this.#writer.length + this.#socket.writableLength > OUTPUT_BYTES_HIGH;
   }
 
-  /** Sends what has been written. */
+  /** Writes the buffered replies to the socket, and ends a closing connection that has no requests left. */
   flush(): void {
     if (this.#isClosed) return;
     if (this.#writer.length > 0) this.#socket.write(this.#writer.take());
@@ -444,9 +438,7 @@ const NO_SPEC: CommandSpec = {
   ...{ group: "", since: "", summary: "", subcommands: new Map() },
   ...{ isReadOnly: false, hasOneKey: false },
 };
-const BARRIER: Command = {
-  ...{ spec: NO_SPEC, handler: () => undefined, subcommands: new Map(), isOnKeys: false },
-};
+const BARRIER: Command = { spec: NO_SPEC, handler: () => undefined, subcommands: new Map(), isOnKeys: false };
 
 /** Commands that run immediately inside MULTI instead of being queued. */
 const OUTSIDE_QUEUE = new Set(["exec", "discard", "multi", "watch", "reset", "quit"]);

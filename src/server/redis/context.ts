@@ -7,7 +7,7 @@ import type { Call } from "./call.ts";
 import type { ClusterMap } from "./cluster-map.ts";
 import type { EditQueue } from "./commands/edit.ts";
 import type { CoreKeyspace } from "./keyspace.ts";
-import type { ListenerCensus } from "./listeners.ts";
+import type { PubSubQueries } from "./listeners.ts";
 import type { Reply } from "./protocol/reply.ts";
 import type { PubSub } from "./pub-sub.ts";
 import type { ScriptCache } from "./scripts/script-cache.ts";
@@ -15,13 +15,9 @@ import type { ScriptRunner } from "./scripts/script-runner.ts";
 import type { Session } from "./session.ts";
 import type { SlotSweep } from "./slot-sweep.ts";
 
-/** Counters that INFO shows. */
-export interface RedisCounters {
-  connectionsTotal: number;
-  commandsTotal: number;
-  rejectedTotal: number;
-  hitsTotal: number;
-  missesTotal: number;
+/** Returns the counters that INFO reports, all zero. */
+export function newCounters() {
+  return { connectionsTotal: 0, commandsTotal: 0, rejectedTotal: 0, hitsTotal: 0, missesTotal: 0 };
 }
 
 /** The services that the Redis server offers to command handlers. */
@@ -29,28 +25,25 @@ export interface Services {
   readonly keyspace: CoreKeyspace;
   readonly edits: EditQueue;
   readonly pubSub: PubSub;
-  readonly listeners: ListenerCensus;
+  readonly listeners: PubSubQueries;
   readonly scripts: ScriptRunner;
   readonly scriptCache: ScriptCache;
   readonly tracker: Tracker;
   readonly sweep: SlotSweep;
   readonly map: ClusterMap;
-  readonly counters: RedisCounters;
+  readonly counters: ReturnType<typeof newCounters>;
   /** Whether the server presents itself as a Redis Cluster. */
   readonly isCluster: boolean;
   /** Whether connections must authenticate. */
   readonly isSecured: boolean;
-  /** Checks a user name and secret. Returns `undefined` for wrong ones, in the same time. */
+  /** Checks a user name and secret in constant time. Returns `undefined` if they are wrong. */
   accessOf(name: string, secret: Uint8Array): Access | undefined;
-  /** Reports a successful authentication. */
   onAuthenticated(session: Session): void;
-  /** Reports a failed authentication. */
   onAuthFailed(session: Session): void;
   /** Reports a request that the user is not authorized to make. */
   onDenied(session: Session, reason: string): void;
   readonly port: number;
   readonly runId: string;
-  readonly version: string;
   readonly valueBytesMax: number;
   readonly memoryBytes: number;
   readonly connectionsMax: number;
@@ -59,18 +52,15 @@ export interface Services {
   guaranteedReplicas(): number;
   wallMs(): number;
   sessions(): Iterable<Session>;
-  /** `undefined` if no connection has this ID. */
   session(id: number): Session | undefined;
   onBug(error: unknown): void;
 }
 
-/** The subset of services that key commands need. */
-export type KeyServices = Pick<Services, "wallMs" | "valueBytesMax" | "counters" | "edits">;
+type KeyServices = Pick<Services, "wallMs" | "valueBytesMax" | "counters" | "edits">;
 
 /** A {@link Handler} that uses only its call's keyspace, so it also runs in transactions and scripts. */
 export type KeyHandler = (call: Call, context: { readonly services: KeyServices }) => Reply | undefined;
 
-/** The session and services with which a command runs. */
 export interface Context {
   readonly session: Session;
   readonly services: Services;

@@ -21,14 +21,15 @@ import { NOT_ALONE } from "../../core/read/reads.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import { inPlainValue } from "../links/legacy-peers.ts";
 import type { RequestMetrics } from "../observability/request-metrics.ts";
+import { localFailure } from "./protocol/errors.ts";
+import { NO_BYTES, NOT_FOUND } from "./protocol/values.ts";
 import { REDIS_HANDLE } from "./server-handle.ts";
 
-/** An answer to an operation. */
+/** The core's reply to a keyspace operation: a result or a failure. */
 export type Answer = Exclude<ClientReply, { kind: "pong" | "topology" | "topologyNews" | "overloaded" }>;
 
-/** Receives the answer to an operation. */
 export interface Waiter {
-  /** Called once, outside of any step of the core. Bytes in it are valid during the call. */
+  /** Called once, never during a step of the core. The answer's bytes are valid only until this returns. */
   settle(answer: Answer): void;
 }
 
@@ -54,7 +55,7 @@ export interface CoreKeyspacePorts {
   readonly view: ClusterView;
   readonly read: ReadMode;
   readonly write: WriteMode;
-  /** How long one operation may take, in milliseconds. */
+  /** Deadline for one operation, including its retries. */
   readonly timeoutMs: number;
   /** Random positive safe integer: the first half of every operation ID. */
   readonly clientId: number;
@@ -106,7 +107,7 @@ export class CoreKeyspace implements Keyspace {
     this.#ports = ports;
   }
 
-  /** Operations that are not settled. */
+  /** Number of operations that are in flight or waiting to be retried. */
   get pending(): number {
     return this.#inFlight.size + this.#backingOff.size;
   }
@@ -116,7 +117,7 @@ export class CoreKeyspace implements Keyspace {
     return this.pending >= IN_FLIGHT_HIGH;
   }
 
-  /** Whether {@link CoreKeyspace.flush} has something to do. */
+  /** Whether operations or answers are queued for the next {@link CoreKeyspace.flush}. */
   get isWaiting(): boolean {
     return this.#asked.length + this.#arrived.length > 0;
   }
@@ -129,10 +130,10 @@ export class CoreKeyspace implements Keyspace {
     this.#ports.metrics.hotKeys.read(key);
     const alone = this.#ports.getAlone(key, read);
     if (alone === NOT_ALONE) {
-      this.#start({ kind: "get", id: 0, key, read, want, notAfter: 0 }, waiter, undefined);
+      this.#start({ kind: "get", id: 0, key, read, want, notAfter: 0 }, waiter);
       return;
     }
-    // A local read is faster than the clock's resolution.
+    // Record a latency of 0: a local read is faster than the clock's resolution.
     this.#ports.metrics.observe("get", "ok", 0);
     this.#ports.metrics.read(alone !== undefined);
     waiter.settle(gotOf(alone, want));
@@ -142,29 +143,24 @@ export class CoreKeyspace implements Keyspace {
   write(key: string, change: Change, waiter: Waiter): number {
     const { write, clientId } = this.#ports;
     const opSeq = ++this.#opSeq;
-    this.#start(
-      {
-        kind: "write",
-        id: 0,
-        key,
-        change,
-        write,
-        opClient: clientId,
-        opSeq,
-        attempt: 1,
-        isDecidedHere: false,
-        notAfter: 0,
-        begunAt: 0,
-      },
-      waiter,
-      undefined,
-    );
+    const request: Request = {
+      kind: "write",
+      id: 0,
+      key,
+      change,
+      write,
+      opClient: clientId,
+      opSeq,
+      attempt: 1,
+      isDecidedHere: false,
+      notAfter: 0,
+      begunAt: 0,
+    };
+    this.#start(request, waiter);
     return opSeq;
   }
 
-  /**
-   * Lists keys in slots that the member replicates. Not retried: the caller may have to ask another replica.
-   */
+  /** Lists a member's keys in the given slots. Not retried: the caller tries another replica. */
   scan(
     to: MemberId,
     page: { slots: readonly Slot[]; after: string; prefix: string; limit: number },
@@ -173,7 +169,7 @@ export class CoreKeyspace implements Keyspace {
     this.#start({ kind: "scan", id: 0, ...page, isAlone: false }, waiter, to);
   }
 
-  /** How many keys the member has in these slots. */
+  /** Counts the keys that a member stores in the given slots. */
   count(to: MemberId, slots: readonly Slot[], waiter: Waiter): void {
     this.#start({ kind: "count", id: 0, slots }, waiter, to);
   }
@@ -181,10 +177,10 @@ export class CoreKeyspace implements Keyspace {
   /** Deletes all keys in these slots. */
   clear(slots: readonly Slot[], waiter: Waiter): void {
     const operation = { opClient: this.#ports.clientId, opSeq: ++this.#opSeq, attempt: 1, begunAt: 0 };
-    this.#start({ kind: "clear", id: 0, slots, notAfter: 0, ...operation }, waiter, undefined);
+    this.#start({ kind: "clear", id: 0, slots, notAfter: 0, ...operation }, waiter);
   }
 
-  /** Takes an answer of the core for {@link REDIS_HANDLE}. */
+  /** Queues a reply from the core. The next flush passes it to the operation's waiter. */
   reply(message: ClientReply): void {
     const { kind } = message;
     if (kind === "pong" || kind === "topology" || kind === "topologyNews" || kind === "overloaded") return;
@@ -204,23 +200,16 @@ export class CoreKeyspace implements Keyspace {
   /** Fails all in-flight operations because the node is stopping. */
   close(): void {
     clearTimeout(this.#sweep);
-    const failure = (operation: Operation): Failure => ({
-      kind: "failed",
-      id: operation.id,
-      code: "ERR_CLOSED",
-      message: "The node has been stopped",
-      applied: mayApply(operation) ? "maybe" : "no",
-      elsewhere: false,
-    });
     for (const timer of this.#backingOff.values()) clearTimeout(timer);
     const operations = [...this.#inFlight.values(), ...this.#backingOff.keys()];
     this.#inFlight.clear();
     this.#asked = [];
     this.#backingOff.clear();
-    for (const operation of operations) operation.waiter.settle(failure(operation));
+    for (const operation of operations)
+      operation.waiter.settle(abandoned(operation, "ERR_CLOSED", "The node has been stopped"));
   }
 
-  #start(request: Request, waiter: Waiter, to: MemberId | undefined): void {
+  #start(request: Request, waiter: Waiter, to?: MemberId): void {
     const sinceMs = this.#ports.nowMs();
     const deadlineMs = sinceMs + this.#ports.timeoutMs;
     this.#send({ id: 0, request, to, waiter, sinceMs, deadlineMs, attempts: 0, mayBeApplied: false });
@@ -257,14 +246,9 @@ export class CoreKeyspace implements Keyspace {
       const operation = this.#inFlight.get(answer.id);
       if (operation === undefined) continue;
       this.#inFlight.delete(answer.id);
-      this.#answered(operation, answer, nowMs);
+      if (answer.kind === "failed") this.#failed(operation, answer, nowMs);
+      else this.#settle(operation, answer.kind === "got" ? inPlainValue(answer) : answer, "ok", nowMs);
     }
-  }
-
-  #answered(operation: Operation, answer: Answer, nowMs: number): void {
-    if (answer.kind === "failed") this.#failed(operation, answer, nowMs);
-    else if (answer.kind === "got") this.#settle(operation, inPlainValue(answer), "ok", nowMs);
-    else this.#settle(operation, answer, "ok", nowMs);
   }
 
   #settle(operation: Operation, answer: Answer, outcome: "ok" | Failure["code"], nowMs: number): void {
@@ -292,31 +276,24 @@ export class CoreKeyspace implements Keyspace {
     this.#backingOff.set(operation, timer);
   }
 
-  /** The core normally answers much earlier. This timeout covers a request forwarded to a peer that hangs. */
+  /** Fails overdue operations. The core normally answers first, unless it forwarded to a peer that hangs. */
   #sweepDeadlines(): void {
     this.#sweep = undefined;
     const nowMs = this.#ports.nowMs();
     for (const operation of this.#inFlight.values()) {
       if (operation.deadlineMs > nowMs) continue;
-      const { id } = operation;
-      this.#inFlight.delete(id);
-      const failure: Failure = {
-        kind: "failed",
-        id,
-        code: "ERR_TIMEOUT",
-        message: `No answer within ${this.#ports.timeoutMs} ms`,
-        applied: mayApply(operation) ? "maybe" : "no",
-        elsewhere: false,
-      };
+      this.#inFlight.delete(operation.id);
+      const failure = abandoned(operation, "ERR_TIMEOUT", `No answer within ${this.#ports.timeoutMs} ms`);
       this.#settle(operation, failure, "ERR_TIMEOUT", nowMs);
     }
     if (this.#inFlight.size > 0) this.#sweep = setTimeout(() => this.#sweepDeadlines(), SWEEP_MS);
   }
 }
 
-/** Whether the operation changes data if a node has received it. */
-function mayApply({ request }: Operation): boolean {
-  return request.kind === "write" || request.kind === "clear";
+/** The failure of an operation that got no answer. A write or clear may still have been applied. */
+function abandoned({ id, request }: Operation, code: Failure["code"], message: string): Failure {
+  const applied = request.kind === "write" || request.kind === "clear" ? "maybe" : "no";
+  return { ...localFailure(code, message), id, applied };
 }
 
 function gotOf(entry: Entry | undefined, want: Want): GetReply {
@@ -332,17 +309,6 @@ function gotOf(entry: Entry | undefined, want: Want): GetReply {
     expiresAt: freshUntil(entry),
   };
 }
-
-const NO_BYTES = new Uint8Array(0);
-const NOT_FOUND: GetReply = Object.freeze({
-  kind: "got",
-  id: 0,
-  found: false,
-  format: 0,
-  value: NO_BYTES,
-  version: 0,
-  expiresAt: 0,
-});
 
 /** The request for the current attempt, with its ID, attempt number and deadline. */
 function requestOf({ id, request, attempts, sinceMs, deadlineMs }: Operation): ClientRequest {

@@ -18,16 +18,16 @@ const ANSWER_MS_MAX = 500;
 
 export interface ListenerPorts {
   readonly pubSub: PubSub;
-  /** Members that can be reached, without this node. */
+  /** Returns the reachable members other than this node. */
   others(): readonly MemberId[];
-  /** False when the member cannot be asked. */
+  /** Sends a message to a member. Returns false if the message cannot be sent. */
   tell(member: MemberId, message: Listeners | Listening): boolean;
 }
 
-type Question = Pick<Listeners, "of" | "names">;
+type Query = Pick<Listeners, "of" | "names">;
 
 /** Collects channel and subscriber counts from all nodes, and answers the same queries from them. */
-export class ListenerCensus {
+export class PubSubQueries {
   readonly #ports: ListenerPorts;
   /** Pending queries by ID. Each times out after `ANSWER_MS_MAX`. */
   readonly #asked = new Map<number, (answer: Listening | undefined) => void>();
@@ -37,7 +37,7 @@ export class ListenerCensus {
     this.#ports = ports;
   }
 
-  /** How many connections listen to each of these channels, in their order. */
+  /** Returns the cluster-wide number of subscribers of each channel, in the order given. */
   async countsOf(channels: readonly Uint8Array[]): Promise<readonly number[]> {
     const counts = await this.#queryAll({ of: "names", names: channels });
     return channels.map((channel) => counts.get(channelText(channel)) ?? 0);
@@ -59,15 +59,15 @@ export class ListenerCensus {
     else this.#ports.tell(member, this.#answerTo(message));
   }
 
-  /** @throws {CommandError} when a node's answer does not fit in one message */
-  async #queryAll(question: Question): Promise<ReadonlyMap<string, number>> {
-    if (question.names.length > LISTENED_MAX)
-      throw new CommandError(`ERR at most ${LISTENED_MAX} channels, received ${question.names.length}`);
-    const others = this.#ports.others().map((member) => this.#ask(member, question));
+  /** Sums the subscriber counts of all nodes. @throws {CommandError} if a node's answer was truncated */
+  async #queryAll(query: Query): Promise<ReadonlyMap<string, number>> {
+    if (query.names.length > LISTENED_MAX)
+      throw new CommandError(`ERR at most ${LISTENED_MAX} channels, received ${query.names.length}`);
+    const others = this.#ports.others().map((member) => this.#ask(member, query));
     const answers = await Promise.all(others);
     if (answers.some((answer) => answer?.isWhole === false))
       throw new CommandError(`ERR a node has more than ${LISTENED_MAX} of them: ask for fewer`);
-    const items = [this.#listenedTo(question), ...answers.map((answer) => answer?.items ?? [])].flat();
+    const items = [this.#listenedTo(query), ...answers.map((answer) => answer?.items ?? [])].flat();
     const counts = new Map<string, number>();
     for (const { name, count } of items) {
       const text = channelText(name);
@@ -76,7 +76,7 @@ export class ListenerCensus {
     return counts;
   }
 
-  #ask(member: MemberId, question: Question): Promise<Listening | undefined> {
+  #ask(member: MemberId, query: Query): Promise<Listening | undefined> {
     return new Promise((resolve) => {
       this.#lastId = (this.#lastId + 1) >>> 0;
       const id = this.#lastId;
@@ -87,27 +87,25 @@ export class ListenerCensus {
       };
       const timer = setTimeout(() => end(undefined), ANSWER_MS_MAX);
       this.#asked.set(id, end);
-      if (!this.#ports.tell(member, { kind: "listeners", id, ...question })) end(undefined);
+      if (!this.#ports.tell(member, { kind: "listeners", id, ...query })) end(undefined);
     });
   }
 
-  #answerTo(question: Listeners): Listening {
-    const all = this.#listenedTo(question);
+  #answerTo(query: Listeners): Listening {
+    const all = this.#listenedTo(query);
     const items = all.slice(0, LISTENED_MAX);
-    return { kind: "listening", id: question.id, items, isWhole: items.length === all.length };
+    return { kind: "listening", id: query.id, items, isWhole: items.length === all.length };
   }
 
   /** Answers a query from this node's own subscriptions. */
-  #listenedTo({ of, names }: Question): readonly ListenedTo[] {
+  #listenedTo({ of, names }: Query): readonly ListenedTo[] {
     const { pubSub } = this.#ports;
     if (of === "patterns") return pubSub.patterns().map((name) => ({ name: channelBytes(name), count: 1 }));
     if (of === "names")
       return [...new Set(names.map(channelText))].map((name) => itemOf(name, pubSub.subscribersOf(name)));
     const matches = globOf(channelText(names[0] ?? channelBytes("*")));
-    return pubSub
-      .channels()
-      .filter(matches)
-      .map((name) => itemOf(name, pubSub.subscribersOf(name)));
+    const matching = pubSub.channels().filter(matches);
+    return matching.map((name) => itemOf(name, pubSub.subscribersOf(name)));
   }
 }
 

@@ -6,7 +6,7 @@ import { type Glob, globOf } from "./protocol/glob.ts";
 import { PushReply } from "./protocol/reply.ts";
 import type { Session } from "./session.ts";
 
-/** Channels and patterns that one connection may listen to. More are refused. */
+/** Limit on the channel and pattern subscriptions of one connection; more are refused. */
 export const SUBSCRIPTIONS_MAX = 10_000;
 
 /**
@@ -38,13 +38,13 @@ export class PubSub {
     this.#broadcast = broadcast;
   }
 
-  /** Returns how many of this node's connections got it: others are not counted, as in a Redis Cluster. */
+  /** Publishes a message cluster-wide. Like Redis Cluster, returns the number of receivers on this node. */
   publish(channel: Uint8Array, payload: Uint8Array): number {
     this.#broadcast(channel, payload);
     return this.deliver(channel, payload);
   }
 
-  /** Hands a message to the subscribers here. */
+  /** Delivers a message to this node's subscribers, and returns their number. */
   deliver(channel: Uint8Array, payload: Uint8Array): number {
     const name = channelText(channel);
     let receivers = 0;
@@ -62,7 +62,7 @@ export class PubSub {
     return receivers;
   }
 
-  /** How many connections here a message on the channel would reach. */
+  /** Counts this node's channel and pattern subscriptions that a message on the channel would reach. */
   receiversOf(channel: string): number {
     const patterns = [...this.#patterns].filter(([pattern]) => this.#globs.get(pattern)?.(channel) === true);
     return this.subscribersOf(channel) + patterns.reduce((sum, [, sessions]) => sum + sessions.size, 0);

@@ -24,7 +24,7 @@ export class ReadWindow {
     this.#count = Math.min(COUNT_FIRST, countMax);
   }
 
-  /** Operations that may be in flight, at least 1. */
+  /** The current limit on in-flight operations, at least 1. */
   get count(): number {
     return this.#count;
   }

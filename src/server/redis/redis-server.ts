@@ -44,13 +44,12 @@ import { SERVER_COMMANDS } from "./commands/server-commands.ts";
 import { STRING_COMMANDS } from "./commands/strings.ts";
 import { ATOMIC_COMMANDS, inTransaction, transactionCommands } from "./commands/transactions.ts";
 import { type Command, Connection, type ConnectionPorts } from "./connection.ts";
-import type { Handler, RedisCounters, Services } from "./context.ts";
+import { type Handler, newCounters, type Services } from "./context.ts";
 import { endSocket } from "./end-socket.ts";
 import { CoreKeyspace, type CoreKeyspacePorts } from "./keyspace.ts";
-import { ListenerCensus } from "./listeners.ts";
+import { PubSubQueries } from "./listeners.ts";
 import { COMMANDS, type CommandSpec } from "./protocol/command-table.ts";
 import { hashOfName, type Request } from "./protocol/request.ts";
-import { REDIS_VERSION } from "./protocol/version.ts";
 import { PubSub } from "./pub-sub.ts";
 import { ScriptCache } from "./scripts/script-cache.ts";
 import { ScriptRunner } from "./scripts/script-runner.ts";
@@ -67,14 +66,13 @@ const TLS_MS_MAX = 2_000;
 const AUTH_MS_MAX = 2_500;
 /** Time for a rejected client to read its error. */
 const REJECTED_MS_MAX = 1_000;
-/** Rounds per event loop turn in which answers may unblock waiting requests. */
+/** Limit on the rounds of flushing the core and resuming connections in one event loop turn. */
 const ROUNDS_MAX = 64;
 /** Time budget per event loop turn. Remaining work yields to other I/O. */
 const TURN_MS_MAX = 5;
 /** Idle time after which TCP keep-alive probes for a half-open connection. */
 const KEEP_ALIVE_MS = 60_000;
 
-/** The Redis server's resolved options. */
 export interface RedisServerOptions {
   readonly credentials: Credentials;
   readonly gate: ConnectionGate;
@@ -84,23 +82,20 @@ export interface RedisServerOptions {
   readonly connectionsMax: number;
   readonly read: ReadMode;
   readonly write: WriteMode;
-  /** How long one operation may take. */
+  /** Deadline for one key operation, including its retries. */
   readonly timeoutMs: number;
 }
 
 /** What the Redis server needs from the rest of the node. */
 export interface RedisServerPorts {
   feed(input: Input): void;
-  /** See {@link CoreKeyspacePorts.getAlone}. */
+  /** Fast path for a read that this node can answer from its own store. */
   getAlone: CoreKeyspacePorts["getAlone"];
   nowMs(): number;
-  /** The cluster's wall time. */
+  /** Returns the cluster's wall-clock time, in Unix milliseconds. */
   wallMs(): number;
   status(): NodeStatus;
-  /**
-   * Sends to a member, which may be this node. Returns false if it cannot send. A sent message is still lost
-   * if the link breaks.
-   */
+  /** Sends to a member or to this node, best effort. Returns false if the message cannot be sent. */
   tell(member: MemberId, message: RedisServerMessage): boolean;
   readonly view: ClusterView;
   readonly hashes: Hashes;
@@ -130,21 +125,15 @@ export class RedisServerHandle {
   readonly #connections = new Map<number, Connection>();
   readonly #keyspace: CoreKeyspace;
   readonly #pubSub: PubSub;
-  readonly #listeners: ListenerCensus;
+  readonly #listeners: PubSubQueries;
   readonly #scripts: ScriptRunner;
   readonly #tracker: Tracker;
   readonly #map: ClusterMap;
   readonly #connectionPorts: ConnectionPorts;
-  readonly #counters: RedisCounters = {
-    connectionsTotal: 0,
-    commandsTotal: 0,
-    rejectedTotal: 0,
-    hitsTotal: 0,
-    missesTotal: 0,
-  };
+  readonly #counters = newCounters();
   #awake: Connection[] = [];
   #isTurnDue = false;
-  /** Connections waiting for the core to have room. */
+  /** Connections paused by backpressure, until the core has fewer operations in flight. */
   readonly #held = new Set<Connection>();
   #lastId = 0;
   #isDraining = false;
@@ -159,27 +148,18 @@ export class RedisServerHandle {
     const { feed, getAlone, nowMs, metrics, view } = ports;
     const clientId = randomBytes(6).readUIntBE(0, 6) + 1;
     const firstRound = Math.max(1, Math.floor(ports.wallMs()));
-    const random = Math.random;
     this.#keyspace = new CoreKeyspace({
-      feed,
-      getAlone,
-      nowMs,
-      metrics,
-      view,
-      read,
-      write,
-      timeoutMs,
-      clientId,
-      random,
+      ...{ feed, getAlone, nowMs, metrics, view, read, write, timeoutMs, clientId },
+      random: Math.random,
       soon: () => this.#turnSoon(),
     });
     this.#pubSub = new PubSub((channel, payload) => this.#broadcast(channel, payload));
     // In cluster mode, clients query every node and add up the answers themselves.
     const others = () => (options.isCluster ? [] : this.#others());
-    this.#listeners = new ListenerCensus({ pubSub: this.#pubSub, others, tell: ports.tell });
+    this.#listeners = new PubSubQueries({ pubSub: this.#pubSub, others, tell: ports.tell });
     this.#scripts = new ScriptRunner(nowMs);
     this.#tracker = new Tracker(
-      { keyspace: this.#keyspace, session: (id) => this.#session(id), clientId },
+      { keyspace: this.#keyspace, session: (id) => this.#connections.get(id), clientId },
       (listener) => new SlotWatch({ view, send: ports.tell, nowMs, firstRound, ...listener }),
     );
     this.#map = new ClusterMap(view, address);
@@ -206,12 +186,12 @@ export class RedisServerHandle {
     ports.logger.info({ address: formatAddress(address), cluster: options.isCluster }, "redis door open");
   }
 
-  /** `host:port` that Redis clients reach it at. */
+  /** The `host:port` at which Redis clients reach this server. */
   get address(): string {
     return formatAddress(this.#address);
   }
 
-  /** For the node's metrics. */
+  /** Connection and command counts, for the node's metrics. */
   get counts(): { readonly connections: number; readonly commandsTotal: number } {
     return { connections: this.#connections.size, commandsTotal: this.#counters.commandsTotal };
   }
@@ -223,7 +203,7 @@ export class RedisServerHandle {
     return true;
   }
 
-  /** Takes a reply from the core. */
+  /** Handles the core's reply to one of this server's operations. */
   reply(message: ClientReply): void {
     this.#keyspace.reply(message);
   }
@@ -231,18 +211,18 @@ export class RedisServerHandle {
   /** Announces this server's address to a member whose link has opened. */
   linkUp(member: MemberId): void {
     this.#ports.tell(member, { kind: "doorAddress", address: this.address });
-    this.#tracker.clusterChanged(member);
+    this.#tracker.watch.linkChanged(member);
   }
 
-  /** The last link to a member closed. */
+  /** Handles the closing of the last link to a member, whose change notifications may have been lost. */
   linkDown(member: MemberId): void {
-    this.#tracker.clusterChanged(member);
+    this.#tracker.watch.linkChanged(member);
   }
 
   /** Handles a change of the membership or the ring. */
   clusterChanged(): void {
     const { view, tell } = this.#ports;
-    this.#tracker.clusterChanged();
+    this.#tracker.watch.check();
     // Announce again, since an earlier announcement may have been lost. It costs a few bytes per change.
     for (const { id } of view.ring?.members ?? [])
       if (id !== view.self) tell(id, { kind: "doorAddress", address: this.address });
@@ -254,12 +234,10 @@ export class RedisServerHandle {
     else if (message.kind === "listeners" || message.kind === "listening")
       this.#listeners.heard(member, message);
     else if (message.kind === "publish") this.#pubSub.deliver(message.channel, message.payload);
-    else this.#tracker.heard(member, message);
+    else this.#tracker.watch.heard(member, message);
   }
 
-  /**
-   * Stops accepting, and closes each connection after its in-flight requests. Clients reconnect elsewhere.
-   */
+  /** Stops accepting connections, and closes each open connection after its in-flight requests. */
   drain(): void {
     this.#isDraining = true;
     this.#server.close();
@@ -273,7 +251,7 @@ export class RedisServerHandle {
     }
   }
 
-  /** The node's certificates have changed. New connections see the new ones. */
+  /** Applies the node's current TLS certificates to new connections. */
   renewCertificates(): void {
     const { tls } = this.#options.credentials;
     if (tls !== undefined) (this.#server as TlsServer).setSecureContext(secureContext(tls));
@@ -353,15 +331,11 @@ export class RedisServerHandle {
     for (const connection of held) connection.wake();
   }
 
-  #session(id: number): Connection | undefined {
-    return this.#connections.get(id);
-  }
-
   #broadcast(channel: Uint8Array, payload: Uint8Array): void {
     for (const member of this.#others()) this.#ports.tell(member, { kind: "publish", channel, payload });
   }
 
-  /** Members that can be reached, without this node. */
+  /** Returns the reachable members other than this node. */
   #others(): readonly MemberId[] {
     const { view } = this.#ports;
     const ids = (view.ring?.members ?? []).map(({ id }) => id);
@@ -397,16 +371,15 @@ export class RedisServerHandle {
       port: this.#address.port,
       guaranteedReplicas: () => this.#guaranteedReplicas(),
       runId: randomBytes(20).toString("hex"),
-      version: REDIS_VERSION,
       ...{ isCluster, valueBytesMax, memoryBytes, connectionsMax, wallMs, status },
       sessions: () => this.#connections.values(),
-      session: (id) => this.#session(id),
+      session: (id) => this.#connections.get(id),
       onBug: (error) => logger.error({ err: error }, "internal error in the Redis server: please report it"),
     };
   }
 }
 
-/** Every command with its handler; a command of the table without one is a bug found at start. */
+/** Pairs every command specification with its handler. Throws at startup if a handler is missing. */
 function commandTable(): ReadonlyMap<string, Command> {
   const handlers: Record<string, Handler> = {
     ...STRING_COMMANDS,
@@ -424,7 +397,7 @@ function commandTable(): ReadonlyMap<string, Command> {
   for (const name of ATOMIC_COMMANDS) handlers[name] = inTransaction(handlers[name]!);
   const commandFor = (spec: CommandSpec): Command => {
     const subcommands = new Map([...spec.subcommands].map(([word, sub]) => [word, commandFor(sub)]));
-    // A container alone has too few arguments to run.
+    // A container command such as CLIENT needs no handler: without a subcommand it fails the arity check.
     const handler = handlers[spec.name] ?? (subcommands.size > 0 ? () => undefined : undefined);
     if (handler === undefined) throw new Error(`No handler for ${spec.name}`);
     return { spec, handler, subcommands, isOnKeys: spec.firstKey > 0 && spec.name !== "watch" };
@@ -432,7 +405,7 @@ function commandTable(): ReadonlyMap<string, Command> {
   return new Map([...COMMANDS].map(([name, spec]) => [name, commandFor(spec)]));
 }
 
-/** Finds a command by the bytes of its name, whatever their case. */
+/** Returns a function that looks up a request's command by a case-insensitive hash of its name. */
 function commandOf(table: ReadonlyMap<string, Command>): (request: Request) => Command | undefined {
   const byHash = new Map<number, Command[]>();
   for (const [name, command] of table) {

@@ -6,7 +6,7 @@ import type { CommandSpec } from "./protocol/command-table.ts";
 import type { Protocol, Reply } from "./protocol/reply.ts";
 import type { Request } from "./protocol/request.ts";
 
-/** A request that waits for EXEC. */
+/** A command queued between MULTI and EXEC. */
 export interface Queued {
   readonly spec: CommandSpec;
   readonly request: Request;
@@ -40,9 +40,7 @@ export interface Session {
   protocol: Protocol;
   /** The authenticated user and its grants; `undefined` before authentication. */
   access: Access | undefined;
-  /**
-   * The index passed to SELECT. Only database 0 exists: with any other index, commands on keys are refused.
-   */
+  /** The index passed to SELECT. Only database 0 exists: with any other index, key commands are refused. */
   database: bigint;
   name: string;
   libraryName: string;
@@ -69,14 +67,23 @@ export interface Session {
   afterRunning(action: () => void): void;
   /** Sends an out-of-band message. */
   push(reply: Reply): void;
-  /** Sends what has been written, then closes. */
+  /** Closes the connection after sending the replies to its in-flight requests. */
   close(): void;
 }
 
-/**
- * Whether the connection is restricted to subscriber commands, because RESP2 cannot distinguish pushes from
- * replies.
- */
+/** Whether the connection may use only subscriber commands: RESP2 cannot tell pushes from replies. */
 export function isSubscriber(session: Session): boolean {
-  return session.protocol === 2 && session.channels.size + session.patterns.size > 0;
+  return session.protocol === 2 && subscriptionCount(session) > 0;
+}
+
+export function subscriptionCount({ channels, patterns }: Session): number {
+  return channels.size + patterns.size;
+}
+
+/** Leaves MULTI: drops the queued commands and the watched keys. */
+export function endTransaction(session: Session): void {
+  session.queue = undefined;
+  session.queueBytes = 0;
+  session.isQueueBroken = false;
+  session.watched.clear();
 }

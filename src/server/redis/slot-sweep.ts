@@ -10,8 +10,7 @@
 // end at a later colliding key is extended, because its cursor would send the client back forever.
 
 import { batchesOf } from "../../base/batches.ts";
-import type { Hashes } from "../../base/hash.ts";
-import { slotOfKey } from "../../base/hash.ts";
+import { type Hashes, slotOfKey } from "../../base/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { ScanReply } from "../../core/messages/replies.ts";
 import { sleep } from "../../io/timers.ts";
@@ -20,16 +19,22 @@ import { ask, failureOf } from "./call.ts";
 import type { Answer, CoreKeyspace, Waiter } from "./keyspace.ts";
 import { CommandError, errorOf } from "./protocol/errors.ts";
 
-/** One page of keys, and the cursor of the next; 0 after the last. */
+/** One page of a scan: its keys, and the cursor for the next page, which is 0 when the scan is complete. */
 export interface Page {
   readonly keys: readonly string[];
   readonly cursor: number;
 }
 
-/** A position: slots below `slot` are done, and in it the keys up to `after`. */
+/** Progress of a scan: all slots below `slot` are done, as are the keys of `slot` up to `after`. */
 interface Position {
   readonly slot: number;
   readonly after: string;
+}
+
+interface ScanRange {
+  readonly slots: readonly Slot[];
+  readonly limit: number;
+  readonly prefix: string;
 }
 
 const HASHES = 2 ** 32;
@@ -50,16 +55,14 @@ export class SlotSweep {
    * @param scope The slots to list and count, ascending: all slots, or in cluster mode, where clients ask
    * every node, those that the slot map assigns to this node.
    */
-  constructor(keyspace: CoreKeyspace, hashes: Hashes, scope: () => readonly Slot[] = everySlot) {
+  constructor(keyspace: CoreKeyspace, hashes: Hashes, scope: () => readonly Slot[] = () => EVERY_SLOT) {
     this.#keyspace = keyspace;
     this.#hashes = hashes;
     this.#scope = scope;
   }
 
   /**
-   * At least `count` keys that begin with `prefix` from the cursor on, or all that are left; usually not many
-   * more.
-   *
+   * Returns the next keys with this prefix: about `count`, and fewer only at the end of the scan.
    * @throws {CommandError} when no replica of some slot answers
    */
   async page(cursor: number, count: number, prefix: string): Promise<Page> {
@@ -91,7 +94,7 @@ export class SlotSweep {
   async clear(): Promise<void> {
     const batches: Slot[][] = [];
     for (let first = 0; first < SLOT_COUNT; first += SLOTS_MAX)
-      batches.push(slotRange(first, first + SLOTS_MAX));
+      batches.push(EVERY_SLOT.slice(first, first + SLOTS_MAX));
     const answers = await Promise.all(
       batches.map((slots) => ask((waiter) => this.#keyspace.clear(slots, waiter))),
     );
@@ -121,7 +124,6 @@ export class SlotSweep {
     return keys.filter((key) => slotOfKey(key) === slot).slice(0, limit);
   }
 
-  /** How many keys one slot has. */
   async countInSlot(slot: number): Promise<number> {
     const member = this.#replicaOf(slot as Slot, new Set());
     const answer = await ask((waiter) => this.#keyspace.count(member, [slot as Slot], waiter));
@@ -129,13 +131,11 @@ export class SlotSweep {
     return answer.kind === "counted" ? answer.count : 0;
   }
 
-  // ---- cursors
-
   #numberOf({ slot, after }: Position): number {
     return slot * 2 * HASHES + (after === "" ? 0 : HASHES + this.#hashes.hash32(after));
   }
 
-  /** Whether the cursor of this position is known to mean an earlier one. */
+  /** Whether a hash collision makes this position's cursor resolve to an earlier key of the slot. */
   #isAmbiguous(position: Position): boolean {
     const known = this.#positions.get(this.#numberOf(position));
     return known !== undefined && known < position.after;
@@ -151,12 +151,7 @@ export class SlotSweep {
       this.#positions.delete(cursor);
       this.#positions.set(cursor, after);
     }
-    if (this.#positions.size > POSITIONS_MAX) {
-      for (const oldest of this.#positions.keys()) {
-        this.#positions.delete(oldest);
-        break;
-      }
-    }
+    if (this.#positions.size > POSITIONS_MAX) this.#positions.delete(this.#positions.keys().next().value!);
     return cursor;
   }
 
@@ -167,7 +162,7 @@ export class SlotSweep {
     return { slot, after: this.#positions.get(cursor) ?? (await this.#findHash(slot, rest - HASHES)) };
   }
 
-  /** The slot's first key with this hash; "" if it is gone, which restarts the slot. */
+  /** Finds the slot's first key with this hash. Returns "" if there is none, which rescans the slot. */
   async #findHash(slot: number, hash: number): Promise<string> {
     let position: Position = { slot, after: "" };
     while (position.slot === slot) {
@@ -180,18 +175,8 @@ export class SlotSweep {
     return "";
   }
 
-  // ---- pages
-
-  /** Takes the next keys of up to 1,024 of the slots, from the position on; returns where that ended. */
-  async #advance(
-    position: Position,
-    {
-      slots,
-      limit,
-      prefix,
-    }: { readonly slots: readonly Slot[]; readonly limit: number; readonly prefix: string },
-    keys: string[],
-  ): Promise<Position> {
+  /** Scans up to `SLOTS_MAX` slots from `position`, appends their keys, and returns the new position. */
+  async #advance(position: Position, { slots, limit, prefix }: ScanRange, keys: string[]): Promise<Position> {
     const from = slots.findIndex((slot) => slot >= position.slot);
     if (from === -1) return { slot: SLOT_COUNT, after: "" };
     const part = slots.slice(from, from + SLOTS_MAX);
@@ -253,10 +238,7 @@ export class SlotSweep {
     }
   }
 
-  /**
-   * Picks this node if it is a usable replica, otherwise the first usable one. If all of them are in
-   * `avoided`, they are tried again.
-   */
+  /** Picks a usable replica, preferably this node. Picks from `avoided` only as a last resort. */
   #replicaOf(slot: Slot, avoided: Set<MemberId>): MemberId {
     const { view } = this.#keyspace;
     const list = view.ring?.preferenceList(slot) ?? [];
@@ -268,12 +250,4 @@ export class SlotSweep {
   }
 }
 
-function slotRange(from: number, to: number): Slot[] {
-  return Array.from({ length: to - from }, (_, index) => (from + index) as Slot);
-}
-
-const EVERY_SLOT: readonly Slot[] = Object.freeze(slotRange(0, SLOT_COUNT));
-
-function everySlot(): readonly Slot[] {
-  return EVERY_SLOT;
-}
+const EVERY_SLOT = Object.freeze(Array.from({ length: SLOT_COUNT }, (_, slot) => slot as Slot));

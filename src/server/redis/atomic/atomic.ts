@@ -18,6 +18,7 @@ import { TRANSACTION_KEYS_MAX } from "../../../wire/limits.ts";
 import { ask, askAll } from "../call.ts";
 import type { Context, Services } from "../context.ts";
 import type { Keyspace } from "../keyspace.ts";
+import { NO_BYTES } from "../protocol/values.ts";
 import { KeyView, type PendingWrite } from "./key-view.ts";
 
 /** Attempts before a run gives up because of conflicting writes. */
@@ -29,13 +30,10 @@ const PAUSE_MS_MAX = 32;
  */
 const READ_ROUNDS_MAX = 16;
 
-const NO_BYTES = new Uint8Array(0);
-
 export interface AtomicRun<T> {
-  /** The connection's keyspace. */
   readonly keyspace: Keyspace;
   readonly context: Context;
-  /** Versions of keys that must not have changed since, 0 for absent ones. */
+  /** The version of each key at the time of WATCH; 0 for a key that was absent. */
   readonly watched: ReadonlyMap<string, number>;
   /**
    * Keys that the run may write. Runs on the same key are serialized on this node, so only writers elsewhere
@@ -46,7 +44,7 @@ export interface AtomicRun<T> {
   run(view: KeyView, context: Context): Promise<T>;
 }
 
-/** `done`: committed, or nothing to write. Otherwise nothing was written, unless a failure says so. */
+/** The result of an atomic run. Nothing was written unless it is `done` or a failure that says "maybe". */
 export type Outcome<T> =
   | { readonly kind: "done"; readonly result: T }
   /** A watched key has changed. */
@@ -75,7 +73,7 @@ export async function runAtomically<T>(atomic: AtomicRun<T>): Promise<Outcome<T>
   }
 }
 
-/** One attempt. Returns `undefined` if the run must be retried. */
+/** Runs the commands once and tries to commit. Returns `undefined` if a conflict requires a retry. */
 async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<Outcome<T> | undefined> {
   const { keyspace, context, watched } = atomic;
   const { services } = context;
@@ -89,33 +87,37 @@ async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<Outcome<
   });
   const result = await atomic.run(view, { ...context, services: { ...services, wallMs: () => nowMs } });
   if (view.failure !== undefined) return { kind: "failed", failure: view.failure };
-  const { versions, left } = view;
+  const { versions, writeSet } = view;
   if ([...watched].some(([key, version]) => (versions.get(key) ?? version) !== version))
     return { kind: "changed" };
   if (view.isTorn) return undefined;
-  const isOnlyRead = left.size === 0;
+  const isOnlyRead = writeSet.size === 0;
   const skipsValidation = isOnlyRead && round >= READ_ROUNDS_MAX;
   // A single read needs no validation, and a written key is validated by its conditional write.
-  const others = [...versions.keys()].filter((key) => !left.has(key) && !watched.has(key));
+  const others = [...versions.keys()].filter((key) => !writeSet.has(key) && !watched.has(key));
   const toValidate =
     skipsValidation || (isOnlyRead && versions.size <= 1 && watched.size === 0) ? [] : others;
-  const rest = [...watched.keys()].filter((key) => !left.has(key));
-  const isTogether =
-    left.size > 0 && left.size + rest.length > 1 && canWriteSeveral(services, left.size + rest.length);
-  const now = await versionsOf(services.keyspace, [...rest, ...toValidate]);
+  const onlyWatched = [...watched.keys()].filter((key) => !writeSet.has(key));
+  const isMultiKey =
+    writeSet.size > 0 &&
+    writeSet.size + onlyWatched.length > 1 &&
+    canWriteSeveral(services, writeSet.size + onlyWatched.length);
+  const now = await versionsOf(services.keyspace, [...onlyWatched, ...toValidate]);
   if (!(now instanceof Map)) return { kind: "failed", failure: now };
-  if (rest.some((key) => now.get(key) !== watched.get(key))) return { kind: "changed" };
+  if (onlyWatched.some((key) => now.get(key) !== watched.get(key))) return { kind: "changed" };
   if (toValidate.some((key) => now.get(key) !== versions.get(key))) return undefined;
-  const committed = isTogether
-    ? await commitAll(keyspace, itemsOf(left, rest, new Map([...versions, ...watched])))
-    : await commit(keyspace, left, versions);
+  const committed = isMultiKey
+    ? await commitAll(keyspace, itemsOf(writeSet, onlyWatched, new Map([...versions, ...watched])))
+    : await commit(keyspace, writeSet, versions);
   if (committed === "written") {
     view.done();
     return { kind: "done", result };
   }
   // The next attempt finds out whether a watched key changed, unless the only written key is watched.
   if (committed === "changed")
-    return !isTogether && [...left.keys()].some((key) => watched.has(key)) ? { kind: "changed" } : undefined;
+    return !isMultiKey && [...writeSet.keys()].some((key) => watched.has(key))
+      ? { kind: "changed" }
+      : undefined;
   return committed === "several" ? { kind: "several" } : { kind: "failed", failure: committed };
 }
 
@@ -126,21 +128,21 @@ export function canWriteSeveral({ keyspace }: Pick<Services, "keyspace">, keys: 
 
 /** The transaction's items: each write conditional on its version, and a version check per watched key. */
 function itemsOf(
-  left: ReadonlyMap<string, PendingWrite>,
+  writeSet: ReadonlyMap<string, PendingWrite>,
   watched: readonly string[],
   versions: ReadonlyMap<string, number>,
 ): readonly TransactionItem[] {
-  return [...left.keys(), ...watched].map((key) => {
+  return [...writeSet.keys(), ...watched].map((key) => {
     const ifVersion = versions.get(key)!; // it was read, or is watched
     const condition = ifVersion === 0 ? "absent" : "version";
-    return { key, condition, ifVersion, isRead: !left.has(key), ...(left.get(key) ?? NOTHING) };
+    return { key, condition, ifVersion, isRead: !writeSet.has(key), ...(writeSet.get(key) ?? NOTHING) };
   });
 }
 
 const NOTHING: PendingWrite = Object.freeze({ value: undefined, format: 0, expiresAt: 0 });
 
-/** Makes all of the changes if all conditions hold. */
-export async function commitAll(
+/** Commits a multi-key transaction: all items are written if every version condition holds, else none. */
+async function commitAll(
   keyspace: Keyspace,
   items: readonly TransactionItem[],
 ): Promise<"written" | "changed" | Failure> {
@@ -153,10 +155,10 @@ export async function commitAll(
 /** Commits a write set of at most one key by compare-and-set. */
 async function commit(
   keyspace: Keyspace,
-  left: ReadonlyMap<string, PendingWrite>,
+  writeSet: ReadonlyMap<string, PendingWrite>,
   versions: ReadonlyMap<string, number>,
 ): Promise<"written" | "changed" | "several" | Failure> {
-  const [first, ...others] = left;
+  const [first, ...others] = writeSet;
   if (first === undefined) return "written";
   if (others.length > 0) return "several";
   const [key, value] = first;

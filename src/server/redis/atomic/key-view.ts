@@ -10,17 +10,18 @@ import type { Want } from "../../../core/messages/requests.ts";
 import type { Change, Entry } from "../../../core/messages/values.ts";
 import { decide } from "../../../core/replica/decide.ts";
 import type { Answer, Keyspace, Waiter } from "../keyspace.ts";
+import { localFailure } from "../protocol/errors.ts";
+import { NO_BYTES } from "../protocol/values.ts";
 
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
-const NO_BYTES = new Uint8Array(0);
 
 export interface KeyViewPorts {
   /** The run's frozen time, in cluster wall time. */
   readonly nowMs: number;
   readonly valueBytesMax: number;
-  /** Limit on the cached values. @default 64 MiB */
+  /** Limit on the total size of the values that the view caches. @default 64 MiB */
   readonly heldBytesMax?: number;
-  /** See {@link Keyspace.isSynchronous}. */
+  /** Whether `fetch` answers synchronously, as in a script's worker thread. */
   readonly isSynchronous?: boolean;
   /** Reads a key's entry from the underlying keyspace. */
   fetch(key: string, waiter: Waiter): void;
@@ -52,8 +53,8 @@ export class KeyView implements Keyspace {
     return new Map([...this.#read].map(([key, { found, version }]) => [key, found ? version : 0]));
   }
 
-  /** The write set, by key. */
-  get left(): ReadonlyMap<string, PendingWrite> {
+  /** The buffered writes, by key. */
+  get writeSet(): ReadonlyMap<string, PendingWrite> {
     return new Map([...this.#written].map(([key, entry]) => [key, pendingWriteOf(entry)]));
   }
 
@@ -121,16 +122,21 @@ export class KeyView implements Keyspace {
   #change(key: string, change: Change, entry: GetReply): Answer {
     const { nowMs, valueBytesMax } = this.#ports;
     const decision = decide(change, entry.found ? entry : undefined, nowMs);
-    const failed = { kind: "failed", id: 0, applied: "no", elsewhere: false } as const;
-    if (decision.type === "refuse") return { ...failed, code: decision.code, message: decision.message };
+    if (decision.type === "refuse") return localFailure(decision.code, decision.message);
     if (decision.type === "write") {
       const { value, format, expiresAt } = decision;
       if ((value?.length ?? 0) > valueBytesMax)
-        return { ...failed, code: "ERR_TOO_LARGE", message: "The value is too large" };
+        return localFailure("ERR_TOO_LARGE", "The value is too large");
       const version = entry.version + 1;
       const found = value !== undefined;
       this.#written.set(key, {
-        ...{ kind: "got", id: 0, found, format, value: value ?? NO_BYTES, version, expiresAt },
+        kind: "got",
+        id: 0,
+        found,
+        format,
+        value: value ?? NO_BYTES,
+        version,
+        expiresAt,
       });
     }
     return { kind: "written", id: 0, outcome: decision.outcome };

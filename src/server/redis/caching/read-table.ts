@@ -8,18 +8,26 @@
 // 3. The table holds at most `READS_MAX` reads and `KEY_UNITS_MAX` of keys. Beyond that, the oldest key is
 //    invalidated as if it had changed.
 
-/** Tracked reads, over all clients. */
+/** Limit on the (client, key) pairs in the tracking table, over all clients. */
 export const READS_MAX = 250_000;
-/** Total length of the tracked keys, in UTF-16 units. */
+/** Limit on the total length of the tracked keys, in UTF-16 code units. */
 const KEY_UNITS_MAX = 16 * 1024 * 1024;
 
-/** One reader's reads of one key. Only the table changes it. */
+/** The tracking state of one key for one client. Only `ReadTable` changes these fields. */
 export interface Read {
   /** The version read. While reads are in flight, the lowest version among those that have ended. */
   version: number;
   inFlight: number;
   /** The newest version reported while reads were in flight. */
   changed: number;
+}
+
+interface ReadResult {
+  readonly read: Read;
+  /** The version that the read returned; 0 for a miss. */
+  readonly version: number;
+  /** Whether the key's slot is subscribed to, so that later changes will be reported. */
+  readonly isCovered: boolean;
 }
 
 /** Called when a reader's cached value of the key must be invalidated. */
@@ -38,7 +46,6 @@ export class ReadTable {
     this.#readsMax = readsMax;
   }
 
-  /** Number of tracked keys. */
   get keys(): number {
     return this.#byKey.size;
   }
@@ -67,16 +74,8 @@ export class ReadTable {
     return read;
   }
 
-  /** Records the version read, 0 for a miss. `isCovered` says whether later changes will be reported. */
-  end(
-    reader: number,
-    key: string,
-    {
-      read,
-      version,
-      isCovered,
-    }: { readonly read: Read; readonly version: number; readonly isCovered: boolean },
-  ): void {
+  /** Registers the end of a read, and invalidates the key if it changed while the read was in flight. */
+  end(reader: number, key: string, { read, version, isCovered }: ReadResult): void {
     // The record was invalidated meanwhile. The reader may have started a new read since.
     if (this.#byKey.get(key)?.get(reader) !== read) return;
     read.version = Math.min(read.version, version);
@@ -125,12 +124,10 @@ export class ReadTable {
   }
 
   #dropOldest(): void {
-    for (const [key, readers] of this.#byKey) {
-      for (const reader of [...readers.keys()]) {
-        this.#remove(key, reader);
-        this.#onStale(reader, key);
-      }
-      return;
+    const [key, readers] = this.#byKey.entries().next().value!; // a limit is exceeded, so there is a key
+    for (const reader of [...readers.keys()]) {
+      this.#remove(key, reader);
+      this.#onStale(reader, key);
     }
   }
 }

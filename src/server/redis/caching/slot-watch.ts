@@ -19,18 +19,15 @@ import { SlotSet } from "../../slot-set.ts";
 const HEARTBEAT_MS = 250;
 /** A member that is silent for this long may have stopped reporting changes. */
 const SILENCE_MS_MAX = 1_000;
-/** How long a read waits for its subscription. Without one, the read is invalidated immediately. */
+/** Timeout for subscribing to a slot. After it the read proceeds, and its key is invalidated at once. */
 const ANSWER_MS_MAX = 300;
 
 export interface SlotWatchPorts {
   readonly view: ClusterView;
-  /**
-   * Sends to a member, which may be this node. Returns false if there is no link or the member runs an older
-   * version.
-   */
+  /** Sends to a member or to this node. Returns false if the member has no link or runs an older version. */
   send(member: MemberId, message: Watch): boolean;
   nowMs(): number;
-  /** A positive number that increases with each start of the node. */
+  /** Number of the first subscription round: positive, and higher after each restart of the node. */
   readonly firstRound: number;
   onChanged(items: readonly ChangedKey[]): void;
   /** Called when changes may have been missed: all earlier reads must be invalidated. */
@@ -45,7 +42,7 @@ interface Subscription {
   heardMs: number;
 }
 
-interface Question {
+interface PendingRequest {
   readonly member: MemberId;
   readonly sinceMs: number;
   readonly isAll: boolean;
@@ -57,7 +54,7 @@ interface Question {
 export class SlotWatch {
   readonly #ports: SlotWatchPorts;
   readonly #subscriptions = new Map<MemberId, Subscription>();
-  readonly #questions = new Map<number, Question>();
+  readonly #pending = new Map<number, PendingRequest>();
   #round: number;
   #lastId = 0;
   #members = "";
@@ -68,7 +65,6 @@ export class SlotWatch {
     this.#round = ports.firstRound;
   }
 
-  /** Whether the watch has been started. */
   get isOn(): boolean {
     return this.#heartbeat !== undefined;
   }
@@ -103,7 +99,7 @@ export class SlotWatch {
   async watch(slot: Slot): Promise<boolean> {
     const { view } = this.#ports;
     if (!this.isOn) return false;
-    this.#maybeLose();
+    this.#maybeReset();
     const missing = (view.ring?.preferenceList(slot) ?? []).filter(
       (member) => view.isUsable(member) && this.#subscriptions.get(member)?.slots.has(slot) !== true,
     );
@@ -125,7 +121,7 @@ export class SlotWatch {
   async watchAll(): Promise<boolean> {
     const { view } = this.#ports;
     if (!this.isOn) return false;
-    this.#maybeLose();
+    this.#maybeReset();
     const round = this.#round;
     const members = (view.ring?.members ?? []).map(({ id }) => id).filter((id) => view.isUsable(id));
     const missing = members.filter((id) => this.#subscriptions.get(id)?.isAll !== true);
@@ -139,7 +135,7 @@ export class SlotWatch {
     const subscription = this.#subscriptions.get(member);
     if (subscription !== undefined) subscription.heardMs = this.#ports.nowMs();
     if (message.kind === "watching") this.#answered(member, message);
-    else if (subscription?.seq === undefined || message.seq !== subscription.seq + 1) this.#lose();
+    else if (subscription?.seq === undefined || message.seq !== subscription.seq + 1) this.#reset();
     else {
       subscription.seq = message.seq;
       if (message.isCleared) this.#ports.onLost();
@@ -149,16 +145,16 @@ export class SlotWatch {
 
   /** Checks for missed notifications, at each heartbeat and when the cluster changes. */
   check(): void {
-    if (!this.isOn || this.#maybeLose()) return;
+    if (!this.isOn || this.#maybeReset()) return;
     const nowMs = this.#ports.nowMs();
-    for (const [id, question] of [...this.#questions]) {
-      if (nowMs - question.sinceMs < ANSWER_MS_MAX) continue;
-      this.#questions.delete(id);
-      question.settle(false);
+    for (const [id, request] of [...this.#pending]) {
+      if (nowMs - request.sinceMs < ANSWER_MS_MAX) continue;
+      this.#pending.delete(id);
+      request.settle(false);
     }
     for (const { heardMs } of this.#subscriptions.values()) {
       if (nowMs - heardMs <= SILENCE_MS_MAX) continue;
-      this.#lose();
+      this.#reset();
       return;
     }
     for (const member of this.#subscriptions.keys()) this.#ports.send(member, this.#message({}));
@@ -166,7 +162,7 @@ export class SlotWatch {
 
   /** Handles a link that opened or closed: the member's notifications may have been lost. */
   linkChanged(member: MemberId): void {
-    if (this.#subscriptions.has(member)) this.#lose();
+    if (this.#subscriptions.has(member)) this.#reset();
   }
 
   #ask(
@@ -176,9 +172,9 @@ export class SlotWatch {
     return new Promise((resolve) => {
       const message = this.#message({ isAll, slots });
       const sinceMs = this.#ports.nowMs();
-      this.#questions.set(message.id, { member, sinceMs, isAll, slots, settle: resolve });
+      this.#pending.set(message.id, { member, sinceMs, isAll, slots, settle: resolve });
       if (this.#ports.send(member, message)) return;
-      this.#questions.delete(message.id);
+      this.#pending.delete(message.id);
       resolve(false);
     });
   }
@@ -191,40 +187,41 @@ export class SlotWatch {
   #answered(member: MemberId, { id, seq }: Watching): void {
     let subscription = this.#subscriptions.get(member);
     if (subscription?.seq !== undefined && subscription.seq !== seq) {
-      this.#lose();
+      this.#reset();
       return;
     }
-    const question = this.#questions.get(id);
-    if (question === undefined || question.member !== member) return;
+    const request = this.#pending.get(id);
+    if (request === undefined || request.member !== member) return;
     if (subscription === undefined) {
       subscription = { slots: new SlotSet(), isAll: false, seq, heardMs: this.#ports.nowMs() };
       this.#subscriptions.set(member, subscription);
     }
     subscription.seq = seq;
-    if (question.isAll) subscription.slots.addAll();
-    else for (const slot of question.slots) subscription.slots.add(slot);
-    subscription.isAll ||= question.isAll;
-    this.#questions.delete(id);
-    question.settle(true);
+    if (request.isAll) subscription.slots.addAll();
+    else for (const slot of request.slots) subscription.slots.add(slot);
+    subscription.isAll ||= request.isAll;
+    this.#pending.delete(id);
+    request.settle(true);
   }
 
   /** Ends the round if the ring or its reachable members have changed, and returns whether it did. */
-  #maybeLose(): boolean {
+  #maybeReset(): boolean {
     const members = this.#membersNow();
     if (members === this.#members) return false;
     this.#members = members;
-    this.#lose();
+    this.#reset();
     return true;
   }
 
   #membersNow(): string {
-    const { ring, isUsable } = this.#ports.view;
+    const { view } = this.#ports;
+    const { ring } = view;
     if (ring === undefined) return "";
-    const usable = ring.members.map(({ id }) => id).filter((id) => isUsable.call(this.#ports.view, id));
+    const usable = ring.members.map(({ id }) => id).filter((id) => view.isUsable(id));
     return `${ring.id}:${usable.join()}`;
   }
 
-  #lose(): void {
+  #reset(): void {
     this.#startRound();
     this.#ports.onLost();
   }
@@ -232,8 +229,8 @@ export class SlotWatch {
   #startRound(): void {
     this.#round++;
     this.#subscriptions.clear();
-    const questions = [...this.#questions.values()];
-    this.#questions.clear();
-    for (const { settle } of questions) settle(false);
+    const pending = [...this.#pending.values()];
+    this.#pending.clear();
+    for (const { settle } of pending) settle(false);
   }
 }

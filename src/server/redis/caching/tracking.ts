@@ -10,8 +10,7 @@
 // A client tracks either the keys it has read, or (BCAST) every key that begins with one of its prefixes.
 
 import { slotOfKey } from "../../../base/hash.ts";
-import type { MemberId } from "../../../base/ids.ts";
-import type { Changed, ChangedKey, Watching } from "../../../core/messages/redis-server.ts";
+import type { ChangedKey } from "../../../core/messages/redis-server.ts";
 import type { Want } from "../../../core/messages/requests.ts";
 import type { Change, ReadMode } from "../../../core/messages/values.ts";
 import { clearTimeout, queueMicrotask, setTimeout } from "../../../io/timers.ts";
@@ -22,7 +21,7 @@ import { isSubscriber, type Session, type Tracking } from "../session.ts";
 import { ReadTable } from "./read-table.ts";
 import type { SlotWatch } from "./slot-watch.ts";
 
-/** Prefixes of one connection; more are refused. */
+/** Limit on the BCAST prefixes of one tracking connection; more are refused. */
 export const PREFIXES_MAX = 1_000;
 /** Keys per invalidation message. */
 const KEYS_PER_PUSH = 1_000;
@@ -47,8 +46,9 @@ export interface TrackerPorts {
 
 /** Keeps the tracking connections and sends them invalidation messages. */
 export class Tracker {
+  /** The subscriptions to slots, to which the server passes change notifications and cluster changes. */
+  readonly watch: SlotWatch;
   readonly #ports: TrackerPorts;
-  readonly #watch: SlotWatch;
   readonly #sessions = new Map<number, Session>();
   readonly #broadcasts = new Set<Session>();
   readonly #table: ReadTable;
@@ -66,33 +66,24 @@ export class Tracker {
   ) {
     this.#ports = ports;
     this.#table = new ReadTable((reader, key) => this.#note(reader, key));
-    this.#watch = watchWith({ onChanged: (items) => this.#onChanged(items), onLost: () => this.#onLost() });
+    this.watch = watchWith({ onChanged: (items) => this.#onChanged(items), onLost: () => this.#onLost() });
   }
 
-  /** For INFO. */
-  get counts(): {
-    readonly clients: number;
-    readonly keys: number;
-    readonly reads: number;
-    readonly prefixes: number;
-  } {
+  /** The tracking statistics that INFO reports. */
+  get counts(): Readonly<Record<"clients" | "keys" | "reads" | "prefixes", number>> {
     const prefixes = new Set([...this.#broadcasts].flatMap((session) => session.tracking?.prefixes ?? []));
-    return {
-      clients: this.#sessions.size,
-      keys: this.#table.keys,
-      reads: this.#table.reads,
-      prefixes: prefixes.size,
-    };
+    const { keys, reads } = this.#table;
+    return { clients: this.#sessions.size, keys, reads, prefixes: prefixes.size };
   }
 
-  /** Turns tracking on. Resolves once the connection can rely on it. */
+  /** Enables tracking for a connection. In BCAST mode, resolves after subscribing to all slots. */
   async turnOn(session: Session, tracking: Tracking): Promise<void> {
     session.tracking = tracking;
     this.#sessions.set(session.id, session);
-    this.#watch.start();
+    this.watch.start();
     if (!tracking.isBroadcast) return;
     this.#broadcasts.add(session);
-    if (!(await this.#watch.watchAll())) this.#broadcastLater();
+    if (!(await this.watch.watchAll())) this.#broadcastLater();
   }
 
   /** Turns tracking off, on request or because the connection has closed. */
@@ -100,7 +91,7 @@ export class Tracker {
     session.tracking = undefined;
     this.#broadcasts.delete(session);
     if (!this.#sessions.delete(session.id) || this.#sessions.size > 0) return;
-    this.#watch.stop();
+    this.watch.stop();
     this.#table.clear();
     this.#ownWrites.clear();
   }
@@ -111,54 +102,33 @@ export class Tracker {
     clearTimeout(this.#broadcastTimer);
   }
 
-  /** Handles a change of the link to `member` or, without a member, a change of the cluster. */
-  clusterChanged(member?: MemberId): void {
-    if (member === undefined) this.#watch.check();
-    else this.#watch.linkChanged(member);
-  }
-
-  /** Handles a member's confirmation or change notification. */
-  heard(member: MemberId, message: Watching | Changed): void {
-    this.#watch.heard(member, message);
-  }
-
-  /**
-   * The keyspace for a command of a tracking connection. `reads` says whether the client may cache what the
-   * command reads.
-   */
+  /** Returns the keyspace for a tracking client's command. `reads` is true if its reply is cacheable. */
   keyspaceOf(session: Session, reads: boolean): Keyspace {
     const { tracking } = session;
     if (tracking === undefined) return this.#ports.keyspace;
     const { isBroadcast, isOptIn, isOptOut, isExcepted, skipsOwn } = tracking;
     const isWanted = isOptIn ? isExcepted : !(isOptOut && isExcepted);
-    const remembers = reads && isWanted && !isBroadcast;
-    return remembers || skipsOwn
-      ? new TrackedKeyspace(this, this.#ports.keyspace, session, remembers)
+    const tracksReads = reads && isWanted && !isBroadcast;
+    return tracksReads || skipsOwn
+      ? new TrackedKeyspace(this, this.#ports.keyspace, session, tracksReads)
       : this.#ports.keyspace;
   }
 
-  /**
-   * Runs a tracked read. `read` calls `ended` with the version it found, and the connection is notified of
-   * any later version.
-   */
+  /** Runs a tracked read, which reports its version to `ended`. Any later version causes an invalidation. */
   read(session: Session, key: string, read: (ended: (version: number) => void) => void): void {
     const slot = slotOfKey(key);
     const begin = (isCovered: boolean): void => {
       const begun = this.#table.begin(session.id, key);
       read((version) => this.#table.end(session.id, key, { read: begun, version, isCovered }));
     };
-    if (this.#watch.isWatched(slot)) begin(true);
-    else void this.#watch.watch(slot).then(begin);
+    if (this.watch.isWatched(slot)) begin(true);
+    else void this.watch.watch(slot).then(begin);
   }
 
   /** Records a write of a NOLOOP connection, so that the connection is not notified of it. */
   noteOwnWrite(session: Session, opSeq: number): void {
     this.#ownWrites.set(opSeq, session.id);
-    if (this.#ownWrites.size <= OWN_WRITES_MAX) return;
-    for (const oldest of this.#ownWrites.keys()) {
-      this.#ownWrites.delete(oldest);
-      return;
-    }
+    if (this.#ownWrites.size > OWN_WRITES_MAX) this.#ownWrites.delete(this.#ownWrites.keys().next().value!);
   }
 
   #onChanged(items: readonly ChangedKey[]): void {
@@ -213,12 +183,12 @@ export class Tracker {
   #flushAll(): void {
     this.#table.clear();
     for (const session of this.#sessions.values()) this.#push(session, null);
-    if (this.#broadcasts.size > 0 && !this.#watch.isWatchingAll) void this.#broadcastAgain();
+    if (this.#broadcasts.size > 0 && !this.watch.isWatchingAll) void this.#broadcastAgain();
   }
 
   /** Resubscribes to all slots, then flushes the BCAST clients, which missed the changes in between. */
   async #broadcastAgain(): Promise<void> {
-    const isWatching = await this.#watch.watchAll();
+    const isWatching = await this.watch.watchAll();
     for (const session of this.#broadcasts) this.#push(session, null);
     if (!isWatching) this.#broadcastLater();
   }
@@ -231,9 +201,7 @@ export class Tracker {
     }, BROADCAST_RETRY_MS);
   }
 
-  /**
-   * Sends an invalidation after the connection's in-flight replies, which the client may be about to cache.
-   */
+  /** Sends an invalidation after the connection's in-flight replies, which the client may yet cache. */
   #push(session: Session, keys: readonly Uint8Array[] | null): void {
     session.afterRunning(() => {
       const { tracking } = session;
@@ -256,17 +224,17 @@ class TrackedKeyspace implements Keyspace {
   readonly #tracker: Tracker;
   readonly #inner: CoreKeyspace;
   readonly #session: Session;
-  readonly #remembers: boolean;
+  readonly #tracksReads: boolean;
 
-  constructor(tracker: Tracker, inner: CoreKeyspace, session: Session, remembers: boolean) {
+  constructor(tracker: Tracker, inner: CoreKeyspace, session: Session, tracksReads: boolean) {
     this.#tracker = tracker;
     this.#inner = inner;
     this.#session = session;
-    this.#remembers = remembers;
+    this.#tracksReads = tracksReads;
   }
 
   get(key: string, want: Want, waiter: Waiter, read?: ReadMode): void {
-    if (!this.#remembers) {
+    if (!this.#tracksReads) {
       this.#inner.get(key, want, waiter, read);
       return;
     }

@@ -5,15 +5,13 @@ import type { GetReply } from "../../../core/messages/replies.ts";
 import { type Call, callAll } from "../call.ts";
 import type { KeyHandler } from "../context.ts";
 import type { Waiter } from "../keyspace.ts";
-import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from "../protocol/errors.ts";
+import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { MapReply, type Reply } from "../protocol/reply.ts";
-import { formatOf, stringOf } from "../protocol/values.ts";
-import { edit } from "./strings.ts";
+import { NO_BYTES, stringOf } from "../protocol/values.ts";
+import { edit, keepingTtl } from "./edit.ts";
 
-const NO_BYTES = Buffer.alloc(0);
-
-/** An offset within the largest value. */
+/** Parses the bit offset argument, which must lie within a value of the maximum size. */
 function bitOffset(call: Call, bytesMax: number): number {
   const offset = parseInt64(call.word(2));
   if (offset === undefined || offset < 0n || offset >= 8n * BigInt(bytesMax))
@@ -36,20 +34,15 @@ const setbit: KeyHandler = (call, context) => {
   const offset = bitOffset(call, context.services.valueBytesMax);
   const bit = call.word(3);
   if (bit !== "0" && bit !== "1") throw new CommandError("ERR bit is not an integer or out of range");
-  return edit(call, context, key, (held) => {
-    const old = held?.value ?? NO_BYTES;
+  return edit(call, context, key, (stored) => {
+    const old = stored?.value ?? NO_BYTES;
     const value = Buffer.alloc(Math.max(old.length, (offset >> 3) + 1));
     value.set(old);
     const mask = 1 << (7 - (offset & 7));
     value[offset >> 3] = bit === "1" ? value[offset >> 3]! | mask : value[offset >> 3]! & ~mask;
-    return {
-      reply: bitAt(old, offset),
-      leave: { value, format: formatOf(value), expiresAt: held?.expiresAt ?? 0 },
-    };
+    return { reply: bitAt(old, offset), write: keepingTtl(stored, value) };
   });
 };
-
-// ---- LCS
 
 /** Cells of the LCS table. 4 million take about 20 ms; more would stall the node for all clients. */
 const CELLS_MAX = 4_000_000;
@@ -61,7 +54,7 @@ interface LcsOptions {
   lengthMin: number;
 }
 
-/** A common range: its first and last index in each string. */
+/** A substring that both strings share, as its first and last index in each string. */
 interface Match {
   readonly a: readonly [number, number];
   readonly b: readonly [number, number];
@@ -69,16 +62,14 @@ interface Match {
 
 function lcsOptions(call: Call): LcsOptions {
   const options: LcsOptions = { wantsLength: false, wantsIndexes: false, wantsLengths: false, lengthMin: 0 };
-  for (let index = 3; index < call.args.length; index++) {
-    const word = call.word(index).toLowerCase();
+  for (let index = 3; index < call.count; index++) {
+    const word = call.option(index);
     if (word === "len") options.wantsLength = true;
     else if (word === "idx") options.wantsIndexes = true;
     else if (word === "withmatchlen") options.wantsLengths = true;
-    else if (word === "minmatchlen" && index + 1 < call.args.length) {
-      const lengthMin = parseInt64(call.word(++index));
-      if (lengthMin === undefined) throw new CommandError(NOT_AN_INTEGER);
-      options.lengthMin = Math.max(0, Number(lengthMin));
-    } else throw new CommandError(SYNTAX_ERROR);
+    else if (word === "minmatchlen" && index + 1 < call.count)
+      options.lengthMin = Math.max(0, Number(call.integer(++index)));
+    else throw new CommandError(SYNTAX_ERROR);
   }
   if (options.wantsLength && options.wantsIndexes)
     throw new CommandError("ERR If you want both the length and indexes, please just use IDX.");
@@ -120,7 +111,7 @@ function lcsReply(a: Uint8Array, b: Uint8Array, options: LcsOptions): Reply {
   return new MapReply(["matches", replies, "len", length]);
 }
 
-/** Row by row: the longest common subsequence of the first i bytes of `a` and the first j of `b`. */
+/** Builds the dynamic programming table, row-major: cell (i, j) is the LCS length of a[0, i) and b[0, j). */
 function lcsTable(a: Uint8Array, b: Uint8Array): Uint32Array {
   const width = b.length + 1;
   const table = new Uint32Array((a.length + 1) * width);
@@ -163,5 +154,4 @@ function traceBack(
   return { text, matches };
 }
 
-/** Handlers by command name. */
 export const BIT_COMMANDS: Readonly<Record<string, KeyHandler>> = { getbit, setbit, lcs };

@@ -3,10 +3,9 @@
 import { slotOfKey } from "../../../base/hash.ts";
 import { SLOT_COUNT } from "../../../base/ids.ts";
 import type { Call } from "../call.ts";
-import type { MapNode } from "../cluster-map.ts";
-import { nodeIdOf } from "../cluster-map.ts";
+import { type MapNode, nodeIdOf } from "../cluster-map.ts";
 import type { Context, Handler } from "../context.ts";
-import { CommandError, NOT_AN_INTEGER } from "../protocol/errors.ts";
+import { CommandError } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { MapReply, type Reply, VerbatimReply } from "../protocol/reply.ts";
 import { keyBytes, keyOf } from "../protocol/values.ts";
@@ -30,8 +29,7 @@ const keysInSlot: Handler = async (call, { services }) => {
 };
 
 function slotArgument(call: Call): number {
-  const slot = parseInt64(call.word(2));
-  if (slot === undefined) throw new CommandError(NOT_AN_INTEGER);
+  const slot = call.integer(2);
   if (slot < 0n || slot >= BigInt(SLOT_COUNT)) throw new CommandError("ERR Invalid slot");
   return Number(slot);
 }
@@ -59,9 +57,8 @@ function nodes({ services: { map, keyspace } }: Context): string {
     const flags = member === keyspace.view.self ? "myself,master" : "master";
     const slotTexts = ranges.map(([first, last]) => (first === last ? `${first}` : `${first}-${last}`));
     // The cluster bus port is a placeholder: Ringhold does not implement Redis' cluster bus.
-    return [nodeId, `${host}:${port}@${port}`, flags, "-", 0, 0, map.epoch, "connected", ...slotTexts].join(
-      " ",
-    );
+    const address = `${host}:${port}@${port}`;
+    return [nodeId, address, flags, "-", 0, 0, map.epoch, "connected", ...slotTexts].join(" ");
   });
   return `${lines.join("\n")}\n`;
 }
@@ -80,12 +77,10 @@ function info({ services: { map, keyspace } }: Context): string {
     cluster_current_epoch: map.epoch,
     cluster_my_epoch: map.epoch,
   };
-  return `${Object.entries(fields)
-    .map(([name, value]) => `${name}:${value}`)
-    .join("\r\n")}\r\n`;
+  const lines = Object.entries(fields).map(([name, value]) => `${name}:${value}\r\n`);
+  return lines.join("");
 }
 
-/** Handlers by command name. */
 export const CLUSTER_COMMANDS: Readonly<Record<string, Handler>> = {
   // Depends only on the key, so it also works in standalone mode.
   "cluster|keyslot": (call) => slotOfKey(keyOf(call.args[2]!)),

@@ -1,22 +1,14 @@
-// The commands about the connection itself: HELLO, AUTH, CLIENT, PING, SELECT, RESET and the like.
+// Connection management commands: HELLO, AUTH, CLIENT, PING, SELECT, RESET and others.
 
 import { OPEN_ACCESS } from "../../../io/link.ts";
 import { DEFAULT_USER } from "../../security/users.ts";
 import type { Call } from "../call.ts";
 import type { Context, Handler } from "../context.ts";
-import { CommandError, NO_SUCH_DATABASE, NOT_AN_INTEGER, SYNTAX_ERROR } from "../protocol/errors.ts";
+import { CommandError, NO_SUCH_DATABASE, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
-import {
-  ErrorReply,
-  MapReply,
-  OK,
-  PONG,
-  PushReply,
-  type Reply,
-  Simple,
-  VerbatimReply,
-} from "../protocol/reply.ts";
-import { isSubscriber, type Session } from "../session.ts";
+import { MapReply, OK, PONG, PushReply, type Reply, Simple, VerbatimReply } from "../protocol/reply.ts";
+import { REDIS_VERSION } from "../protocol/version.ts";
+import { endTransaction, isSubscriber, type Session, subscriptionCount } from "../session.ts";
 import { caching, redirection, tracking, trackingFlags, trackingInfo } from "./tracking-commands.ts";
 
 const WRONG_PASS = "WRONGPASS invalid username-password pair or user is disabled.";
@@ -35,12 +27,12 @@ function authenticate({ session, services }: Context, user: string, password: Ui
 }
 
 const auth: Handler = (call, context) => {
-  if (call.args.length > 3) throw new CommandError(SYNTAX_ERROR);
-  const user = call.args.length === 3 ? call.word(1) : DEFAULT_USER;
+  if (call.count > 3) throw new CommandError(SYNTAX_ERROR);
+  const user = call.count === 3 ? call.word(1) : DEFAULT_USER;
   if (!context.services.isSecured) {
-    if (call.args.length === 3 && user === DEFAULT_USER) return OK;
+    if (call.count === 3 && user === DEFAULT_USER) return OK;
     throw new CommandError(
-      call.args.length === 3
+      call.count === 3
         ? WRONG_PASS
         : "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?",
     );
@@ -51,17 +43,17 @@ const auth: Handler = (call, context) => {
 
 const hello: Handler = (call, context) => {
   const { session, services } = context;
-  const version = call.args.length > 1 ? parseInt64(call.word(1)) : BigInt(session.protocol);
+  const version = call.count > 1 ? parseInt64(call.word(1)) : BigInt(session.protocol);
   if (version === undefined) throw new CommandError("ERR Protocol version is not an integer or out of range");
   if (version !== 2n && version !== 3n) throw new CommandError("NOPROTO unsupported protocol version");
   let name: string | undefined;
-  for (let index = 2; index < call.args.length; index++) {
-    const word = call.word(index).toLowerCase();
-    if (word === "auth" && index + 2 < call.args.length) {
+  for (let index = 2; index < call.count; index++) {
+    const word = call.option(index);
+    if (word === "auth" && index + 2 < call.count) {
       if (services.isSecured) authenticate(context, call.word(index + 1), call.args[index + 2]!);
       else if (call.word(index + 1) !== DEFAULT_USER) throw new CommandError(WRONG_PASS);
       index += 2;
-    } else if (word === "setname" && index + 1 < call.args.length) {
+    } else if (word === "setname" && index + 1 < call.count) {
       name = checkedName(call.word(++index));
     } else {
       throw new CommandError(`ERR Syntax error in HELLO option '${call.word(index).slice(0, 128)}'`);
@@ -75,7 +67,7 @@ const hello: Handler = (call, context) => {
   if (name !== undefined) session.name = name;
   session.protocol = version === 3n ? 3 : 2;
   return new MapReply([
-    ...["server", "redis", "version", services.version],
+    ...["server", "redis", "version", REDIS_VERSION],
     ...["proto", session.protocol, "id", session.id],
     ...["mode", services.isCluster ? "cluster" : "standalone", "role", "master"],
     ...["modules", []],
@@ -93,7 +85,7 @@ const setName: Handler = (call, { session }) => {
 };
 
 const setInfo: Handler = (call, { session }) => {
-  const what = call.word(2).toLowerCase();
+  const what = call.option(2);
   const value = call.word(3);
   if (!/^[!-~]{0,256}$/.test(value))
     throw new CommandError(`ERR ${what} cannot contain spaces, newlines or special characters.`);
@@ -110,49 +102,46 @@ const list: Handler = (call, { services }) => {
 };
 
 const replies: Handler = (call, { session }) => {
-  const mode = call.word(2).toLowerCase();
+  const mode = call.option(2);
   if (mode !== "on" && mode !== "off" && mode !== "skip") throw new CommandError(SYNTAX_ERROR);
   if (mode !== "skip") session.replies = mode;
   else if (session.replies !== "off") session.replies = "skip next";
   return OK;
 };
 
-/**
- * Accepts and ignores CLIENT NO-EVICT and NO-TOUCH. Connection memory is bounded anyway, and neither setting
- * changes when keys are evicted.
- */
+/** Ignores CLIENT NO-EVICT and NO-TOUCH: connection memory is bounded, and eviction is the same. */
 const onOrOff: Handler = (call) => {
-  const word = call.word(2).toLowerCase();
+  const word = call.option(2);
   if (word !== "on" && word !== "off") throw new CommandError(SYNTAX_ERROR);
   return OK;
 };
 
 const CLIENT_TYPES = new Set(["normal", "master", "replica", "slave", "pubsub"]);
 
-/** Which connections CLIENT LIST is asked for: all, those of a TYPE, or those with an ID. */
+/** Parses the filter of CLIENT LIST: none, a client TYPE, or a list of IDs. */
 function listFilter(call: Call): (session: Session) => boolean {
-  if (call.args.length === 2) return () => true;
-  const option = call.word(2).toLowerCase();
-  if (option === "type" && call.args.length === 4) {
-    const type = call.word(3).toLowerCase();
+  if (call.count === 2) return () => true;
+  const option = call.option(2);
+  if (option === "type" && call.count === 4) {
+    const type = call.option(3);
     if (!CLIENT_TYPES.has(type))
       throw new CommandError(`ERR Unknown client type '${call.word(3).slice(0, 128)}'`);
     return (session) => typeOf(session) === type;
   }
-  if (option !== "id" || call.args.length < 4) throw new CommandError(SYNTAX_ERROR);
+  if (option !== "id" || call.count < 4) throw new CommandError(SYNTAX_ERROR);
   const ids = call.args.slice(3).map((_arg, index) => parseInt64(call.word(index + 3)));
   if (ids.includes(undefined)) throw new CommandError("ERR Invalid client ID");
   return (session) => ids.includes(BigInt(session.id));
 }
 
 function killClients(call: Call, { session, services }: Context): Reply {
-  const isOld = call.args.length === 3;
+  const isOld = call.count === 3;
   const filters: ((other: Session) => boolean)[] = [];
   let skipsOwn = !isOld;
   if (isOld) filters.push((other) => other.address === call.word(2));
-  for (let index = 2; !isOld && index < call.args.length; index += 2) {
-    const option = call.word(index).toLowerCase();
-    if (index + 1 >= call.args.length) throw new CommandError(SYNTAX_ERROR);
+  for (let index = 2; !isOld && index < call.count; index += 2) {
+    const option = call.option(index);
+    if (index + 1 >= call.count) throw new CommandError(SYNTAX_ERROR);
     const value = call.word(index + 1);
     if (option === "id") filters.push(hasId(value));
     else if (option === "addr") filters.push((other) => other.address === value);
@@ -166,8 +155,9 @@ function killClients(call: Call, { session, services }: Context): Reply {
     (other) => !(skipsOwn && other === session) && filters.every((filter) => filter(other)),
   );
   for (const other of killed) other.close();
-  if (isOld) return killed.length > 0 ? OK : new ErrorReply("ERR No such client");
-  return killed.length;
+  if (!isOld) return killed.length;
+  if (killed.length === 0) throw new CommandError("ERR No such client");
+  return OK;
 }
 
 function hasId(text: string): (session: Session) => boolean {
@@ -181,15 +171,13 @@ function userOf({ access }: Session): string {
 }
 
 function typeOf(session: Session): string {
-  return session.channels.size + session.patterns.size > 0 ? "pubsub" : "normal";
+  return subscriptionCount(session) > 0 ? "pubsub" : "normal";
 }
 
 function flagsOf(session: Session): string {
-  const flags =
-    (session.channels.size + session.patterns.size > 0 ? "P" : "") +
-    (session.queue === undefined ? "" : "x") +
-    trackingFlags(session);
-  return flags === "" ? "N" : flags;
+  const pubSub = subscriptionCount(session) > 0 ? "P" : "";
+  const multi = session.queue === undefined ? "" : "x";
+  return pubSub + multi + trackingFlags(session) || "N";
 }
 
 function describe(session: Session, nowMs: number): string {
@@ -219,7 +207,7 @@ function describe(session: Session, nowMs: number): string {
 }
 
 const ping: Handler = (call, { session }) => {
-  if (call.args.length > 2) throw new CommandError("ERR wrong number of arguments for 'ping' command");
+  if (call.count > 2) throw new CommandError("ERR wrong number of arguments for 'ping' command");
   const text = call.args[1];
   if (isSubscriber(session)) return new PushReply(["pong", text ?? ""]);
   return text ?? PONG;
@@ -231,8 +219,7 @@ const ping: Handler = (call, { session }) => {
  * (connection.ts) until it selects 0.
  */
 const select: Handler = (call, { session, services }) => {
-  const index = parseInt64(call.word(1));
-  if (index === undefined) throw new CommandError(NOT_AN_INTEGER);
+  const index = call.integer(1);
   session.database = index;
   if (index === 0n) return OK;
   throw new CommandError(services.isCluster ? "ERR SELECT is not allowed in cluster mode" : NO_SUCH_DATABASE);
@@ -246,10 +233,7 @@ const quit: Handler = (_call, { session }) => {
 const reset: Handler = (_call, { session, services }) => {
   services.pubSub.forget(session);
   services.tracker.turnOff(session);
-  session.queue = undefined;
-  session.queueBytes = 0;
-  session.isQueueBroken = false;
-  session.watched.clear();
+  endTransaction(session);
   session.protocol = 2;
   session.database = 0n;
   session.name = "";
@@ -258,7 +242,6 @@ const reset: Handler = (_call, { session, services }) => {
   return new Simple("RESET");
 };
 
-/** Handlers by command name. */
 export const CONNECTION_COMMANDS: Readonly<Record<string, Handler>> = {
   ...{ auth, hello, ping, select, quit, reset },
   "client|id": (_call, { session }) => session.id,

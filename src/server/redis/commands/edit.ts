@@ -6,37 +6,32 @@
 // small, and a retried write stays idempotent: the same value under the same operation ID.
 
 import type { GetReply } from "../../../core/messages/replies.ts";
-import type { Change } from "../../../core/messages/values.ts";
+import type { Change, Entry } from "../../../core/messages/values.ts";
 import { queueMicrotask, setTimeout } from "../../../io/timers.ts";
 import type { Call } from "../call.ts";
-import type { Keyspace } from "../keyspace.ts";
-import { CommandError, errorOf } from "../protocol/errors.ts";
+import type { Answer } from "../keyspace.ts";
+import { errorOf, replyToError } from "../protocol/errors.ts";
 import { ErrorReply, type Reply } from "../protocol/reply.ts";
-import { stringOf } from "../protocol/values.ts";
+import { formatOf, stringOf } from "../protocol/values.ts";
 
-/** A key's current entry. */
-export interface Held {
-  readonly value: Uint8Array;
-  readonly format: GetReply["format"];
-  /** 0 for never. */
-  readonly expiresAt: number;
-}
+/** The entry that a key holds before an edit. `expiresAt` is 0 if the entry never expires. */
+export type StoredEntry = Pick<GetReply, "value" | "format" | "expiresAt">;
 
-/** The entry to write. An `undefined` value deletes the key. */
-export interface Leave {
-  readonly value: Uint8Array | undefined;
-  readonly format: GetReply["format"];
-  readonly expiresAt: number;
-}
+/** The entry that an edit writes. An `undefined` value deletes the key. */
+type NewEntry = Pick<Entry, "value" | "format" | "expiresAt">;
 
 /** The result of an edit: the reply, and the entry to write before replying, if any. */
-export interface Edit {
+interface Edit {
   readonly reply: Reply;
-  readonly leave?: Leave;
+  readonly write?: NewEntry;
 }
 
-/** Computes an edit; may throw a {@link CommandError}. Called again after a conflicting write. */
-export type Decide = (held: Held | undefined) => Edit;
+/** Computes an edit from the key's entry; may throw a `CommandError`. Called again after a conflict. */
+type Modify = (stored: StoredEntry | undefined) => Edit;
+
+interface EditContext {
+  readonly services: { readonly edits: EditQueue };
+}
 
 /** Attempts before an edit gives up. Each failed attempt means that another write of the key succeeded. */
 const ROUNDS_MAX = 64;
@@ -48,9 +43,7 @@ const PAUSE_MS_MAX = 32;
 export class EditQueue {
   readonly #queues = new Map<string, (() => void)[]>();
 
-  /**
-   * Runs `start` after the key's earlier edits have ended. Each edit must call {@link EditQueue.leave} once.
-   */
+  /** Runs `start` after the key's earlier edits have ended. Each edit must call `leave` exactly once. */
   enter(key: string, start: () => void): void {
     const queue = this.#queues.get(key);
     if (queue !== undefined) {
@@ -64,107 +57,108 @@ export class EditQueue {
   leave(key: string): void {
     const next = this.#queues.get(key)?.shift();
     if (next === undefined) this.#queues.delete(key);
-    // A long queue must not become a deep stack.
+    // Start the next edit in a microtask: direct calls through a long queue would overflow the stack.
     else queueMicrotask(next);
   }
 }
 
-export interface EditOptions {
-  /** `undefined` in a transaction's private view, where no write can conflict. */
-  readonly queue: EditQueue | undefined;
-  /** Whether the edit inspects the value. If not, the value need not be a Redis string. */
-  readonly readsValue: boolean;
+/** Runs a read-modify-write on a string. Replies with WRONGTYPE if the key holds another type. */
+export function edit(call: Call, context: EditContext, key: string, modify: Modify): undefined {
+  new EditTask(call, context, { key, modify, readsValue: true }).start();
 }
 
-/** Edits `key` for `call`. */
-export function edit(call: Call, key: string, decide: Decide, options: EditOptions): undefined {
-  const { queue } = options;
-  const task = new EditTask(call, key, decide, options);
-  if (queue === undefined) task.read();
-  else queue.enter(key, () => task.read());
+/** Runs a read-modify-write on a key of any type. `modify` must not inspect the value. */
+export function editAnyType(call: Call, context: EditContext, key: string, modify: Modify): undefined {
+  new EditTask(call, context, { key, modify, readsValue: false }).start();
+}
+
+/** Returns an entry with a new value and the expiry of the key's current entry. */
+export function keepingTtl(
+  stored: StoredEntry | undefined,
+  value: Uint8Array,
+  format = formatOf(value),
+): NewEntry {
+  return { value, format, expiresAt: stored?.expiresAt ?? 0 };
+}
+
+interface EditPlan {
+  readonly key: string;
+  readonly modify: Modify;
+  readonly readsValue: boolean;
 }
 
 class EditTask {
   readonly #call: Call;
-  readonly #keyspace: Keyspace;
-  readonly #key: string;
-  readonly #decide: Decide;
-  readonly #options: EditOptions;
+  readonly #plan: EditPlan;
+  /** The per-key lock; `undefined` in a transaction's private view, where no write can conflict. */
+  readonly #queue: EditQueue | undefined;
   #rounds = 0;
 
-  constructor(call: Call, key: string, decide: Decide, options: EditOptions) {
+  constructor(call: Call, { services }: EditContext, plan: EditPlan) {
     this.#call = call;
-    this.#keyspace = call.keyspace;
-    this.#key = key;
-    this.#decide = decide;
-    this.#options = options;
+    this.#plan = plan;
+    this.#queue = call.keyspace.isPrivateView ? undefined : services.edits;
   }
 
-  read(): void {
-    const settle = (answer: Parameters<Call["settle"]>[0]): void => {
+  start(): void {
+    if (this.#queue === undefined) this.#read();
+    else this.#queue.enter(this.#plan.key, () => this.#read());
+  }
+
+  #read(): void {
+    const settle = (answer: Answer): void => {
       if (answer.kind === "failed") this.#end(errorOf(answer, true));
-      else if (answer.kind === "got") this.#found(answer);
+      else if (answer.kind === "got") this.#modify(answer);
     };
     // Retry with a quorum read: a stale replica would fail every attempt.
-    const read = this.#rounds === 0 ? undefined : "quorum";
-    this.#keyspace.get(this.#key, "entry", { settle }, read);
+    this.#call.keyspace.get(this.#plan.key, "entry", { settle }, this.#rounds === 0 ? undefined : "quorum");
   }
 
-  #found(reply: GetReply): void {
+  #modify(reply: GetReply): void {
     this.#call.valueBytes = reply.value.length;
     let edited: Edit;
     try {
-      edited = this.#decide(this.#heldIn(reply));
+      const value = this.#plan.readsValue ? stringOf(reply)! : reply.value;
+      const { found, format, expiresAt } = reply;
+      edited = this.#plan.modify(found ? { value, format, expiresAt } : undefined);
     } catch (error) {
-      if (!(error instanceof CommandError)) throw error;
-      this.#end(new ErrorReply(error.message));
+      this.#end(replyToError(error));
       return;
     }
     // The stored value's bytes are borrowed, so copy them if they are the reply.
     const answer = edited.reply === reply.value ? new Uint8Array(reply.value) : edited.reply;
-    if (edited.leave === undefined) this.#end(answer);
-    else this.#write(reply, edited.leave, answer);
+    if (edited.write === undefined) this.#end(answer);
+    else this.#write(reply, edited.write, answer);
   }
 
-  /** @throws {CommandError} WRONGTYPE when the edit inspects a value that is not a string */
-  #heldIn(reply: GetReply): Held | undefined {
-    if (!reply.found) return undefined;
-    const value = this.#options.readsValue ? stringOf(reply)! : reply.value;
-    return { value, format: reply.format, expiresAt: reply.expiresAt };
-  }
-
-  #write(reply: GetReply, leave: Leave, answer: Reply): void {
-    const isDelete = leave.value === undefined;
+  #write(reply: GetReply, entry: NewEntry, answer: Reply): void {
+    const isDelete = entry.value === undefined;
     const change: Change = {
       type: "put",
-      value: leave.value === reply.value ? new Uint8Array(reply.value) : leave.value,
-      format: isDelete ? 0 : leave.format,
-      expiresAt: isDelete ? 0 : leave.expiresAt,
+      value: entry.value === reply.value ? new Uint8Array(reply.value) : entry.value,
+      format: isDelete ? 0 : entry.format,
+      expiresAt: isDelete ? 0 : entry.expiresAt,
       condition: reply.found ? "version" : "absent",
       ifVersion: reply.version,
     };
-    this.#keyspace.write(this.#key, change, {
+    this.#call.keyspace.write(this.#plan.key, change, {
       settle: (written) => {
         if (written.kind === "failed") this.#end(errorOf(written, true));
         else if (written.kind === "written" && written.outcome !== false) this.#end(answer);
-        else this.#again();
+        else this.#retry();
       },
     });
   }
 
-  #again(): void {
-    this.#rounds++;
-    if (this.#rounds >= ROUNDS_MAX) {
+  #retry(): void {
+    if (++this.#rounds >= ROUNDS_MAX)
       this.#end(new ErrorReply(`BUSY The key was changed by others ${ROUNDS_MAX} times meanwhile`));
-    } else if (this.#rounds < ROUNDS_WITHOUT_BACKOFF) {
-      queueMicrotask(() => this.read());
-    } else {
-      setTimeout(() => this.read(), Math.random() * Math.min(PAUSE_MS_MAX, 2 ** this.#rounds));
-    }
+    else if (this.#rounds < ROUNDS_WITHOUT_BACKOFF) queueMicrotask(() => this.#read());
+    else setTimeout(() => this.#read(), Math.random() * Math.min(PAUSE_MS_MAX, 2 ** this.#rounds));
   }
 
   #end(reply: Reply): void {
-    this.#options.queue?.leave(this.#key);
+    this.#queue?.leave(this.#plan.key);
     this.#call.done(reply);
   }
 }

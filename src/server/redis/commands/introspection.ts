@@ -17,8 +17,6 @@ import { bytesOf, MapReply, type Reply, SetReply, Simple } from "../protocol/rep
 import { ReplyList } from "../protocol/reply-list.ts";
 import { Request } from "../protocol/request.ts";
 
-// ---- description of one command
-
 /** Redis' ACL categories, in Redis' order. */
 const CATEGORIES = [
   ...["@keyspace", "@read", "@write", "@string", "@bitmap", "@pubsub", "@admin", "@fast", "@slow"],
@@ -86,8 +84,6 @@ function docsOf({ name, summary, since, group, subcommands }: CommandSpec): read
   return [name, new MapReply(fields)];
 }
 
-// ---- COMMAND
-
 /** Every command and subcommand by name. */
 const ALL: ReadonlyMap<string, CommandSpec> = new Map(
   [...COMMANDS.values()].flatMap((spec) =>
@@ -104,16 +100,11 @@ const INFOS: ReadonlyMap<string, { readonly reply: Reply; readonly bytes: number
 const ALL_INFOS: Reply = [...COMMANDS.keys()].map((name) => INFOS.get(name)!.reply);
 const ALL_DOCS: Reply = new MapReply([...COMMANDS.values()].flatMap(docsOf));
 
-/** The names that a request asks about, in lower case. */
-function namesIn(call: Call): readonly string[] {
-  return call.args.slice(2).map((_arg, index) => call.word(index + 2).toLowerCase());
-}
-
 /** COMMAND INFO: one entry per name, in request order. */
 const info: Handler = (call) => {
   if (call.count === 2) return ALL_INFOS;
   const list = new ReplyList();
-  for (const name of namesIn(call)) {
+  for (const name of call.optionsFrom(2)) {
     const found = INFOS.get(name);
     list.add(found?.reply ?? null, found?.bytes);
   }
@@ -123,7 +114,7 @@ const info: Handler = (call) => {
 /** COMMAND DOCS: the reply is a map, so duplicate names are dropped. */
 const docs: Handler = (call) => {
   if (call.count === 2) return ALL_DOCS;
-  const specs = [...new Set(namesIn(call))].map((name) => ALL.get(name));
+  const specs = [...new Set(call.optionsFrom(2))].map((name) => ALL.get(name));
   return new MapReply(specs.flatMap((spec) => (spec === undefined ? [] : docsOf(spec))));
 };
 
@@ -132,11 +123,11 @@ const list: Handler = (call) => {
   return [...ALL.values()].filter(filterIn(call)).map(({ name }) => name);
 };
 
-/** @throws {CommandError} when the filter is invalid */
+/** Parses the FILTERBY clause of COMMAND LIST. @throws {CommandError} if the clause is invalid */
 function filterIn(call: Call): (spec: CommandSpec) => boolean {
-  if (call.count !== 5 || call.word(2).toLowerCase() !== "filterby") throw new CommandError(SYNTAX_ERROR);
-  const wanted = call.word(4).toLowerCase();
-  switch (call.word(3).toLowerCase()) {
+  if (call.count !== 5 || call.option(2) !== "filterby") throw new CommandError(SYNTAX_ERROR);
+  const wanted = call.option(4);
+  switch (call.option(3)) {
     case "module":
       return () => false;
     case "aclcat":
@@ -160,8 +151,6 @@ const getkeys: Handler = (call) => {
   return indexes.map((index) => request.at(index));
 };
 
-// ---- HELP
-
 const help: Handler = ({ spec }) => {
   const { subcommands } = COMMANDS.get(spec.container)!;
   const title = `${spec.container.toUpperCase()} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`;
@@ -172,7 +161,6 @@ const help: Handler = ({ spec }) => {
   return [title, ...lines].map((line) => new Simple(line));
 };
 
-/** Handlers by command name. */
 export const INTROSPECTION: Readonly<Record<string, Handler>> = {
   command: () => ALL_INFOS,
   "command|count": () => COMMANDS.size,

@@ -5,47 +5,35 @@ import type { GetReply } from "../../../core/messages/replies.ts";
 import { VALUE_FORMAT } from "../../../core/messages/values.ts";
 import { asMaybeApplied, type Call, callAll } from "../call.ts";
 import type { KeyHandler } from "../context.ts";
-import type { Answer } from "../keyspace.ts";
-import { CommandError, errorOf, NOT_AN_INTEGER, SYNTAX_ERROR } from "../protocol/errors.ts";
+import type { Answer, Waiter } from "../keyspace.ts";
+import { CommandError, errorOf, NO_SUCH_DATABASE, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { type ExpiryUnit, instantOf } from "../protocol/expiry.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { ErrorReply, OK, type Reply, Simple } from "../protocol/reply.ts";
 import { keyOf, typeName } from "../protocol/values.ts";
-import type { Held } from "./edit.ts";
-import { editUnread } from "./strings.ts";
+import { editAnyType, type StoredEntry } from "./edit.ts";
 
-/** Counts the request's keys that exist (`found`) or were deleted (`written`). */
-function countKeys(isCounted: "found" | "written"): KeyHandler {
-  return (call) => {
-    const keys = call.args.slice(1).map(keyOf);
-    // A repeated key counts once for DEL, and each time for EXISTS.
-    const items = isCounted === "written" ? [...new Set(keys)] : keys;
-    const start = (key: string, waiter: Parameters<typeof call.keyspace.write>[2]) =>
-      isCounted === "written"
-        ? call.keyspace.write(key, { type: "delete" }, waiter)
-        : call.keyspace.get(key, "exists", waiter);
-    return callAll(call, items, start, (answers) => {
-      const isYes = (answer: (typeof answers)[number]) =>
-        (answer.kind === "got" && answer.found) || (answer.kind === "written" && answer.outcome === true);
-      return answers.filter(isYes).length;
-    });
-  };
-}
+/** A key that is repeated in the request is deleted and counted once. */
+const del: KeyHandler = (call) => {
+  const keys = [...new Set(call.args.slice(1).map(keyOf))];
+  const start = (key: string, waiter: Waiter) => call.keyspace.write(key, { type: "delete" }, waiter);
+  const isDeleted = (answer: Answer) => answer.kind === "written" && answer.outcome === true;
+  return callAll(call, keys, start, (answers) => answers.filter(isDeleted).length);
+};
 
-// ---- expiry
+/** A key that is repeated in the request is counted each time. */
+const exists: KeyHandler = (call) => {
+  const start = (key: string, waiter: Waiter) => call.keyspace.get(key, "exists", waiter);
+  const isFound = (answer: Answer) => answer.kind === "got" && answer.found;
+  return callAll(call, call.args.slice(1).map(keyOf), start, (answers) => answers.filter(isFound).length);
+};
 
-/** Conditions of EXPIRE. */
-interface ExpireFlags {
-  readonly nx: boolean;
-  readonly xx: boolean;
-  readonly gt: boolean;
-  readonly lt: boolean;
-}
+type ExpireFlags = Readonly<Record<"nx" | "xx" | "gt" | "lt", boolean>>;
 
 function expireFlags(call: Call): ExpireFlags {
   const flags = { nx: false, xx: false, gt: false, lt: false };
   for (let index = 3; index < call.count; index++) {
-    const word = call.word(index).toLowerCase();
+    const word = call.option(index);
     if (!Object.hasOwn(flags, word)) throw new CommandError(`ERR Unsupported option ${call.word(index)}`);
     flags[word as keyof typeof flags] = true;
   }
@@ -57,17 +45,14 @@ function expireFlags(call: Call): ExpireFlags {
 }
 
 /** For GT and LT, a key without expiry is treated as expiring infinitely late. */
-function allowsExpiry({ nx, xx, gt, lt }: ExpireFlags, held: Held, expiresAt: number): boolean {
-  const current = held.expiresAt === 0 ? Number.POSITIVE_INFINITY : held.expiresAt;
-  if (nx) return held.expiresAt === 0;
-  if (xx && held.expiresAt === 0) return false;
+function allowsExpiry({ nx, xx, gt, lt }: ExpireFlags, stored: StoredEntry, expiresAt: number): boolean {
+  const current = stored.expiresAt === 0 ? Number.POSITIVE_INFINITY : stored.expiresAt;
+  if (nx) return stored.expiresAt === 0;
+  if (xx && stored.expiresAt === 0) return false;
   return !(gt && expiresAt <= current) && !(lt && expiresAt >= current);
 }
 
-/**
- * A longer TTL is written as an absolute instant. Added to a second node's clock, it might no longer be a
- * safe integer.
- */
+/** Longest TTL sent as a duration. A longer one, added to another node's clock, could exceed 2^53. */
 const TOUCH_MS_MAX = 2 ** 48;
 
 function expire(unit: ExpiryUnit, name: string): KeyHandler {
@@ -83,18 +68,21 @@ function expire(unit: ExpiryUnit, name: string): KeyHandler {
     const ttlMs = expiresAt - Math.floor(nowMs);
     if (isPlain && (unit === "ex" || unit === "px") && ttlMs <= TOUCH_MS_MAX)
       return call.write(key, { type: "touch", ttlMs }, yes);
-    return editUnread(call, context, key, (held) => {
-      if (held === undefined || !allowsExpiry(flags, held, expiresAt)) return { reply: 0 };
-      return { reply: 1, leave: { value: isPast ? undefined : held.value, format: held.format, expiresAt } };
+    return editAnyType(call, context, key, (stored) => {
+      if (stored === undefined || !allowsExpiry(flags, stored, expiresAt)) return { reply: 0 };
+      return {
+        reply: 1,
+        write: { value: isPast ? undefined : stored.value, format: stored.format, expiresAt },
+      };
     });
   };
 }
 
 const persist: KeyHandler = (call, context) =>
-  editUnread(call, context, call.key(1), (held) =>
-    held === undefined || held.expiresAt === 0
+  editAnyType(call, context, call.key(1), (stored) =>
+    stored === undefined || stored.expiresAt === 0
       ? { reply: 0 }
-      : { reply: 1, leave: { ...held, expiresAt: 0 } },
+      : { reply: 1, write: { ...stored, expiresAt: 0 } },
   );
 
 /** Replies with the remaining time if `isRelative`, else the instant; -1 without expiry, -2 without key. */
@@ -107,8 +95,6 @@ function ttl(unitMs: 1 | 1000, isRelative: boolean): KeyHandler {
       return unitMs === 1 ? Math.round(ms) : Math.floor((ms + 500) / 1000);
     });
 }
-
-// ---- what a key holds
 
 const type: KeyHandler = (call) =>
   call.get(call.key(1), "exists", (reply) => new Simple(reply.found ? typeName(reply.format) : "none"));
@@ -125,16 +111,14 @@ function encodingOf(reply: GetReply): string {
   return reply.value.length <= 44 ? "embstr" : "raw";
 }
 
-/** Bytes that an entry takes beside its key and value; the store's own estimate. */
+/** Memory overhead of an entry in addition to its key and value, as the store estimates it. */
 const ENTRY_BYTES = 96;
 
 const memoryUsage: KeyHandler = (call) => {
   if (call.count > 3) {
-    const isSamples = call.count === 5 && call.word(3).toLowerCase() === "samples";
+    const isSamples = call.count === 5 && call.option(3) === "samples";
     if (!isSamples) throw new CommandError(SYNTAX_ERROR);
-    const samples = parseInt64(call.word(4));
-    if (samples === undefined) throw new CommandError(NOT_AN_INTEGER);
-    if (samples < 0n) throw new CommandError(SYNTAX_ERROR);
+    if (call.integer(4) < 0n) throw new CommandError(SYNTAX_ERROR);
   }
   const keyLength = call.args[2]!.length;
   return call.get(call.key(2), "value", (reply) =>
@@ -142,9 +126,7 @@ const memoryUsage: KeyHandler = (call) => {
   );
 };
 
-// ---- moving
-
-/** Reads, writes and, for a rename, deletes. Atomic only when it runs in a transaction. */
+/** COPY and RENAME: reads the source, writes the target, deletes a renamed source. Not atomic by itself. */
 function copyTo(kind: "copy" | "rename" | "renamenx"): KeyHandler {
   return (call) => {
     const source = call.key(1);
@@ -184,21 +166,17 @@ const SAME_KEY = new ErrorReply("ERR source and destination objects are the same
 function copyReplaces(call: Call): boolean {
   let isReplacing = false;
   for (let index = 3; index < call.count; index++) {
-    const word = call.word(index).toLowerCase();
+    const word = call.option(index);
     if (word === "replace") isReplacing = true;
     else if (word === "db" && call.args[index + 1] !== undefined) {
-      if (call.word(++index) !== "0") throw new CommandError("ERR DB index is out of range");
+      if (call.word(++index) !== "0") throw new CommandError(NO_SUCH_DATABASE);
     } else throw new CommandError(SYNTAX_ERROR);
   }
   return isReplacing;
 }
 
-/** Handlers by command name. */
 export const KEY_COMMANDS: Readonly<Record<string, KeyHandler>> = {
-  del: countKeys("written"),
-  unlink: countKeys("written"),
-  exists: countKeys("found"),
-  touch: countKeys("found"),
+  ...{ del, unlink: del, exists, touch: exists, persist, type },
   expire: expire("ex", "expire"),
   pexpire: expire("px", "pexpire"),
   expireat: expire("exat", "expireat"),
@@ -210,7 +188,6 @@ export const KEY_COMMANDS: Readonly<Record<string, KeyHandler>> = {
   copy: copyTo("copy"),
   rename: copyTo("rename"),
   renamenx: copyTo("renamenx"),
-  ...{ persist, type },
   "object|encoding": object(encodingOf),
   // Accesses are counted only as far as eviction needs, and the counts are not exposed.
   "object|freq": object(() => 0),

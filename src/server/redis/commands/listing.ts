@@ -3,15 +3,14 @@
 import { isWithin } from "../../../base/grants.ts";
 import { ask, type Call } from "../call.ts";
 import type { Handler } from "../context.ts";
-import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from "../protocol/errors.ts";
+import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, globOf, globPrefix } from "../protocol/glob.ts";
-import { parseInt64 } from "../protocol/numbers.ts";
 import { ErrorReply } from "../protocol/reply.ts";
 import { ReplyList } from "../protocol/reply-list.ts";
 import { byteText, keyBytes, keyPrefix, typeName } from "../protocol/values.ts";
 
 const COUNT_DEFAULT = 10;
-/** Keys that one SCAN looks at. A larger COUNT is taken as this. */
+/** Upper limit on the COUNT option of SCAN. A larger COUNT is reduced to this value. */
 const COUNT_MAX = 1_000;
 
 const scan: Handler = async (call, { services, session }) => {
@@ -21,12 +20,12 @@ const scan: Handler = async (call, { services, session }) => {
   let wantedType: string | undefined;
   let count = COUNT_DEFAULT;
   for (let index = 2; index < call.count; index += 2) {
-    const word = call.word(index).toLowerCase();
+    const word = call.option(index);
     const value = call.args[index + 1];
     if (value === undefined) throw new CommandError(SYNTAX_ERROR);
     if (word === "match") pattern = patternIn(value);
-    else if (word === "type") wantedType = call.word(index + 1).toLowerCase();
-    else if (word === "count") count = countOf(call.word(index + 1));
+    else if (word === "type") wantedType = call.option(index + 1);
+    else if (word === "count") count = countOf(call.integer(index + 1));
     else throw new CommandError(SYNTAX_ERROR);
   }
   const prefix = pattern === undefined ? "" : keyPrefix(globPrefix(pattern));
@@ -43,18 +42,12 @@ function patternIn(bytes: Buffer): string {
   return bytes.toString("latin1");
 }
 
-function countOf(text: string): number {
-  const count = parseInt64(text);
-  if (count === undefined) throw new CommandError(NOT_AN_INTEGER);
+function countOf(count: bigint): number {
   if (count < 1n) throw new CommandError(SYNTAX_ERROR);
   return Number(count);
 }
 
-async function keysOfType(
-  call: Call,
-  keys: readonly string[],
-  wantedType: string,
-): Promise<readonly string[]> {
+async function keysOfType(call: Call, keys: readonly string[], wantedType: string): Promise<string[]> {
   const answers = await Promise.all(
     keys.map((key) => ask((waiter) => call.keyspace.get(key, "exists", waiter))),
   );
@@ -92,5 +85,4 @@ const randomkey: Handler = async (_call, { services }) => {
   return key === undefined ? null : keyBytes(key);
 };
 
-/** Handlers by command name. */
 export const LISTING_COMMANDS: Readonly<Record<string, Handler>> = { scan, keys, randomkey };

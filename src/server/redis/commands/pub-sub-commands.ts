@@ -6,14 +6,10 @@ import { checkPattern, globPrefix } from "../protocol/glob.ts";
 import { ManyReplies, PushReply, type Reply } from "../protocol/reply.ts";
 import { ReplyList } from "../protocol/reply-list.ts";
 import { channelBytes, channelText, PATTERNS_BYTES_MAX, SUBSCRIPTIONS_MAX } from "../pub-sub.ts";
-import type { Session } from "../session.ts";
-
-function subscriptions({ channels, patterns }: Session): number {
-  return channels.size + patterns.size;
-}
+import { type Session, subscriptionCount } from "../session.ts";
 
 function confirmation(kind: string, channel: string | null, session: Session): Reply {
-  return new PushReply([kind, channel === null ? null : channelBytes(channel), subscriptions(session)]);
+  return new PushReply([kind, channel === null ? null : channelBytes(channel), subscriptionCount(session)]);
 }
 
 /** Channel prefixes of Redis' keyspace notifications. */
@@ -37,7 +33,7 @@ function subscribing(kind: "subscribe" | "psubscribe"): Handler {
     call.args.slice(1).forEach(checkPattern);
     const names = call.args.slice(1).map(channelText);
     for (const name of names) refuseKeyEvents(name, kind === "psubscribe");
-    if (subscriptions(session) + names.length > SUBSCRIPTIONS_MAX)
+    if (subscriptionCount(session) + names.length > SUBSCRIPTIONS_MAX)
       throw new CommandError(`ERR a connection may have at most ${SUBSCRIPTIONS_MAX} subscriptions`);
     const bytes = names.reduce((sum, { length }) => sum + length, session.patternsBytes);
     if (kind === "psubscribe" && bytes > PATTERNS_BYTES_MAX)
@@ -56,7 +52,7 @@ function subscribing(kind: "subscribe" | "psubscribe"): Handler {
 function unsubscribing(kind: "unsubscribe" | "punsubscribe"): Handler {
   return (call, { session, services: { pubSub } }) => {
     const own = kind === "unsubscribe" ? session.channels : session.patterns;
-    const names = call.args.length > 1 ? call.args.slice(1).map(channelText) : [...own];
+    const names = call.count > 1 ? call.args.slice(1).map(channelText) : [...own];
     if (names.length === 0) return confirmation(kind, null, session);
     const replies = names.map((name) => {
       if (kind === "unsubscribe") pubSub.unsubscribe(session, name);
@@ -87,7 +83,6 @@ const numsub: Handler = async (call, { services }) => {
   return names.flatMap((name, index) => [name, counts[index]!]);
 };
 
-/** Handlers by command name. */
 export const PUB_SUB_COMMANDS: Readonly<Record<string, Handler>> = {
   subscribe: subscribing("subscribe"),
   psubscribe: subscribing("psubscribe"),

@@ -4,23 +4,20 @@
 
 import { slotOfKey } from "../../../base/hash.ts";
 import type { GetReply } from "../../../core/messages/replies.ts";
-import type { Change } from "../../../core/messages/values.ts";
 import { runAtomically } from "../atomic/atomic.ts";
 import { KeyView } from "../atomic/key-view.ts";
 import { ask, type Call } from "../call.ts";
 import type { Context, Handler } from "../context.ts";
-import type { Answer } from "../keyspace.ts";
-import { CommandError, errorOf, NOT_AN_INTEGER } from "../protocol/errors.ts";
-import { parseInt64 } from "../protocol/numbers.ts";
+import { CommandError, errorOf } from "../protocol/errors.ts";
 import { ErrorReply, OK, RawReply, type Reply } from "../protocol/reply.ts";
 import { keyOf } from "../protocol/values.ts";
-import type { Published, ScriptRun } from "../scripts/job.ts";
+import type { ScriptRun } from "../scripts/job.ts";
 import { errorLine } from "../scripts/lines.ts";
 import type { Script } from "../scripts/script-cache.ts";
 
-/** How often a script is run again because it reads a key that it did not name. */
+/** Limit on a script's runs. The script is run again each time that it reads a key not declared in KEYS. */
 const DISCOVERIES_MAX = 100;
-/** Total size of the values that one script reads. */
+/** Limit on the total size of the values that one script reads. */
 const ENTRIES_BYTES_MAX = 32 * 1024 * 1024;
 
 interface Evaluation {
@@ -47,22 +44,16 @@ function evaluate(findScript: (call: Call, context: Context) => Script, isReadOn
       ...{ keyspace: call.keyspace, context, watched: new Map(), writes: evaluation.isReadOnly ? [] : names },
       run: (view, frozen) => runOn(view, frozen, evaluation),
     });
-    switch (outcome.kind) {
-      case "done":
-        return outcome.result;
-      case "failed":
-        return errorOf(outcome.failure, true);
-      case "several":
-        return new ErrorReply("ERR a script cannot write so many keys, or not before all nodes are upgraded");
-      default:
-        return new ErrorReply("BUSY Others changed the keys of the script too often meanwhile");
-    }
+    if (outcome.kind === "done") return outcome.result;
+    if (outcome.kind === "failed") return errorOf(outcome.failure, true);
+    if (outcome.kind === "several")
+      return new ErrorReply("ERR a script cannot write so many keys, or not before all nodes are upgraded");
+    return new ErrorReply("BUSY Others changed the keys of the script too often meanwhile");
   };
 }
 
 function keyCountOf(call: Call): number {
-  const count = parseInt64(call.word(2));
-  if (count === undefined) throw new CommandError(NOT_AN_INTEGER);
+  const count = call.integer(2);
   if (count > BigInt(call.count - 3))
     throw new CommandError("ERR Number of keys can't be greater than number of args");
   if (count < 0n) throw new CommandError("ERR Number of keys can't be negative");
@@ -88,10 +79,7 @@ function isMarkedReadOnly(source: string): boolean {
   return flags.includes("no-writes");
 }
 
-/**
- * Runs the script, fetching undeclared keys and running it again until none is missing. Its writes are then
- * buffered in the view.
- */
+/** Runs the script until all keys that it reads have been fetched, then buffers its writes in the view. */
 async function runOn(view: KeyView, context: Context, evaluation: Evaluation): Promise<Reply> {
   const { session, services } = context;
   const { script, isReadOnly } = evaluation;
@@ -110,8 +98,12 @@ async function runOn(view: KeyView, context: Context, evaluation: Evaluation): P
     const result = await services.scripts.run({ ...script, run });
     if (result.kind === "failed") return errorLine(result.text);
     if (result.kind === "done") {
-      for (const [key, left] of result.left) await write(view, key, left);
-      if (result.published.length > 0) view.whenDone(() => publish(context, result.published));
+      for (const [key, entry] of result.writeSet) {
+        const put = { type: "put", ...entry, condition: "none", ifVersion: 0 } as const;
+        await ask((waiter) => view.write(key, put, waiter));
+      }
+      for (const { channel, payload } of result.published)
+        view.whenDone(() => services.pubSub.publish(channel, payload));
       return new RawReply(result.reply);
     }
     for (const channel of result.channels) receivers.set(channel, services.pubSub.receiversOf(channel));
@@ -140,18 +132,6 @@ async function read(
   return new ErrorReply(`ERR the keys of a script may hold ${ENTRIES_BYTES_MAX} bytes together`);
 }
 
-function write(
-  view: KeyView,
-  key: string,
-  left: Omit<Extract<Change, { type: "put" }>, "type" | "condition" | "ifVersion">,
-): Promise<Answer> {
-  return ask((waiter) => view.write(key, { type: "put", ...left, condition: "none", ifVersion: 0 }, waiter));
-}
-
-function publish({ services }: Context, messages: readonly Published[]): void {
-  for (const { channel, payload } of messages) services.pubSub.publish(channel, payload);
-}
-
 const byText = (call: Call, { services }: Context): Script => services.scriptCache.add(call.args[1]!);
 
 const bySha = (call: Call, { services }: Context): Script => {
@@ -160,8 +140,6 @@ const bySha = (call: Call, { services }: Context): Script => {
   return script;
 };
 
-// ---- SCRIPT
-
 const load: Handler = async (call, { services }) => {
   const script = services.scriptCache.add(call.args[2]!);
   const result = await services.scripts.run({ ...script, run: undefined });
@@ -169,7 +147,7 @@ const load: Handler = async (call, { services }) => {
 };
 
 const flush: Handler = (call, { services }) => {
-  const mode = call.count > 2 ? call.word(2).toLowerCase() : "sync";
+  const mode = call.count > 2 ? call.option(2) : "sync";
   if (call.count > 3 || (mode !== "sync" && mode !== "async"))
     throw new CommandError("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
   services.scriptCache.clear();
@@ -181,7 +159,6 @@ const kill: Handler = (_call, { services }) => {
   throw new CommandError("NOTBUSY No scripts in execution right now.");
 };
 
-/** Handlers by command name. */
 export const SCRIPT_COMMANDS: Readonly<Record<string, Handler>> = {
   eval: evaluate(byText, false),
   evalsha: evaluate(bySha, false),
@@ -189,9 +166,7 @@ export const SCRIPT_COMMANDS: Readonly<Record<string, Handler>> = {
   evalsha_ro: evaluate(bySha, true),
   "script|load": load,
   "script|exists": (call, { services }) =>
-    call.args
-      .slice(2)
-      .map((_arg, index) => (services.scriptCache.find(call.word(index + 2)) === undefined ? 0 : 1)),
+    call.optionsFrom(2).map((sha) => (services.scriptCache.find(sha) === undefined ? 0 : 1)),
   "script|flush": flush,
   "script|kill": kill,
 };

@@ -1,13 +1,12 @@
-// The commands about the server: INFO, CONFIG, TIME, WAIT, DBSIZE, FLUSHALL.
+// Server management commands: INFO, CONFIG, TIME, WAIT, DBSIZE, FLUSHALL.
 
 import { mayUse } from "../../../base/grants.ts";
-import type { Context, Handler, Services } from "../context.ts";
-import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from "../protocol/errors.ts";
+import { type Context, type Handler, newCounters, type Services } from "../context.ts";
+import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, matchesGlob } from "../protocol/glob.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
-import { ErrorReply, MapReply, OK, VerbatimReply } from "../protocol/reply.ts";
-
-// ---- INFO
+import { ErrorReply, MapReply, OK, timeReply, VerbatimReply } from "../protocol/reply.ts";
+import { REDIS_VERSION } from "../protocol/version.ts";
 
 type Section = readonly (readonly [name: string, value: string | number])[];
 
@@ -18,7 +17,7 @@ function infoSections({ services }: Context): Readonly<Record<string, Section>> 
   const caching = services.tracker.counts;
   return {
     server: [
-      ["redis_version", services.version],
+      ["redis_version", REDIS_VERSION],
       ["server_name", "ringhold"],
       ["redis_mode", services.isCluster ? "cluster" : "standalone"],
       ["os", process.platform],
@@ -76,10 +75,7 @@ function infoSections({ services }: Context): Readonly<Record<string, Section>> 
   };
 }
 
-/**
- * The INFO sections for non-admin users: what clients need when they connect, and no details of the cluster
- * or of other clients.
- */
+/** The INFO sections for non-admin users: what clients need to connect, and no cluster or client details. */
 const PUBLIC_SECTIONS = new Set(["persistence", "replication", "cluster"]);
 const PUBLIC_FIELDS = new Set(["redis_version", "redis_mode", "tcp_port"]);
 
@@ -93,7 +89,7 @@ function visibleSections(context: Context): Readonly<Record<string, Section>> {
 
 const info: Handler = (call, context) => {
   const sections = visibleSections(context);
-  const wanted = new Set(call.args.slice(1).map((_arg, index) => call.word(index + 1).toLowerCase()));
+  const wanted = new Set(call.optionsFrom(1));
   const isAll = wanted.size === 0 || ["all", "default", "everything"].some((word) => wanted.has(word));
   const texts = Object.entries(sections)
     .filter(([name]) => isAll || wanted.has(name))
@@ -103,8 +99,6 @@ const info: Handler = (call, context) => {
     });
   return new VerbatimReply(texts.join("\r\n"));
 };
-
-// ---- CONFIG
 
 /** The settings that tools ask for. They are read-only: a node is configured by its own options. */
 function configValues(services: Services): Readonly<Record<string, string>> {
@@ -124,34 +118,22 @@ function configValues(services: Services): Readonly<Record<string, string>> {
 
 const configGet: Handler = (call, { services }) => {
   call.args.slice(2).forEach(checkPattern);
-  const patterns = call.args.slice(2).map((_arg, index) => call.word(index + 2).toLowerCase());
+  const patterns = call.optionsFrom(2);
   const values = Object.entries(configValues(services));
   const matching = values.filter(([name]) => patterns.some((pattern) => matchesGlob(pattern, name)));
   return new MapReply(matching.flat());
 };
 
 const resetStat: Handler = (_call, { services: { counters } }) => {
-  counters.connectionsTotal = 0;
-  counters.commandsTotal = 0;
-  counters.rejectedTotal = 0;
-  counters.hitsTotal = 0;
-  counters.missesTotal = 0;
+  Object.assign(counters, newCounters());
   return OK;
 };
-
-// ---- all keys
 
 const flush: Handler = async (call, { services }) => {
-  const mode = call.args.length > 1 ? call.word(1).toLowerCase() : "sync";
-  if (call.args.length > 2 || (mode !== "sync" && mode !== "async")) throw new CommandError(SYNTAX_ERROR);
+  const mode = call.count > 1 ? call.option(1) : "sync";
+  if (call.count > 2 || (mode !== "sync" && mode !== "async")) throw new CommandError(SYNTAX_ERROR);
   await services.sweep.clear();
   return OK;
-};
-
-const time: Handler = (_call, { services }) => {
-  const microseconds = Math.floor(services.wallMs() * 1000);
-  const seconds = Math.floor(microseconds / 1_000_000);
-  return [String(seconds), String(microseconds - seconds * 1_000_000)];
 };
 
 /**
@@ -159,16 +141,16 @@ const time: Handler = (_call, { services }) => {
  * guaranteed to hold every acknowledged write. Further replicas are not counted.
  */
 const wait: Handler = (call, { services }) => {
-  const [copies, timeout] = [parseInt64(call.word(1)), parseInt64(call.word(2))];
-  if (copies === undefined) throw new CommandError(NOT_AN_INTEGER);
+  call.integer(1); // The replica count is only validated.
+  const timeout = parseInt64(call.word(2));
   if (timeout === undefined) throw new CommandError("ERR timeout is not an integer or out of range");
   if (timeout < 0n) throw new CommandError("ERR timeout is negative");
   return services.guaranteedReplicas() - 1;
 };
 
-/** Handlers by command name. */
 export const SERVER_COMMANDS: Readonly<Record<string, Handler>> = {
-  ...{ info, time, wait },
+  ...{ info, wait },
+  time: (_call, { services }) => timeReply(services.wallMs()),
   "config|get": configGet,
   "config|resetstat": resetStat,
   "config|set": () =>
@@ -176,6 +158,6 @@ export const SERVER_COMMANDS: Readonly<Record<string, Handler>> = {
   dbsize: (_call, { services }) => services.sweep.count(),
   flushall: flush,
   flushdb: flush,
-  // There are no functions to delete.
+  // Redis Functions are not supported, so FUNCTION FLUSH has nothing to delete.
   "function|flush": () => OK,
 };

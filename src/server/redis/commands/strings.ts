@@ -8,43 +8,23 @@ import type { Answer, Waiter } from "../keyspace.ts";
 import {
   CommandError,
   errorOf,
+  localFailure,
   NOT_A_FLOAT,
   NOT_AN_INTEGER,
-  OVERFLOW,
   SYNTAX_ERROR,
   TOO_LONG,
 } from "../protocol/errors.ts";
 import { deadlineOf, type ExpiryUnit, expiryUnit } from "../protocol/expiry.ts";
 import { addDecimals, formatDecimal, isInt64, parseDecimal, parseInt64 } from "../protocol/numbers.ts";
 import { bytesOf, ErrorReply, OK, REPLY_BYTES_MAX, type Reply } from "../protocol/reply.ts";
-import { formatOf, keyOf, stringOf } from "../protocol/values.ts";
-import { type Decide, type EditQueue, edit as editKey, type Held } from "./edit.ts";
-
-const NO_BYTES = Buffer.alloc(0);
-
-type KeyContext = Parameters<KeyHandler>[1];
-
-/** Edits a string; WRONGTYPE when the key holds something else. */
-export function edit(call: Call, context: KeyContext, key: string, decide: Decide): undefined {
-  return editKey(call, key, decide, { queue: queueFor(call, context), readsValue: true });
-}
-
-/** Edits a key of any type. `decide` must not inspect the value. */
-export function editUnread(call: Call, context: KeyContext, key: string, decide: Decide): undefined {
-  return editKey(call, key, decide, { queue: queueFor(call, context), readsValue: false });
-}
-
-function queueFor(call: Call, { services }: KeyContext): EditQueue | undefined {
-  return call.keyspace.isPrivateView ? undefined : services.edits;
-}
+import { formatOf, keyOf, NO_BYTES, stringOf } from "../protocol/values.ts";
+import { edit, editAnyType, keepingTtl, type StoredEntry } from "./edit.ts";
 
 function setOf(value: Uint8Array, ttlMs = 0, condition: "none" | "absent" | "present" = "none"): Change {
   return { type: "set", value, format: formatOf(value), ttlMs, condition, ifVersion: 0 };
 }
 
 const ok = (): Reply => OK;
-
-// ---- GET and SET
 
 const get: KeyHandler = (call, { services }) =>
   call.get(call.key(1), "value", (reply) => {
@@ -63,18 +43,14 @@ interface SetOptions {
 function setOptions(call: Call): SetOptions {
   const options: SetOptions = { condition: "none", wantsOld: false, keepsTtl: false, expiry: undefined };
   for (let index = 3; index < call.count; index++) {
-    const word = call.word(index).toLowerCase();
+    const word = call.option(index);
     const unit = expiryUnit(word);
+    const mayExpire = options.expiry === undefined && !options.keepsTtl;
     if (word === "nx" && options.condition !== "present") options.condition = "absent";
     else if (word === "xx" && options.condition !== "absent") options.condition = "present";
     else if (word === "get") options.wantsOld = true;
     else if (word === "keepttl" && options.expiry === undefined) options.keepsTtl = true;
-    else if (
-      unit !== undefined &&
-      options.expiry === undefined &&
-      !options.keepsTtl &&
-      index + 1 < call.count
-    )
+    else if (unit !== undefined && mayExpire && index + 1 < call.count)
       options.expiry = { unit, text: call.word(++index) };
     else throw new CommandError(SYNTAX_ERROR);
   }
@@ -91,8 +67,10 @@ const set: KeyHandler = (call, context) => {
     options.expiry === undefined ? 0 : deadlineOf(options.expiry.text, options.expiry.unit, nowMs, "set");
   const reply = (outcome: boolean | number): Reply => (outcome === false ? null : OK);
   if (options.wantsOld || options.keepsTtl) {
-    const editSet = options.wantsOld ? edit : editUnread;
-    return editSet(call, context, key, (held) => decideSet(held, { value, expiresAt, nowMs, ...options }));
+    const editSet = options.wantsOld ? edit : editAnyType;
+    return editSet(call, context, key, (stored) =>
+      decideSet(stored, { value, expiresAt, nowMs, ...options }),
+    );
   }
   const { condition } = options;
   if (expiresAt === 0) return call.write(key, setOf(value, 0, condition), reply);
@@ -100,16 +78,16 @@ const set: KeyHandler = (call, context) => {
 };
 
 function decideSet(
-  held: Held | undefined,
+  stored: StoredEntry | undefined,
   plan: SetOptions & { readonly value: Uint8Array; readonly expiresAt: number; readonly nowMs: number },
 ) {
-  const old = plan.wantsOld ? (held?.value ?? null) : undefined;
+  const old = plan.wantsOld ? (stored?.value ?? null) : undefined;
   const isRefused =
-    (plan.condition === "absent" && held !== undefined) ||
-    (plan.condition === "present" && held === undefined);
+    (plan.condition === "absent" && stored !== undefined) ||
+    (plan.condition === "present" && stored === undefined);
   if (isRefused) return { reply: old === undefined ? null : old };
-  const expiresAt = plan.keepsTtl ? (held?.expiresAt ?? 0) : plan.expiresAt;
-  return { reply: old === undefined ? OK : old, leave: put(plan.value, expiresAt, plan.nowMs) };
+  const expiresAt = plan.keepsTtl ? (stored?.expiresAt ?? 0) : plan.expiresAt;
+  return { reply: old === undefined ? OK : old, write: put(plan.value, expiresAt, plan.nowMs) };
 }
 
 /** The change that stores a value with an absolute expiry: a delete if that instant has passed. */
@@ -139,17 +117,17 @@ function setWithTtl(unit: ExpiryUnit, name: string): KeyHandler {
 
 const getset: KeyHandler = (call, context) => {
   const value = call.args[2]!;
-  return edit(call, context, call.key(1), (held) => ({
-    reply: held?.value ?? null,
-    leave: { value, format: formatOf(value), expiresAt: 0 },
+  return edit(call, context, call.key(1), (stored) => ({
+    reply: stored?.value ?? null,
+    write: { value, format: formatOf(value), expiresAt: 0 },
   }));
 };
 
 /** Deletes even an absent key, because that cancels an in-flight load of the key. */
 const getdel: KeyHandler = (call, context) =>
-  edit(call, context, call.key(1), (held) => ({
-    reply: held?.value ?? null,
-    leave: { value: undefined, format: 0, expiresAt: 0 },
+  edit(call, context, call.key(1), (stored) => ({
+    reply: stored?.value ?? null,
+    write: { value: undefined, format: 0, expiresAt: 0 },
   }));
 
 const getex: KeyHandler = (call, context) => {
@@ -157,26 +135,24 @@ const getex: KeyHandler = (call, context) => {
   const nowMs = context.services.wallMs();
   const expiresAt = getexDeadline(call, nowMs);
   if (expiresAt === undefined) return get(call, context) as undefined;
-  return edit(call, context, key, (held) => {
-    if (held === undefined) return { reply: null };
-    if (expiresAt === held.expiresAt) return { reply: held.value };
+  return edit(call, context, key, (stored) => {
+    if (stored === undefined) return { reply: null };
+    if (expiresAt === stored.expiresAt) return { reply: stored.value };
     const isPast = expiresAt !== 0 && expiresAt <= nowMs;
-    const { value, format } = held;
-    return { reply: value, leave: { value: isPast ? undefined : value, format, expiresAt } };
+    const { value, format } = stored;
+    return { reply: value, write: { value: isPast ? undefined : value, format, expiresAt } };
   });
 };
 
-/** When the value is to expire; 0 for PERSIST, `undefined` without options. */
+/** Parses the options of GETEX into an expiry time: 0 for PERSIST, `undefined` if there are no options. */
 function getexDeadline(call: Call, nowMs: number): number | undefined {
   if (call.count === 2) return undefined;
-  const word = call.word(2).toLowerCase();
+  const word = call.option(2);
   const unit = expiryUnit(word);
   if (word === "persist" && call.count === 3) return 0;
   if (unit !== undefined && call.count === 4) return deadlineOf(call.word(3), unit, nowMs, "getex");
   throw new CommandError(SYNTAX_ERROR);
 }
-
-// ---- several keys
 
 const mget: KeyHandler = (call) => {
   const keys = call.args.slice(1).map(keyOf);
@@ -197,16 +173,9 @@ const mget: KeyHandler = (call) => {
 };
 
 /** A failure that stops MGET from fetching more values. */
-const REPLY_TOO_LARGE: Answer = {
-  kind: "failed",
-  id: 0,
-  code: "ERR_INVALID_ARGUMENT",
-  message: `the reply is over ${REPLY_BYTES_MAX} bytes`,
-  applied: "no",
-  elsewhere: false,
-};
+const REPLY_TOO_LARGE = localFailure("ERR_INVALID_ARGUMENT", `the reply is over ${REPLY_BYTES_MAX} bytes`);
 
-/** Keys and values in turn, from the first argument on. The last value of a key that comes twice wins. */
+/** Parses the key-value pairs of MSET and MSETNX. If a key is repeated, its last value wins. */
 function pairs(call: Call): [string, Buffer][] {
   if (call.count % 2 === 0)
     throw new CommandError(`ERR wrong number of arguments for '${call.spec.name}' command`);
@@ -222,7 +191,7 @@ const mset: KeyHandler = (call) =>
 /** Checks the keys, then sets each if it is still absent. Atomic only when it runs in a transaction. */
 const msetnx: KeyHandler = (call) => {
   const entries = pairs(call);
-  const look = (answers: readonly Answer[]): void => {
+  const setIfAllAbsent = (answers: readonly Answer[]): void => {
     const problem = failureOf(answers);
     if (problem !== undefined) call.done(errorOf(problem, true));
     else if (answers.some((answer) => answer.kind === "got" && answer.found)) call.done(0);
@@ -237,7 +206,7 @@ const msetnx: KeyHandler = (call) => {
     if (failure !== undefined) call.done(errorOf(failure, true));
     else call.done(isWhole ? 1 : PARTLY_SET);
   };
-  forAll(call, entries, ([key], waiter) => call.keyspace.get(key, "exists", waiter), look);
+  forAll(call, entries, ([key], waiter) => call.keyspace.get(key, "exists", waiter), setIfAllAbsent);
   return undefined;
 };
 
@@ -245,17 +214,13 @@ const PARTLY_SET = new ErrorReply(
   "ERR one of the keys was set by others meanwhile; some of the others have been set",
 );
 
-// ---- numbers
-
 /** Uses the core's increment, and falls back to a read-modify-write beyond 2^53. */
 function add(by: (call: Call) => bigint): KeyHandler {
   return (call, context) => {
     const key = call.key(1);
     const increment = by(call);
-    const asEdit = () => edit(call, context, key, (held) => decideAdd(held, increment));
-    const isSmall =
-      increment >= BigInt(Number.MIN_SAFE_INTEGER) && increment <= BigInt(Number.MAX_SAFE_INTEGER);
-    if (!isSmall) return asEdit();
+    const asEdit = () => edit(call, context, key, (stored) => decideAdd(stored, increment));
+    if (!Number.isSafeInteger(Number(increment))) return asEdit();
     const change = { type: "increment", by: Number(increment), ttlMs: 0, integersOnly: true } as const;
     call.keyspace.write(key, change, {
       settle: (answer) => {
@@ -268,25 +233,19 @@ function add(by: (call: Call) => bigint): KeyHandler {
   };
 }
 
-function decideAdd(held: Held | undefined, by: bigint) {
-  const text = held === undefined ? "0" : textOf(held.value, 32);
+function decideAdd(stored: StoredEntry | undefined, by: bigint) {
+  const text = stored === undefined ? "0" : textOf(stored.value, 32);
   const current = text === undefined ? undefined : parseInt64(text);
   if (current === undefined) throw new CommandError(NOT_AN_INTEGER);
   const sum = current + by;
-  if (!isInt64(sum)) throw new CommandError(OVERFLOW);
+  if (!isInt64(sum)) throw new CommandError("ERR increment or decrement would overflow");
   const isSafe = Number.isSafeInteger(Number(sum));
   const format = isSafe ? VALUE_FORMAT.number : VALUE_FORMAT.text;
-  return { reply: sum, leave: { value: Buffer.from(String(sum)), format, expiresAt: held?.expiresAt ?? 0 } };
-}
-
-function integerArgument(call: Call): bigint {
-  const value = parseInt64(call.word(2));
-  if (value === undefined) throw new CommandError(NOT_AN_INTEGER);
-  return value;
+  return { reply: sum, write: keepingTtl(stored, Buffer.from(String(sum)), format) };
 }
 
 function negatedArgument(call: Call): bigint {
-  const value = integerArgument(call);
+  const value = call.integer(2);
   if (!isInt64(-value)) throw new CommandError("ERR decrement would overflow");
   return -value;
 }
@@ -295,15 +254,14 @@ const incrbyfloat: KeyHandler = (call, context) => {
   const key = call.key(1);
   const by = parseDecimal(call.word(2));
   if (by === undefined) throw new CommandError(NOT_A_FLOAT);
-  return edit(call, context, key, (held) => {
-    const text = held === undefined ? "0" : textOf(held.value, 256);
+  return edit(call, context, key, (stored) => {
+    const text = stored === undefined ? "0" : textOf(stored.value, 256);
     const current = text === undefined ? undefined : parseDecimal(text);
     if (current === undefined) throw new CommandError(NOT_A_FLOAT);
     if (by === "infinite" || current === "infinite")
       throw new CommandError("ERR increment would produce NaN or Infinity");
     const sum = formatDecimal(addDecimals(current, by));
-    const leave = { value: Buffer.from(sum), format: VALUE_FORMAT.text, expiresAt: held?.expiresAt ?? 0 };
-    return { reply: sum, leave };
+    return { reply: sum, write: keepingTtl(stored, Buffer.from(sum), VALUE_FORMAT.text) };
   });
 };
 
@@ -312,13 +270,12 @@ function textOf(bytes: Uint8Array, lengthMax: number): string | undefined {
   return String.fromCharCode(...bytes);
 }
 
-// ---- parts of strings
-
 const strlen: KeyHandler = (call) => call.get(call.key(1), "value", (reply) => stringOf(reply)?.length ?? 0);
 
 const getrange: KeyHandler = (call) => {
-  const start = integer(call, 2);
-  const end = integer(call, 3);
+  // `Number` loses precision only far beyond the length of any string.
+  const start = Number(call.integer(2));
+  const end = Number(call.integer(3));
   return call.get(call.key(1), "value", (reply) => {
     const value = stringOf(reply) ?? NO_BYTES;
     const from = Math.max(0, start < 0 ? value.length + start : start);
@@ -329,65 +286,40 @@ const getrange: KeyHandler = (call) => {
   });
 };
 
-/** Parses an index. Precision is lost only far beyond the length of any string. */
-function integer(call: Call, index: number): number {
-  const value = parseInt64(call.word(index));
-  if (value === undefined) throw new CommandError(NOT_AN_INTEGER);
-  return Number(value);
-}
-
 const append: KeyHandler = (call, context) => {
   const more = call.args[2]!;
-  return edit(call, context, call.key(1), (held) => {
-    const value = held === undefined ? more : Buffer.concat([held.value, more]);
+  return edit(call, context, call.key(1), (stored) => {
+    const value = stored === undefined ? more : Buffer.concat([stored.value, more]);
     if (value.length > context.services.valueBytesMax) throw new CommandError(TOO_LONG);
-    return {
-      reply: value.length,
-      leave: { value, format: formatOf(value), expiresAt: held?.expiresAt ?? 0 },
-    };
+    return { reply: value.length, write: keepingTtl(stored, value) };
   });
 };
 
 const setrange: KeyHandler = (call, context) => {
   const key = call.key(1);
-  const offset = integer(call, 2);
+  const offset = Number(call.integer(2));
   const part = call.args[3]!;
   if (offset < 0) throw new CommandError("ERR offset is out of range");
-  return edit(call, context, key, (held) => {
-    const old = held?.value ?? NO_BYTES;
+  return edit(call, context, key, (stored) => {
+    const old = stored?.value ?? NO_BYTES;
     if (part.length === 0) return { reply: old.length };
     const length = Math.max(old.length, offset + part.length);
     if (length > context.services.valueBytesMax) throw new CommandError(TOO_LONG);
     const value = Buffer.alloc(length);
     value.set(old);
     value.set(part, offset);
-    return { reply: length, leave: { value, format: formatOf(value), expiresAt: held?.expiresAt ?? 0 } };
+    return { reply: length, write: keepingTtl(stored, value) };
   });
 };
 
-/** Handlers by command name. */
 export const STRING_COMMANDS: Readonly<Record<string, KeyHandler>> = {
-  ...{
-    get,
-    set,
-    setnx,
-    getset,
-    getdel,
-    getex,
-    mget,
-    mset,
-    msetnx,
-    incrbyfloat,
-    strlen,
-    getrange,
-    append,
-    setrange,
-  },
+  ...{ get, set, setnx, getset, getdel, getex, mget, mset, msetnx },
+  ...{ incrbyfloat, strlen, getrange, append, setrange },
   substr: getrange,
   setex: setWithTtl("ex", "setex"),
   psetex: setWithTtl("px", "psetex"),
   incr: add(() => 1n),
   decr: add(() => -1n),
-  incrby: add(integerArgument),
+  incrby: add((call) => call.integer(2)),
   decrby: add(negatedArgument),
 };

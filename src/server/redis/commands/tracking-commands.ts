@@ -4,9 +4,8 @@
 import { PREFIXES_MAX } from "../caching/tracking.ts";
 import type { Call } from "../call.ts";
 import type { Context } from "../context.ts";
-import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from "../protocol/errors.ts";
+import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern } from "../protocol/glob.ts";
-import { parseInt64 } from "../protocol/numbers.ts";
 import { MapReply, OK, type Reply, SetReply } from "../protocol/reply.ts";
 import type { Session, Tracking } from "../session.ts";
 
@@ -22,13 +21,13 @@ interface Options {
 /** CLIENT TRACKING ON|OFF with its options. */
 export async function tracking(call: Call, context: Context): Promise<Reply> {
   const options = optionsOf(call, context);
-  const mode = call.word(2).toLowerCase();
+  const mode = call.option(2);
   const { tracker } = context.services;
   if (mode === "off") tracker.turnOff(context.session);
   else if (mode === "on") {
-    const held = context.session.tracking;
-    checkModes(options, held);
-    const prefixes = options.isBroadcast ? prefixesOf(options, held) : [];
+    const current = context.session.tracking;
+    checkModes(options, current);
+    const prefixes = options.isBroadcast ? prefixesOf(options, current) : [];
     await tracker.turnOn(context.session, {
       ...options,
       prefixes,
@@ -48,14 +47,13 @@ function optionsOf(call: Call, { services }: Context): Options {
     redirect: 0,
     prefixes: [],
   };
-  for (let index = 3; index < call.args.length; index++) {
-    const word = call.word(index).toLowerCase();
-    const hasMore = index + 1 < call.args.length;
+  for (let index = 3; index < call.count; index++) {
+    const word = call.option(index);
+    const hasMore = index + 1 < call.count;
     if (word === "redirect" && hasMore) {
       if (options.redirect !== 0)
         throw new CommandError("ERR A client can only redirect to a single other client");
-      const id = parseInt64(call.word(++index));
-      if (id === undefined) throw new CommandError(NOT_AN_INTEGER);
+      const id = call.integer(++index);
       if (services.session(Number(id)) === undefined)
         throw new CommandError("ERR The client ID you want redirect to does not exist");
       options.redirect = Number(id);
@@ -72,28 +70,28 @@ function optionsOf(call: Call, { services }: Context): Options {
 }
 
 /** Checks that the options are compatible with each other and with the connection's current mode. */
-function checkModes(options: Options, held: Tracking | undefined): void {
+function checkModes(options: Options, current: Tracking | undefined): void {
   const refuse = (text: string): never => {
     throw new CommandError(`ERR ${text}`);
   };
   if (!options.isBroadcast && options.prefixes.length > 0)
     refuse("PREFIX option requires BCAST mode to be enabled");
-  if (held !== undefined && held.isBroadcast !== options.isBroadcast)
+  if (current !== undefined && current.isBroadcast !== options.isBroadcast)
     refuse(
       "You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with a different mode.",
     );
   if (options.isBroadcast && (options.isOptIn || options.isOptOut))
     refuse("OPTIN and OPTOUT are not compatible with BCAST");
   if (options.isOptIn && options.isOptOut) refuse("You can't specify both OPTIN mode and OPTOUT mode");
-  if ((options.isOptIn && held?.isOptOut) || (options.isOptOut && held?.isOptIn))
+  if ((options.isOptIn && current?.isOptOut) || (options.isOptOut && current?.isOptIn))
     refuse(
       "You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode.",
     );
 }
 
-/** The prefixes asked for now and before; `[""]` is every key. */
-function prefixesOf({ prefixes }: Options, held: Tracking | undefined): readonly string[] {
-  const before = held?.prefixes ?? [];
+/** Merges the requested BCAST prefixes with the connection's current ones. `[""]` matches every key. */
+function prefixesOf({ prefixes }: Options, current: Tracking | undefined): readonly string[] {
+  const before = current?.prefixes ?? [];
   // Check the count first, because the overlap check is quadratic.
   if (before.length + prefixes.length > PREFIXES_MAX)
     throw new CommandError(`ERR a connection may have at most ${PREFIXES_MAX} prefixes`);
@@ -114,49 +112,44 @@ function prefixesOf({ prefixes }: Options, held: Tracking | undefined): readonly
   return all.length === 0 ? [""] : all;
 }
 
-/** CLIENT CACHING YES|NO: the next command is an exception. */
+/** CLIENT CACHING YES|NO: overrides the OPTIN or OPTOUT default for the connection's next command. */
 export function caching(call: Call, { session }: Context): Reply {
-  const { tracking: held } = session;
-  if (held === undefined)
+  const { tracking: current } = session;
+  if (current === undefined)
     throw new CommandError(
       "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled",
     );
-  const word = call.word(2).toLowerCase();
+  const word = call.option(2);
   if (word !== "yes" && word !== "no") throw new CommandError(SYNTAX_ERROR);
-  if (word === "yes" && !held.isOptIn)
+  if (word === "yes" && !current.isOptIn)
     throw new CommandError("ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode.");
-  if (word === "no" && !held.isOptOut)
+  if (word === "no" && !current.isOptOut)
     throw new CommandError("ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.");
-  held.isExcepted = true;
+  current.isExcepted = true;
   return OK;
 }
 
 /** CLIENT GETREDIR: the redirect target's ID; 0 without a redirect, -1 without tracking. */
-export function redirection({ tracking: held }: Session): number {
-  return held === undefined ? -1 : held.redirect;
+export function redirection({ tracking: current }: Session): number {
+  return current === undefined ? -1 : current.redirect;
 }
 
-/** CLIENT TRACKINGINFO. */
 export function trackingInfo(session: Session): Reply {
-  const { tracking: held } = session;
-  const flags = [held === undefined ? "off" : "on"];
-  if (held?.isBroadcast) flags.push("bcast");
-  if (held?.isOptIn) flags.push("optin");
-  if (held?.isOptIn && held.isExcepted) flags.push("caching-yes");
-  if (held?.isOptOut) flags.push("optout");
-  if (held?.isOptOut && held.isExcepted) flags.push("caching-no");
-  if (held?.skipsOwn) flags.push("noloop");
-  if (held?.isRedirectBroken) flags.push("broken_redirect");
-  const prefixes = (held?.prefixes ?? []).map((prefix) => Buffer.from(prefix, "latin1"));
-  return new MapReply([
-    ...["flags", new SetReply(flags)],
-    ...["redirect", redirection(session)],
-    ...["prefixes", prefixes],
-  ]);
+  const { tracking: current } = session;
+  const flags = [current === undefined ? "off" : "on"];
+  if (current?.isBroadcast) flags.push("bcast");
+  if (current?.isOptIn) flags.push("optin");
+  if (current?.isOptIn && current.isExcepted) flags.push("caching-yes");
+  if (current?.isOptOut) flags.push("optout");
+  if (current?.isOptOut && current.isExcepted) flags.push("caching-no");
+  if (current?.skipsOwn) flags.push("noloop");
+  if (current?.isRedirectBroken) flags.push("broken_redirect");
+  const prefixes = (current?.prefixes ?? []).map((prefix) => Buffer.from(prefix, "latin1"));
+  return new MapReply(["flags", new SetReply(flags), "redirect", redirection(session), "prefixes", prefixes]);
 }
 
 /** The tracking letters in the `flags` field of CLIENT INFO. */
-export function trackingFlags({ tracking: held }: Session): string {
-  if (held === undefined) return "";
-  return `t${held.isRedirectBroken ? "R" : ""}${held.isBroadcast ? "B" : ""}`;
+export function trackingFlags({ tracking: current }: Session): string {
+  if (current === undefined) return "";
+  return `t${current.isRedirectBroken ? "R" : ""}${current.isBroadcast ? "B" : ""}`;
 }

@@ -18,7 +18,7 @@ import { type CommandSpec, isWrite, keyIndexes } from "../protocol/command-table
 import { CommandError, errorOf } from "../protocol/errors.ts";
 import { bytesOf, ErrorReply, NULL_ARRAY, OK, REPLY_BYTES_MAX, type Reply } from "../protocol/reply.ts";
 import { keyIn, keyOf } from "../protocol/values.ts";
-import type { Queued } from "../session.ts";
+import { endTransaction, type Queued } from "../session.ts";
 
 /** A transaction whose commands complete synchronously yields to the event loop after this long. */
 const BLOCKING_MS_MAX = 5;
@@ -41,16 +41,9 @@ const multi: Handler = (_call, { session }) => {
   return OK;
 };
 
-function endTransaction({ session }: Context): void {
-  session.queue = undefined;
-  session.queueBytes = 0;
-  session.isQueueBroken = false;
-  session.watched.clear();
-}
-
-const discard: Handler = (_call, context) => {
-  if (context.session.queue === undefined) throw new CommandError("ERR DISCARD without MULTI");
-  endTransaction(context);
+const discard: Handler = (_call, { session }) => {
+  if (session.queue === undefined) throw new CommandError("ERR DISCARD without MULTI");
+  endTransaction(session);
   return OK;
 };
 
@@ -82,9 +75,9 @@ export function transactionCommands(
     const { queue, isQueueBroken } = session;
     if (queue === undefined) throw new CommandError("ERR EXEC without MULTI");
     const watched = new Map(session.watched);
-    endTransaction(context);
+    endTransaction(session);
     if (isQueueBroken) return new ErrorReply("EXECABORT Transaction discarded because of previous errors.");
-    return new Transaction({ queue, watched, keyspace: call.keyspace, context, handlerOf }).run();
+    return runTransaction({ queue, watched, keyspace: call.keyspace, context, handlerOf });
   };
   return { multi, discard, watch, unwatch, exec };
 }
@@ -123,128 +116,91 @@ function runOne(
   });
 }
 
-interface TransactionParts {
+interface Transaction {
   readonly queue: readonly Queued[];
-  /** Versions of the watched keys. */
+  /** The version of each key at the time of WATCH; 0 for a key that was absent. */
   readonly watched: ReadonlyMap<string, number>;
-  /** The connection's keyspace. */
   readonly keyspace: Keyspace;
   readonly context: Context;
   readonly handlerOf: (spec: CommandSpec) => Handler;
 }
 
-class Transaction {
-  readonly #queue: readonly Queued[];
-  readonly #watched: ReadonlyMap<string, number>;
-  readonly #keyspace: Keyspace;
-  readonly #context: Context;
-  readonly #handlerOf: (spec: CommandSpec) => Handler;
+async function runTransaction(transaction: Transaction): Promise<Reply> {
+  const { queue, watched, context } = transaction;
+  if (context.services.isCluster && slotCount(transaction) > 1)
+    return new ErrorReply("CROSSSLOT Keys in request don't hash to the same slot");
+  const written = keysOf(queue.filter(mayWrite));
+  const used = new Set([...keysOf(queue), ...watched.keys()]).size;
+  const canCommit = written.length <= 1 || canWriteSeveral(context.services, used);
+  const isFlush = queue.some(({ spec }) => ["flushall", "flushdb"].includes(spec.name));
+  if (canCommit && !isFlush) return runAtomic(transaction, written);
+  if (watched.size > 0)
+    return new ErrorReply("EXECABORT a transaction that watches keys cannot remove all, or use so many keys");
+  return (await runWhere(transaction, () => true)).items;
+}
 
-  constructor({ queue, watched, keyspace, context, handlerOf }: TransactionParts) {
-    this.#queue = queue;
-    this.#watched = watched;
-    this.#keyspace = keyspace;
-    this.#context = context;
-    this.#handlerOf = handlerOf;
+/** A script's writes are known only after it has run, so a script counts as writing all its keys. */
+function mayWrite({ spec }: Queued): boolean {
+  return isWrite(spec) || (spec.keyCountAt !== 0 && !spec.isReadOnly);
+}
+
+function keyArguments(commands: readonly Queued[]): readonly Buffer[] {
+  return commands.flatMap(({ spec, request }) => keyIndexes(spec, request).map((index) => request.at(index)));
+}
+
+/** The commands' distinct keys. An invalid key is skipped: its command fails as it would outside MULTI. */
+function keysOf(commands: readonly Queued[]): readonly string[] {
+  return [...new Set(keyArguments(commands).flatMap((bytes) => keyIn(bytes) ?? []))];
+}
+
+/** Counts the distinct slots of the keys that the transaction reads, writes or watches. */
+function slotCount({ queue, watched }: Transaction): number {
+  const keys = [...watched.keys(), ...keyArguments(queue).map((bytes) => bytes.toString("utf8"))];
+  return new Set(keys.map(slotOfKey)).size;
+}
+
+/** Runs the key commands atomically, then the commands with side effects, once. */
+async function runAtomic(transaction: Transaction, writes: readonly string[]): Promise<Reply> {
+  const { keyspace, context, watched } = transaction;
+  const outcome = await runAtomically({
+    ...{ keyspace, context, watched, writes },
+    run: (view, frozen) => runWhere({ ...transaction, keyspace: view, context: frozen }, isOnKeys),
+  });
+  switch (outcome.kind) {
+    case "done":
+      return (await runWhere(transaction, (queued) => !isOnKeys(queued), outcome.result)).items;
+    case "changed":
+      return NULL_ARRAY;
+    case "failed":
+      return errorOf(outcome.failure, writes.length > 0);
+    default:
+      return new ErrorReply("BUSY Others changed the keys of the transaction too often meanwhile");
   }
+}
 
-  async run(): Promise<Reply> {
-    if (this.#context.services.isCluster && this.#slotCount() > 1)
-      return new ErrorReply("CROSSSLOT Keys in request don't hash to the same slot");
-    const written = this.#writtenKeys();
-    const used = new Set([...this.#keys(() => true), ...this.#watched.keys()]).size;
-    const canCommit = written.length <= 1 || canWriteSeveral(this.#context.services, used);
-    const isAtomic = canCommit && !this.#touchesAllKeys();
-    if (isAtomic) return this.#runAtomic(written);
-    if (this.#watched.size > 0)
-      return new ErrorReply(
-        "EXECABORT a transaction that watches keys cannot remove all, or use so many keys",
-      );
-    const replies = new Replies();
-    await this.#runWhere(() => true, this.#keyspace, this.#context, replies);
-    return replies.items;
-  }
-
-  /** Keys that the commands write. An invalid key is skipped: its command fails as it would outside MULTI. */
-  #writtenKeys(): readonly string[] {
-    // A script's writes are known only after it has run, so assume that it writes all its keys.
-    return this.#keys((spec) => isWrite(spec) || (spec.keyCountAt !== 0 && !spec.isReadOnly));
-  }
-
-  /** The keys of the matching commands. */
-  #keys(isMatch: (spec: CommandSpec) => boolean): readonly string[] {
-    const keys = new Set<string>();
-    for (const { spec, request } of this.#queue) {
-      if (!isMatch(spec)) continue;
-      for (const index of keyIndexes(spec, request)) {
-        const key = keyIn(request.at(index));
-        if (key !== undefined) keys.add(key);
-      }
+/** Runs the transaction's matching commands in order, and adds their replies to `replies`. */
+async function runWhere(
+  { queue, handlerOf, keyspace, context }: Transaction,
+  isMatch: (queued: Queued) => boolean,
+  replies = new Replies(),
+): Promise<Replies> {
+  let sinceMs = readNow().monoMs;
+  for (const [index, queued] of queue.entries()) {
+    if (!isMatch(queued)) continue;
+    if (readNow().monoMs - sinceMs > BLOCKING_MS_MAX) {
+      await new Promise((resolve) => setImmediate(resolve));
+      sinceMs = readNow().monoMs;
     }
-    return [...keys];
+    replies.set(index, await runOne(queued, handlerOf(queued.spec), keyspace, context));
   }
-
-  /** How many slots its keys are in, those that are read or watched included. */
-  #slotCount(): number {
-    const slots = new Set<number>([...this.#watched.keys()].map(slotOfKey));
-    for (const { spec, request } of this.#queue)
-      for (const index of keyIndexes(spec, request)) slots.add(slotOfKey(request.at(index).toString("utf8")));
-    return slots.size;
-  }
-
-  #touchesAllKeys(): boolean {
-    return this.#queue.some(({ spec }) => ["flushall", "flushdb"].includes(spec.name));
-  }
-
-  /** Runs the key commands atomically, then the commands with side effects, once. */
-  async #runAtomic(writes: readonly string[]): Promise<Reply> {
-    const outcome = await runAtomically({
-      ...{ keyspace: this.#keyspace, context: this.#context, watched: this.#watched, writes },
-      run: async (view, context) => {
-        const replies = new Replies();
-        await this.#runWhere(isOnKeys, view, context, replies);
-        return replies;
-      },
-    });
-    switch (outcome.kind) {
-      case "done":
-        await this.#runWhere((queued) => !isOnKeys(queued), this.#keyspace, this.#context, outcome.result);
-        return outcome.result.items;
-      case "changed":
-        return NULL_ARRAY;
-      case "failed":
-        return errorOf(outcome.failure, writes.length > 0);
-      default:
-        return new ErrorReply("BUSY Others changed the keys of the transaction too often meanwhile");
-    }
-  }
-
-  /** Runs the matching commands in order. */
-  async #runWhere(
-    isMatch: (queued: Queued) => boolean,
-    keyspace: Keyspace,
-    context: Context,
-    replies: Replies,
-  ): Promise<void> {
-    let sinceMs = readNow().monoMs;
-    for (const [index, queued] of this.#queue.entries()) {
-      if (!isMatch(queued)) continue;
-      if (readNow().monoMs - sinceMs > BLOCKING_MS_MAX) {
-        await new Promise((resolve) => setImmediate(resolve));
-        sinceMs = readNow().monoMs;
-      }
-      replies.set(index, await runOne(queued, this.#handlerOf(queued.spec), keyspace, context));
-    }
-  }
+  return replies;
 }
 
 function isOnKeys({ spec }: Queued): boolean {
   return !SIDE_EFFECT_COMMANDS.has(spec.container);
 }
 
-/**
- * A transaction's replies by command index, set in any order. Replies beyond the size limit become errors.
- */
+/** A transaction's replies by command index, set in any order. Replies over the size limit become errors. */
 class Replies {
   readonly items: Reply[] = [];
   #bytes = 0;

@@ -2,48 +2,45 @@
 // replies to COMMAND and COMMAND DOCS, the checks before a command runs, and which commands of a connection
 // may run concurrently. Names, numbers and summaries are those of Redis 7.0, with additions from 7.2.
 
-/** One command, or a subcommand: OBJECT ENCODING is one of its own, with its own keys. */
+/** The specification of a command or subcommand. A subcommand such as OBJECT ENCODING has its own. */
 export interface CommandSpec {
-  /** In lower case; of a subcommand both words, as in `object|encoding`. */
+  /** The lower-case name. A subcommand's name has both words, as in `object|encoding`. */
   readonly name: string;
-  /** The first word alone. */
+  /** The top-level command's name: `object` for `object|encoding`, `get` for `get`. */
   readonly container: string;
   /** The exact number of arguments, including the name; if negative, the minimum. */
   readonly arity: number;
   readonly flags: readonly string[];
-  /**
-   * First and last key and the distance between two, counting the command's own name as 0; all 0 for commands
-   * without keys; `lastKey` -1 is the last argument.
-   */
+  /** Key positions as in COMMAND INFO: the name is argument 0, -1 the last argument; all 0 without keys. */
   readonly firstKey: number;
   readonly lastKey: number;
   readonly keyStep: number;
-  /** Index of the argument that says how many keys follow it; 0 when none does. */
+  /** Index of the `numkeys` argument, as in EVAL; 0 if the command has none. */
   readonly keyCountAt: number;
   /** Redis' key specification flags: one entry for all keys, or one per key. */
   readonly keyAccess: readonly string[];
-  /** Hints for clients of clusters. */
+  /** Redis' command tips, which tell cluster clients how to route the command and merge its replies. */
   readonly tips: readonly string[];
   readonly group: string;
   readonly since: string;
   readonly summary: string;
   /** Subcommands by their second word. */
   readonly subcommands: ReadonlyMap<string, CommandSpec>;
-  /** Whether it only reads: what it reads may be cached by a client. */
+  /** Whether the command only reads, so that a tracking client may cache the reply. */
   readonly isReadOnly: boolean;
-  /** Whether its first argument, and no other, is a key. */
+  /** Whether the command's only key is its first argument. */
   readonly hasOneKey: boolean;
 }
 
 /** The arguments of a request, the command's name included. */
 export interface Arguments {
   readonly length: number;
-  /** An argument as text. It must be there. */
+  /** Returns an argument as text. The index must be less than `length`. */
   text(index: number): string;
 }
 
-// name and subcommand | arity | flags | first key, last key, step, or index of the key count | key access
-// | tips | group | since | summary
+// One command per line, with these columns: name and subcommand | arity | flags | key positions (first, last,
+// step, or the index of `numkeys`) | key access flags | tips | group | since | summary
 const LINES = `
 append|3|write denyoom fast|1 1 1|RW insert||string|2.0.0|Append a value to a key
 asking|1|fast|0 0 0|||cluster|3.0.0|Sent by cluster clients after an -ASK redirect
@@ -185,17 +182,9 @@ watch|-2|noscript loading stale fast allow_busy|1 -1 1|RO||transactions|2.2.0|Wa
 const NO_SUBCOMMANDS: ReadonlyMap<string, CommandSpec> = new Map();
 
 function parseLine(line: string): CommandSpec {
-  const [
-    names = "",
-    arity = "",
-    flagText = "",
-    keys = "",
-    access = "",
-    tips = "",
-    group = "",
-    since = "",
-    summary = "",
-  ] = line.split("|");
+  const columns = line.split("|");
+  const [names = "", arity = "", flagText = "", keys = "", access = "", tips = ""] = columns;
+  const [group = "", since = "", summary = ""] = columns.slice(6);
   const keyCountAt = keys.startsWith("numkeys") ? Number(keys.slice("numkeys ".length)) : 0;
   const [firstKey = 0, lastKey = 0, keyStep = 0] = keyCountAt > 0 ? [] : keys.split(" ").map(Number);
   const flags = wordsOf(flagText);
@@ -218,7 +207,7 @@ function wordsOf(text: string): readonly string[] {
   return text === "" ? [] : text.split(" ");
 }
 
-/** Every command, by name; subcommands are within theirs. */
+/** The top-level commands by name. Each holds its own subcommands. */
 export const COMMANDS: ReadonlyMap<string, CommandSpec> = commandsIn(LINES);
 
 function commandsIn(text: string): ReadonlyMap<string, CommandSpec> {
@@ -237,7 +226,7 @@ function commandsIn(text: string): ReadonlyMap<string, CommandSpec> {
   return commands;
 }
 
-/** The command or subcommand that a request names, whatever the case; `undefined` for none. */
+/** Looks up a request's command or subcommand, ignoring case. Returns `undefined` if it is unknown. */
 export function specOf(request: Arguments): CommandSpec | undefined {
   if (request.length === 0) return undefined;
   const command = COMMANDS.get(request.text(0).toLowerCase());
@@ -245,7 +234,7 @@ export function specOf(request: Arguments): CommandSpec | undefined {
   return command.subcommands.get(request.text(1).toLowerCase());
 }
 
-/** Whether a request of so many arguments, the name included, fits the command. */
+/** Whether `count` arguments, including the command name, satisfy the command's arity. */
 export function fitsArity({ arity }: CommandSpec, count: number): boolean {
   return arity >= 0 ? count === arity : count >= -arity;
 }
@@ -267,7 +256,6 @@ export function keyIndexes(spec: CommandSpec, request: Arguments): number[] {
   return indexes;
 }
 
-/** Whether the command may change keys. */
 export function isWrite(spec: CommandSpec): boolean {
   return spec.flags.includes("write");
 }

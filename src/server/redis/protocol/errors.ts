@@ -12,12 +12,22 @@ export const NOT_AN_INTEGER = "ERR value is not an integer or out of range";
 export const NOT_A_FLOAT = "ERR value is not a valid float";
 export const WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value";
 export const NO_SUCH_DATABASE = "ERR DB index is out of range";
-export const OVERFLOW = "ERR increment or decrement would overflow";
 export const TOO_LONG = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
 
-/** The error of commands on keys after a client has selected another database than 0. */
+/** The error for a key command on a connection that has selected a database other than 0. */
 export function inNoDatabase(index: bigint): ErrorReply {
   return new ErrorReply(`${NO_SUCH_DATABASE}: this connection selected ${index}, and there is only 0`);
+}
+
+/** Converts a {@link CommandError} into its error reply. Rethrows any other error, which is a bug. */
+export function replyToError(error: unknown): ErrorReply {
+  if (!(error instanceof CommandError)) throw error;
+  return new ErrorReply(error.message);
+}
+
+/** Builds a failure that arises in the Redis server, not in the core, and has written nothing. */
+export function localFailure(code: Failure["code"], message: string): Failure {
+  return { kind: "failed", id: 0, code, message, applied: "no", elsewhere: false };
 }
 
 /** Converts a failure of the core into a Redis error reply. */
@@ -25,13 +35,9 @@ export function errorOf(failure: Failure, isWrite: boolean): ErrorReply {
   const appliedNote = failure.applied === "maybe" ? "; the write may have been applied" : "";
   switch (failure.code) {
     case "ERR_NO_QUORUM":
-      return new ErrorReply(
-        isWrite && failure.applied === "no"
-          ? "NOREPLICAS Not enough good replicas to write."
-          : isWrite
-            ? `TIMEOUT Not enough replicas answered${appliedNote}`
-            : "CLUSTERDOWN Not enough replicas of the key can be reached",
-      );
+      if (!isWrite) return new ErrorReply("CLUSTERDOWN Not enough replicas of the key can be reached");
+      if (failure.applied === "no") return new ErrorReply("NOREPLICAS Not enough good replicas to write.");
+      return new ErrorReply(`TIMEOUT Not enough replicas answered${appliedNote}`);
     case "ERR_TIMEOUT":
       return new ErrorReply(`TIMEOUT ${failure.message}${appliedNote}`);
     case "ERR_OVERLOADED":
@@ -45,15 +51,11 @@ export function errorOf(failure: Failure, isWrite: boolean): ErrorReply {
   }
 }
 
-/** The error of a request whose number of arguments does not fit. */
 export function wrongArity(name: string): ErrorReply {
   return new ErrorReply(`ERR wrong number of arguments for '${name}' command`);
 }
 
-/**
- * The error of a request that names no command, or no subcommand, here; quotes the arguments as Redis does,
- * up to 128 characters.
- */
+/** The error for an unknown command or subcommand. Like Redis, it quotes 128 characters of the arguments. */
 export function unknownCommand(args: readonly Uint8Array[]): ErrorReply {
   const name = latin1(args[0]!, 128);
   if (COMMANDS.has(name.toLowerCase()))

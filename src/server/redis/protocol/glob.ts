@@ -16,7 +16,7 @@ export function checkPattern(bytes: Uint8Array): void {
   );
 }
 
-/** Whether a text matches a pattern. */
+/** A compiled glob pattern: returns whether the text matches. */
 export type Glob = (text: string) => boolean;
 
 /** A pattern element: a literal character, `?`, `*` or a character class. */
@@ -34,7 +34,7 @@ export function globOf(pattern: string): Glob {
   return (text) => matches(tokens, text);
 }
 
-/** {@link globOf}, for a single text. */
+/** Compiles a pattern and matches one text. Use {@link globOf} to match many texts. */
 export function matchesGlob(pattern: string, text: string): boolean {
   return matches(tokensOf(pattern), text);
 }
@@ -87,14 +87,14 @@ function tokensOf(pattern: string): readonly Token[] {
 }
 
 class CharacterClass {
-  /** Where its bracket closes, or the pattern ends. */
+  /** Index of the class's closing bracket in the pattern, or the pattern's length if it is missing. */
   readonly end: number;
   readonly #isNegated: boolean;
-  /** First and last characters of its ranges, in turn. */
+  /** The class's ranges as a flat list: first character, last character, first, last, ... */
   readonly #ranges: string[] = [];
   readonly #known = new Map<string, boolean>();
 
-  /** @param from Where it begins in the pattern, behind its bracket. */
+  /** @param from Index in the pattern just after the opening bracket. */
   constructor(pattern: string, from: number) {
     let at = from;
     this.#isNegated = pattern[at] === "^";

@@ -1,19 +1,27 @@
 // Numbers as Redis parses and prints them: 64-bit integers in canonical form, and decimal fractions.
 // Fractions are added exactly and rounded to 17 digits, which matches Redis' long doubles for typical sums.
 
+import { CommandError, NOT_AN_INTEGER } from "./errors.ts";
+
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
 
-/** Whether the sum or product still is a signed 64-bit integer. */
 export function isInt64(value: bigint): boolean {
   return value >= INT64_MIN && value <= INT64_MAX;
 }
 
-/** A signed 64-bit integer as `string2ll` reads it: no spaces, no plus, no leading zeros. */
+/** Parses a signed 64-bit integer like Redis' `string2ll`: no spaces, plus sign or leading zeros. */
 export function parseInt64(text: string): bigint | undefined {
   if (!/^(?:0|-?[1-9]\d{0,18})$/.test(text)) return undefined;
   const value = BigInt(text);
   return isInt64(value) ? value : undefined;
+}
+
+/** Like {@link parseInt64}, but throws Redis' "not an integer" error for invalid text. */
+export function requireInt64(text: string): bigint {
+  const value = parseInt64(text);
+  if (value === undefined) throw new CommandError(NOT_AN_INTEGER);
+  return value;
 }
 
 /** A decimal number: `units` / 10^`scale`. */
@@ -28,7 +36,7 @@ const SCALE_MAX = 17;
 const EXPONENT_MAX = 4932;
 const DECIMAL = /^([+-]?)(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d{1,5}))?$/;
 
-/** A decimal number, "infinite" where Redis would read infinity, `undefined` for anything else. */
+/** Parses a decimal number. Returns "infinite" where Redis reads infinity, `undefined` for invalid text. */
 export function parseDecimal(text: string): Decimal | "infinite" | undefined {
   if (text.length > 256) return undefined;
   if (/^[+-]?inf(?:inity)?$/i.test(text)) return "infinite";
@@ -44,7 +52,6 @@ export function parseDecimal(text: string): Decimal | "infinite" | undefined {
   return scale >= 0 ? { units, scale } : { units: units * 10n ** BigInt(-scale), scale: 0 };
 }
 
-/** The exact sum. */
 export function addDecimals(a: Decimal, b: Decimal): Decimal {
   const scale = Math.max(a.scale, b.scale);
   const units = a.units * 10n ** BigInt(scale - a.scale) + b.units * 10n ** BigInt(scale - b.scale);

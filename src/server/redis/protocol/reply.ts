@@ -1,7 +1,7 @@
 // Reply values and their serialization as RESP2 or RESP3. A reply is independent of the protocol version. The
 // writer gets the version with each reply, because HELLO may change it between two pipelined replies.
 
-/** A line of status, such as OK. It must hold no line end: a script's status goes through `statusLine`. */
+/** A RESP simple string, such as OK. The text must not contain CR or LF; scripts use `statusLine`. */
 export class Simple {
   readonly text: string;
   constructor(text: string) {
@@ -9,7 +9,7 @@ export class Simple {
   }
 }
 
-/** An error: its code in capitals, then words. Line ends in it become spaces. */
+/** A RESP error: an upper-case code, then the message. CR and LF are sent as spaces. */
 export class ErrorReply {
   readonly text: string;
   constructor(text: string) {
@@ -17,7 +17,7 @@ export class ErrorReply {
   }
 }
 
-/** Keys and values in turn: a map in RESP3, a flat array in RESP2. */
+/** Alternating keys and values: a map in RESP3, a flat array in RESP2. */
 export class MapReply {
   readonly items: readonly Reply[];
   constructor(items: readonly Reply[]) {
@@ -100,13 +100,17 @@ export type Reply =
 
 export type Protocol = 2 | 3;
 
+/** The reply to TIME: Unix seconds, and the microseconds within that second. */
+export function timeReply(nowMs: number): Reply {
+  const microseconds = Math.floor(nowMs * 1000);
+  const seconds = Math.floor(microseconds / 1_000_000);
+  return [String(seconds), String(microseconds - seconds * 1_000_000)];
+}
+
 /** Maximum size of one reply. A larger one is refused while it is being built. */
 export const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 
-/**
- * Overhead per element: its RESP header and part of its memory. Half of this would underestimate lists of
- * numbers.
- */
+/** Estimated overhead per reply element (RESP header and memory). 8 would underestimate lists of numbers. */
 const ELEMENT_BYTES = 16;
 
 /** Estimates a reply's size, serialized and in memory. Traverses the whole reply. */
@@ -144,18 +148,16 @@ const COMMA = 44;
 const CR = 13;
 const LF = 10;
 const FIRST_BYTES = 16 * 1024;
-/** Up to here a loop is faster than a call into the runtime. */
+/** Up to this length, copying bytes in a loop is faster than calling a native `Buffer` method. */
 const LOOP_BYTES_MAX = 48;
 const EMPTY = Buffer.alloc(0);
 
-/**
- * Serializes replies into a growing buffer. The caller must bound it by checking {@link ReplyWriter.length}.
- */
+/** Serializes replies into a growing buffer. The caller must bound the buffer by checking `length`. */
 export class ReplyWriter {
   #buffer: Buffer = EMPTY;
   #length = 0;
 
-  /** Bytes written and not taken. */
+  /** Number of bytes written since the last {@link ReplyWriter.take}. */
   get length(): number {
     return this.#length;
   }
@@ -163,25 +165,20 @@ export class ReplyWriter {
   /** Returns the bytes written since the last call. The caller takes ownership. */
   take(): Buffer {
     const taken = this.#buffer.subarray(0, this.#length);
-    // What is left of the buffer serves the next replies.
+    // Reuse the rest of the buffer for the next replies, if more than 1 KiB is left.
     this.#buffer = this.#buffer.length - this.#length > 1024 ? this.#buffer.subarray(this.#length) : EMPTY;
     this.#length = 0;
     return taken;
   }
 
   write(reply: Reply, protocol: Protocol): void {
-    if (reply === null) this.#nil(protocol);
+    if (reply === null) this.#raw(protocol === 3 ? NULL_BYTES : NIL_BYTES);
     else if (reply instanceof Uint8Array) this.#bulk(reply);
     else if (typeof reply === "number" || typeof reply === "bigint") this.#line(COLON, String(reply));
     else if (typeof reply === "string") this.#bulkText(reply);
     else if (reply === OK) this.#raw(OK_BYTES);
     else if (Array.isArray(reply)) this.#aggregate(STAR, reply as readonly Reply[], protocol);
     else this.#special(reply as Exclude<Reply, readonly Reply[]>, protocol);
-  }
-
-  /** Appends already serialized replies. */
-  raw(bytes: Uint8Array): void {
-    this.#raw(bytes);
   }
 
   #special(reply: Exclude<Reply, readonly Reply[]>, protocol: Protocol): void {
@@ -198,10 +195,6 @@ export class ReplyWriter {
     else if (reply instanceof SetReply && protocol === 3) this.#aggregate(TILDE, reply.items, protocol);
     else if (reply instanceof PushReply && protocol === 3) this.#aggregate(GREATER, reply.items, protocol);
     else this.#aggregate(STAR, (reply as MapReply | SetReply | PushReply).items, protocol);
-  }
-
-  #nil(protocol: Protocol): void {
-    this.#raw(protocol === 3 ? NULL_BYTES : NIL_BYTES);
   }
 
   #aggregate(type: number, items: readonly Reply[], protocol: Protocol, count = items.length): void {
@@ -236,7 +229,7 @@ export class ReplyWriter {
     this.#length = at + 2;
   }
 
-  /** A type, a text and the line's end. */
+  /** Writes one RESP line: the type byte, the text and CRLF. */
   #line(type: number, text: string): void {
     const { length } = text;
     this.#reserve(3 * length + 3);
@@ -244,7 +237,7 @@ export class ReplyWriter {
     let at = this.#length;
     buffer[at++] = type;
     if (length <= LOOP_BYTES_MAX && type !== MINUS && type !== PLUS) {
-      // Digits.
+      // Lines other than errors and simple strings hold numbers, which are ASCII.
       for (let index = 0; index < length; index++) buffer[at + index] = text.charCodeAt(index);
       at += length;
     } else {

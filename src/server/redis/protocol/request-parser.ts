@@ -14,17 +14,14 @@
 
 import { Request } from "./request.ts";
 
-/** Size limits for one request. */
 export interface RequestLimits {
-  /** Arguments of one request, its name included. */
+  /** Maximum number of arguments, including the command name. */
   readonly argumentsMax: number;
-  /** Bytes of one argument. */
   readonly argumentBytesMax: number;
-  /** Bytes of one request, all of it. */
   readonly requestBytesMax: number;
   /**
-   * A request beyond the two limits above is skipped while its arguments have at most so many bytes each.
-   * @default 0: it is an error
+   * A request that exceeds a byte limit is skipped instead of failing the connection, if no argument is
+   * larger than this. The default, 0, makes every oversized request a protocol error.
    */
   readonly skippedBytesMax?: number;
 }
@@ -35,7 +32,7 @@ export interface RequestLimits {
  * line that begins with one of these words.
  */
 const HTTP_WORDS = new Set(["post", "host:"]);
-/** A line without an end is refused past this, be it an inline command or a length. */
+/** Maximum length of an inline command or a length line. A longer line is a protocol error. */
 export const INLINE_BYTES_MAX = 64 * 1024;
 
 /** A protocol error. `message` is Redis' text without the "Protocol error: " prefix. */
@@ -47,14 +44,14 @@ export class RequestError {
   }
 }
 
-/** Stands for a request that was skipped for its size. */
+/** Returned by the parser in place of a request that it skipped for exceeding the size limits. */
 export const OVERSIZED = Symbol("oversized");
 
 const LF = 10;
 const CR = 13;
 const STAR = 42;
 const DOLLAR = 36;
-/** Digits of a length: more cannot be one. */
+/** Maximum number of digits in a RESP length or argument count. */
 const LENGTH_DIGITS_MAX = 10;
 const EMPTY = Buffer.alloc(0);
 
@@ -65,17 +62,15 @@ export class RequestParser {
   #buffer: Buffer = EMPTY;
   #start = 0;
   #end = 0;
-  /** Where to go on parsing; `#start <= #position <= #end`. */
+  /** Offset in `#buffer` of the next byte to parse; `#start <= #position <= #end`. */
   #position = 0;
-  /**
-   * Whether `#buffer` is this parser's own, with room to append; otherwise it is a chunk that was handed in.
-   */
+  /** Whether the parser allocated `#buffer` and may append to it. Otherwise it is a chunk from the socket. */
   #isOwn = false;
-  /** Arguments of the request that are still to come; 0 between requests. */
+  /** Number of arguments of the current request that are not parsed yet; 0 between requests. */
   #missing = 0;
   /** Length of the argument that is being read; -1 when its header is next. */
   #length = -1;
-  /** Starts and ends of the arguments found, relative to `#start`. */
+  /** Start and end offsets of the arguments parsed so far, relative to `#start`. */
   #bounds: number[] = [];
   /** Whether the request is too large; `#length` then counts down as its bytes are dropped. */
   #isSkipping = false;
@@ -85,12 +80,12 @@ export class RequestParser {
     this.#limits = limits;
   }
 
-  /** Applies from the next length on. The connection raises its limits after authentication. */
+  /** Changes the limits for input not yet parsed. A connection raises its limits after authentication. */
   set limits(limits: RequestLimits) {
     this.#limits = limits;
   }
 
-  /** Bytes that have arrived and are part of no request that was taken. */
+  /** Number of bytes received and not yet parsed. */
   get pendingBytes(): number {
     return this.#end - this.#position;
   }
@@ -109,24 +104,18 @@ export class RequestParser {
     this.#append(chunk);
   }
 
-  /** The next request (it stays valid), {@link OVERSIZED}, an error, or `undefined` until more bytes come. */
+  /** Returns the next request, `OVERSIZED`, a protocol error, or `undefined` if it needs more input. */
   next(): Request | typeof OVERSIZED | RequestError | undefined {
     if (this.#error !== undefined) return this.#error;
-    for (;;) {
-      if (this.#missing === 0) {
-        if (this.#position === this.#end) return undefined;
-        const request = this.#buffer[this.#position] === STAR ? this.#header() : this.#inline();
-        if (request !== CONTINUE) return request;
-        continue;
-      }
-      const request = this.#arguments();
-      return request;
+    while (this.#missing === 0) {
+      if (this.#position === this.#end) return undefined;
+      const request = this.#buffer[this.#position] === STAR ? this.#header() : this.#inline();
+      if (request !== CONTINUE) return request;
     }
+    return this.#arguments();
   }
 
-  // ---- arrays of bulk strings
-
-  /** The `*<count>` line. */
+  /** Parses the `*<count>` line that starts a request. */
   #header(): typeof CONTINUE | RequestError | undefined {
     const lineEnd = this.#lineEnd("too big mbulk count string");
     if (typeof lineEnd !== "number") return lineEnd;
@@ -173,7 +162,7 @@ export class RequestParser {
     return request;
   }
 
-  /** Drops what has arrived of the argument. Returns whether that was all of it, with its line end. */
+  /** Discards the received bytes of an oversized argument. Returns true once its CRLF is discarded too. */
   #skipArgument(): boolean {
     const dropped = Math.min(this.#length, this.#end - this.#position);
     this.#length -= dropped;
@@ -188,7 +177,7 @@ export class RequestParser {
     return isWhole;
   }
 
-  /** The `$<length>` line. */
+  /** Parses the `$<length>` line that precedes an argument. */
   #bulkHeader(): typeof CONTINUE | RequestError | undefined {
     const first = this.#buffer[this.#position]!;
     if (first !== DOLLAR) return this.#fail(`expected '$', got '${printable(first)}'`);
@@ -208,7 +197,7 @@ export class RequestParser {
     return CONTINUE;
   }
 
-  /** Where the line's carriage return is; the line feed has arrived too. */
+  /** Returns the offset of the CR that ends the current line, or `undefined` until CRLF has arrived. */
   #lineEnd(tooLong: string): number | RequestError | undefined {
     const from = this.#position;
     const limit = Math.min(this.#end, from + INLINE_BYTES_MAX);
@@ -233,8 +222,6 @@ export class RequestParser {
     return isNegative ? -value : value;
   }
 
-  // ---- inline commands
-
   #inline(): Request | RequestError | typeof CONTINUE | undefined {
     const limit = Math.min(this.#end, this.#position + INLINE_BYTES_MAX);
     let lineEnd = this.#position;
@@ -254,12 +241,10 @@ export class RequestParser {
     return parts.length === 0 ? CONTINUE : Request.of(parts);
   }
 
-  // ---- bytes
-
   #append(chunk: Buffer): void {
     const kept = this.#end - this.#start;
     if (!this.#isOwn || this.#end + chunk.length > this.#buffer.length) {
-      // Requests that were taken are views of the old buffer: what is left moves to a new one.
+      // Earlier requests still reference the old buffer, so move the remaining bytes to a new buffer.
       const grown = Buffer.allocUnsafeSlow(Math.max(4096, 2 * (kept + chunk.length)));
       this.#buffer.copy(grown, 0, this.#start, this.#end);
       this.#buffer = grown;
@@ -294,7 +279,7 @@ const APOSTROPHE = 39;
 const BACKSLASH = 92;
 const ESCAPES: Readonly<Record<string, number>> = { n: 10, r: 13, t: 9, b: 8, a: 7 };
 
-/** The words of a line; quotes and escapes as in `sdssplitargs`. `undefined` when quotes do not close. */
+/** Splits an inline command like Redis' `sdssplitargs`. Returns `undefined` for unbalanced quotes. */
 export function splitArguments(line: Uint8Array): Buffer[] | undefined {
   const words: Buffer[] = [];
   let index = 0;
@@ -312,7 +297,7 @@ export function splitArguments(line: Uint8Array): Buffer[] | undefined {
   return words;
 }
 
-/** Appends the bytes of the word that begins at `from`; returns where it ends. */
+/** Appends the bytes of the word at offset `from` to `word`, and returns the offset after the word. */
 function readWord(line: Uint8Array, from: number, word: number[]): number | undefined {
   let index = from;
   while (index < line.length && !isSpace(line[index]!)) {
@@ -323,7 +308,7 @@ function readWord(line: Uint8Array, from: number, word: number[]): number | unde
       continue;
     }
     const end = readQuoted(line, index + 1, byte, word);
-    // A quote closes a word.
+    // A closing quote must be followed by a space or by the end of the line.
     if (end === undefined || (end < line.length && !isSpace(line[end]!))) return undefined;
     return end;
   }

@@ -8,11 +8,11 @@ import { keyOf } from "./values.ts";
 
 /** Gives access to a request's arguments as bytes, text or keys. */
 export class Request {
-  /** Arguments, the command's name included. */
+  /** Number of arguments, including the command name. */
   readonly length: number;
   readonly #buffer: Buffer;
   readonly #start: number;
-  /** Starts and ends of the arguments in turn, relative to `#start`. */
+  /** Alternating start and end offsets of the arguments, relative to `#start`. */
   readonly #bounds: readonly number[];
   #all: readonly Buffer[] | undefined;
   #firstKey: string | undefined;
@@ -35,7 +35,7 @@ export class Request {
     return new Request(Buffer.concat(args, length), 0, bounds);
   }
 
-  /** Bytes of all arguments. */
+  /** Total size of the arguments. */
   get bytes(): number {
     let bytes = 0;
     for (let index = 0; index < this.#bounds.length; index += 2)
@@ -43,12 +43,12 @@ export class Request {
     return bytes;
   }
 
-  /** An argument as a view. It must be there. */
+  /** Returns an argument as a view of the input buffer, without copying. The index must exist. */
   at(index: number): Buffer {
     return this.#buffer.subarray(this.#from(index), this.#to(index));
   }
 
-  /** Every argument as a view. */
+  /** All arguments, as views of the input buffer. */
   get all(): readonly Buffer[] {
     this.#all ??= Array.from({ length: this.length }, (_, index) => this.at(index));
     return this.#all;
@@ -65,23 +65,19 @@ export class Request {
     return this.#firstKey;
   }
 
-  /**
-   * The key in an argument.
-   *
-   * @throws {CommandError} when it cannot be a key
-   */
+  /** Decodes an argument as a key. @throws {CommandError} if it is empty, too long or not UTF-8 */
   key(index: number): string {
     const from = this.#from(index);
     const to = this.#to(index);
     let bits = 0;
     for (let at = from; at < to; at++) bits |= this.#buffer[at]!;
-    // ASCII, and neither empty nor too long.
+    // Fast path: a short, non-empty ASCII key needs no further validation.
     const isPlain = bits < 0x80 && to - from <= PLAIN_MAX && to > from;
     if (!isPlain) return keyOf(this.at(index));
     return index === 1 ? this.firstKeyText : this.#buffer.toString("latin1", from, to);
   }
 
-  /** Hash of the name, whatever its case: see {@link hashOfName}. */
+  /** Case-insensitive hash of the command name, for looking up the command without creating a string. */
   get nameHash(): number {
     let hash = 0;
     const to = this.#to(0);
@@ -90,7 +86,7 @@ export class Request {
     return hash;
   }
 
-  /** Whether it has this name, given in lower case, whatever its own case. */
+  /** Whether the request's command name equals `name`, ignoring case. */
   isNamed(name: string): boolean {
     const from = this.#from(0);
     if (this.#to(0) - from !== name.length) return false;
@@ -110,14 +106,14 @@ export class Request {
   }
 }
 
-/** The bit that tells small letters from capitals. */
+/** Setting this bit converts an ASCII letter to lower case. */
 const CASE = 0x20;
-/** No command's name is longer. */
+/** Upper bound on the length of a command name. Longer names are not hashed. */
 const NAME_MAX = 32;
 /** An ASCII key up to this length needs no further validation. */
 const PLAIN_MAX = 256;
 
-/** What {@link Request.nameHash} is for a request of this name, given in lower case. */
+/** Hashes a command name in the same way as {@link Request.nameHash}. */
 export function hashOfName(name: string): number {
   let hash = 0;
   for (let index = 0; index < name.length; index++)

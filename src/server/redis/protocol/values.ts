@@ -9,11 +9,20 @@ import { VALUE_FORMAT, type ValueFormat } from "../../../core/messages/values.ts
 import { KEY_BYTES_MAX } from "../../../wire/limits.ts";
 import { CommandError, WRONG_TYPE } from "./errors.ts";
 
-/**
- * The key in an argument.
- *
- * @throws {CommandError} when it cannot be a key
- */
+export const NO_BYTES: Uint8Array = new Uint8Array(0);
+
+/** The reply to a read of an absent key. */
+export const NOT_FOUND: GetReply = Object.freeze({
+  kind: "got",
+  id: 0,
+  found: false,
+  format: 0,
+  value: NO_BYTES,
+  version: 0,
+  expiresAt: 0,
+});
+
+/** Decodes an argument as a key. @throws {CommandError} if it is empty, too long or not UTF-8 */
 export function keyOf(bytes: Buffer): string {
   const { length } = bytes;
   if (length === 0 || length > KEY_BYTES_MAX) {
@@ -27,7 +36,7 @@ export function keyOf(bytes: Buffer): string {
   return bytes.toString("latin1");
 }
 
-/** The key in an argument; `undefined` when it cannot be one. */
+/** Decodes an argument as a key, or returns `undefined` if it is not a valid key. */
 export function keyIn(bytes: Buffer): string | undefined {
   try {
     return keyOf(bytes);
@@ -36,7 +45,6 @@ export function keyIn(bytes: Buffer): string | undefined {
   }
 }
 
-/** The bytes of a key. */
 export function keyBytes(key: string): Buffer {
   return Buffer.from(key);
 }
@@ -53,23 +61,19 @@ export function keyPrefix(text: string): string {
   return new TextDecoder("utf-8", { ignoreBOM: true }).decode(Buffer.from(text, "latin1"), { stream: true });
 }
 
-/** The storage format for these bytes. */
+/** Chooses the format in which to store a value: text if it is valid UTF-8, otherwise bytes. */
 export function formatOf(bytes: Uint8Array): ValueFormat {
   return isUtf8(bytes) ? VALUE_FORMAT.text : VALUE_FORMAT.bytes;
 }
 
-/**
- * The value as a Redis string; `undefined` for a miss.
- *
- * @throws {CommandError} WRONGTYPE for a value that is neither text, bytes nor number
- */
+/** Returns a stored value, or `undefined` for a miss. @throws {CommandError} WRONGTYPE for an object */
 export function stringOf(reply: GetReply): Uint8Array | undefined {
   if (!reply.found) return undefined;
   if (reply.format === VALUE_FORMAT.msgpack) throw new CommandError(WRONG_TYPE);
   return reply.value;
 }
 
-/** What TYPE says of a format. */
+/** The TYPE command's name for a value format. Objects that SDK clients stored have the type `object`. */
 export function typeName(format: ValueFormat): string {
   return format === VALUE_FORMAT.msgpack ? "object" : "string";
 }

@@ -1,8 +1,8 @@
-// `bit`: the library of operations on 32 bits, as Redis has it. Results are signed.
+// The Lua `bit` library (LuaBitOp) for Redis scripts: bitwise operations with signed 32-bit results.
 
 import type { LuaStack, Native } from "./lua-stack.ts";
 
-/** Adding it leaves a number's rounded low 32 bits in the low word of the sum. */
+/** Adding this constant to a double rounds it and puts its low 32 bits in the low word of the sum. */
 const ROUNDING_BIAS = 2 ** 52 + 2 ** 51;
 const SCRATCH = new DataView(new ArrayBuffer(8));
 
@@ -47,7 +47,7 @@ function folding(operation: (left: number, right: number) => number): Native {
   };
 }
 
-/** A negative count of digits asks for capitals. */
+/** `bit.tohex(value, digits)`. A negative number of digits selects upper case. */
 function toHex(stack: LuaStack): number {
   const digits = (bitsAt(stack, 1) >>> 0).toString(16).padStart(8, "0");
   const count = stack.count < 2 ? 8 : bitsAt(stack, 2);
@@ -56,7 +56,7 @@ function toHex(stack: LuaStack): number {
   return 1;
 }
 
-/** An argument modulo 2^32, a half rounded to even. Beyond 2^51 the result is Redis', and meaningless. */
+/** Converts an argument to 32 bits, rounding half to even. As in Redis, it is wrong beyond 2^51. */
 function bitsAt(stack: LuaStack, index: number): number {
   SCRATCH.setFloat64(0, stack.checkNumber(index) + ROUNDING_BIAS);
   return SCRATCH.getInt32(4);

@@ -6,7 +6,7 @@ import { LuaBroken } from "./lua-stack.ts";
 /** Small enough to come from Node's buffer pool. */
 const FIRST_BYTES = 256;
 
-/** A growing buffer. Every method throws {@link LuaBroken} beyond the memory of a script. */
+/** A growing output buffer. Every write throws {@link LuaBroken} beyond a script's memory limit. */
 export class ByteWriter {
   /** Byte order of the numbers written next. */
   isLittleEndian = false;
@@ -17,7 +17,7 @@ export class ByteWriter {
     return this.#length;
   }
 
-  /** All that was written, one character a byte. */
+  /** Returns the written bytes as a Latin-1 string. */
   text(): string {
     return this.#buffer.toString("latin1", 0, this.#length);
   }
@@ -27,13 +27,13 @@ export class ByteWriter {
     this.#buffer[at] = value;
   }
 
-  /** Bytes given as one character each. */
+  /** Writes a Latin-1 string, one byte per character. */
   chars(text: string): void {
     const at = this.#extend(text.length);
     this.#buffer.write(text, at, "latin1");
   }
 
-  /** The low `size` bytes of an integer in two's complement. */
+  /** Writes the low `size` bytes of an integer in two's complement. */
   integer(value: bigint, size: number): void {
     const at = this.#extend(size);
     for (let index = 0; index < size; index++) {
@@ -42,12 +42,12 @@ export class ByteWriter {
     }
   }
 
-  /** A big-endian integer of up to four bytes, without the cost of a `bigint`. */
+  /** Writes a big-endian integer of up to four bytes, without the cost of a `bigint`. */
   smallInteger(value: number, size: number): void {
     for (let shift = 8 * (size - 1); shift >= 0; shift -= 8) this.byte((value >> shift) & 0xff);
   }
 
-  /** An IEEE 754 number of 4 or 8 bytes. */
+  /** Writes an IEEE 754 number of 4 or 8 bytes. */
   float(value: number, size: number): void {
     const at = this.#extend(size);
     if (size === 4) this.#buffer.writeFloatBE(value, at);
@@ -55,7 +55,7 @@ export class ByteWriter {
     if (this.isLittleEndian) this.#buffer.subarray(at, at + size).reverse();
   }
 
-  /** Returns where the added bytes begin. May replace the buffer. */
+  /** Reserves `size` more bytes and returns their offset. May replace `#buffer`. */
   #extend(size: number): number {
     const at = this.#length;
     if (at + size > SCRIPT_BYTES_MAX) throw new LuaBroken("not enough memory");

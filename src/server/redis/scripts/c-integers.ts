@@ -3,12 +3,12 @@
 
 const INT64_MIN = -(2n ** 63n);
 
-/** `(long) value`: truncated; the smallest integer for NaN and numbers out of range. */
+/** C's `(long) value`: truncates, and returns the minimum 64-bit integer for NaN or an out-of-range value. */
 export function toInt64(value: number): bigint {
   return Math.abs(value) < 2 ** 63 ? BigInt(Math.trunc(value)) : INT64_MIN;
 }
 
-/** `(unsigned long) value`: truncated; negative numbers in two's complement; 0 from 2^64. */
+/** C's `(unsigned long) value`: truncates, wraps negative values, and returns 0 for 2^64 and above. */
 export function toUint64(value: number): bigint {
   if (value >= 2 ** 64) return 0n;
   return value >= 2 ** 63 ? BigInt(value) : BigInt.asUintN(64, toInt64(value));

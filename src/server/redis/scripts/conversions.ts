@@ -15,17 +15,17 @@ import { bigNumberLine, errorLine, statusLine, untilZero } from "./lines.ts";
 import { LUA_NULL, type LuaTable, type LuaValue, TOO_DEEP } from "./lua.ts";
 import { formatNumber } from "./numbers.ts";
 
-/** An error as commands give it to a script. */
+/** Builds the Lua table `{err = text}`, by which a command reports an error to a script. */
 export function errorTable(text: string): LuaValue {
   return new Map([["err", text]]);
 }
 
-/** A text as the bytes that a client would get, one character each. */
+/** Encodes text as UTF-8, and returns the bytes as a Latin-1 string, the form that Lua strings have here. */
 export function utf8Bytes(text: string): string {
   return Buffer.from(text).toString("latin1");
 }
 
-/** A reply as a script sees it. */
+/** Converts a command's reply into the Lua value that `redis.call` returns. */
 export function valueOfReply(reply: Reply, protocol: 2 | 3): LuaValue {
   if (reply === null) return protocol === 3 ? undefined : false;
   if (reply instanceof Uint8Array) return Buffer.from(reply).toString("latin1");
@@ -41,13 +41,13 @@ export function valueOfReply(reply: Reply, protocol: 2 | 3): LuaValue {
   return new Map([["map", new Map(pairs)]]);
 }
 
-/** The protocol of the client, and the one that the script chose with `redis.setresp`. */
+/** The RESP version of the client's connection, and the version that the script set with `redis.setresp`. */
 export interface Protocols {
   readonly client: Protocol;
   readonly script: Protocol;
 }
 
-/** What a script returned as a reply. */
+/** Converts a script's return value into a RESP reply. */
 export function replyOf(value: LuaValue, protocols: Protocols): Reply {
   if (typeof value === "string") return Buffer.from(value, "latin1");
   if (typeof value === "number") return toInt64(value);
@@ -79,7 +79,7 @@ function scalarReply(table: LuaTable, protocol: Protocol): Reply | undefined {
   return verbatim instanceof Map ? verbatimReply(verbatim, protocol) : undefined;
 }
 
-/** Its format has three characters: a shorter one is filled with spaces. */
+/** Builds a RESP3 verbatim string. The format tag is cut or padded with spaces to three characters. */
 function verbatimReply(fields: LuaTable, protocol: Protocol): Reply | undefined {
   const [format, text] = [fields.get("format"), fields.get("string")];
   if (typeof format !== "string" || typeof text !== "string") return undefined;

@@ -7,7 +7,7 @@ import { BOOT } from "./boot.ts";
 import { KILLED, SCRIPT_BYTES_MAX, SCRIPT_STEPS_MAX } from "./bounds.ts";
 import { errorTable } from "./conversions.ts";
 import type { ScriptJob, ScriptResult } from "./job.ts";
-import { fromJson, JsonError, toJson } from "./json.ts";
+import { fromJson, toJson } from "./json.ts";
 import { untilZero } from "./lines.ts";
 import { LUA_NULL, Lua, LuaError, LuaStopped, type LuaValue } from "./lua.ts";
 import { type Libraries, LuaBroken } from "./lua-stack.ts";
@@ -33,41 +33,35 @@ export class ScriptHost {
   #lua: Lua | undefined;
   #run: Run | undefined;
 
-  /** Runs a job. */
   take({ id, sha, source, run }: ScriptJob): ScriptResult {
     const lua = this.#vm();
     this.#run = run === undefined ? undefined : new Run(run);
     try {
-      const [outcome, value, line] = lua.call([
-        sha,
-        withoutFirstLine(source),
-        run?.keys,
-        run?.args,
-        run?.seed,
-      ]);
+      const code = withoutShebang(source);
+      const [outcome, value, line] = lua.call([sha, code, run?.keys, run?.args, run?.seed]);
       if (outcome === "syntax")
         return failed(id, `ERR Error compiling script (new function): ${String(value)}`);
       const missing = this.#run?.missing;
       if (missing !== undefined) return { id, kind: "missing", ...missing };
       if (outcome === "memory") throw new LuaBroken(String(value));
-      if (outcome === "error") return failed(id, placed(String(value), sha, Number(line)));
+      if (outcome === "error") return failed(id, withPosition(String(value), sha, Number(line)));
       return { id, kind: "done", ...(this.#run?.result(value) ?? NOTHING) };
     } catch (error) {
-      if (error instanceof LuaStopped) return failed(id, placed(`ERR ${KILLED}`, sha, 1));
+      if (error instanceof LuaStopped) return failed(id, withPosition(`ERR ${KILLED}`, sha, 1));
       if (!(error instanceof LuaBroken)) throw error;
       this.#lua = undefined;
-      return failed(id, placed(`OOM ${error.message}: a script may use ${SCRIPT_BYTES_MAX} bytes`, sha, 1));
+      return failed(
+        id,
+        withPosition(`OOM ${error.message}: a script may use ${SCRIPT_BYTES_MAX} bytes`, sha, 1),
+      );
     }
   }
 
   #vm(): Lua {
     if (this.#lua === undefined || this.#lua.memoryBytes > VM_BYTES_MAX) {
       const limits = { memoryBytesMax: SCRIPT_BYTES_MAX, stepsMax: SCRIPT_STEPS_MAX, stepsMessage: KILLED };
-      this.#lua = new Lua(
-        { boot: BOOT, libraries: LIBRARIES },
-        (name, args) => this.#answer(name, args),
-        limits,
-      );
+      const setup = { boot: BOOT, libraries: LIBRARIES };
+      this.#lua = new Lua(setup, (name, args) => this.#answer(name, args), limits);
     }
     return this.#lua;
   }
@@ -75,11 +69,15 @@ export class ScriptHost {
   #answer(name: string, args: readonly LuaValue[]): LuaValue {
     switch (name) {
       case "call":
-      case "pcall":
-        return this.#command(args, name === "call");
+      case "pcall": {
+        const reply = this.#run!.command(args);
+        if (name === "call" && reply instanceof Map && reply.has("err")) throw new LuaError(reply);
+        return reply;
+      }
       case "encode":
+        return toJson(args[0]);
       case "decode":
-        return json(name, args[0]);
+        return fromJson(textOf(args[0]));
       case "null":
         return LUA_NULL;
       case "version":
@@ -88,7 +86,7 @@ export class ScriptHost {
         if (args.length !== 1) throw new LuaError(errorTable("ERR wrong number of arguments"));
         return createHash("sha1").update(textOf(args[0]), "latin1").digest("hex");
       case "log":
-        this.#run?.log(args.slice(1).map(String).join(" "));
+        // `redis.log` is accepted, and its output is discarded.
         return undefined;
       case "setresp":
         if (args[0] !== 2 && args[0] !== 3)
@@ -99,18 +97,12 @@ export class ScriptHost {
         throw new Error(`No host function is named ${name}`);
     }
   }
-
-  #command(args: readonly LuaValue[], raises: boolean): LuaValue {
-    const reply = this.#run!.command(args);
-    if (raises && reply instanceof Map && reply.has("err")) throw new LuaError(reply);
-    return reply;
-  }
 }
 
-const NOTHING = { reply: new Uint8Array(0), left: new Map(), published: [], logged: [] };
+const NOTHING = { reply: new Uint8Array(0), writeSet: new Map(), published: [] };
 
 /** Blanks the shebang, which is not Lua, and preserves the line numbers. */
-function withoutFirstLine(source: string): string {
+function withoutShebang(source: string): string {
   return source.replace(/^#![^\n]*/, "");
 }
 
@@ -119,7 +111,7 @@ function failed(id: number, text: string): ScriptResult {
 }
 
 /** Appends the script and line to an error, in Redis' format. */
-function placed(text: string, sha: string, line: number): string {
+function withPosition(text: string, sha: string, line: number): string {
   return `${untilZero(text)} script: ${sha}, on @user_script:${line}.`;
 }
 
@@ -127,13 +119,4 @@ function placed(text: string, sha: string, line: number): string {
 function textOf(value: LuaValue): string {
   if (typeof value === "number") return formatNumber(value, 14);
   return typeof value === "string" ? value : "";
-}
-
-function json(name: "encode" | "decode", value: LuaValue): LuaValue {
-  try {
-    return name === "encode" ? toJson(value) : fromJson(textOf(value));
-  } catch (error) {
-    if (error instanceof JsonError) throw new LuaError(error.message);
-    throw error;
-  }
 }

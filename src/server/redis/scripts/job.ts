@@ -11,7 +11,7 @@ export interface ScriptJob {
   readonly id: number;
   /** SHA-1 of the source, in hexadecimal. */
   readonly sha: string;
-  /** Latin-1 text, like the keys and arguments. */
+  /** The script's source as a Latin-1 string, one character per byte. */
   readonly source: string;
   /** `undefined` to compile the script without running it. */
   readonly run: ScriptRun | undefined;
@@ -44,12 +44,11 @@ export type ScriptResult = { readonly id: number } & (
       readonly kind: "done";
       /** The serialized reply. */
       readonly reply: Uint8Array;
-      readonly left: ReadonlyMap<string, PendingWrite>;
+      readonly writeSet: ReadonlyMap<string, PendingWrite>;
       readonly published: readonly Published[];
-      readonly logged: readonly string[];
     }
   /** The script used keys or channels that the job did not include. */
   | { readonly kind: "missing"; readonly keys: readonly string[]; readonly channels: readonly string[] }
-  /** An error reply as Latin-1 text. */
+  /** The script failed; `text` is the error reply as a Latin-1 string. */
   | { readonly kind: "failed"; readonly text: string }
 );

@@ -1,24 +1,21 @@
 // `cjson`: converts Lua values to and from JSON, formatted as that library does. Strings are bytes, so
 // invalid UTF-8 survives a round trip.
 
-import { LUA_NULL, type LuaTable, type LuaValue, TOO_DEEP } from "./lua.ts";
+import { LUA_NULL, LuaError, type LuaTable, type LuaValue, TOO_DEEP } from "./lua.ts";
 import { formatNumber } from "./numbers.ts";
-
-/** An encoding or decoding error. The script sees its message. */
-export class JsonError extends Error {}
 
 const DIGITS = 14;
 
-/** @throws {JsonError} */
+/** Implements `cjson.encode`. @throws {LuaError} for a value that JSON cannot represent */
 export function toJson(value: LuaValue): string {
   if (value === undefined || value === LUA_NULL) return "null";
   if (typeof value === "string") return `"${value.replace(SPECIAL, escapeOf)}"`;
   if (typeof value === "boolean") return String(value);
   if (typeof value === "number") {
     if (Number.isFinite(value)) return formatNumber(value, DIGITS);
-    throw new JsonError("Cannot serialise number: must not be NaN or Inf");
+    throw new LuaError("Cannot serialise number: must not be NaN or Inf");
   }
-  if (value === TOO_DEEP) throw new JsonError("Cannot serialise, excessive depth or size");
+  if (value === TOO_DEEP) throw new LuaError("Cannot serialise, excessive depth or size");
   const table = value as LuaTable;
   const length = lengthOf(table);
   if (length > 0) return `[${Array.from({ length }, (_, index) => toJson(table.get(index + 1))).join(",")}]`;
@@ -29,7 +26,7 @@ function keyOf(key: LuaValue): string {
   if (typeof key === "string") return key;
   if (typeof key === "number") return toJson(key);
   const type = typeof key === "boolean" ? "boolean" : key instanceof Map ? "table" : "function";
-  throw new JsonError(`Cannot serialise ${type}: table key must be a number or string`);
+  throw new LuaError(`Cannot serialise ${type}: table key must be a number or string`);
 }
 
 /**
@@ -48,23 +45,15 @@ function lengthOf(table: LuaTable): number {
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what has to be escaped
 const SPECIAL = /["\\/\x00-\x1f\x7f]/g;
 const SHORT: Readonly<Record<string, string>> = {
-  ...{
-    '"': '\\"',
-    "\\": "\\\\",
-    "/": "\\/",
-    "\b": "\\b",
-    "\t": "\\t",
-    "\n": "\\n",
-    "\f": "\\f",
-    "\r": "\\r",
-  },
+  ...{ '"': '\\"', "\\": "\\\\", "/": "\\/" },
+  ...{ "\b": "\\b", "\t": "\\t", "\n": "\\n", "\f": "\\f", "\r": "\\r" },
 };
 
 function escapeOf(character: string): string {
   return SHORT[character] ?? `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }
 
-/** @throws {JsonError} */
+/** Implements `cjson.decode`. @throws {LuaError} for invalid JSON */
 export function fromJson(json: string): LuaValue {
   // Convert Unicode escapes to UTF-8 bytes, like the rest of the text.
   const bytes = json.replace(/\\(?:u[0-9a-fA-F]{4}(?:\\u[dD][c-fC-F][0-9a-fA-F]{2})?|.)/g, (escaped) => {
@@ -75,7 +64,7 @@ export function fromJson(json: string): LuaValue {
   try {
     return luaOf(JSON.parse(bytes));
   } catch (error) {
-    throw new JsonError(
+    throw new LuaError(
       `Expected value but found invalid token: ${error instanceof Error ? error.message : ""}`,
     );
   }

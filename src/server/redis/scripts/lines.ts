@@ -3,12 +3,12 @@
 
 import { RawReply } from "../protocol/reply.ts";
 
-/** A status. Like all texts here it is bytes, one character each; as in Redis it ends at a zero byte. */
+/** Builds a simple string reply from Latin-1 text. As in Redis, the text ends at the first NUL byte. */
 export function statusLine(text: string): RawReply {
   return line("+", untilZero(text));
 }
 
-/** An error. It ends at a zero byte, and loses the line ends at its end. */
+/** Builds an error reply from Latin-1 text, up to the first NUL byte and without trailing CR or LF. */
 export function errorLine(text: string): RawReply {
   const message = untilZero(text);
   let end = message.length;
@@ -21,7 +21,7 @@ export function bigNumberLine(digits: string, protocol: 2 | 3): RawReply {
   return line(protocol === 3 ? "(" : `$${digits.length}\r\n`, digits);
 }
 
-/** The part of a text that C would read as a string. */
+/** Returns the text up to its first NUL byte, as C would read it. */
 export function untilZero(text: string): string {
   const end = text.indexOf("\0");
   return end < 0 ? text : text.slice(0, end);

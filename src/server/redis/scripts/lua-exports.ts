@@ -1,7 +1,7 @@
 // Types for the exports of the Lua WebAssembly module, and adapter modules that wrap JavaScript functions,
 // because its function table accepts only WebAssembly functions.
 
-/** The part of WebAssembly that is used here: the types of Node do not have it. */
+/** The parts of the WebAssembly API that this module uses. Node's type definitions do not declare them. */
 interface WebAssemblyApi {
   readonly Module: {
     new (bytes: Uint8Array): object;
@@ -9,8 +9,7 @@ interface WebAssemblyApi {
   };
   readonly Instance: new (module: object, imports: object) => { readonly exports: unknown };
 }
-export const { Module, Instance } = (globalThis as unknown as { readonly WebAssembly: WebAssemblyApi })
-  .WebAssembly;
+export const wasm = (globalThis as unknown as { readonly WebAssembly: WebAssemblyApi }).WebAssembly;
 
 /** An address in the VM's memory. */
 export type Pointer = number;
@@ -71,7 +70,7 @@ export interface LuaExports {
 }
 
 /**
- * A module that exports the function `e.f` that it imports.
+ * Builds a minimal WebAssembly module that imports the function `e.f` and exports it again.
  * @param type The function's type in the binary format.
  */
 function adapterOf(type: readonly number[]): Uint8Array {
@@ -83,7 +82,7 @@ function adapterOf(type: readonly number[]): Uint8Array {
 }
 
 const [FUNCTION, I32] = [0x60, 0x7f];
-/** `int f(lua_State*)`. */
+/** Adapter module for a Lua C function: `int f(lua_State*)`. */
 export const CALL_ADAPTER = adapterOf([FUNCTION, 1, I32, 1, I32]);
-/** `void f(lua_State*, lua_Debug*)`. */
+/** Adapter module for a Lua debug hook: `void f(lua_State*, lua_Debug*)`. */
 export const HOOK_ADAPTER = adapterOf([FUNCTION, 2, I32, I32, 0]);

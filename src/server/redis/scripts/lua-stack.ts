@@ -30,14 +30,14 @@ export class LuaHeap {
     this.lengthPointer = lua.malloc(4);
   }
 
-  /** A view that is valid until Lua next allocates: growing the memory empties it. */
+  /** A view of the VM's memory, valid until Lua next allocates: growing the memory detaches the view. */
   get bytes(): Buffer {
     if (this.#bytes.length === 0) this.#bytes = Buffer.from(this.lua.memory.buffer);
     return this.#bytes;
   }
 }
 
-/** One coroutine's stack. Strings are bytes, one character each. */
+/** The Lua stack of one coroutine. Lua strings are passed as Latin-1 text, one character per byte. */
 export class LuaStack {
   readonly lua: LuaExports;
   readonly state: Pointer;
@@ -54,7 +54,7 @@ export class LuaStack {
     return this.lua.lua_gettop(this.state);
   }
 
-  /** One of {@link TYPE}; -1 above the top. */
+  /** Returns the Lua {@link TYPE} of the value at `index`; -1 if the index is above the top of the stack. */
   type(index: number): number {
     return this.lua.lua_type(this.state, index);
   }
@@ -64,7 +64,7 @@ export class LuaStack {
     return this.lua.lua_tonumber(this.state, index);
   }
 
-  /** A number argument. Raises for other values. */
+  /** Returns a number argument. Raises a Lua error for any other type. */
   checkNumber(index: number): number {
     return this.lua.luaL_checknumber(this.state, index);
   }
@@ -74,7 +74,7 @@ export class LuaStack {
     return this.type(index) <= TYPE.nil ? undefined : this.checkNumber(index);
   }
 
-  /** A string argument, into which a number is converted in place. Raises for other values. */
+  /** Returns a string argument, converting a number in place. Raises a Lua error for any other type. */
   checkText(index: number): string {
     const { lengthPointer } = this.#heap;
     const start = this.lua.luaL_checklstring(this.state, index, lengthPointer);
@@ -82,7 +82,7 @@ export class LuaStack {
     return bytes.toString("latin1", start, start + bytes.readUInt32LE(lengthPointer));
   }
 
-  /** {@link LuaStack.checkText} as a buffer of the caller. */
+  /** Like {@link LuaStack.checkText}, but returns a copy of the string's bytes. */
   checkBytes(index: number): Buffer {
     return Buffer.from(this.checkText(index), "latin1");
   }
@@ -91,7 +91,7 @@ export class LuaStack {
     this.lua.lua_pushnumber(this.state, value);
   }
 
-  /** @throws {LuaBroken} when there is no memory for it */
+  /** Pushes a Latin-1 string. @throws {LuaBroken} if the VM is out of memory */
   pushText(text: string): void {
     const pointer = this.lua.malloc(Math.max(1, text.length));
     if (pointer === 0) throw new LuaBroken("not enough memory");
@@ -103,7 +103,7 @@ export class LuaStack {
     }
   }
 
-  /** Puts a value in the place of another. */
+  /** Replaces the stack value at `index`. */
   replace(index: number, value: number | string): void {
     if (typeof value === "number") this.pushNumber(value);
     else this.pushText(value);
@@ -114,13 +114,13 @@ export class LuaStack {
     this.lua.lua_settop(this.state, -count - 1);
   }
 
-  /** Makes room for more values. Raises at Lua's limit of 8,000 for a call. */
+  /** Reserves stack slots. Raises a Lua error at Lua's limit of 8,000 slots per call. */
   reserve(count: number): void {
     if (this.lua.lua_checkstack(this.state, count + ERROR_SLOTS) === 0)
       this.fail("stack overflow (too many values)");
   }
 
-  /** Raises an error, with the script's line before it. */
+  /** Raises a Lua error, prefixed with the current position in the script. */
   fail(message: string): never {
     this.lua.luaL_where(this.state, 1);
     this.pushText(message);

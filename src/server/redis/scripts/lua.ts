@@ -7,22 +7,14 @@
 //
 // Values cross the boundary as the types below. Strings are bytes, held as Latin-1 text.
 
-import {
-  CALL_ADAPTER,
-  HOOK_ADAPTER,
-  Instance,
-  type LuaExports,
-  Module,
-  type Pointer,
-  TYPE,
-} from "./lua-exports.ts";
+import { CALL_ADAPTER, HOOK_ADAPTER, type LuaExports, type Pointer, TYPE, wasm } from "./lua-exports.ts";
 import { luaProgram } from "./lua-program.ts";
 import { type Libraries, LuaBroken, LuaHeap, LuaStack, type Native } from "./lua-stack.ts";
 
-/** What `cjson.null` is. */
+/** Represents `cjson.null`, the JSON null value in scripts. */
 export const LUA_NULL = Symbol("null");
 
-/** `undefined` is nil. Lua functions and coroutines are read as nil. */
+/** A Lua value in JavaScript. `undefined` is nil; Lua functions and coroutines are also read as nil. */
 export type LuaValue =
   | undefined
   | boolean
@@ -34,11 +26,10 @@ export type LuaValue =
 /** A table read from Lua. A table passed to Lua may also be an array. */
 export type LuaTable = ReadonlyMap<LuaValue, LuaValue>;
 
-/** Resource limits of a VM. */
 export interface LuaLimits {
-  /** Memory of the whole VM, including compiled scripts. */
+  /** Memory limit of the whole VM, including compiled scripts. */
   readonly memoryBytesMax: number;
-  /** Instructions of one {@link Lua.call}. */
+  /** Limit on the Lua instructions that one {@link Lua.call} may execute. */
   readonly stepsMax: number;
   /** The error raised at the instruction limit. A script cannot catch it and continue. */
   readonly stepsMessage: string;
@@ -50,7 +41,6 @@ export interface LuaLimits {
  */
 export type Host = (name: string, args: readonly LuaValue[]) => LuaValue;
 
-/** What a VM starts with. */
 export interface LuaSetup {
   /** A chunk that is given `bind` and returns the function that {@link Lua.call} calls. */
   readonly boot: string;
@@ -118,13 +108,11 @@ export class Lua {
     const name = this.#copy("=boot\0");
     if (lua.luaL_loadbuffer(this.#state, this.#copy(boot), boot.length, name) !== 0)
       throw new Error(String(this.#read(-1, 0)));
-    const onCall = (state: Pointer): number => this.#called(state);
-    this.#function = this.#addFunction(CALL_ADAPTER, onCall);
+    this.#function = this.#addFunction(CALL_ADAPTER, (state: Pointer) => this.#called(state));
     this.#bind("bind", this.#state);
     if (lua.lua_pcall(this.#state, 1, 1, 0) !== 0) throw new Error(String(this.#read(-1, 0)));
   }
 
-  /** Size of the VM's memory. */
   get memoryBytes(): number {
     return this.#lua.memory.buffer.byteLength;
   }
@@ -154,10 +142,8 @@ export class Lua {
     }
   }
 
-  // ---- imports of the WebAssembly module
-
   #start(): LuaExports {
-    compiled ??= new Module(luaProgram());
+    compiled ??= new wasm.Module(luaProgram());
     const module = compiled;
     const own: Readonly<Record<string, (...args: number[]) => number | undefined>> = {
       // Lua raises errors with longjmp, which Emscripten implements with exceptions.
@@ -175,12 +161,12 @@ export class Lua {
       },
     };
     const imports: Record<string, Record<string, unknown>> = {};
-    for (const { module: from, name } of Module.imports(module)) {
+    for (const { module: from, name } of wasm.Module.imports(module)) {
       imports[from] ??= {};
       // All other imports (files, time, processes) are stubs.
       imports[from][name] = own[name] ?? (() => 0);
     }
-    const lua = new Instance(module, imports).exports as unknown as LuaExports;
+    const lua = new wasm.Instance(module, imports).exports as unknown as LuaExports;
     lua.emscripten_stack_init();
     lua.__wasm_call_ctors();
     return lua;
@@ -205,10 +191,7 @@ export class Lua {
     return 1;
   }
 
-  /**
-   * The instruction count hook. Past the limit it raises an error at every instruction, so a script cannot
-   * catch the error and continue.
-   */
+  /** Lua's count hook. Past the limit it raises an error at every instruction, so `pcall` cannot help. */
   #checkSteps(state: Pointer): undefined {
     this.#steps += HOOK_STEPS;
     if (this.#steps < this.#limits.stepsMax) return;
@@ -236,7 +219,7 @@ export class Lua {
     return 0;
   }
 
-  /** Raises what was pushed last; does not return. */
+  /** Raises the value on top of the stack as a Lua error. Never returns. */
   #raise(state: Pointer): void {
     const lua = this.#lua;
     if (lua.lua_type(state, -1) === TYPE.string) {
@@ -247,7 +230,7 @@ export class Lua {
     lua.lua_error(state);
   }
 
-  /** Puts functions into a global table, which is created if Lua has none of this name. */
+  /** Adds functions to a library's global table, and creates the table if it does not exist. */
   #install(library: string, natives: Readonly<Record<string, Native>>): void {
     const [lua, state] = [this.#lua, this.#state];
     this.#push(library, state);
@@ -274,7 +257,7 @@ export class Lua {
     return new LuaStack(this.#heap, state);
   }
 
-  /** Pushes a function that calls the host by this name. */
+  /** Pushes a Lua function that calls the host function `name`. */
   #bind(name: string, state: Pointer): void {
     this.#push(name, state);
     this.#lua.lua_pushcclosure(state, this.#function, 1);
@@ -282,15 +265,13 @@ export class Lua {
 
   /** Adds a JavaScript function to the function table, wrapped by an adapter module. Returns its index. */
   #addFunction(adapter: Uint8Array, run: (...args: number[]) => number | undefined): number {
-    const module = new Module(adapter);
-    const exports = new Instance(module, { e: { f: run } }).exports as { readonly f: unknown };
+    const module = new wasm.Module(adapter);
+    const exports = new wasm.Instance(module, { e: { f: run } }).exports as { readonly f: unknown };
     const table = this.#lua.__indirect_function_table;
     const index = table.grow(1);
     table.set(index, exports.f);
     return index;
   }
-
-  // ---- values
 
   #list(state: Pointer, from: number): readonly LuaValue[] {
     const count = this.#lua.lua_gettop(state);
@@ -363,7 +344,7 @@ export class Lua {
   }
 }
 
-/** Stands for a table that is too deep or too large to be taken out. */
+/** Placeholder for a Lua table that is too deeply nested or too large to convert to JavaScript. */
 export const TOO_DEEP: LuaTable = new Map();
 
 const JUMP = new Error("longjmp");

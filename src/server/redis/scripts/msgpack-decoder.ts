@@ -4,25 +4,25 @@
 import { toInt32 } from "./c-integers.ts";
 import type { LuaStack } from "./lua-stack.ts";
 
-/** An array or map on the stack that still lacks values. A map's keys count as values. */
+/** An array or map on the Lua stack that is still being decoded. For a map, `count` includes the keys. */
 interface OpenTable {
   readonly isMap: boolean;
   readonly count: number;
   filled: number;
 }
 
-/** Returns every value of the string. */
+/** `cmsgpack.unpack(data)`: returns all values in the string. */
 export function unpackAll(stack: LuaStack): number {
   return new Decoder(stack, stack.checkBytes(1), 0).values(Number.POSITIVE_INFINITY);
 }
 
-/** Takes a string and an offset. Returns the next offset, -1 at the end, and one value. */
+/** `cmsgpack.unpack_one(data, offset)`: returns the next offset (-1 at the end) and one value. */
 export function unpackOne(stack: LuaStack): number {
   const offset = toInt32(stack.optionalNumber(2) ?? 0);
   return unpackPart(stack, { limit: 1, offset });
 }
 
-/** Takes a string, a limit and an offset. Returns the next offset as above, and up to `limit` values. */
+/** `cmsgpack.unpack_limit(data, limit, offset)`: returns the next offset and up to `limit` values. */
 export function unpackLimit(stack: LuaStack): number {
   const limit = toInt32(stack.checkNumber(2));
   const offset = toInt32(stack.optionalNumber(3) ?? 0);
@@ -72,7 +72,7 @@ class Decoder {
     } while (open.length > 0);
   }
 
-  /** Moves the finished value at the top into its table, and each table that this completes into its own. */
+  /** Pops the decoded value into the innermost open table, and each completed table into its parent. */
   #store(open: OpenTable[]): void {
     const { lua, state } = this.#stack;
     for (let table = open.at(-1); table !== undefined; table = open.at(-1)) {
@@ -84,7 +84,7 @@ class Decoder {
     }
   }
 
-  /** Pushes a scalar, or an empty table and returns what it needs. */
+  /** Decodes and pushes one item. For an array or map, pushes an empty table and returns its `OpenTable`. */
   #item(): OpenTable | undefined {
     const tag = this.#unsigned(1);
     if (tag >= 0x80 && tag <= 0x8f) return this.#table(true, tag - 0x80);

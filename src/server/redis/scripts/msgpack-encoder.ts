@@ -13,7 +13,7 @@ const NESTING_MAX = 16;
 
 const [NIL, FALSE, TRUE, FLOAT32, FLOAT64, UINT8, INT8] = [0xc0, 0xc2, 0xc3, 0xca, 0xcb, 0xcc, 0xd0];
 
-/** A type with a length: the tag that holds short lengths itself, and the tags of 8, 16 and 32 bits. */
+/** The MessagePack tags of strings, arrays or maps: the "fix" tag, and the 8, 16 and 32-bit length tags. */
 interface Family {
   readonly short: number;
   readonly shortMax: number;
@@ -25,7 +25,7 @@ const STRING: Family = { short: 0xa0, shortMax: 31, tag8: 0xd9, tag16: 0xda, tag
 const ARRAY: Family = { short: 0x90, shortMax: 15, tag16: 0xdc, tag32: 0xdd };
 const MAP: Family = { short: 0x80, shortMax: 15, tag16: 0xde, tag32: 0xdf };
 
-/** Returns one string with all arguments in turn. */
+/** `cmsgpack.pack(...)`: returns the concatenated MessagePack encodings of all arguments. */
 export function packMessages(stack: LuaStack): number {
   const { count } = stack;
   if (count === 0) stack.failArgument(0, "MessagePack pack needs input.");
@@ -72,7 +72,7 @@ class Encoder {
     }
     // A negative number needs its sign bit too.
     const span = value < 0 ? -2 * value - 1 : value;
-    // The tags of 1, 2, 4 and 8 bytes follow each other.
+    // The tags for integers of 1, 2, 4 and 8 bytes are consecutive.
     const rank = span > 0xffff_ffff ? 3 : span > 0xffff ? 2 : span > 0xff ? 1 : 0;
     this.output.byte((value < 0 ? INT8 : UINT8) + rank);
     if (rank === 3) this.output.integer(BigInt(value), 8);

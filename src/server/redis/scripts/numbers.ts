@@ -1,6 +1,6 @@
 // Numbers as C prints them: Redis and its libraries write a script's numbers with `%.17g` and `%.14g`.
 
-/** `%.<digits>g`. */
+/** Formats a number like C's `printf("%.<digits>g")`. */
 export function formatNumber(value: number, digits: number): string {
   if (Number.isNaN(value)) return "nan";
   if (!Number.isFinite(value)) return value > 0 ? "inf" : "-inf";
@@ -17,14 +17,14 @@ export function formatNumber(value: number, digits: number): string {
   return withoutZeros(`${figures.slice(0, exponent + 1)}.${figures.slice(exponent + 1)}`);
 }
 
-/** Rounds to significant digits as C does, an exact half to even. JavaScript rounds it up. */
+/** Like `Number.toExponential`, but rounds an exact half to even, as C does, and not up. */
 function toExponential(value: number, digits: number): string {
   const longer = value.toExponential(digits);
   const isHalfAfterEven = /[02468]5e/.test(longer) && value.toExponential(100).replace(/0+e/, "e") === longer;
   return isHalfAfterEven ? longer.replace("5e", "e") : value.toExponential(digits - 1);
 }
 
-/** Without zeros at the end of a fraction. */
+/** Strips the trailing zeros of a decimal fraction. */
 function withoutZeros(text: string): string {
   return text.includes(".") ? text.replace(/\.?0*$/, "") : text;
 }

@@ -1,7 +1,6 @@
 // One run of a script. Its commands use the Redis server's normal handlers, on a view of the entries in the
 // job.
 
-import type { GetReply } from "../../../core/messages/replies.ts";
 import { checkAccess } from "../access.ts";
 import { KeyView } from "../atomic/key-view.ts";
 import { Call } from "../call.ts";
@@ -9,18 +8,16 @@ import { BIT_COMMANDS } from "../commands/bits.ts";
 import { EditQueue } from "../commands/edit.ts";
 import { KEY_COMMANDS } from "../commands/keys.ts";
 import { STRING_COMMANDS } from "../commands/strings.ts";
-import type { KeyHandler } from "../context.ts";
+import { type KeyHandler, newCounters } from "../context.ts";
 import { COMMANDS, type CommandSpec, fitsArity, isWrite, specOf } from "../protocol/command-table.ts";
-import { CommandError } from "../protocol/errors.ts";
-import { ErrorReply, type Reply, ReplyWriter, Simple } from "../protocol/reply.ts";
+import { NO_SUCH_DATABASE, replyToError } from "../protocol/errors.ts";
+import { ErrorReply, OK, PONG, type Reply, ReplyWriter, timeReply } from "../protocol/reply.ts";
 import { Request } from "../protocol/request.ts";
+import { NOT_FOUND } from "../protocol/values.ts";
 import { errorTable, replyOf, utf8Bytes, valueOfReply } from "./conversions.ts";
 import type { Published, ScriptRun } from "./job.ts";
 import type { LuaValue } from "./lua.ts";
 import { formatNumber } from "./numbers.ts";
-
-/** Lines that one run may log; further ones are left out. */
-const LOGGED_MAX = 100;
 
 const HANDLERS: Readonly<Record<string, KeyHandler>> = {
   ...STRING_COMMANDS,
@@ -30,10 +27,10 @@ const HANDLERS: Readonly<Record<string, KeyHandler>> = {
 const WRONG_ARGUMENT = "ERR Lua redis lib command arguments must be strings or integers";
 /** If Redis would allow the command, its name is appended, since the script's author expects no error. */
 const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
-/** An error quotes no more of a command's name. */
+/** Maximum length of a command name quoted in an error message. */
 const QUOTED_BYTES_MAX = 128;
 
-/** One run of a script. */
+/** Executes the Redis commands of one script run, and collects their writes and published messages. */
 export class Run {
   /** The protocol that determines how replies convert to Lua values: see `redis.setresp`. */
   protocol: 2 | 3 = 2;
@@ -42,7 +39,6 @@ export class Run {
   readonly #missingKeys = new Set<string>();
   readonly #missingChannels = new Set<string>();
   readonly #published: Published[] = [];
-  readonly #logged: string[] = [];
 
   constructor(run: ScriptRun) {
     this.#run = run;
@@ -52,7 +48,7 @@ export class Run {
       fetch: (key, waiter) => {
         const entry = entries.get(key);
         if (entry === undefined) this.#missingKeys.add(key);
-        waiter.settle(entry ?? ABSENT);
+        waiter.settle(entry ?? NOT_FOUND);
       },
     });
   }
@@ -67,20 +63,13 @@ export class Run {
     const writer = new ReplyWriter();
     const client = this.#run.protocol;
     writer.write(replyOf(value, { client, script: this.protocol }), client);
-    const left = [...this.#view.left].map(
+    const writes = [...this.#view.writeSet].map(
       ([key, one]) => [key, { ...one, value: one.value && copyBytes(one.value) }] as const,
     );
-    return {
-      ...{ reply: copyBytes(writer.take()), left: new Map(left) },
-      ...{ published: this.#published, logged: this.#logged },
-    };
+    return { reply: copyBytes(writer.take()), writeSet: new Map(writes), published: this.#published };
   }
 
-  log(text: string): void {
-    if (this.#logged.length < LOGGED_MAX) this.#logged.push(text);
-  }
-
-  /** `redis.call` and `redis.pcall`. */
+  /** Executes a command for `redis.call` or `redis.pcall`. An error is returned as an `{err}` table. */
   command(args: readonly LuaValue[]): LuaValue {
     if (args.length === 0)
       return errorTable("ERR Please specify at least one argument for this redis lib call");
@@ -110,11 +99,11 @@ export class Run {
       case "echo":
         return request.at(1);
       case "ping":
-        return request.length === 1 ? new Simple("PONG") : request.at(1);
+        return request.length === 1 ? PONG : request.at(1);
       case "time":
         return timeReply(this.#run.nowMs);
       case "select":
-        return request.text(1) === "0" ? new Simple("OK") : new ErrorReply("ERR DB index is out of range");
+        return request.text(1) === "0" ? OK : new ErrorReply(NO_SUCH_DATABASE);
       case "publish":
         return this.#publish(request.at(1), request.at(2));
       default:
@@ -133,20 +122,12 @@ export class Run {
   #onKeys(spec: CommandSpec, request: Request): Reply {
     const call = new Call(spec, request, this.#view, { callDone: () => {} });
     const { nowMs, valueBytesMax } = this.#run;
-    const counters = {
-      connectionsTotal: 0,
-      commandsTotal: 0,
-      rejectedTotal: 0,
-      hitsTotal: 0,
-      missesTotal: 0,
-    };
-    const services = { wallMs: () => nowMs, valueBytesMax, counters, edits: new EditQueue() };
+    const services = { wallMs: () => nowMs, valueBytesMax, counters: newCounters(), edits: new EditQueue() };
     try {
       const result = HANDLERS[spec.name]!(call, { services });
       if (result !== undefined) call.done(result);
     } catch (error) {
-      if (!(error instanceof CommandError)) throw error;
-      call.done(new ErrorReply(error.message));
+      call.done(replyToError(error));
     }
     // The view answers synchronously, so the call has ended.
     return call.reply!;
@@ -154,11 +135,8 @@ export class Run {
 }
 
 const KEYLESS_COMMANDS: ReadonlySet<string> = new Set(["echo", "ping", "time", "select", "publish"]);
-const ABSENT: GetReply = {
-  ...{ kind: "got", id: 0, found: false, format: 0, value: new Uint8Array(0), version: 0, expiresAt: 0 },
-};
 
-/** The command as the script spelled it, with its subcommand if it has such. */
+/** Returns the command name, and any subcommand name, as the script spelled them. */
 function nameOf(request: Request): string {
   const name = request.text(0);
   const hasSubcommand = request.length > 1 && (COMMANDS.get(name.toLowerCase())?.subcommands.size ?? 0) > 0;
@@ -168,10 +146,4 @@ function nameOf(request: Request): string {
 /** Copies bytes out of their backing buffer, all of which `postMessage` would otherwise clone. */
 function copyBytes(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes);
-}
-
-function timeReply(nowMs: number): Reply {
-  const microseconds = Math.floor(nowMs * 1000);
-  const seconds = Math.floor(microseconds / 1_000_000);
-  return [String(seconds), String(microseconds - seconds * 1_000_000)];
 }

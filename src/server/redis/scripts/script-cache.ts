@@ -8,9 +8,9 @@ const SOURCES_MAX = 10_000;
 const SOURCES_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface Script {
-  /** 40 hexadecimal digits. */
+  /** SHA-1 of the source, as 40 hexadecimal digits. */
   readonly sha: string;
-  /** Latin-1 text. */
+  /** The script's source as a Latin-1 string, one character per byte. */
   readonly source: string;
 }
 
@@ -40,7 +40,7 @@ export class ScriptCache {
     return script;
   }
 
-  /** @param name Its SHA-1, whatever the case. */
+  /** Looks up a script by its SHA-1, ignoring case, and marks it as recently used. */
   find(name: string): Script | undefined {
     const sha = name.toLowerCase();
     const source = this.#sources.get(sha);

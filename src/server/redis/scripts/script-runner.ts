@@ -12,14 +12,15 @@ import { clearTimeout, setTimeout } from "../../../io/timers.ts";
 import { KILLED, SCRIPT_BYTES_MAX } from "./bounds.ts";
 import type { ScriptJob, ScriptResult } from "./job.ts";
 
-/** The longest that one script runs. */
+/** Time limit for one script. The worker thread is terminated when a script exceeds it. */
 export const SCRIPT_MS_MAX = 1_000;
 /** A job that has waited this long fails with BUSY when the script ahead of it is terminated. */
 const WAIT_MS_MAX = 2_000;
 /** Timeout for a new thread's first job, which includes loading Lua and the commands. */
 const START_MS_MAX = 10_000;
-/** Jobs posted to the thread at a time. The rest wait here. */
+/** Limit on the jobs posted to the worker thread at a time. Further jobs wait in the runner's queue. */
 const POSTED_MAX = 16;
+const TIMED_OUT = `ERR ${KILLED} It ran for longer than ${SCRIPT_MS_MAX} ms.`;
 const BUSY = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.";
 
 interface Waiting {
@@ -36,7 +37,7 @@ export class ScriptRunner {
   /** The thread's source, loaded with the first script because it includes Lua. */
   #program: string | undefined;
   #thread: Worker | undefined;
-  /** In arrival order. The first `#posted` have been sent to the thread. */
+  /** Unfinished jobs in arrival order. The first `#posted` of them have been sent to the worker thread. */
   readonly #jobs: Waiting[] = [];
   #posted = 0;
   #lastId = 0;
@@ -48,7 +49,7 @@ export class ScriptRunner {
     this.#nowMs = nowMs;
   }
 
-  /** Runs a job after those before it. Resolves in any case. */
+  /** Queues a script job and resolves to its result. A script error is a `failed` result, not a rejection. */
   async run(job: Omit<ScriptJob, "id">): Promise<ScriptResult> {
     this.#program ??= (await import("./thread-program.ts")).threadProgram();
     this.#lastId = (this.#lastId + 1) >>> 0;
@@ -59,7 +60,7 @@ export class ScriptRunner {
     });
   }
 
-  /** Ends the script that is running. False when there is none. */
+  /** Terminates the running script (SCRIPT KILL). Returns false if no script is running. */
   kill(): boolean {
     if (this.#posted === 0) return false;
     this.#replace(`ERR ${KILLED}`);
@@ -79,7 +80,7 @@ export class ScriptRunner {
     this.#thread ??= this.#start();
     while (this.#posted < Math.min(POSTED_MAX, this.#jobs.length))
       this.#thread.postMessage(this.#jobs[this.#posted++]!.job);
-    this.#timer ??= setTimeout(() => this.#timeOut(), this.#isUp ? SCRIPT_MS_MAX : START_MS_MAX);
+    this.#timer ??= setTimeout(() => this.#replace(TIMED_OUT), this.#isUp ? SCRIPT_MS_MAX : START_MS_MAX);
   }
 
   #start(): Worker {
@@ -104,20 +105,13 @@ export class ScriptRunner {
     this.#post();
   }
 
-  /** The first job has taken too long. */
-  #timeOut(): void {
-    this.#replace(`ERR ${KILLED} It ran for longer than ${SCRIPT_MS_MAX} ms.`);
-  }
-
   /** Fails the first job, terminates its thread, and starts a new thread for later scripts. */
   #replace(text: string): void {
     this.#end(text);
     this.#thread ??= this.#start();
   }
 
-  /**
-   * Fails the first job and terminates the thread. Other jobs are requeued unless they have waited too long.
-   */
+  /** Fails the first job and terminates the thread. Requeues the other jobs, unless they waited too long. */
   #end(text: string): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;

@@ -1,25 +1,25 @@
-// The format strings of `struct`, with the sizes of Redis on a 64-bit little-endian machine.
+// Parses the format strings of the Lua `struct` library, with the type sizes of 64-bit little-endian Redis.
 
 import type { LuaStack } from "./lua-stack.ts";
 
-/** One option of a format that stands for bytes. */
+/** One field of a binary record, as described by an option in a `struct` format string. */
 export interface Field {
   /** `chars` of size 0 and `zero-terminated` have the size of their value. */
   readonly kind: "signed" | "unsigned" | "float" | "padding" | "chars" | "zero-terminated";
   readonly size: number;
-  /** Its offset is a multiple of this. */
+  /** The field is padded to start at a multiple of this many bytes. */
   readonly alignment: number;
   readonly isLittleEndian: boolean;
 }
 
 /** Larger integers are an error, as in Redis. */
 const INTEGER_BYTES_MAX = 32;
-/** What `!` without a number means. */
+/** The alignment that the format option `!` selects when no number follows it. */
 const NATIVE_ALIGNMENT = 8;
 
-/** An option's letter, and its number if it takes one. */
+/** Matches one format option: a letter, and its size if the letter takes one. */
 const OPTION = /([iIc!])(\d*)|./gs;
-/** Kind and default size. */
+/** The field kind and default size in bytes for each format letter. */
 const FIELDS: Readonly<Record<string, readonly [Field["kind"], number]>> = {
   b: ["signed", 1],
   B: ["unsigned", 1],
@@ -40,7 +40,7 @@ const FIELDS: Readonly<Record<string, readonly [Field["kind"], number]>> = {
 /** Yields the fields of a format in order. Raises a Lua error on reaching an invalid option. */
 export function* fieldsOf(stack: LuaStack, format: string): Generator<Field> {
   let [isLittleEndian, alignmentMax] = [true, 1];
-  // A format is a C string.
+  // Redis reads the format as a C string, so it ends at the first NUL byte.
   for (const [whole, counted, digits] of format.split("\0", 1).join("").matchAll(OPTION)) {
     const letter = counted ?? whole;
     const number = digits ? Number(digits) : undefined;
@@ -59,7 +59,7 @@ export function* fieldsOf(stack: LuaStack, format: string): Generator<Field> {
   }
 }
 
-/** Bytes to skip before a field that would begin at `offset`. Redis masks also for sizes such as 3. */
+/** Returns the padding that aligns a field at `offset`. Like Redis, it masks even for a size of 3. */
 export function paddingBefore({ alignment }: Field, offset: number): number {
   const mask = alignment - 1;
   return (alignment - (offset & mask)) & mask;

@@ -1,4 +1,4 @@
-// `struct`: numbers and strings as binary records and back, by a format (`struct-format.ts`).
+// The Lua `struct` library for Redis scripts: packs and unpacks binary records by a format string.
 
 import { ByteWriter } from "./byte-writer.ts";
 import { toInt64, toUint64 } from "./c-integers.ts";
@@ -7,10 +7,9 @@ import { type Field, fieldsOf, paddingBefore } from "./struct-format.ts";
 
 const TOO_SHORT = "data string too short";
 
-/** The functions of `struct`. */
 export const STRUCT: Readonly<Record<string, Native>> = { pack, unpack, size };
 
-/** Takes a format and a value for each field. Returns the record. */
+/** `struct.pack(format, ...)`: returns the values packed into a binary string. */
 function pack(stack: LuaStack): number {
   const output = new ByteWriter();
   const format = stack.checkText(1);
@@ -25,7 +24,7 @@ function pack(stack: LuaStack): number {
     else if (isInteger(field)) output.integer(toUint64(stack.checkNumber(index++)), field.size);
     else {
       const bytes = stack.checkText(index++);
-      // The number in the message is Redis': that of the next argument.
+      // Redis reports the index of the next argument in this error, so this does too.
       if (bytes.length < field.size) stack.failArgument(index, "string too short");
       output.chars(bytes.slice(0, field.size || bytes.length));
       if (field.kind === "zero-terminated") output.byte(0);
@@ -35,7 +34,7 @@ function pack(stack: LuaStack): number {
   return 1;
 }
 
-/** Takes a format, a record and a position from 1. Returns the values, and the position after them. */
+/** `struct.unpack(format, data, position)`: returns the values, then the 1-based position after them. */
 function unpack(stack: LuaStack): number {
   const [format, data] = [stack.checkText(1), stack.checkBytes(2)];
   let offset = Number(toInt64(stack.optionalNumber(3) ?? 1)) - 1;
@@ -72,7 +71,7 @@ function unpackField(stack: LuaStack, field: Field, rest: Buffer): number {
   return field.size;
 }
 
-/** The length of `c0` is the value before it, which is then no result. */
+/** Pops the previously unpacked value, which the format option `c0` uses as its string length. */
 function takeLength(stack: LuaStack): number {
   if (stack.count === 0 || stack.lua.lua_isnumber(stack.state, -1) === 0)
     stack.fail("format 'c0' needs a previous size");
@@ -81,7 +80,7 @@ function takeLength(stack: LuaStack): number {
   return length;
 }
 
-/** Reads big-endian bytes. Of a wider integer the low 64 bits count. */
+/** Decodes a big-endian number. An integer wider than 64 bits is truncated to its low 64 bits. */
 function numberOf(field: Field, bytes: Buffer): number {
   if (field.kind === "float") return field.size === 4 ? bytes.readFloatBE() : bytes.readDoubleBE();
   const bits = Math.min(64, 8 * field.size);
@@ -89,7 +88,7 @@ function numberOf(field: Field, bytes: Buffer): number {
   return Number(field.kind === "signed" ? BigInt.asIntN(bits, value) : BigInt.asUintN(bits, value));
 }
 
-/** Takes a format. Returns the size of its records. */
+/** `struct.size(format)`: returns the size of a record in bytes. */
 function size(stack: LuaStack): number {
   let total = 0;
   for (const field of fieldsOf(stack, stack.checkText(1))) {

@@ -1,7 +1,7 @@
 // The entry program of the script worker thread. The build replaces this file with the bundled `thread.ts`
 // (`esbuild.config.ts`), so the thread starts wherever an application puts its files.
 
-/** A CommonJS program. */
+/** Returns the CommonJS source that the script worker thread evaluates at startup. */
 export function threadProgram(): string {
   const file = JSON.stringify(import.meta.url.replace("thread-program", "thread"));
   const run = `import(${file})`;

@@ -1,4 +1,4 @@
-// The thread that runs scripts (`script-runner.ts` starts it): one job after the other, and nothing else.
+// Entry point of the worker thread that runs Lua scripts, one job at a time. `script-runner.ts` starts it.
 
 import { parentPort } from "node:worker_threads";
 import { ScriptHost } from "./host.ts";

@@ -14,7 +14,7 @@ const UINT64_MAX = 2n ** 64n - 1n;
 
 /** `%%`, or a conversion with the flags, width and precision that Lua accepts, or an invalid one. */
 const CONVERSION = /%(?:%|([-+ #0]{0,5})(?![-+ #0])(\d{0,2})(?:\.(\d{0,2}))?([diouxX])|[-+ #.\d]*.?)/gs;
-/** `0x` without digits, which the C library of this build reads as 0, and that of Redis refuses. */
+/** Matches `0x` without digits, which this build's C library parses as 0 and Redis' C library rejects. */
 const BARE_PREFIX = /^\s*[-+]?0x\s*$/i;
 const RADIXES: Readonly<Record<string, number>> = { d: 10, i: 10, u: 10, o: 8, x: 16, X: 16 };
 
@@ -26,7 +26,7 @@ interface Conversion {
   readonly letter: string;
 }
 
-/** The replacements, by library. */
+/** Wrappers that give Lua's standard functions 64-bit integer semantics, by library. */
 export const WIDE_INTEGERS: Libraries = {
   _G: {
     error: narrowing(toInt32, [2]),
@@ -56,7 +56,7 @@ export const WIDE_INTEGERS: Libraries = {
   },
 };
 
-/** A wrapper that converts the arguments at these indexes. */
+/** Wraps a C function, so that the arguments at `indexes` are converted if they exceed 32 bits. */
 function narrowing(convert: (value: number) => number, indexes: readonly number[]): Native {
   return (stack, original) => {
     for (const index of indexes) narrow(stack, index, convert);
@@ -69,7 +69,7 @@ function narrow(stack: LuaStack, index: number, convert: (value: number) => numb
   if (!(Math.abs(value) <= INT32_MAX)) stack.replace(index, convert(value));
 }
 
-/** A position in a string. No string has 2 GiB, so the nearest 32-bit position selects the same bytes. */
+/** Clamps a string position to 32 bits. No string reaches 2 GiB, so the same bytes are selected. */
 function toPosition(value: number): number {
   return toInt64(value) < 0n ? -INT32_MAX : INT32_MAX;
 }
@@ -80,7 +80,7 @@ function fromCodes(stack: LuaStack, original: () => number): number {
 }
 
 function insert(stack: LuaStack, original: () => number): number {
-  // Of two arguments the second is the value, not a position.
+  // `table.insert` has a position argument only when it is called with three arguments.
   if (stack.count === 3) narrow(stack, 2, toInt32);
   return original();
 }
@@ -99,7 +99,7 @@ function parseNumber(stack: LuaStack, original: () => number): number {
   return 1;
 }
 
-/** The value of a text that `strtoul` accepts: it saturates, and negates in two's complement. */
+/** Parses valid digits like C's `strtoul`: saturates on overflow, and negates in two's complement. */
 function parseUnsigned(text: string, base: number): number {
   const [, sign, digits = ""] = (base === 16 ? /(-?)(?:0x)?(\w+)/i : /(-?)(\w+)/).exec(text) ?? [];
   let value = 0n;
@@ -134,7 +134,7 @@ function hasWideArgument(stack: LuaStack): boolean {
   return false;
 }
 
-/** Negative numbers are wide too: `%x` prints 16 digits of them. */
+/** Whether an argument needs 64-bit formatting. Negative numbers do, because `%x` prints 16 digits. */
 function isWide(stack: LuaStack, index: number): boolean {
   if (index > stack.count) return false;
   const value = stack.number(index);
