@@ -45,7 +45,7 @@ export function stepsFor({ change, member, value, members, isSecured }: ChangeIn
       const place = `ringhold member set ${name} --${change} ${quoted(value || change.toUpperCase())}`;
       return [
         { what: "See what would move", command: `${place} --dry-run ${server}${login}` },
-        { what: "Do it", command: `${place} ${server}${login}` },
+        { what: "Apply the change", command: `${place} ${server}${login}` },
       ];
     }
   }

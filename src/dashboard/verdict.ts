@@ -40,11 +40,11 @@ function adviceFor({ members, phase, replicas }: ClusterReport, isUnsafe: boolea
     .filter((each) => each.liveness === "dead" && isInRing(each.ringState))
     .map(({ id }) => id);
   if (dead.length > 0 && isChanging)
-    return `Others take the place of ${dead.join(", ")}: copies are being made. Stop no node until this is green.`;
+    return `Other nodes are copying the slots of ${dead.join(", ")}. Stop no node until this is green.`;
   if (dead.length > 0)
     return `Start ${dead.join(", ")} again, or another node in its place. Stop no other node until this is green.`;
-  if (isUnsafe && replicas > 1) return "Add nodes: each key needs a second one to be copied to.";
-  if (isUnsafe) return "Start the nodes with --replicas 3 if the values must outlive one of them.";
-  if (isChanging) return "Copies are being made, and it heals by itself. Stop no node until this is green.";
-  return "It heals by itself in a moment. Stop no node until this is green.";
+  if (isUnsafe && replicas > 1) return "Add nodes: each key needs a replica on a second node.";
+  if (isUnsafe) return "Start the nodes with --replicas 3 if values must survive the loss of a node.";
+  if (isChanging) return "Slots are being copied; no action is needed. Stop no node until this is green.";
+  return "The cluster will recover by itself shortly. Stop no node until this is green.";
 }

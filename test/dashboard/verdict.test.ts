@@ -47,8 +47,8 @@ test("verdictOf takes the word of whoever doubts, since the first one does", () 
 
 test.each([
   [{ dead: ["n3"] }, "DEGRADED: x", "Start n3 again"],
-  [{ dead: ["n3"], phase: "rehearsing" as const }, "DEGRADED: x", "Others take the place of n3"],
-  [{ phase: "settling" as const }, "DEGRADED: x", "Copies are being made"],
+  [{ dead: ["n3"], phase: "rehearsing" as const }, "DEGRADED: x", "Other nodes are copying the slots of n3"],
+  [{ phase: "settling" as const }, "DEGRADED: x", "Slots are being copied"],
   [{}, "UNSAFE: every key has 1 copy", "Add nodes"],
   [{ replicas: 1 }, "UNSAFE: every key has 1 copy", "--replicas 3"],
 ])("verdictOf says what to do: %j %s", (facts, verdict, advice) => {

@@ -211,7 +211,7 @@ async function copyText(text: string, button: HTMLElement): Promise<void> {
     () => true,
     () => false,
   );
-  setText(button, isCopied === true ? "Copied" : "Select it");
+  setText(button, isCopied === true ? "Copied" : "Copy it manually");
 }
 
 startLookup();

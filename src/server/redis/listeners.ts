@@ -66,7 +66,7 @@ export class PubSubQueries {
     const others = this.#ports.others().map((member) => this.#ask(member, query));
     const answers = await Promise.all(others);
     if (answers.some((answer) => answer?.isWhole === false))
-      throw new CommandError(`ERR a node has more than ${LISTENED_MAX} of them: ask for fewer`);
+      throw new CommandError(`ERR a node has more than ${LISTENED_MAX} matching channels or patterns`);
     const items = [this.#listenedTo(query), ...answers.map((answer) => answer?.items ?? [])].flat();
     const counts = new Map<string, number>();
     for (const { name, count } of items) {

@@ -152,7 +152,7 @@ class EditTask {
 
   #retry(): void {
     if (++this.#rounds >= ROUNDS_MAX)
-      this.#end(new ErrorReply(`BUSY The key was changed by others ${ROUNDS_MAX} times meanwhile`));
+      this.#end(new ErrorReply(`BUSY Concurrent writes to the key caused ${ROUNDS_MAX} conflicts: retry`));
     else if (this.#rounds < ROUNDS_WITHOUT_BACKOFF) queueMicrotask(() => this.#read());
     else setTimeout(() => this.#read(), Math.random() * Math.min(PAUSE_MS_MAX, 2 ** this.#rounds));
   }

@@ -47,8 +47,10 @@ function evaluate(findScript: (call: Call, context: Context) => Script, isReadOn
     if (outcome.kind === "done") return outcome.result;
     if (outcome.kind === "failed") return errorOf(outcome.failure, true);
     if (outcome.kind === "several")
-      return new ErrorReply("ERR a script cannot write so many keys, or not before all nodes are upgraded");
-    return new ErrorReply("BUSY Others changed the keys of the script too often meanwhile");
+      return new ErrorReply(
+        "ERR the script writes too many keys, or some nodes are too old for multi-key writes",
+      );
+    return new ErrorReply("BUSY The script conflicted with concurrent writes on every attempt: retry");
   };
 }
 
@@ -110,9 +112,7 @@ async function runOn(view: KeyView, context: Context, evaluation: Evaluation): P
     const problem = await read(view, result.keys, entries);
     if (problem !== undefined) return problem;
   }
-  return new ErrorReply(
-    `ERR a script may find out by itself about ${DISCOVERIES_MAX} keys: name them in KEYS`,
-  );
+  return new ErrorReply(`ERR a script may read about ${DISCOVERIES_MAX} undeclared keys: name them in KEYS`);
 }
 
 /** Reads the keys into `entries`. Returns an error if a read fails or the values are too large. */
@@ -129,7 +129,7 @@ async function read(
   }
   const bytes = [...entries.values()].reduce((sum, { value }) => sum + value.length, 0);
   if (bytes <= ENTRIES_BYTES_MAX) return undefined;
-  return new ErrorReply(`ERR the keys of a script may hold ${ENTRIES_BYTES_MAX} bytes together`);
+  return new ErrorReply(`ERR the values that a script reads may total at most ${ENTRIES_BYTES_MAX} bytes`);
 }
 
 const byText = (call: Call, { services }: Context): Script => services.scriptCache.add(call.args[1]!);

@@ -211,7 +211,7 @@ const msetnx: KeyHandler = (call) => {
 };
 
 const PARTLY_SET = new ErrorReply(
-  "ERR one of the keys was set by others meanwhile; some of the others have been set",
+  "ERR another client set one of the keys during MSETNX; the other keys may have been set",
 );
 
 /** Uses the core's increment, and falls back to a read-modify-write beyond 2^53. */

@@ -96,7 +96,7 @@ export function inTransaction(handler: Handler): Handler {
     const outcome = await runAtomically({ keyspace, context, watched: new Map(), writes, run: runOn });
     if (outcome.kind === "done") return outcome.result;
     if (outcome.kind === "failed") return errorOf(outcome.failure, true);
-    return new ErrorReply("BUSY Others changed the keys too often meanwhile");
+    return new ErrorReply("BUSY The command conflicted with concurrent writes on every attempt: retry");
   };
 }
 
@@ -135,7 +135,7 @@ async function runTransaction(transaction: Transaction): Promise<Reply> {
   const isFlush = queue.some(({ spec }) => ["flushall", "flushdb"].includes(spec.name));
   if (canCommit && !isFlush) return runAtomic(transaction, written);
   if (watched.size > 0)
-    return new ErrorReply("EXECABORT a transaction that watches keys cannot remove all, or use so many keys");
+    return new ErrorReply("EXECABORT a transaction with WATCH cannot flush all keys or use this many keys");
   return (await runWhere(transaction, () => true)).items;
 }
 
@@ -174,7 +174,7 @@ async function runAtomic(transaction: Transaction, writes: readonly string[]): P
     case "failed":
       return errorOf(outcome.failure, writes.length > 0);
     default:
-      return new ErrorReply("BUSY Others changed the keys of the transaction too often meanwhile");
+      return new ErrorReply("BUSY The transaction conflicted with concurrent writes on every attempt: retry");
   }
 }
 

@@ -326,7 +326,7 @@ export class Lua {
         value instanceof Map
           ? value
           : (value as readonly LuaValue[]).map((item, at) => [at + 1, item] as const);
-      if (lua.lua_checkstack(state, 4) === 0) throw new LuaBroken("too many values within each other");
+      if (lua.lua_checkstack(state, 4) === 0) throw new LuaBroken("tables are nested too deeply");
       lua.lua_createtable(state, 0, 0);
       for (const [key, item] of entries) {
         this.#push(key, state);

@@ -132,5 +132,5 @@ export class ScriptRunner {
 
 function messageOf(error: Error & { readonly code?: string }): string {
   if (error.code === "ERR_WORKER_OUT_OF_MEMORY") return `OOM a script may use ${SCRIPT_BYTES_MAX} bytes`;
-  return `ERR the script ended its thread: ${error.message}`;
+  return `ERR the script worker thread crashed: ${error.message}`;
 }
