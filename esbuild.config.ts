@@ -85,7 +85,7 @@ const shared = {
   logLevel: "warning",
 } satisfies BuildOptions;
 
-const SCRIPTS = "src/server/redis/scripts";
+const SCRIPTS = "src/redis/scripts";
 
 /** Puts Lua's program, packed, where the sources read it from its package. */
 const luaInPlace: Plugin = {

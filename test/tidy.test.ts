@@ -83,6 +83,7 @@ describe("The layering rule", () => {
     ["src/io/a.ts", "../client/cache.ts"],
     ["src/server/a.ts", "../client/cache.ts"],
     ["src/client/a.ts", "../server/node.ts"],
+    ["src/redis/a.ts", "../server/node.ts"],
     ["src/client/a.ts", "../index.ts"],
     ["src/index.ts", "./cli/main.ts"],
     ["src/server/a.ts", "../local/local-cluster.ts"],

@@ -29,6 +29,7 @@ import { isWildcardHost, type NodeOptions, type ResolvedNodeOptions, resolveNode
 import { warnOfMemory } from "./resources/entry-memory.ts";
 import { affordableConnections } from "./resources/file-descriptors.ts";
 import { Credentials } from "./security/credentials.ts";
+import { secureContext } from "./security/tls.ts";
 import type { Snapshots } from "./snapshots.ts";
 import { deferred, until } from "./wait.ts";
 
@@ -172,7 +173,7 @@ class NodeServer implements RunningServer {
   /** Holds early connections until the node is built. */
   static async #listen(prepared: Omit<ShellSetup, "address" | "redis">): Promise<NodeServer> {
     const { options, credentials, connectionsMax } = prepared;
-    const redisModule = options.redis === undefined ? undefined : await import("./redis/redis-server.ts");
+    const redisModule = options.redis === undefined ? undefined : await import("../redis/redis-server.ts");
     const http = createHttpServer({ tls: credentials.tls, connectionsMax });
     const held = [holdConnections(http)];
     const bound = await listen(http, options.listen);
@@ -180,7 +181,7 @@ class NodeServer implements RunningServer {
     try {
       const address = advertisedAddress(bound, options.advertise);
       if (redisModule !== undefined && options.redis !== undefined) {
-        const server = redisModule.createRedisListener(credentials.tls);
+        const server = redisModule.createRedisListener(credentials.tls && secureContext(credentials.tls));
         held.push(holdConnections(server));
         const redisAt = await listenForRedis(server, options.redis, address);
         redis = { server, address: redisAt, RedisServer: redisModule.RedisServerHandle };

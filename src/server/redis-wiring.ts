@@ -8,10 +8,13 @@ import type { Entry, ReadMode } from "../core/messages/values.ts";
 import { NOT_ALONE } from "../core/read/reads.ts";
 import { readNow } from "../io/clock.ts";
 import { queueMicrotask } from "../io/timers.ts";
+import type { RedisServerHandle, RedisServerOptions, RedisServerPorts } from "../redis/redis-server.ts";
 import type { NodeMachine } from "./core-factory.ts";
 import type { Driver } from "./driver.ts";
+import { inPlainValue } from "./links/legacy-peers.ts";
 import type { ResolvedNodeOptions } from "./options.ts";
-import type { RedisServerHandle, RedisServerOptions, RedisServerPorts } from "./redis/redis-server.ts";
+import type { Credentials } from "./security/credentials.ts";
+import { secureContext } from "./security/tls.ts";
 
 /** The Redis listener and the class that serves it, which is loaded only when the Redis server is enabled. */
 export interface ListeningRedisServer {
@@ -22,8 +25,9 @@ export interface ListeningRedisServer {
 
 /** The parts of the node that the Redis server uses. */
 export interface RedisWiring
-  extends Pick<RedisServerOptions, "credentials" | "gate">,
+  extends Pick<RedisServerOptions, "gate">,
     Pick<RedisServerPorts, "status" | "tell" | "hashes" | "metrics" | "logger" | "onDenied"> {
+  readonly credentials: Credentials;
   readonly core: NodeMachine;
   readonly driver: Driver;
 }
@@ -45,6 +49,8 @@ export function newRedisServer(
     ...ports,
     feed: (input) => driver.feed(input),
     getAlone: localReader(core, driver),
+    withoutMetadata: inPlainValue,
+    secureContext: () => credentials.tls && secureContext(credentials.tls),
     nowMs: () => readNow().monoMs,
     wallMs: () => core.wallMs(readNow()),
     view: core.view,

@@ -10,6 +10,7 @@
 // invalidates everything.
 
 import type { MemberId, Slot } from "../base/ids.ts";
+import { SlotSet } from "../base/slot-set.ts";
 import type {
   Changed,
   ChangedKey,
@@ -22,7 +23,6 @@ import { isRecordKey } from "../core/store/entry.ts";
 import type { StoreWatch } from "../core/store/store.ts";
 import { queueMicrotask } from "../io/timers.ts";
 import { CHANGED_KEYS_MAX } from "../wire/limits.ts";
-import { SlotSet } from "./slot-set.ts";
 
 /** Changes per turn that are reported individually. */
 const CHANGES_MAX = 10_000;

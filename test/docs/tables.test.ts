@@ -7,8 +7,8 @@ import { type CacheError, ERROR_CODES } from "../../src/base/errors.ts";
 import { buildProgram } from "../../src/cli/program.ts";
 import { resolveClientOptions } from "../../src/client/api/options.ts";
 import { MEMBERSHIP_DEFAULTS, REPLICATION_DEFAULTS } from "../../src/core/options.ts";
+import { COMMANDS } from "../../src/redis/protocol/command-table.ts";
 import { type NodeOptions, resolveNodeOptions } from "../../src/server/options.ts";
-import { COMMANDS } from "../../src/server/redis/protocol/command-table.ts";
 import { fullMetricsPage } from "../support/metrics-page.ts";
 import { allPages, allRows, codesIn, type Row, readPage, tableBelow } from "../support/pages.ts";
 

@@ -4,7 +4,7 @@
 
 import { connect, type Socket } from "node:net";
 import { Prng } from "../../src/base/prng.ts";
-import { COMMANDS } from "../../src/server/redis/protocol/command-table.ts";
+import { COMMANDS } from "../../src/redis/protocol/command-table.ts";
 
 /** What came out. */
 export interface FuzzReport {

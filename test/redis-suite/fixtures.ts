@@ -6,8 +6,8 @@
 
 import { connect as connectTcp, createServer, type Socket } from "node:net";
 import { type Cache, connect } from "../../src/index.ts";
-import { Request } from "../../src/server/redis/protocol/request.ts";
-import { RequestError, RequestParser } from "../../src/server/redis/protocol/request-parser.ts";
+import { Request } from "../../src/redis/protocol/request.ts";
+import { RequestError, RequestParser } from "../../src/redis/protocol/request-parser.ts";
 import { replyEnd } from "./reply-end.ts";
 
 const FIXTURES = /^(lpush|rpush|sadd|rpop|lrange)$/i;

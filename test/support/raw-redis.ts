@@ -3,7 +3,7 @@
 
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { splitArguments } from "../../src/server/redis/protocol/request-parser.ts";
+import { splitArguments } from "../../src/redis/protocol/request-parser.ts";
 import { replyEnd } from "../redis-suite/reply-end.ts";
 
 /** One connection; replies as raw text, byte for byte a character. */

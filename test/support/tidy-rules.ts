@@ -24,7 +24,9 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   disk: ["base", "core", "io"],
   // The page in the browser, and what nodes say for it.
   dashboard: ["base", "core"],
-  server: ["base", "core", "wire", "io", "disk", "dashboard"],
+  // The Redis (RESP) server. It declares interfaces for what it needs from `server`.
+  redis: ["base", "core", "wire", "io"],
+  server: ["base", "core", "wire", "io", "disk", "dashboard", "redis"],
   client: ["base", "core", "wire", "io"],
   index: ["base", "core", "wire", "io", "server", "client"],
   // What an application could write as well.

@@ -4,11 +4,11 @@
 import type { ClientHandle, Input } from "../../core/machine.ts";
 import type { ClientReply, CommandReply, Failure } from "../../core/messages/replies.ts";
 import { readNow } from "../../io/clock.ts";
+import type { RedisServerHandle } from "../../redis/redis-server.ts";
+import { REDIS_HANDLE } from "../../redis/server-handle.ts";
 import type { DashboardApi } from "../dashboard/dashboard-api.ts";
 import { DASHBOARD_HANDLE } from "../dashboard/key-lookup.ts";
 import type { Driver, PublishEffect } from "../driver.ts";
-import type { RedisServerHandle } from "../redis/redis-server.ts";
-import { REDIS_HANDLE } from "../redis/server-handle.ts";
 import type { Snapshots } from "../snapshots.ts";
 import { type ClientLinks, failuresOf } from "./client-links.ts";
 

@@ -1,0 +1,325 @@
+// One in-flight request of a Redis client: its arguments, its keys and, once it has ended, its reply. The
+// call is also the keyspace's `Waiter`, so a plain GET allocates no separate one.
+
+import type { Failure, GetReply } from "../core/messages/replies.ts";
+import type { Want } from "../core/messages/requests.ts";
+import type { Change } from "../core/messages/values.ts";
+import { setImmediate } from "../io/timers.ts";
+import type { Answer, Keyspace, Waiter } from "./keyspace.ts";
+import { type CommandSpec, isWrite, keyIndexes } from "./protocol/command-table.ts";
+import { CommandError, errorOf, replyToError } from "./protocol/errors.ts";
+import { requireInt64 } from "./protocol/numbers.ts";
+import { ErrorReply, type Reply } from "./protocol/reply.ts";
+import type { Request } from "./protocol/request.ts";
+import { ReadWindow } from "./read-window.ts";
+
+export interface CallListener {
+  /** Called once, when the call has its reply. */
+  callDone(call: Call): void;
+}
+
+/** Converts a successful answer into the reply. May throw a {@link CommandError}. */
+type Convert = (answer: Answer) => Reply;
+
+/** Holds one Redis request while it runs, and turns the keyspace's answer into its reply. */
+export class Call implements Waiter {
+  readonly spec: CommandSpec;
+  readonly request: Request;
+  readonly keyspace: Keyspace;
+  /** Whether the connection has marked this call's keys as busy. */
+  isOnKeys = false;
+  /** Size of the value that the call read, even if the reply does not contain it. */
+  valueBytes = 0;
+  readonly #listener: CallListener;
+  #reply: Reply | undefined;
+  #convert: Convert | undefined;
+  #outcome: ((outcome: boolean | number) => Reply) | undefined;
+  #keyTexts: readonly string[] | undefined;
+  #onWritten: (() => void)[] | undefined;
+
+  constructor(spec: CommandSpec, request: Request, keyspace: Keyspace, listener: CallListener) {
+    this.spec = spec;
+    this.request = request;
+    this.keyspace = keyspace;
+    this.#listener = listener;
+  }
+
+  /** The call's reply; `undefined` while the call is in flight. */
+  get reply(): Reply | undefined {
+    return this.#reply;
+  }
+
+  get isDone(): boolean {
+    return this.#reply !== undefined;
+  }
+
+  /** The request's arguments. Index 0 is the command name. */
+  get args(): readonly Buffer[] {
+    return this.request.all;
+  }
+
+  /** Number of arguments, including the command name. */
+  get count(): number {
+    return this.request.length;
+  }
+
+  /** An argument as Latin-1 text, for options and numbers. */
+  word(index: number): string {
+    return this.request.text(index);
+  }
+
+  /** An argument in lower case, for case-insensitive options such as NX. */
+  option(index: number): string {
+    return this.word(index).toLowerCase();
+  }
+
+  /** The arguments from index `from` on, in lower case. */
+  optionsFrom(from: number): string[] {
+    return this.args.slice(from).map((_arg, index) => this.option(from + index));
+  }
+
+  /** Parses an argument as a signed 64-bit integer. @throws {CommandError} for any other text */
+  integer(index: number): bigint {
+    return requireInt64(this.word(index));
+  }
+
+  /** Decodes an argument as a key. @throws {CommandError} if it is empty, too long or not UTF-8 */
+  key(index: number): string {
+    return this.request.key(index);
+  }
+
+  /**
+   * Whether one of the call's keys is in `busy`. Compares by {@link Request.text}, which is injective and
+   * cheaper than decoding the keys.
+   */
+  sharesKey(busy: ReadonlySet<string>): boolean {
+    if (this.spec.hasOneKey) return busy.has(this.request.firstKeyText);
+    return this.#texts().some((text) => busy.has(text));
+  }
+
+  addKeys(busy: Set<string>): void {
+    if (this.spec.hasOneKey) busy.add(this.request.firstKeyText);
+    else for (const text of this.#texts()) busy.add(text);
+  }
+
+  removeKeys(busy: Set<string>): void {
+    if (this.spec.hasOneKey) busy.delete(this.request.firstKeyText);
+    else for (const text of this.#texts()) busy.delete(text);
+  }
+
+  #texts(): readonly string[] {
+    this.#keyTexts ??= keyIndexes(this.spec, this.request).map((index) => this.word(index));
+    return this.#keyTexts;
+  }
+
+  /** Ends the call with this reply. Does nothing if the call has already ended. */
+  done(reply: Reply): void {
+    if (this.#reply !== undefined) return;
+    this.#reply = reply;
+    this.#listener.callDone(this);
+  }
+
+  /** Ends the call with an error. Anything other than a {@link CommandError} is a bug and goes to `onBug`. */
+  fail(error: unknown, onBug: (error: unknown) => void): void {
+    if (error instanceof CommandError) this.done(new ErrorReply(error.message));
+    else {
+      onBug(error);
+      this.done(new ErrorReply("ERR internal error: see the node's log"));
+    }
+  }
+
+  /** Registers `action` to run once the reply has been written. */
+  onWritten(action: () => void): void {
+    this.#onWritten ??= [];
+    this.#onWritten.push(action);
+  }
+
+  /** Runs the {@link Call.onWritten} actions. The connection calls it after writing the reply. */
+  written(): void {
+    for (const action of this.#onWritten ?? []) action();
+  }
+
+  /** Copies a reply of borrowed bytes, so that it stays valid while it waits behind earlier replies. */
+  keep(): void {
+    if (this.#reply instanceof Uint8Array) this.#reply = Uint8Array.prototype.slice.call(this.#reply);
+  }
+
+  /** Reads a key, and ends the call with the reply that `convert` builds from the result. */
+  get(key: string, want: Want, convert: (reply: GetReply) => Reply): undefined {
+    this.#convert = convert as Convert;
+    this.keyspace.get(key, want, this);
+  }
+
+  /** Writes a key, and ends the call with the reply that `convert` builds from the write's outcome. */
+  write(key: string, change: Change, convert: (outcome: boolean | number) => Reply): undefined {
+    this.#outcome = convert;
+    this.keyspace.write(key, change, this);
+  }
+
+  settle(answer: Answer): void {
+    if (answer.kind === "failed") {
+      this.done(errorOf(answer, isWrite(this.spec)));
+      return;
+    }
+    if (answer.kind === "got") this.valueBytes = answer.value.length;
+    try {
+      if (this.#outcome === undefined) this.done(this.#convert!(answer));
+      else this.done(this.#outcome(answer.kind === "written" ? answer.outcome : false));
+    } catch (error) {
+      this.done(replyToError(error));
+    }
+  }
+}
+
+/** Limit on the in-flight key operations of one request. A node also limits the total over all clients. */
+const IN_FLIGHT_MAX = 2_048;
+/**
+ * Operations that one request starts per event loop turn. Local reads complete synchronously, so without this
+ * limit one request would block other clients.
+ */
+const STARTED_PER_TURN = 2_048;
+
+interface FanOutOptions {
+  readonly done: (answers: readonly Answer[]) => void;
+  /** Selects what to keep of an answer until all have arrived. The answer's bytes are borrowed. */
+  readonly keep?: ((answer: Answer) => Answer) | undefined;
+  /** Whether operations complete synchronously, as in a script. The fan-out then never yields. */
+  readonly isSynchronous?: boolean | undefined;
+}
+
+/**
+ * Fan-out with bounded concurrency: runs the operations of one request, and delivers their answers in order
+ * once all have arrived.
+ */
+class FanOut<T> {
+  readonly #items: readonly T[];
+  readonly #start: (item: T, waiter: Waiter) => void;
+  readonly #done: (answers: readonly Answer[]) => void;
+  readonly #keep: (answer: Answer) => Answer;
+  readonly #perTurn: number;
+  readonly #answers: Answer[] = [];
+  readonly #window = new ReadWindow(IN_FLIGHT_MAX);
+  #started = 0;
+  #settled = 0;
+  /** Stays true while the fan-out waits for the next event loop turn to start more. */
+  #isStarting = false;
+  #hasFailed = false;
+
+  constructor(
+    items: readonly T[],
+    start: (item: T, waiter: Waiter) => void,
+    { done, keep = copyOf, isSynchronous = false }: FanOutOptions,
+  ) {
+    this.#items = items;
+    this.#start = start;
+    this.#done = done;
+    this.#keep = keep;
+    this.#perTurn = isSynchronous ? Number.POSITIVE_INFINITY : STARTED_PER_TURN;
+  }
+
+  /** Starts as many operations as the window allows; none after a failure. */
+  run(): void {
+    // Re-entrancy guard: an operation may be answered synchronously.
+    if (this.#isStarting) return;
+    this.#isStarting = true;
+    const startedMax = this.#started + this.#perTurn;
+    while (
+      this.#started < this.#items.length &&
+      this.#started - this.#settled < this.#window.count &&
+      !this.#hasFailed
+    ) {
+      if (this.#started === startedMax) {
+        setImmediate(this.#nextTurn);
+        return;
+      }
+      const index = this.#started++;
+      this.#start(this.#items[index]!, { settle: (answer) => this.#settle(index, answer) });
+    }
+    this.#isStarting = false;
+    const isOver = this.#settled === this.#started;
+    if (isOver && (this.#hasFailed || this.#started === this.#items.length)) this.#done(this.#answers);
+  }
+
+  readonly #nextTurn = (): void => {
+    this.#isStarting = false;
+    this.run();
+  };
+
+  #settle(index: number, answer: Answer): void {
+    this.#answers[index] = this.#keep(answer);
+    this.#window.answered(answer.kind === "got" ? answer.value.length : 0);
+    this.#settled++;
+    if (answer.kind === "failed") this.#hasFailed = true;
+    this.run();
+  }
+}
+
+/** Copies an answer's borrowed bytes, so that it can wait for other answers. */
+function copyOf(answer: Answer): Answer {
+  if (answer.kind !== "got" || answer.value.length === 0) return answer;
+  return { ...answer, value: Uint8Array.prototype.slice.call(answer.value) };
+}
+
+/** Runs `start` for each item and ends the call with `combine` of all answers, or with the first failure. */
+export function callAll<T>(
+  call: Call,
+  items: readonly T[],
+  start: (item: T, waiter: Waiter) => void,
+  combine: (answers: readonly Answer[]) => Reply,
+): undefined {
+  forAll(call, items, start, (answers) => {
+    const failure = failureOf(answers);
+    try {
+      call.done(failure === undefined ? combine(answers) : errorOf(failure, isWrite(call.spec)));
+    } catch (error) {
+      call.done(replyToError(error));
+    }
+  });
+}
+
+/** Runs `start` for each item, then calls `done` with the answers. Starts no more items after a failure. */
+export function forAll<T>(
+  call: Call,
+  items: readonly T[],
+  start: (item: T, waiter: Waiter) => void,
+  done: (answers: readonly Answer[]) => void,
+): void {
+  new FanOut(items, start, { done, isSynchronous: call.keyspace.isSynchronous }).run();
+}
+
+/**
+ * Runs `start` for each item with bounded concurrency. After a failure the remaining items are not started
+ * and have no answer.
+ *
+ * @param keep Selects what to keep of an answer until all have arrived. The answer's bytes are borrowed.
+ */
+export function askAll<T>(
+  items: readonly T[],
+  start: (item: T, waiter: Waiter) => void,
+  keep?: (answer: Answer) => Answer,
+): Promise<readonly Answer[]> {
+  return new Promise((resolve) => new FanOut(items, start, { done: resolve, keep }).run());
+}
+
+/** Returns the first failed answer, marked `applied: "maybe"` if any operation may have written. */
+export function failureOf(answers: readonly Answer[]): Failure | undefined {
+  const failure = answers.find((answer) => answer?.kind === "failed");
+  return failure?.kind === "failed" && answers.some(mayHaveWritten) ? asMaybeApplied(failure) : failure;
+}
+
+/** Marks a failure as `applied: "maybe"`, because an earlier write of the same request has succeeded. */
+export function asMaybeApplied(failure: Failure): Failure {
+  return { ...failure, applied: "maybe" };
+}
+
+function mayHaveWritten(answer: Answer): boolean {
+  if (answer?.kind === "failed") return answer.applied === "maybe";
+  return answer?.kind === "cleared" || (answer?.kind === "written" && answer.outcome !== false);
+}
+
+/** Runs one keyspace operation and returns its answer as a promise. The hot path uses callbacks instead. */
+export function ask(start: (waiter: Waiter) => void): Promise<Answer> {
+  return new Promise((resolve) => {
+    start({ settle: (answer) => resolve(copyOf(answer)) });
+  });
+}

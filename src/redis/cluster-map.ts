@@ -1,0 +1,103 @@
+// The ring presented as a Redis Cluster slot map, in which every member is the master of the slots it owns.
+// If a member's Redis address is unknown (it runs no Redis server, or has not announced it yet), its slots go
+// to the next replica, or else to this node, which forwards. The map therefore covers all slots, and it is
+// recomputed from the ring whenever that changes.
+
+import { createHash } from "node:crypto";
+import { type Address, parseAddress } from "../base/address.ts";
+import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
+import type { ClusterView } from "../core/cluster/cluster-view.ts";
+import type { Ring } from "../core/ring/ring.ts";
+
+/** A member as Redis clients see it. */
+export interface MapNode {
+  readonly member: MemberId;
+  readonly nodeId: string;
+  readonly host: string;
+  readonly port: number;
+  /** The member's slot ranges as inclusive [first, last] pairs, in ascending order. */
+  readonly ranges: readonly (readonly [number, number])[];
+}
+
+/** Computes and caches the Redis Cluster slot map for the current ring. */
+export class ClusterMap {
+  readonly #view: ClusterView;
+  readonly #self: Address;
+  readonly #addresses = new Map<MemberId, Address>();
+  #made:
+    | { readonly ring: Ring | undefined; readonly key: string; readonly nodes: readonly MapNode[] }
+    | undefined;
+  #addressesVersion = 0;
+  /** Number of maps computed so far. CLUSTER INFO shows it as the epoch. */
+  #epoch = 0;
+
+  /** @param self Where Redis clients reach this node. */
+  constructor(view: ClusterView, self: Address) {
+    this.#view = view;
+    this.#self = self;
+  }
+
+  /** Records a member's Redis address; "" if it has none. An invalid address is treated as "". */
+  setRedisServer(member: MemberId, address: string): void {
+    const parsed = address === "" ? undefined : parseAddress(address);
+    if (parsed === undefined) this.#addresses.delete(member);
+    else this.#addresses.set(member, parsed);
+    this.#addressesVersion++;
+  }
+
+  get epoch(): number {
+    this.nodes();
+    return this.#epoch;
+  }
+
+  /** Returns this node, then the other reachable members that run a Redis server and serve slots. */
+  nodes(): readonly MapNode[] {
+    const { ring } = this.#view;
+    const shown = (ring?.members ?? [])
+      .map(({ id }) => id)
+      .filter((id) => id === this.#view.self || (this.#addresses.has(id) && this.#view.isUsable(id)));
+    const key = `${this.#addressesVersion}:${shown.join()}`;
+    if (this.#made === undefined || this.#made.ring !== ring || this.#made.key !== key) {
+      this.#epoch++;
+      this.#made = { ring, key, nodes: this.#make(ring, new Set(shown)) };
+    }
+    return this.#made.nodes;
+  }
+
+  /** The slots that the map shows as this node's, ascending. */
+  ownSlots(): readonly Slot[] {
+    const own = this.nodes().find(({ member }) => member === this.#view.self);
+    const slots: Slot[] = [];
+    for (const [first, last] of own?.ranges ?? []) {
+      for (let slot = first; slot <= last; slot++) slots.push(slot as Slot);
+    }
+    return slots;
+  }
+
+  #make(ring: Ring | undefined, shown: ReadonlySet<MemberId>): readonly MapNode[] {
+    const { self } = this.#view;
+    const ranges = new Map<MemberId, [number, number][]>([[self, []]]);
+    let last: { member: MemberId; range: [number, number] } | undefined;
+    for (let slot = 0; slot < SLOT_COUNT && ring !== undefined; slot++) {
+      // The first replica with a Redis server answers fastest.
+      const member = ring.preferenceList(slot as Slot).find((id) => shown.has(id)) ?? self;
+      if (last?.member === member) {
+        last.range[1] = slot;
+        continue;
+      }
+      last = { member, range: [slot, slot] };
+      const own = ranges.get(member);
+      if (own === undefined) ranges.set(member, [last.range]);
+      else own.push(last.range);
+    }
+    return [...ranges].map(([member, slots]) => {
+      const { host, port } = member === self ? this.#self : this.#addresses.get(member)!;
+      return { member, nodeId: nodeIdOf(member), host, port, ranges: slots };
+    });
+  }
+}
+
+/** Derives a Redis Cluster node ID (40 hex digits) from a member ID, so all nodes report the same ID. */
+export function nodeIdOf(member: MemberId): string {
+  return createHash("sha1").update(`ringhold:${member}`).digest("hex");
+}

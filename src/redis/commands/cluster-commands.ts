@@ -1,0 +1,96 @@
+// The CLUSTER commands, which present the ring as a Redis Cluster (cluster-map.ts).
+
+import { slotOfKey } from "../../base/hash.ts";
+import { SLOT_COUNT } from "../../base/ids.ts";
+import type { Call } from "../call.ts";
+import { type MapNode, nodeIdOf } from "../cluster-map.ts";
+import type { Context, Handler } from "../context.ts";
+import { CommandError } from "../protocol/errors.ts";
+import { parseInt64 } from "../protocol/numbers.ts";
+import { MapReply, type Reply, VerbatimReply } from "../protocol/reply.ts";
+import { keyBytes, keyOf } from "../protocol/values.ts";
+
+/** Keys that one CLUSTER GETKEYSINSLOT may ask for. */
+const SLOT_KEYS_MAX = 10_000;
+
+/** Restricts a handler to cluster mode. */
+function inCluster(handler: Handler): Handler {
+  return (call, context) => {
+    if (context.services.isCluster) return handler(call, context);
+    throw new CommandError("ERR This instance has cluster support disabled");
+  };
+}
+
+const keysInSlot: Handler = async (call, { services }) => {
+  const slot = slotArgument(call);
+  const count = Number(parseInt64(call.word(3)) ?? -1n);
+  if (count < 0 || count > SLOT_KEYS_MAX) throw new CommandError("ERR Invalid number of keys");
+  return (await services.sweep.keysInSlot(slot, count)).map(keyBytes);
+};
+
+function slotArgument(call: Call): number {
+  const slot = call.integer(2);
+  if (slot < 0n || slot >= BigInt(SLOT_COUNT)) throw new CommandError("ERR Invalid slot");
+  return Number(slot);
+}
+
+function slots(members: readonly MapNode[]): Reply {
+  const all = members.flatMap((node) => node.ranges.map(([first, last]) => ({ first, last, node })));
+  all.sort((a, b) => a.first - b.first);
+  return all.map(({ first, last, node }) => [
+    first,
+    last,
+    [node.host, node.port, node.nodeId, new MapReply([])],
+  ]);
+}
+
+function shard(node: MapNode): Reply {
+  const description = new MapReply([
+    ...["id", node.nodeId, "port", node.port, "ip", node.host, "endpoint", node.host],
+    ...["role", "master", "replication-offset", 0, "health", "online"],
+  ]);
+  return new MapReply(["slots", node.ranges.flat(), "nodes", [description]]);
+}
+
+function nodes({ services: { map, keyspace } }: Context): string {
+  const lines = map.nodes().map(({ member, nodeId, host, port, ranges }) => {
+    const flags = member === keyspace.view.self ? "myself,master" : "master";
+    const slotTexts = ranges.map(([first, last]) => (first === last ? `${first}` : `${first}-${last}`));
+    // The cluster bus port is a placeholder: Ringhold does not implement Redis' cluster bus.
+    const address = `${host}:${port}@${port}`;
+    return [nodeId, address, flags, "-", 0, 0, map.epoch, "connected", ...slotTexts].join(" ");
+  });
+  return `${lines.join("\n")}\n`;
+}
+
+function info({ services: { map, keyspace } }: Context): string {
+  const isUp = keyspace.view.ring !== undefined;
+  const size = map.nodes().length;
+  const fields = {
+    cluster_state: isUp ? "ok" : "fail",
+    cluster_slots_assigned: isUp ? SLOT_COUNT : 0,
+    cluster_slots_ok: isUp ? SLOT_COUNT : 0,
+    cluster_slots_pfail: 0,
+    cluster_slots_fail: 0,
+    cluster_known_nodes: size,
+    cluster_size: size,
+    cluster_current_epoch: map.epoch,
+    cluster_my_epoch: map.epoch,
+  };
+  const lines = Object.entries(fields).map(([name, value]) => `${name}:${value}\r\n`);
+  return lines.join("");
+}
+
+export const CLUSTER_COMMANDS: Readonly<Record<string, Handler>> = {
+  // Depends only on the key, so it also works in standalone mode.
+  "cluster|keyslot": (call) => slotOfKey(keyOf(call.args[2]!)),
+  "cluster|slots": inCluster((_call, { services }) => slots(services.map.nodes())),
+  "cluster|shards": inCluster((_call, { services }) => services.map.nodes().map(shard)),
+  "cluster|nodes": inCluster((_call, context) => new VerbatimReply(nodes(context))),
+  "cluster|info": inCluster((_call, context) => new VerbatimReply(info(context))),
+  "cluster|myid": inCluster((_call, { services }) => nodeIdOf(services.keyspace.view.self)),
+  "cluster|countkeysinslot": inCluster((call, { services }) =>
+    services.sweep.countInSlot(slotArgument(call)),
+  ),
+  "cluster|getkeysinslot": inCluster(keysInSlot),
+};

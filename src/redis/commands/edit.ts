@@ -1,0 +1,164 @@
+// Read-modify-write by compare-and-set, for commands that the core does not implement (APPEND, SETRANGE,
+// GETEX, ...): read the entry, compute the change, write it conditionally on the version read, and retry on
+// conflict. Edits of one key are serialized on this node, so only writers elsewhere can conflict.
+//
+// The alternative was to implement each command in the core. An edit costs one more read, but the core stays
+// small, and a retried write stays idempotent: the same value under the same operation ID.
+
+import type { GetReply } from "../../core/messages/replies.ts";
+import type { Change, Entry } from "../../core/messages/values.ts";
+import { queueMicrotask, setTimeout } from "../../io/timers.ts";
+import type { Call } from "../call.ts";
+import type { Answer } from "../keyspace.ts";
+import { errorOf, replyToError } from "../protocol/errors.ts";
+import { ErrorReply, type Reply } from "../protocol/reply.ts";
+import { formatOf, stringOf } from "../protocol/values.ts";
+
+/** The entry that a key holds before an edit. `expiresAt` is 0 if the entry never expires. */
+export type StoredEntry = Pick<GetReply, "value" | "format" | "expiresAt">;
+
+/** The entry that an edit writes. An `undefined` value deletes the key. */
+type NewEntry = Pick<Entry, "value" | "format" | "expiresAt">;
+
+/** The result of an edit: the reply, and the entry to write before replying, if any. */
+interface Edit {
+  readonly reply: Reply;
+  readonly write?: NewEntry;
+}
+
+/** Computes an edit from the key's entry; may throw a `CommandError`. Called again after a conflict. */
+type Modify = (stored: StoredEntry | undefined) => Edit;
+
+interface EditContext {
+  readonly services: { readonly edits: EditQueue };
+}
+
+/** Attempts before an edit gives up. Each failed attempt means that another write of the key succeeded. */
+const ROUNDS_MAX = 64;
+/** Attempts after which retries use exponential backoff. */
+const ROUNDS_WITHOUT_BACKOFF = 4;
+const PAUSE_MS_MAX = 32;
+
+/** A per-key FIFO lock for edits. Its size is bounded by the connections' limits on in-flight calls. */
+export class EditQueue {
+  readonly #queues = new Map<string, (() => void)[]>();
+
+  /** Runs `start` after the key's earlier edits have ended. Each edit must call `leave` exactly once. */
+  enter(key: string, start: () => void): void {
+    const queue = this.#queues.get(key);
+    if (queue !== undefined) {
+      queue.push(start);
+      return;
+    }
+    this.#queues.set(key, []);
+    start();
+  }
+
+  leave(key: string): void {
+    const next = this.#queues.get(key)?.shift();
+    if (next === undefined) this.#queues.delete(key);
+    // Start the next edit in a microtask: direct calls through a long queue would overflow the stack.
+    else queueMicrotask(next);
+  }
+}
+
+/** Runs a read-modify-write on a string. Replies with WRONGTYPE if the key holds another type. */
+export function edit(call: Call, context: EditContext, key: string, modify: Modify): undefined {
+  new EditTask(call, context, { key, modify, readsValue: true }).start();
+}
+
+/** Runs a read-modify-write on a key of any type. `modify` must not inspect the value. */
+export function editAnyType(call: Call, context: EditContext, key: string, modify: Modify): undefined {
+  new EditTask(call, context, { key, modify, readsValue: false }).start();
+}
+
+/** Returns an entry with a new value and the expiry of the key's current entry. */
+export function keepingTtl(
+  stored: StoredEntry | undefined,
+  value: Uint8Array,
+  format = formatOf(value),
+): NewEntry {
+  return { value, format, expiresAt: stored?.expiresAt ?? 0 };
+}
+
+interface EditPlan {
+  readonly key: string;
+  readonly modify: Modify;
+  readonly readsValue: boolean;
+}
+
+class EditTask {
+  readonly #call: Call;
+  readonly #plan: EditPlan;
+  /** The per-key lock; `undefined` in a transaction's private view, where no write can conflict. */
+  readonly #queue: EditQueue | undefined;
+  #rounds = 0;
+
+  constructor(call: Call, { services }: EditContext, plan: EditPlan) {
+    this.#call = call;
+    this.#plan = plan;
+    this.#queue = call.keyspace.isPrivateView ? undefined : services.edits;
+  }
+
+  start(): void {
+    if (this.#queue === undefined) this.#read();
+    else this.#queue.enter(this.#plan.key, () => this.#read());
+  }
+
+  #read(): void {
+    const settle = (answer: Answer): void => {
+      if (answer.kind === "failed") this.#end(errorOf(answer, true));
+      else if (answer.kind === "got") this.#modify(answer);
+    };
+    // Retry with a quorum read: a stale replica would fail every attempt.
+    this.#call.keyspace.get(this.#plan.key, "entry", { settle }, this.#rounds === 0 ? undefined : "quorum");
+  }
+
+  #modify(reply: GetReply): void {
+    this.#call.valueBytes = reply.value.length;
+    let edited: Edit;
+    try {
+      const value = this.#plan.readsValue ? stringOf(reply)! : reply.value;
+      const { found, format, expiresAt } = reply;
+      edited = this.#plan.modify(found ? { value, format, expiresAt } : undefined);
+    } catch (error) {
+      this.#end(replyToError(error));
+      return;
+    }
+    // The stored value's bytes are borrowed, so copy them if they are the reply.
+    const answer = edited.reply === reply.value ? new Uint8Array(reply.value) : edited.reply;
+    if (edited.write === undefined) this.#end(answer);
+    else this.#write(reply, edited.write, answer);
+  }
+
+  #write(reply: GetReply, entry: NewEntry, answer: Reply): void {
+    const isDelete = entry.value === undefined;
+    const change: Change = {
+      type: "put",
+      value: entry.value === reply.value ? new Uint8Array(reply.value) : entry.value,
+      format: isDelete ? 0 : entry.format,
+      expiresAt: isDelete ? 0 : entry.expiresAt,
+      condition: reply.found ? "version" : "absent",
+      ifVersion: reply.version,
+    };
+    this.#call.keyspace.write(this.#plan.key, change, {
+      settle: (written) => {
+        if (written.kind === "failed") this.#end(errorOf(written, true));
+        else if (written.kind === "written" && written.outcome !== false) this.#end(answer);
+        else this.#retry();
+      },
+    });
+  }
+
+  #retry(): void {
+    if (++this.#rounds >= ROUNDS_MAX)
+      this.#end(new ErrorReply(`BUSY Concurrent writes to the key caused ${ROUNDS_MAX} conflicts: retry`));
+    else if (this.#rounds < ROUNDS_WITHOUT_BACKOFF) queueMicrotask(() => this.#read());
+    else setTimeout(() => this.#read(), Math.random() * Math.min(PAUSE_MS_MAX, 2 ** this.#rounds));
+  }
+
+  #end(reply: Reply): void {
+    this.#queue?.leave(this.#plan.key);
+    this.#call.done(reply);
+  }
+}

@@ -1,0 +1,197 @@
+// Generic key commands, for any type of value: DEL, EXISTS, the EXPIRE and TTL families, TYPE, OBJECT, COPY
+// and RENAME.
+
+import type { GetReply } from "../../core/messages/replies.ts";
+import { VALUE_FORMAT } from "../../core/messages/values.ts";
+import { asMaybeApplied, type Call, callAll } from "../call.ts";
+import type { KeyHandler } from "../context.ts";
+import type { Answer, Waiter } from "../keyspace.ts";
+import { CommandError, errorOf, NO_SUCH_DATABASE, SYNTAX_ERROR } from "../protocol/errors.ts";
+import { type ExpiryUnit, instantOf } from "../protocol/expiry.ts";
+import { parseInt64 } from "../protocol/numbers.ts";
+import { ErrorReply, OK, type Reply, Simple } from "../protocol/reply.ts";
+import { keyOf, typeName } from "../protocol/values.ts";
+import { editAnyType, type StoredEntry } from "./edit.ts";
+
+/** A key that is repeated in the request is deleted and counted once. */
+const del: KeyHandler = (call) => {
+  const keys = [...new Set(call.args.slice(1).map(keyOf))];
+  const start = (key: string, waiter: Waiter) => call.keyspace.write(key, { type: "delete" }, waiter);
+  const isDeleted = (answer: Answer) => answer.kind === "written" && answer.outcome === true;
+  return callAll(call, keys, start, (answers) => answers.filter(isDeleted).length);
+};
+
+/** A key that is repeated in the request is counted each time. */
+const exists: KeyHandler = (call) => {
+  const start = (key: string, waiter: Waiter) => call.keyspace.get(key, "exists", waiter);
+  const isFound = (answer: Answer) => answer.kind === "got" && answer.found;
+  return callAll(call, call.args.slice(1).map(keyOf), start, (answers) => answers.filter(isFound).length);
+};
+
+type ExpireFlags = Readonly<Record<"nx" | "xx" | "gt" | "lt", boolean>>;
+
+function expireFlags(call: Call): ExpireFlags {
+  const flags = { nx: false, xx: false, gt: false, lt: false };
+  for (let index = 3; index < call.count; index++) {
+    const word = call.option(index);
+    if (!Object.hasOwn(flags, word)) throw new CommandError(`ERR Unsupported option ${call.word(index)}`);
+    flags[word as keyof typeof flags] = true;
+  }
+  if (flags.nx && (flags.xx || flags.gt || flags.lt))
+    throw new CommandError("ERR NX and XX, GT or LT options at the same time are not compatible");
+  if (flags.gt && flags.lt)
+    throw new CommandError("ERR GT and LT options at the same time are not compatible");
+  return flags;
+}
+
+/** For GT and LT, a key without expiry is treated as expiring infinitely late. */
+function allowsExpiry({ nx, xx, gt, lt }: ExpireFlags, stored: StoredEntry, expiresAt: number): boolean {
+  const current = stored.expiresAt === 0 ? Number.POSITIVE_INFINITY : stored.expiresAt;
+  if (nx) return stored.expiresAt === 0;
+  if (xx && stored.expiresAt === 0) return false;
+  return !(gt && expiresAt <= current) && !(lt && expiresAt >= current);
+}
+
+/** Longest TTL sent as a duration. A longer one, added to another node's clock, could exceed 2^53. */
+const TOUCH_MS_MAX = 2 ** 48;
+
+function expire(unit: ExpiryUnit, name: string): KeyHandler {
+  return (call, context) => {
+    const key = call.key(1);
+    const nowMs = context.services.wallMs();
+    const expiresAt = instantOf(call.word(2), unit, nowMs, name);
+    const flags = expireFlags(call);
+    const isPast = expiresAt <= nowMs;
+    const yes = (outcome: boolean | number): Reply => (outcome === false ? 0 : 1);
+    const isPlain = call.count === 3;
+    if (isPlain && isPast) return call.write(key, { type: "delete" }, yes);
+    const ttlMs = expiresAt - Math.floor(nowMs);
+    if (isPlain && (unit === "ex" || unit === "px") && ttlMs <= TOUCH_MS_MAX)
+      return call.write(key, { type: "touch", ttlMs }, yes);
+    return editAnyType(call, context, key, (stored) => {
+      if (stored === undefined || !allowsExpiry(flags, stored, expiresAt)) return { reply: 0 };
+      return {
+        reply: 1,
+        write: { value: isPast ? undefined : stored.value, format: stored.format, expiresAt },
+      };
+    });
+  };
+}
+
+const persist: KeyHandler = (call, context) =>
+  editAnyType(call, context, call.key(1), (stored) =>
+    stored === undefined || stored.expiresAt === 0
+      ? { reply: 0 }
+      : { reply: 1, write: { ...stored, expiresAt: 0 } },
+  );
+
+/** Replies with the remaining time if `isRelative`, else the instant; -1 without expiry, -2 without key. */
+function ttl(unitMs: 1 | 1000, isRelative: boolean): KeyHandler {
+  return (call, { services }) =>
+    call.get(call.key(1), "entry", (reply) => {
+      if (!reply.found) return -2;
+      if (reply.expiresAt === 0) return -1;
+      const ms = isRelative ? Math.max(0, reply.expiresAt - services.wallMs()) : reply.expiresAt;
+      return unitMs === 1 ? Math.round(ms) : Math.floor((ms + 500) / 1000);
+    });
+}
+
+const type: KeyHandler = (call) =>
+  call.get(call.key(1), "exists", (reply) => new Simple(reply.found ? typeName(reply.format) : "none"));
+
+/** An OBJECT subcommand. `describe` computes the reply for an existing key. */
+function object(describe: (reply: GetReply) => Reply): KeyHandler {
+  return (call) => call.get(call.key(2), "value", (reply) => (reply.found ? describe(reply) : null));
+}
+
+function encodingOf(reply: GetReply): string {
+  if (reply.format === VALUE_FORMAT.msgpack) return "raw";
+  const isShort = reply.value.length <= 20;
+  if (isShort && parseInt64(String.fromCharCode(...reply.value)) !== undefined) return "int";
+  return reply.value.length <= 44 ? "embstr" : "raw";
+}
+
+/** Memory overhead of an entry in addition to its key and value, as the store estimates it. */
+const ENTRY_BYTES = 96;
+
+const memoryUsage: KeyHandler = (call) => {
+  if (call.count > 3) {
+    const isSamples = call.count === 5 && call.option(3) === "samples";
+    if (!isSamples) throw new CommandError(SYNTAX_ERROR);
+    if (call.integer(4) < 0n) throw new CommandError(SYNTAX_ERROR);
+  }
+  const keyLength = call.args[2]!.length;
+  return call.get(call.key(2), "value", (reply) =>
+    reply.found ? ENTRY_BYTES + keyLength + reply.value.length : null,
+  );
+};
+
+/** COPY and RENAME: reads the source, writes the target, deletes a renamed source. Not atomic by itself. */
+function copyTo(kind: "copy" | "rename" | "renamenx"): KeyHandler {
+  return (call) => {
+    const source = call.key(1);
+    const target = call.key(2);
+    const isReplacing = kind === "rename" || copyReplaces(call);
+    const { keyspace } = call;
+    const settle = (found: Answer): void => {
+      if (found.kind === "failed") call.done(errorOf(found, true));
+      else if (found.kind !== "got" || !found.found) call.done(kind === "copy" ? 0 : NO_SUCH_KEY);
+      else if (source === target) call.done(kind === "copy" ? SAME_KEY : kind === "rename" ? OK : 0);
+      else {
+        const { format, expiresAt } = found;
+        const value = Uint8Array.prototype.slice.call(found.value);
+        const condition = isReplacing ? "none" : "absent";
+        const put = { type: "put", value, format, expiresAt, condition, ifVersion: 0 } as const;
+        keyspace.write(target, put, { settle: written });
+      }
+    };
+    const written = (answer: Answer): void => {
+      if (answer.kind === "failed") call.done(errorOf(answer, true));
+      else if (answer.kind === "written" && answer.outcome === false) call.done(0);
+      else if (kind === "copy") call.done(1);
+      else keyspace.write(source, { type: "delete" }, { settle: deleted });
+    };
+    const deleted = (answer: Answer): void => {
+      if (answer.kind === "failed") call.done(errorOf(asMaybeApplied(answer), true));
+      else call.done(kind === "rename" ? OK : 1);
+    };
+    keyspace.get(source, "entry", { settle });
+    return undefined;
+  };
+}
+
+const NO_SUCH_KEY = new ErrorReply("ERR no such key");
+const SAME_KEY = new ErrorReply("ERR source and destination objects are the same");
+
+function copyReplaces(call: Call): boolean {
+  let isReplacing = false;
+  for (let index = 3; index < call.count; index++) {
+    const word = call.option(index);
+    if (word === "replace") isReplacing = true;
+    else if (word === "db" && call.args[index + 1] !== undefined) {
+      if (call.word(++index) !== "0") throw new CommandError(NO_SUCH_DATABASE);
+    } else throw new CommandError(SYNTAX_ERROR);
+  }
+  return isReplacing;
+}
+
+export const KEY_COMMANDS: Readonly<Record<string, KeyHandler>> = {
+  ...{ del, unlink: del, exists, touch: exists, persist, type },
+  expire: expire("ex", "expire"),
+  pexpire: expire("px", "pexpire"),
+  expireat: expire("exat", "expireat"),
+  pexpireat: expire("pxat", "pexpireat"),
+  ttl: ttl(1000, true),
+  pttl: ttl(1, true),
+  expiretime: ttl(1000, false),
+  pexpiretime: ttl(1, false),
+  copy: copyTo("copy"),
+  rename: copyTo("rename"),
+  renamenx: copyTo("renamenx"),
+  "object|encoding": object(encodingOf),
+  // Accesses are counted only as far as eviction needs, and the counts are not exposed.
+  "object|freq": object(() => 0),
+  "object|idletime": object(() => 0),
+  "object|refcount": object(() => 1),
+  "memory|usage": memoryUsage,
+};

@@ -1,0 +1,172 @@
+// EVAL, EVALSHA, their read-only forms, and SCRIPT. A script runs on a snapshot of its keys, and its writes
+// are committed atomically (`atomic/atomic.ts`). A script that fails halfway writes nothing, whereas Redis
+// would keep its earlier writes.
+
+import { slotOfKey } from "../../base/hash.ts";
+import type { GetReply } from "../../core/messages/replies.ts";
+import { runAtomically } from "../atomic/atomic.ts";
+import { KeyView } from "../atomic/key-view.ts";
+import { ask, type Call } from "../call.ts";
+import type { Context, Handler } from "../context.ts";
+import { CommandError, errorOf } from "../protocol/errors.ts";
+import { ErrorReply, OK, RawReply, type Reply } from "../protocol/reply.ts";
+import { keyOf } from "../protocol/values.ts";
+import type { ScriptRun } from "../scripts/job.ts";
+import { errorLine } from "../scripts/lines.ts";
+import type { Script } from "../scripts/script-cache.ts";
+
+/** Limit on a script's runs. The script is run again each time that it reads a key not declared in KEYS. */
+const DISCOVERIES_MAX = 100;
+/** Limit on the total size of the values that one script reads. */
+const ENTRIES_BYTES_MAX = 32 * 1024 * 1024;
+
+interface Evaluation {
+  readonly script: Script;
+  readonly isReadOnly: boolean;
+  readonly keys: readonly Buffer[];
+  readonly args: readonly Buffer[];
+}
+
+function evaluate(findScript: (call: Call, context: Context) => Script, isReadOnly: boolean): Handler {
+  return async (call, context) => {
+    const keyCount = keyCountOf(call);
+    const script = findScript(call, context);
+    const keys = call.args.slice(3, 3 + keyCount);
+    const evaluation = {
+      ...{ script, keys, args: call.args.slice(3 + keyCount) },
+      isReadOnly: isReadOnly || isMarkedReadOnly(script.source),
+    };
+    const names = keys.map(keyOf);
+    if (context.services.isCluster && new Set(names.map(slotOfKey)).size > 1)
+      throw new CommandError("CROSSSLOT Keys in request don't hash to the same slot");
+    if (call.keyspace instanceof KeyView) return runOn(call.keyspace, context, evaluation);
+    const outcome = await runAtomically({
+      ...{ keyspace: call.keyspace, context, watched: new Map(), writes: evaluation.isReadOnly ? [] : names },
+      run: (view, frozen) => runOn(view, frozen, evaluation),
+    });
+    if (outcome.kind === "done") return outcome.result;
+    if (outcome.kind === "failed") return errorOf(outcome.failure, true);
+    if (outcome.kind === "several")
+      return new ErrorReply(
+        "ERR the script writes too many keys, or some nodes are too old for multi-key writes",
+      );
+    return new ErrorReply("BUSY The script conflicted with concurrent writes on every attempt: retry");
+  };
+}
+
+function keyCountOf(call: Call): number {
+  const count = call.integer(2);
+  if (count > BigInt(call.count - 3))
+    throw new CommandError("ERR Number of keys can't be greater than number of args");
+  if (count < 0n) throw new CommandError("ERR Number of keys can't be negative");
+  return Number(count);
+}
+
+const FLAGS = new Set(["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"]);
+
+/**
+ * Whether the script's shebang declares it read-only: `#!lua flags=no-writes`.
+ * @throws {CommandError} for an unknown engine, option or flag
+ */
+function isMarkedReadOnly(source: string): boolean {
+  if (!source.startsWith("#!")) return false;
+  const [engine = "", ...options] = source.split("\n", 1)[0]!.trimEnd().split(" ");
+  if (engine !== "#!lua") throw new CommandError(`ERR Unexpected engine in script shebang: ${engine}`);
+  const flags = options.flatMap((option) => {
+    if (!option.startsWith("flags=")) throw new CommandError(`ERR Unknown lua shebang option: ${option}`);
+    return option.slice("flags=".length).split(",");
+  });
+  const unknown = flags.find((flag) => !FLAGS.has(flag));
+  if (unknown !== undefined) throw new CommandError(`ERR Unexpected flag in script shebang: ${unknown}`);
+  return flags.includes("no-writes");
+}
+
+/** Runs the script until all keys that it reads have been fetched, then buffers its writes in the view. */
+async function runOn(view: KeyView, context: Context, evaluation: Evaluation): Promise<Reply> {
+  const { session, services } = context;
+  const { script, isReadOnly } = evaluation;
+  const entries = new Map<string, GetReply>();
+  const receivers = new Map<string, number>();
+  const problem = await read(view, evaluation.keys.map(keyOf), entries);
+  if (problem !== undefined) return problem;
+  const run: ScriptRun = {
+    keys: evaluation.keys.map((key) => key.toString("latin1")),
+    args: evaluation.args.map((arg) => arg.toString("latin1")),
+    ...{ entries, receivers, isReadOnly, nowMs: services.wallMs(), valueBytesMax: services.valueBytesMax },
+    seed: Math.floor(Math.random() * 2 ** 31),
+    ...{ access: session.access, protocol: session.protocol },
+  };
+  for (let round = 0; round < DISCOVERIES_MAX; round++) {
+    const result = await services.scripts.run({ ...script, run });
+    if (result.kind === "failed") return errorLine(result.text);
+    if (result.kind === "done") {
+      for (const [key, entry] of result.writeSet) {
+        const put = { type: "put", ...entry, condition: "none", ifVersion: 0 } as const;
+        await ask((waiter) => view.write(key, put, waiter));
+      }
+      for (const { channel, payload } of result.published)
+        view.whenDone(() => services.pubSub.publish(channel, payload));
+      return new RawReply(result.reply);
+    }
+    for (const channel of result.channels) receivers.set(channel, services.pubSub.receiversOf(channel));
+    const problem = await read(view, result.keys, entries);
+    if (problem !== undefined) return problem;
+  }
+  return new ErrorReply(`ERR a script may read about ${DISCOVERIES_MAX} undeclared keys: name them in KEYS`);
+}
+
+/** Reads the keys into `entries`. Returns an error if a read fails or the values are too large. */
+async function read(
+  view: KeyView,
+  keys: readonly string[],
+  entries: Map<string, GetReply>,
+): Promise<ErrorReply | undefined> {
+  const answers = await Promise.all(keys.map((key) => ask((waiter) => view.get(key, "entry", waiter))));
+  for (const [index, answer] of answers.entries()) {
+    if (answer.kind === "failed") return errorOf(answer, false);
+    // Copy the value: `postMessage` would clone its whole backing buffer.
+    if (answer.kind === "got") entries.set(keys[index]!, { ...answer, value: new Uint8Array(answer.value) });
+  }
+  const bytes = [...entries.values()].reduce((sum, { value }) => sum + value.length, 0);
+  if (bytes <= ENTRIES_BYTES_MAX) return undefined;
+  return new ErrorReply(`ERR the values that a script reads may total at most ${ENTRIES_BYTES_MAX} bytes`);
+}
+
+const byText = (call: Call, { services }: Context): Script => services.scriptCache.add(call.args[1]!);
+
+const bySha = (call: Call, { services }: Context): Script => {
+  const script = services.scriptCache.find(call.word(1));
+  if (script === undefined) throw new CommandError("NOSCRIPT No matching script. Please use EVAL.");
+  return script;
+};
+
+const load: Handler = async (call, { services }) => {
+  const script = services.scriptCache.add(call.args[2]!);
+  const result = await services.scripts.run({ ...script, run: undefined });
+  return result.kind === "failed" ? errorLine(result.text) : script.sha;
+};
+
+const flush: Handler = (call, { services }) => {
+  const mode = call.count > 2 ? call.option(2) : "sync";
+  if (call.count > 3 || (mode !== "sync" && mode !== "async"))
+    throw new CommandError("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+  services.scriptCache.clear();
+  return OK;
+};
+
+const kill: Handler = (_call, { services }) => {
+  if (services.scripts.kill()) return OK;
+  throw new CommandError("NOTBUSY No scripts in execution right now.");
+};
+
+export const SCRIPT_COMMANDS: Readonly<Record<string, Handler>> = {
+  eval: evaluate(byText, false),
+  evalsha: evaluate(bySha, false),
+  eval_ro: evaluate(byText, true),
+  evalsha_ro: evaluate(bySha, true),
+  "script|load": load,
+  "script|exists": (call, { services }) =>
+    call.optionsFrom(2).map((sha) => (services.scriptCache.find(sha) === undefined ? 0 : 1)),
+  "script|flush": flush,
+  "script|kill": kill,
+};

@@ -1,0 +1,163 @@
+// Server management commands: INFO, CONFIG, TIME, WAIT, DBSIZE, FLUSHALL.
+
+import { mayUse } from "../../base/grants.ts";
+import { type Context, type Handler, newCounters, type Services } from "../context.ts";
+import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
+import { checkPattern, matchesGlob } from "../protocol/glob.ts";
+import { parseInt64 } from "../protocol/numbers.ts";
+import { ErrorReply, MapReply, OK, timeReply, VerbatimReply } from "../protocol/reply.ts";
+import { REDIS_VERSION } from "../protocol/version.ts";
+
+type Section = readonly (readonly [name: string, value: string | number])[];
+
+function infoSections({ services }: Context): Readonly<Record<string, Section>> {
+  const status = services.status();
+  const { store } = status;
+  const { counters } = services;
+  const caching = services.tracker.counts;
+  return {
+    server: [
+      ["redis_version", REDIS_VERSION],
+      ["server_name", "ringhold"],
+      ["redis_mode", services.isCluster ? "cluster" : "standalone"],
+      ["os", process.platform],
+      ["arch_bits", 64],
+      ["process_id", process.pid],
+      ["run_id", services.runId],
+      ["tcp_port", services.port],
+      ["server_time_usec", Math.round(services.wallMs() * 1000)],
+      ["uptime_in_seconds", Math.floor(status.uptimeMs / 1000)],
+      ["uptime_in_days", Math.floor(status.uptimeMs / 86_400_000)],
+      ["ringhold_node", status.id],
+      ["ringhold_verdict", status.verdict],
+    ],
+    clients: [
+      ["connected_clients", [...services.sessions()].length],
+      ["tracking_clients", caching.clients],
+      ["blocked_clients", 0],
+    ],
+    memory: [
+      ["used_memory", store.bytes],
+      ["used_memory_human", `${(store.bytes / 1024 / 1024).toFixed(2)}M`],
+      ["used_memory_rss", process.memoryUsage.rss()],
+      ["maxmemory", services.memoryBytes],
+      ["maxmemory_human", `${(services.memoryBytes / 1024 / 1024).toFixed(2)}M`],
+      ["maxmemory_policy", "allkeys-lru"],
+      ["number_of_cached_scripts", services.scriptCache.size],
+    ],
+    persistence: [
+      ["loading", services.keyspace.view.ring === undefined ? 1 : 0],
+      ["rdb_bgsave_in_progress", 0],
+      ["aof_enabled", 0],
+    ],
+    stats: [
+      ["total_connections_received", counters.connectionsTotal],
+      ["total_commands_processed", counters.commandsTotal],
+      ["rejected_connections", counters.rejectedTotal],
+      ["expired_keys", store.expirationsTotal],
+      ["evicted_keys", store.evictionsTotal],
+      ["keyspace_hits", counters.hitsTotal],
+      ["keyspace_misses", counters.missesTotal],
+      ["pubsub_channels", services.pubSub.channels().length],
+      ["pubsub_patterns", services.pubSub.patterns().length],
+      ["tracking_total_keys", caching.keys],
+      ["tracking_total_items", caching.reads],
+      ["tracking_total_prefixes", caching.prefixes],
+    ],
+    replication: [
+      ["role", "master"],
+      ["connected_slaves", 0],
+      ["master_replid", services.runId],
+      ["master_repl_offset", 0],
+    ],
+    cluster: [["cluster_enabled", services.isCluster ? 1 : 0]],
+    keyspace: store.entries === 0 ? [] : [["db0", `keys=${store.entries},expires=0,avg_ttl=0`]],
+  };
+}
+
+/** The INFO sections for non-admin users: what clients need to connect, and no cluster or client details. */
+const PUBLIC_SECTIONS = new Set(["persistence", "replication", "cluster"]);
+const PUBLIC_FIELDS = new Set(["redis_version", "redis_mode", "tcp_port"]);
+
+function visibleSections(context: Context): Readonly<Record<string, Section>> {
+  const sections = infoSections(context);
+  if (mayUse(context.session.access?.grants, "admin")) return sections;
+  const server = sections.server!.filter(([name]) => PUBLIC_FIELDS.has(name));
+  const others = Object.entries(sections).filter(([name]) => PUBLIC_SECTIONS.has(name));
+  return { server, ...Object.fromEntries(others) };
+}
+
+const info: Handler = (call, context) => {
+  const sections = visibleSections(context);
+  const wanted = new Set(call.optionsFrom(1));
+  const isAll = wanted.size === 0 || ["all", "default", "everything"].some((word) => wanted.has(word));
+  const texts = Object.entries(sections)
+    .filter(([name]) => isAll || wanted.has(name))
+    .map(([name, section]) => {
+      const title = `# ${name[0]!.toUpperCase()}${name.slice(1)}`;
+      return `${[title, ...section.map(([field, value]) => `${field}:${value}`)].join("\r\n")}\r\n`;
+    });
+  return new VerbatimReply(texts.join("\r\n"));
+};
+
+/** The settings that tools ask for. They are read-only: a node is configured by its own options. */
+function configValues(services: Services): Readonly<Record<string, string>> {
+  return {
+    appendonly: "no",
+    databases: "1",
+    "cluster-enabled": services.isCluster ? "yes" : "no",
+    maxclients: String(services.connectionsMax),
+    maxmemory: String(services.memoryBytes),
+    "maxmemory-policy": "allkeys-lru",
+    port: String(services.port),
+    "proto-max-bulk-len": String(services.valueBytesMax),
+    save: "",
+    timeout: "0",
+  };
+}
+
+const configGet: Handler = (call, { services }) => {
+  call.args.slice(2).forEach(checkPattern);
+  const patterns = call.optionsFrom(2);
+  const values = Object.entries(configValues(services));
+  const matching = values.filter(([name]) => patterns.some((pattern) => matchesGlob(pattern, name)));
+  return new MapReply(matching.flat());
+};
+
+const resetStat: Handler = (_call, { services: { counters } }) => {
+  Object.assign(counters, newCounters());
+  return OK;
+};
+
+const flush: Handler = async (call, { services }) => {
+  const mode = call.count > 1 ? call.option(1) : "sync";
+  if (call.count > 2 || (mode !== "sync" && mode !== "async")) throw new CommandError(SYNTAX_ERROR);
+  await services.sweep.clear();
+  return OK;
+};
+
+/**
+ * WAIT replies immediately, whatever its arguments, with the number of replicas beyond the first that are
+ * guaranteed to hold every acknowledged write. Further replicas are not counted.
+ */
+const wait: Handler = (call, { services }) => {
+  call.integer(1); // The replica count is only validated.
+  const timeout = parseInt64(call.word(2));
+  if (timeout === undefined) throw new CommandError("ERR timeout is not an integer or out of range");
+  if (timeout < 0n) throw new CommandError("ERR timeout is negative");
+  return services.guaranteedReplicas() - 1;
+};
+
+export const SERVER_COMMANDS: Readonly<Record<string, Handler>> = {
+  ...{ info, wait },
+  time: (_call, { services }) => timeReply(services.wallMs()),
+  "config|get": configGet,
+  "config|resetstat": resetStat,
+  "config|set": () =>
+    new ErrorReply("ERR CONFIG SET is not supported: a node is configured by its own options"),
+  dbsize: (_call, { services }) => services.sweep.count(),
+  flushall: flush,
+  flushdb: flush,
+  // Redis Functions are not supported, so FUNCTION FLUSH has nothing to delete.
+  "function|flush": () => OK,
+};

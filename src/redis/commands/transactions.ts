@@ -1,0 +1,231 @@
+// MULTI, EXEC, DISCARD and WATCH. Guarantees and limits:
+// - A transaction is atomic (`atomic/atomic.ts`). WATCH gives Redis' optimistic locking, across the cluster.
+//   Side effects (PUBLISH, ...) run once, after the commit, because an attempt may be retried or abandoned.
+// - A transaction that writes more keys than the core can commit together, or flushes all keys, is not
+//   atomic. Its commands run in order with no other command of the connection in between, and other clients
+//   may see partial results. If it watches keys, it is refused.
+// - In cluster mode, keys in different slots are refused, as in Redis Cluster. Standalone mode accepts them,
+//   because tools written for a single server send such transactions to save round trips.
+
+import { slotOfKey } from "../../base/hash.ts";
+import { readNow } from "../../io/clock.ts";
+import { setImmediate } from "../../io/timers.ts";
+import { canWriteSeveral, runAtomically, versionsOf } from "../atomic/atomic.ts";
+import { Call, type CallListener } from "../call.ts";
+import type { Context, Handler } from "../context.ts";
+import type { Keyspace } from "../keyspace.ts";
+import { type CommandSpec, isWrite, keyIndexes } from "../protocol/command-table.ts";
+import { CommandError, errorOf } from "../protocol/errors.ts";
+import { bytesOf, ErrorReply, NULL_ARRAY, OK, REPLY_BYTES_MAX, type Reply } from "../protocol/reply.ts";
+import { keyIn, keyOf } from "../protocol/values.ts";
+import { endTransaction, type Queued } from "../session.ts";
+
+/** A transaction whose commands complete synchronously yields to the event loop after this long. */
+const BLOCKING_MS_MAX = 5;
+/** Keys that one connection may watch. */
+const WATCHED_MAX = 1_000;
+
+/** Commands with side effects outside the keyspace, which cannot be rolled back. */
+const SIDE_EFFECT_COMMANDS: ReadonlySet<string> = new Set(["publish", "client", "config"]);
+
+/** Replaces the reply that exceeds the total size limit, and all later ones. The commands still run. */
+const TOO_LARGE = new ErrorReply(
+  `ERR the command has run, but the replies are over ${REPLY_BYTES_MAX} bytes`,
+);
+
+const multi: Handler = (_call, { session }) => {
+  if (session.queue !== undefined) throw new CommandError("ERR MULTI calls can not be nested");
+  session.queue = [];
+  session.queueBytes = 0;
+  session.isQueueBroken = false;
+  return OK;
+};
+
+const discard: Handler = (_call, { session }) => {
+  if (session.queue === undefined) throw new CommandError("ERR DISCARD without MULTI");
+  endTransaction(session);
+  return OK;
+};
+
+const watch: Handler = async (call, { session, services }) => {
+  if (session.queue !== undefined) throw new CommandError("ERR WATCH inside MULTI is not allowed");
+  const keys = call.args.slice(1).map(keyOf);
+  if (session.watched.size + keys.length > WATCHED_MAX)
+    throw new CommandError(`ERR a connection may watch at most ${WATCHED_MAX} keys`);
+  const versions = await versionsOf(services.keyspace, keys);
+  if (!(versions instanceof Map)) return errorOf(versions, false);
+  for (const [key, version] of versions) {
+    // A key that is watched already keeps the version that was seen first.
+    if (!session.watched.has(key)) session.watched.set(key, version);
+  }
+  return OK;
+};
+
+const unwatch: Handler = (_call, { session }) => {
+  session.watched.clear();
+  return OK;
+};
+
+/** @param handlerOf Looks up handlers. It is injected because EXEC is itself in the command table. */
+export function transactionCommands(
+  handlerOf: (spec: CommandSpec) => Handler,
+): Readonly<Record<string, Handler>> {
+  const exec: Handler = async (call, context) => {
+    const { session } = context;
+    const { queue, isQueueBroken } = session;
+    if (queue === undefined) throw new CommandError("ERR EXEC without MULTI");
+    const watched = new Map(session.watched);
+    endTransaction(session);
+    if (isQueueBroken) return new ErrorReply("EXECABORT Transaction discarded because of previous errors.");
+    return runTransaction({ queue, watched, keyspace: call.keyspace, context, handlerOf });
+  };
+  return { multi, discard, watch, unwatch, exec };
+}
+
+/** Multi-key commands that must change all their keys or none. */
+export const ATOMIC_COMMANDS: readonly string[] = ["msetnx", "rename", "renamenx"];
+
+/** Wraps a handler in a transaction, if the cluster can commit its keys atomically. */
+export function inTransaction(handler: Handler): Handler {
+  return async (call, context) => {
+    const { keyspace, spec, request } = call;
+    const writes = [...new Set(keyIndexes(spec, request).map((index) => keyOf(request.at(index))))];
+    const runOn = (view: Keyspace, frozen: Context) => runOne({ spec, request }, handler, view, frozen);
+    if (keyspace.isPrivateView || !canWriteSeveral(context.services, writes.length))
+      return runOn(keyspace, context);
+    const outcome = await runAtomically({ keyspace, context, watched: new Map(), writes, run: runOn });
+    if (outcome.kind === "done") return outcome.result;
+    if (outcome.kind === "failed") return errorOf(outcome.failure, true);
+    return new ErrorReply("BUSY The command conflicted with concurrent writes on every attempt: retry");
+  };
+}
+
+/** Runs one command. Copies a reply of borrowed bytes, because it has to wait for other replies. */
+function runOne(
+  { spec, request }: Queued,
+  handler: Handler,
+  keyspace: Keyspace,
+  context: Context,
+): Promise<Reply> {
+  return new Promise((resolve) => {
+    const listener: CallListener = {
+      callDone: ({ reply }) =>
+        resolve(reply instanceof Uint8Array ? Uint8Array.prototype.slice.call(reply) : (reply ?? null)),
+    };
+    runHandler(handler, new Call(spec, request, keyspace, listener), context);
+  });
+}
+
+interface Transaction {
+  readonly queue: readonly Queued[];
+  /** The version of each key at the time of WATCH; 0 for a key that was absent. */
+  readonly watched: ReadonlyMap<string, number>;
+  readonly keyspace: Keyspace;
+  readonly context: Context;
+  readonly handlerOf: (spec: CommandSpec) => Handler;
+}
+
+async function runTransaction(transaction: Transaction): Promise<Reply> {
+  const { queue, watched, context } = transaction;
+  if (context.services.isCluster && slotCount(transaction) > 1)
+    return new ErrorReply("CROSSSLOT Keys in request don't hash to the same slot");
+  const written = keysOf(queue.filter(mayWrite));
+  const used = new Set([...keysOf(queue), ...watched.keys()]).size;
+  const canCommit = written.length <= 1 || canWriteSeveral(context.services, used);
+  const isFlush = queue.some(({ spec }) => ["flushall", "flushdb"].includes(spec.name));
+  if (canCommit && !isFlush) return runAtomic(transaction, written);
+  if (watched.size > 0)
+    return new ErrorReply("EXECABORT a transaction with WATCH cannot flush all keys or use this many keys");
+  return (await runWhere(transaction, () => true)).items;
+}
+
+/** A script's writes are known only after it has run, so a script counts as writing all its keys. */
+function mayWrite({ spec }: Queued): boolean {
+  return isWrite(spec) || (spec.keyCountAt !== 0 && !spec.isReadOnly);
+}
+
+function keyArguments(commands: readonly Queued[]): readonly Buffer[] {
+  return commands.flatMap(({ spec, request }) => keyIndexes(spec, request).map((index) => request.at(index)));
+}
+
+/** The commands' distinct keys. An invalid key is skipped: its command fails as it would outside MULTI. */
+function keysOf(commands: readonly Queued[]): readonly string[] {
+  return [...new Set(keyArguments(commands).flatMap((bytes) => keyIn(bytes) ?? []))];
+}
+
+/** Counts the distinct slots of the keys that the transaction reads, writes or watches. */
+function slotCount({ queue, watched }: Transaction): number {
+  const keys = [...watched.keys(), ...keyArguments(queue).map((bytes) => bytes.toString("utf8"))];
+  return new Set(keys.map(slotOfKey)).size;
+}
+
+/** Runs the key commands atomically, then the commands with side effects, once. */
+async function runAtomic(transaction: Transaction, writes: readonly string[]): Promise<Reply> {
+  const { keyspace, context, watched } = transaction;
+  const outcome = await runAtomically({
+    ...{ keyspace, context, watched, writes },
+    run: (view, frozen) => runWhere({ ...transaction, keyspace: view, context: frozen }, isOnKeys),
+  });
+  switch (outcome.kind) {
+    case "done":
+      return (await runWhere(transaction, (queued) => !isOnKeys(queued), outcome.result)).items;
+    case "changed":
+      return NULL_ARRAY;
+    case "failed":
+      return errorOf(outcome.failure, writes.length > 0);
+    default:
+      return new ErrorReply("BUSY The transaction conflicted with concurrent writes on every attempt: retry");
+  }
+}
+
+/** Runs the transaction's matching commands in order, and adds their replies to `replies`. */
+async function runWhere(
+  { queue, handlerOf, keyspace, context }: Transaction,
+  isMatch: (queued: Queued) => boolean,
+  replies = new Replies(),
+): Promise<Replies> {
+  let sinceMs = readNow().monoMs;
+  for (const [index, queued] of queue.entries()) {
+    if (!isMatch(queued)) continue;
+    if (readNow().monoMs - sinceMs > BLOCKING_MS_MAX) {
+      await new Promise((resolve) => setImmediate(resolve));
+      sinceMs = readNow().monoMs;
+    }
+    replies.set(index, await runOne(queued, handlerOf(queued.spec), keyspace, context));
+  }
+  return replies;
+}
+
+function isOnKeys({ spec }: Queued): boolean {
+  return !SIDE_EFFECT_COMMANDS.has(spec.container);
+}
+
+/** A transaction's replies by command index, set in any order. Replies over the size limit become errors. */
+class Replies {
+  readonly items: Reply[] = [];
+  #bytes = 0;
+
+  set(index: number, reply: Reply): void {
+    if (this.#bytes <= REPLY_BYTES_MAX) this.#bytes += bytesOf(reply);
+    this.items[index] = this.#bytes > REPLY_BYTES_MAX ? TOO_LARGE : reply;
+  }
+}
+
+/** Runs a handler, and ends the call with its result or error. */
+export function runHandler(handler: Handler, call: Call, context: Context): void {
+  const { onBug } = context.services;
+  try {
+    const result = handler(call, context);
+    if (result === undefined) return;
+    if (result instanceof Promise) {
+      result.then(
+        (reply) => call.done(reply),
+        (error: unknown) => call.fail(error, onBug),
+      );
+    } else {
+      call.done(result);
+    }
+  } catch (error) {
+    call.fail(error, onBug);
+  }
+}

@@ -1,0 +1,451 @@
+// One Redis client connection: parses requests, runs them with pipelining, and writes the replies.
+//
+// Invariants:
+// 1. Replies are sent in request order.
+// 2. A request starts after all earlier ones have ended, except that requests on different keys may run
+//    concurrently. The connection sees the same results as if they ran serially, and a pipeline waits for the
+//    cluster once, not once per request.
+// 3. Backpressure on input: at most `RUNNING_MAX` requests run, fewer if replies are large. The next request
+//    is parsed only when there is room, and the socket is paused while unparsed input waits. A connection's
+//    memory is therefore bounded, whatever the client sends.
+// 4. Backpressure on output: no request starts while the client is not reading its replies. Pushes to a
+//    client that does not read close the connection.
+
+import type { Socket } from "node:net";
+import { ignoreError } from "../io/ignored-error.ts";
+import { type Access, OPEN_ACCESS } from "../io/link.ts";
+import { checkAccess } from "./access.ts";
+import { Call, type CallListener } from "./call.ts";
+import { runHandler } from "./commands/transactions.ts";
+import type { Context, Handler, Services } from "./context.ts";
+import { endSocket } from "./end-socket.ts";
+import type { Keyspace } from "./keyspace.ts";
+import { type CommandSpec, fitsArity, isOnData } from "./protocol/command-table.ts";
+import { inNoDatabase, NO_SUCH_DATABASE, unknownCommand, wrongArity } from "./protocol/errors.ts";
+import { ErrorReply, type Protocol, QUEUED, type Reply, ReplyWriter } from "./protocol/reply.ts";
+import { Request } from "./protocol/request.ts";
+import { OVERSIZED, RequestError, type RequestLimits, RequestParser } from "./protocol/request-parser.ts";
+import { ReadWindow } from "./read-window.ts";
+import { isSubscriber, type Queued, type Session, type Tracking } from "./session.ts";
+
+/** Concurrent requests per connection, if replies are small. Further requests wait. */
+const RUNNING_MAX = 512;
+/** Unsent bytes above which no request starts until the client has read. */
+const OUTPUT_BYTES_HIGH = 1024 * 1024;
+/** Unsent bytes above which a push closes the connection. */
+const OUTPUT_BYTES_MAX = 32 * 1024 * 1024;
+/** Unparsed input above which the socket is paused. */
+const INPUT_BYTES_HIGH = 64 * 1024;
+/** Limits on the number and total size of the commands queued between MULTI and EXEC. */
+const QUEUE_MAX = 10_000;
+const QUEUE_BYTES_MAX = 32 * 1024 * 1024;
+/** Grace period for a closing connection. The socket is then destroyed, even if the client still sends. */
+const ENDING_MS_MAX = 2_000;
+/** Limits for an unauthenticated connection, the same as in Redis: 10 arguments of 16 KiB. */
+const UNAUTHENTICATED_LIMITS: RequestLimits = {
+  argumentsMax: 10,
+  argumentBytesMax: 16 * 1024,
+  requestBytesMax: 64 * 1024,
+};
+const NO_AUTH = new ErrorReply("NOAUTH Authentication required.");
+const LOADING = new ErrorReply("LOADING Ringhold is joining its cluster");
+
+/** A command's specification together with its handler. */
+export interface Command {
+  readonly spec: CommandSpec;
+  readonly handler: Handler;
+  readonly subcommands: ReadonlyMap<string, Command>;
+  /** Whether its requests may run concurrently with requests on other keys. */
+  readonly isOnKeys: boolean;
+}
+
+export interface ConnectionPorts {
+  readonly services: Services;
+  readonly limits: RequestLimits;
+  commandOf(request: Request): Command | undefined;
+  /** Schedules {@link Connection.resume} and {@link Connection.flush} for the end of the event loop turn. */
+  wake(connection: Connection): void;
+  /** Backpressure from the core: schedules {@link Connection.wake} for when the core has room again. */
+  hold(connection: Connection): void;
+  onClose(connection: Connection): void;
+}
+
+/** Runs the requests of one client socket and writes their replies in order. */
+export class Connection implements Session, CallListener {
+  readonly id: number;
+  readonly address: string;
+  readonly localAddress: string;
+  readonly sinceMs: number;
+  lastMs: number;
+  lastCommand = "";
+  protocol: Protocol = 2;
+  database = 0n;
+  name = "";
+  libraryName = "";
+  libraryVersion = "";
+  queue: Queued[] | undefined;
+  queueBytes = 0;
+  isQueueBroken = false;
+  readonly watched = new Map<string, number>();
+  readonly channels = new Set<string>();
+  readonly patterns = new Set<string>();
+  patternsBytes = 0;
+  replies: Session["replies"] = "on";
+  tracking: Tracking | undefined;
+  readonly #socket: Socket;
+  readonly #ports: ConnectionPorts;
+  readonly #context: Context;
+  readonly #parser: RequestParser;
+  readonly #writer = new ReplyWriter();
+  /** In-flight requests in order. A request that has ended waits for earlier ones. */
+  readonly #running: Call[] = [];
+  readonly #window = new ReadWindow(RUNNING_MAX);
+  readonly #busyKeys = new Set<string>();
+  /** Number of key commands in `#running`: all of them, or 0 while another kind of command runs alone. */
+  #runningOnKeys = 0;
+  /** The next parsed request, which waits until the in-flight requests that it conflicts with have ended. */
+  #next: { readonly command: Command; readonly call: Call } | undefined;
+  /** The call being started. If it ends synchronously while no other runs, it never enters `#running`. */
+  #starting: Call | undefined;
+  #access: Access | undefined;
+  #isAwake = false;
+  #isPaused = false;
+  /** Whether backpressure from the core (too many in-flight operations) has paused this connection. */
+  #isHeld = false;
+  /** Whether the client has half-closed. The connection ends once its requests are answered. */
+  #isInputOver = false;
+  #isEnding = false;
+  #isClosed = false;
+
+  constructor(id: number, socket: Socket, ports: ConnectionPorts) {
+    this.id = id;
+    this.#socket = socket;
+    this.#ports = ports;
+    this.#context = { session: this, services: ports.services };
+    this.#access = ports.services.isSecured ? undefined : OPEN_ACCESS;
+    this.#parser = new RequestParser(this.#access === undefined ? UNAUTHENTICATED_LIMITS : ports.limits);
+    this.address = `${socket.remoteAddress ?? ""}:${socket.remotePort ?? 0}`;
+    this.localAddress = `${socket.localAddress ?? ""}:${socket.localPort ?? 0}`;
+    this.sinceMs = ports.services.wallMs();
+    this.lastMs = this.sinceMs;
+    socket.on("data", (chunk: Buffer) => this.#receive(chunk));
+    socket.on("end", () => {
+      this.#isInputOver = true;
+      this.wake();
+    });
+    socket.on("drain", () => this.wake());
+    socket.on("error", ignoreError);
+    socket.on("close", () => this.#closed());
+  }
+
+  get access(): Access | undefined {
+    return this.#access;
+  }
+
+  set access(access: Access | undefined) {
+    this.#access = access;
+    this.#parser.limits = access === undefined ? UNAUTHENTICATED_LIMITS : this.#ports.limits;
+  }
+
+  /** Number of requests accepted and not yet answered. */
+  get pending(): number {
+    return this.#running.length + (this.#next === undefined ? 0 : 1);
+  }
+
+  push(reply: Reply): void {
+    if (this.#isClosed || this.#isEnding) return;
+    this.#writer.write(reply, this.protocol);
+    if (this.#writer.length + this.#socket.writableLength > OUTPUT_BYTES_MAX) this.#socket.destroy();
+    else this.wake();
+  }
+
+  afterRunning(action: () => void): void {
+    const last = this.#running.at(-1);
+    if (last === undefined) action();
+    else last.onWritten(action);
+  }
+
+  close(): void {
+    this.#isEnding = true;
+    this.wake();
+  }
+
+  /** Destroys the socket without waiting for in-flight requests. */
+  destroy(): void {
+    this.#socket.destroy();
+  }
+
+  callDone(call: Call): void {
+    if (call === this.#starting) return;
+    // Borrowed bytes must be written or copied now. Other replies wait for the end of the event loop turn.
+    if (call === this.#running[0] && call.reply instanceof Uint8Array) this.#writeEnded();
+    else call.keep();
+    this.wake();
+  }
+
+  /** Schedules the connection to resume at the end of the event loop turn. */
+  wake(): void {
+    if (this.#isAwake) return;
+    this.#isAwake = true;
+    this.#ports.wake(this);
+  }
+
+  /** Writes finished replies and starts the requests that can now run. */
+  resume(): void {
+    this.#isAwake = false;
+    this.#isHeld = false;
+    if (this.#isClosed) return;
+    this.#writeEnded();
+    this.#process();
+  }
+
+  #receive(chunk: Buffer): void {
+    if (this.#isClosed || this.#isEnding) return;
+    this.#parser.push(chunk);
+    this.lastMs = this.#ports.services.wallMs();
+    this.#process();
+    this.wake();
+  }
+
+  #process(): void {
+    while (!this.#isEnding && !this.#isClosed) {
+      if (this.#next === undefined && !this.#parseNext()) break;
+      const next = this.#next;
+      if (next === undefined) continue;
+      if (!this.#mayStart(next.command, next.call)) break;
+      this.#next = undefined;
+      this.#start(next.command, next.call);
+    }
+    this.#readOrPause();
+  }
+
+  /** Parses one more request into `#next`, and returns whether there was one. */
+  #parseNext(): boolean {
+    if (this.#running.length >= this.#window.count) return false;
+    if (this.#ports.services.keyspace.isFull) {
+      this.#isHeld = true;
+      this.#ports.hold(this);
+      return false;
+    }
+    if (this.#isOutputBackedUp()) {
+      // Flush first: the client can only drain bytes that have reached the socket.
+      this.flush();
+      if (this.#socket.writableLength > OUTPUT_BYTES_HIGH) return false;
+    }
+    const request = this.#parser.next();
+    if (request === undefined) {
+      this.#isEnding = this.#isInputOver;
+      return false;
+    }
+    if (request instanceof RequestError) {
+      // Report the protocol error only after the replies to all earlier requests.
+      if (this.#running.length > 0) return false;
+      this.#writer.write(new ErrorReply(`ERR Protocol error: ${request.message}`), this.protocol);
+      this.#isEnding = true;
+      return false;
+    }
+    if (request === OVERSIZED) this.#refuseOversized();
+    else this.#take(request);
+    return true;
+  }
+
+  #refuseOversized(): void {
+    const { services, limits } = this.#ports;
+    services.counters.commandsTotal++;
+    if (this.queue !== undefined) this.isQueueBroken = true;
+    const call = new Call(NO_SPEC, Request.of([]), services.keyspace, this);
+    this.#next = { command: BARRIER, call };
+    const bounds = `a value may have ${limits.argumentBytesMax} bytes, a request ${limits.requestBytesMax}`;
+    call.done(new ErrorReply(`ERR request too large: ${bounds} (--value-bytes-max raises both)`));
+  }
+
+  #take(request: Request): void {
+    const { services } = this.#ports;
+    services.counters.commandsTotal++;
+    const command = this.#ports.commandOf(request);
+    const spec = command?.spec ?? NO_SPEC;
+    const call = new Call(spec, request, this.#keyspaceFor(spec), this);
+    this.lastCommand = spec.name;
+    const problem = this.#validate(command, request);
+    if (command === undefined || problem !== undefined) {
+      // An invalid request inside MULTI makes EXEC fail.
+      if (this.queue !== undefined) this.isQueueBroken = true;
+      this.#next = { command: BARRIER, call };
+      call.done(problem ?? unknownCommand(request.all));
+    } else if (this.queue !== undefined && !OUTSIDE_QUEUE.has(spec.name)) {
+      this.#next = { command: BARRIER, call };
+      call.done(this.#enqueue(spec, request));
+    } else {
+      this.#next = { command, call };
+    }
+  }
+
+  #keyspaceFor(spec: CommandSpec): Keyspace {
+    const { services } = this.#ports;
+    const { tracking } = this;
+    if (tracking === undefined) return services.keyspace;
+    const keyspace = services.tracker.keyspaceOf(this, spec.isReadOnly || spec.name === "exec");
+    // CLIENT CACHING applies to the next command, or to a whole transaction.
+    const isKept = spec.container === "client" || spec.name === "multi" || this.queue !== undefined;
+    if (!isKept || spec.name === "exec" || spec.name === "discard") tracking.isExcepted = false;
+    return keyspace;
+  }
+
+  /** Returns the error reply if the request may not run, and otherwise `undefined`. */
+  #validate(command: Command | undefined, request: Request): Reply | undefined {
+    const access = this.#access;
+    if (access === undefined && !command?.spec.flags.includes("no_auth")) {
+      // Close after the first NOAUTH: unread replies to an unauthenticated client would fill this node's
+      // memory (CVE-2025-21605).
+      this.#isEnding = true;
+      return NO_AUTH;
+    }
+    if (command === undefined) return unknownCommand(request.all);
+    const { spec } = command;
+    if (!fitsArity(spec, request.length)) return wrongArity(spec.name);
+    if (this.database !== 0n && isOnData(spec)) return inNoDatabase(this.database);
+    const denial = access?.grants === undefined ? undefined : checkAccess(spec, request, access);
+    if (denial !== undefined) {
+      this.#ports.services.onDenied(this, denial.text);
+      return denial;
+    }
+    if (isSubscriber(this) && !FOR_SUBSCRIBERS.has(spec.name)) {
+      return new ErrorReply(
+        `ERR Can't execute '${spec.name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`,
+      );
+    }
+    const isLoading = this.#ports.services.keyspace.view.ring === undefined;
+    if (isLoading && !spec.flags.includes("loading") && !FOR_LOADING.has(spec.container)) return LOADING;
+    return undefined;
+  }
+
+  #enqueue(spec: CommandSpec, request: Request): Reply {
+    const queue = this.queue!;
+    const bytes = request.bytes + 32 * request.length;
+    const refuse = (text: string): Reply => {
+      this.isQueueBroken = true;
+      return new ErrorReply(text);
+    };
+    if (NOT_IN_QUEUE.has(spec.name)) return refuse("ERR Command not allowed inside a transaction");
+    // A queued SELECT would take effect only at EXEC, after later commands have passed the database check.
+    if (spec.name === "select" && request.text(1) !== "0") return refuse(NO_SUCH_DATABASE);
+    if (queue.length >= QUEUE_MAX || this.queueBytes + bytes > QUEUE_BYTES_MAX)
+      return refuse(`ERR a transaction may hold ${QUEUE_MAX} commands and ${QUEUE_BYTES_MAX} bytes`);
+    // Copy the arguments, so that a long-lived transaction does not keep whole input chunks in memory.
+    queue.push({ spec, request: Request.of(request.all) });
+    this.queueBytes += bytes;
+    return QUEUED;
+  }
+
+  #mayStart({ isOnKeys }: Command, call: Call): boolean {
+    const { length } = this.#running;
+    if (length === 0) return true;
+    if (!isOnKeys || this.#runningOnKeys < length) return false;
+    return !call.sharesKey(this.#busyKeys);
+  }
+
+  #start(command: Command, call: Call): void {
+    const isAlone = this.#running.length === 0;
+    if (!call.isDone) {
+      this.#starting = call;
+      runHandler(command.handler, call, this.#context);
+      this.#starting = undefined;
+    }
+    if (call.isDone && isAlone) {
+      this.#writeReply(call);
+      return;
+    }
+    if (call.isDone) call.keep();
+    this.#running.push(call);
+    if (!command.isOnKeys) return;
+    call.isOnKeys = true;
+    this.#runningOnKeys++;
+    call.addKeys(this.#busyKeys);
+  }
+
+  #writeEnded(): void {
+    const isAll = this.#running.every(({ isDone }) => isDone);
+    if (isAll && this.#runningOnKeys > 0) {
+      this.#runningOnKeys = 0;
+      this.#busyKeys.clear();
+    }
+    let ended = 0;
+    while (ended < this.#running.length && this.#running[ended]!.isDone) {
+      const call = this.#running[ended]!;
+      this.#writeReply(call);
+      call.written();
+      if (call.isOnKeys && !isAll) {
+        this.#runningOnKeys--;
+        call.removeKeys(this.#busyKeys);
+      }
+      ended++;
+    }
+    this.#running.splice(0, ended);
+  }
+
+  #writeReply(call: Call): void {
+    const { replies } = this;
+    // CLIENT REPLY SKIP suppresses its own reply and the reply to the next request.
+    if (replies === "skip next") this.replies = "skip";
+    else if (replies === "skip") this.replies = "on";
+    const before = this.#writer.length;
+    if (replies === "on") this.#writer.write(call.reply!, this.protocol);
+    this.#window.answered(Math.max(call.valueBytes, this.#writer.length - before));
+  }
+
+  #readOrPause(): void {
+    const isWaiting = this.#isHeld || this.pending > 0 || this.#isOutputBackedUp();
+    const isFull = this.#parser.pendingBytes > INPUT_BYTES_HIGH && isWaiting;
+    if (isFull === this.#isPaused) return;
+    this.#isPaused = isFull;
+    if (isFull) this.#socket.pause();
+    else this.#socket.resume();
+  }
+
+  #isOutputBackedUp(): boolean {
+    return this.#writer.length + this.#socket.writableLength > OUTPUT_BYTES_HIGH;
+  }
+
+  /** Writes the buffered replies to the socket, and ends a closing connection that has no requests left. */
+  flush(): void {
+    if (this.#isClosed) return;
+    if (this.#writer.length > 0) this.#socket.write(this.#writer.take());
+    if (this.#isEnding && this.#running.length === 0) {
+      this.#isClosed = true;
+      endSocket(this.#socket, ENDING_MS_MAX);
+      this.#socket.unref();
+      this.#forget();
+    }
+  }
+
+  #closed(): void {
+    this.#isClosed = true;
+    this.#forget();
+  }
+
+  #forget(): void {
+    const { pubSub, tracker } = this.#ports.services;
+    pubSub.forget(this);
+    if (this.tracking !== undefined) tracker.turnOff(this);
+    this.#ports.onClose(this);
+  }
+}
+
+/** Placeholder for a request that never runs. It acts as a barrier between earlier and later requests. */
+const NO_SPEC: CommandSpec = {
+  ...{ name: "", container: "", arity: 0, flags: [] },
+  ...{ firstKey: 0, lastKey: 0, keyStep: 0, keyCountAt: 0, keyAccess: [], tips: [] },
+  ...{ group: "", since: "", summary: "", subcommands: new Map() },
+  ...{ isReadOnly: false, hasOneKey: false },
+};
+const BARRIER: Command = { spec: NO_SPEC, handler: () => undefined, subcommands: new Map(), isOnKeys: false };
+
+/** Commands that run immediately inside MULTI instead of being queued. */
+const OUTSIDE_QUEUE = new Set(["exec", "discard", "multi", "watch", "reset", "quit"]);
+const NOT_IN_QUEUE = new Set(["subscribe", "psubscribe", "unsubscribe", "punsubscribe", "hello", "auth"]);
+const FOR_SUBSCRIBERS = new Set([
+  ...["subscribe", "psubscribe", "unsubscribe", "punsubscribe"],
+  ...["ping", "quit", "reset"],
+]);
+/** Commands that work before the node has joined the ring, in addition to those flagged `loading`. */
+const FOR_LOADING = new Set(["ping", "readonly", "readwrite", "asking", "cluster", "config", "client"]);

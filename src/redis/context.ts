@@ -1,0 +1,73 @@
+// The context of a command handler: the session of its connection, and the Redis server's services.
+
+import type { NodeStatus } from "../core/status.ts";
+import type { Access } from "../io/link.ts";
+import type { Tracker } from "./caching/tracking.ts";
+import type { Call } from "./call.ts";
+import type { ClusterMap } from "./cluster-map.ts";
+import type { EditQueue } from "./commands/edit.ts";
+import type { CoreKeyspace } from "./keyspace.ts";
+import type { PubSubQueries } from "./listeners.ts";
+import type { Reply } from "./protocol/reply.ts";
+import type { PubSub } from "./pub-sub.ts";
+import type { ScriptCache } from "./scripts/script-cache.ts";
+import type { ScriptRunner } from "./scripts/script-runner.ts";
+import type { Session } from "./session.ts";
+import type { SlotSweep } from "./slot-sweep.ts";
+
+/** Returns the counters that INFO reports, all zero. */
+export function newCounters() {
+  return { connectionsTotal: 0, commandsTotal: 0, rejectedTotal: 0, hitsTotal: 0, missesTotal: 0 };
+}
+
+/** The services that the Redis server offers to command handlers. */
+export interface Services {
+  readonly keyspace: CoreKeyspace;
+  readonly edits: EditQueue;
+  readonly pubSub: PubSub;
+  readonly listeners: PubSubQueries;
+  readonly scripts: ScriptRunner;
+  readonly scriptCache: ScriptCache;
+  readonly tracker: Tracker;
+  readonly sweep: SlotSweep;
+  readonly map: ClusterMap;
+  readonly counters: ReturnType<typeof newCounters>;
+  /** Whether the server presents itself as a Redis Cluster. */
+  readonly isCluster: boolean;
+  /** Whether connections must authenticate. */
+  readonly isSecured: boolean;
+  /** Checks a user name and secret in constant time. Returns `undefined` if they are wrong. */
+  accessOf(name: string, secret: Uint8Array): Access | undefined;
+  onAuthenticated(session: Session): void;
+  onAuthFailed(session: Session): void;
+  /** Reports a request that the user is not authorized to make. */
+  onDenied(session: Session, reason: string): void;
+  readonly port: number;
+  readonly runId: string;
+  readonly valueBytesMax: number;
+  readonly memoryBytes: number;
+  readonly connectionsMax: number;
+  status(): NodeStatus;
+  /** Minimum number of replicas that hold every acknowledged write. */
+  guaranteedReplicas(): number;
+  wallMs(): number;
+  sessions(): Iterable<Session>;
+  session(id: number): Session | undefined;
+  onBug(error: unknown): void;
+}
+
+type KeyServices = Pick<Services, "wallMs" | "valueBytesMax" | "counters" | "edits">;
+
+/** A {@link Handler} that uses only its call's keyspace, so it also runs in transactions and scripts. */
+export type KeyHandler = (call: Call, context: { readonly services: KeyServices }) => Reply | undefined;
+
+export interface Context {
+  readonly session: Session;
+  readonly services: Services;
+}
+
+/**
+ * Runs a command. Returns the reply, a promise of it, or `undefined` if the handler ends the call itself, now
+ * or later. Throws a `CommandError` for an invalid request.
+ */
+export type Handler = (call: Call, context: Context) => Reply | Promise<Reply> | undefined;

@@ -1,0 +1,342 @@
+// The Redis server's in-process client of the core. It uses the same requests, operation IDs, deadlines and
+// metrics as any other client. After a transient failure (a lost coordinator, too few reachable replicas) it
+// retries the operation until its deadline, as the client library does. Retries are idempotent: they reuse
+// the operation ID, so a write is applied once.
+//
+// Invariants:
+// 1. The core is never re-entered from one of its own steps. Requests and answers wait for `flush` in the
+//    event loop turn, so the clients' requests of one turn are batched into one step.
+// 2. Every operation is settled exactly once, at the latest `SWEEP_MS` after its deadline.
+// 3. A failure says `applied: "no"` only when every attempt did.
+
+import { IdTable } from "../base/id-table.ts";
+import type { MemberId, Slot } from "../base/ids.ts";
+import type { ClusterView } from "../core/cluster/cluster-view.ts";
+import type { Input } from "../core/machine.ts";
+import type { ClientReply, Failure, GetReply } from "../core/messages/replies.ts";
+import type { ClientRequest, Want } from "../core/messages/requests.ts";
+import type { Change, Entry, ReadMode, WriteMode } from "../core/messages/values.ts";
+import { bareValue, freshUntil } from "../core/metadata.ts";
+import { NOT_ALONE } from "../core/read/reads.ts";
+import { clearTimeout, setTimeout } from "../io/timers.ts";
+import type { RequestMetrics } from "./node-ports.ts";
+import { localFailure } from "./protocol/errors.ts";
+import { NO_BYTES, NOT_FOUND } from "./protocol/values.ts";
+import { REDIS_HANDLE } from "./server-handle.ts";
+
+/** The core's reply to a keyspace operation: a result or a failure. */
+export type Answer = Exclude<ClientReply, { kind: "pong" | "topology" | "topologyNews" | "overloaded" }>;
+
+export interface Waiter {
+  /** Called once, never during a step of the core. The answer's bytes are valid only until this returns. */
+  settle(answer: Answer): void;
+}
+
+/** What commands read and write: the cluster's keys, or a transaction's view of them. */
+export interface Keyspace {
+  /** Whether this is a transaction's private view, which no other client reads or writes. */
+  readonly isPrivateView: boolean;
+  /** Whether operations are answered synchronously and block no other client, as in a script. */
+  readonly isSynchronous?: boolean;
+  get(key: string, want: Want, waiter: Waiter, read?: ReadMode): void;
+  write(key: string, change: Change, waiter: Waiter): void;
+}
+
+export interface CoreKeyspacePorts {
+  feed(input: Input): void;
+  /**
+   * Fast path for a read that this node can answer locally. Returns {@link NOT_ALONE} if the core needs a
+   * full request. The entry's bytes are borrowed.
+   */
+  getAlone(key: string, read: ReadMode): Entry | undefined | typeof NOT_ALONE;
+  /** Strips entry metadata, such as tags, from the value in a read reply. */
+  withoutMetadata(reply: GetReply): GetReply;
+  nowMs(): number;
+  readonly metrics: RequestMetrics;
+  readonly view: ClusterView;
+  readonly read: ReadMode;
+  readonly write: WriteMode;
+  /** Deadline for one operation, including its retries. */
+  readonly timeoutMs: number;
+  /** Random positive safe integer: the first half of every operation ID. */
+  readonly clientId: number;
+  random(): number;
+  /** Schedules {@link CoreKeyspace.flush} for the end of the event loop turn. */
+  soon(): void;
+}
+
+/** In-flight operations above which connections should start no more ({@link CoreKeyspace.isFull}). */
+const IN_FLIGHT_HIGH = 16_384;
+/** Requests per step of the core. */
+const BATCH_MAX = 1_024;
+/** Interval between deadline checks. */
+const SWEEP_MS = 50;
+/** First and longest retry delay (exponential backoff), before jitter. */
+const RETRY_MS_MIN = 5;
+const RETRY_MS_MAX = 100;
+
+/** Attempts, about 30 ms in total, before an overload error is passed on to the client. */
+const OVERLOADED_ATTEMPTS_MAX = 3;
+
+interface Operation {
+  id: number;
+  readonly request: Request;
+  readonly to: MemberId | undefined;
+  readonly waiter: Waiter;
+  readonly sinceMs: number;
+  readonly deadlineMs: number;
+  attempts: number;
+  mayBeApplied: boolean;
+}
+
+type Request = Exclude<ClientRequest, { kind: "ping" | "command" | "place" | "snapshot" }>;
+
+/** The cluster's keys: sends operations to the core in batches, and handles retries and deadlines. */
+export class CoreKeyspace implements Keyspace {
+  readonly isPrivateView = false;
+  readonly #ports: CoreKeyspacePorts;
+  readonly #inFlight = new IdTable<Operation>();
+  /** Operations to send with the next flush. */
+  #asked: Operation[] = [];
+  readonly #backingOff = new Map<Operation, NodeJS.Timeout>();
+  #arrived: Answer[] = [];
+  #opSeq = 0;
+  #isFlushing = false;
+  #sweep: NodeJS.Timeout | undefined;
+
+  constructor(ports: CoreKeyspacePorts) {
+    this.#ports = ports;
+  }
+
+  /** Number of operations that are in flight or waiting to be retried. */
+  get pending(): number {
+    return this.#inFlight.size + this.#backingOff.size;
+  }
+
+  /** Backpressure signal: whether callers that can wait should start no more operations. */
+  get isFull(): boolean {
+    return this.pending >= IN_FLIGHT_HIGH;
+  }
+
+  /** Whether operations or answers are queued for the next {@link CoreKeyspace.flush}. */
+  get isWaiting(): boolean {
+    return this.#asked.length + this.#arrived.length > 0;
+  }
+
+  get view(): ClusterView {
+    return this.#ports.view;
+  }
+
+  get(key: string, want: Want, waiter: Waiter, read: ReadMode | undefined = this.#ports.read): void {
+    this.#ports.metrics.hotKeys.read(key);
+    const alone = this.#ports.getAlone(key, read);
+    if (alone === NOT_ALONE) {
+      this.#start({ kind: "get", id: 0, key, read, want, notAfter: 0 }, waiter);
+      return;
+    }
+    // Record a latency of 0: a local read is faster than the clock's resolution.
+    this.#ports.metrics.observe("get", "ok", 0);
+    this.#ports.metrics.read(alone !== undefined);
+    waiter.settle(gotOf(alone, want));
+  }
+
+  /** Returns the operation's sequence number. With `clientId` it identifies the write in the stored entry. */
+  write(key: string, change: Change, waiter: Waiter): number {
+    const { write, clientId } = this.#ports;
+    const opSeq = ++this.#opSeq;
+    const request: Request = {
+      kind: "write",
+      id: 0,
+      key,
+      change,
+      write,
+      opClient: clientId,
+      opSeq,
+      attempt: 1,
+      isDecidedHere: false,
+      notAfter: 0,
+      begunAt: 0,
+    };
+    this.#start(request, waiter);
+    return opSeq;
+  }
+
+  /** Lists a member's keys in the given slots. Not retried: the caller tries another replica. */
+  scan(
+    to: MemberId,
+    page: { slots: readonly Slot[]; after: string; prefix: string; limit: number },
+    waiter: Waiter,
+  ): void {
+    this.#start({ kind: "scan", id: 0, ...page, isAlone: false }, waiter, to);
+  }
+
+  /** Counts the keys that a member stores in the given slots. */
+  count(to: MemberId, slots: readonly Slot[], waiter: Waiter): void {
+    this.#start({ kind: "count", id: 0, slots }, waiter, to);
+  }
+
+  /** Deletes all keys in these slots. */
+  clear(slots: readonly Slot[], waiter: Waiter): void {
+    const operation = { opClient: this.#ports.clientId, opSeq: ++this.#opSeq, attempt: 1, begunAt: 0 };
+    this.#start({ kind: "clear", id: 0, slots, notAfter: 0, ...operation }, waiter);
+  }
+
+  /** Queues a reply from the core. The next flush passes it to the operation's waiter. */
+  reply(message: ClientReply): void {
+    const { kind } = message;
+    if (kind === "pong" || kind === "topology" || kind === "topologyNews" || kind === "overloaded") return;
+    this.#arrived.push(message);
+    if (this.#arrived.length === 1 && !this.#isFlushing) this.#ports.soon();
+  }
+
+  /** Sends the queued operations to the core and settles its answers. Must not be called during a step. */
+  flush(): void {
+    if (this.#isFlushing) return;
+    this.#isFlushing = true;
+    if (this.#asked.length > 0) this.#ask();
+    if (this.#arrived.length > 0) this.#drain();
+    this.#isFlushing = false;
+  }
+
+  /** Fails all in-flight operations because the node is stopping. */
+  close(): void {
+    clearTimeout(this.#sweep);
+    for (const timer of this.#backingOff.values()) clearTimeout(timer);
+    const operations = [...this.#inFlight.values(), ...this.#backingOff.keys()];
+    this.#inFlight.clear();
+    this.#asked = [];
+    this.#backingOff.clear();
+    for (const operation of operations)
+      operation.waiter.settle(abandoned(operation, "ERR_CLOSED", "The node has been stopped"));
+  }
+
+  #start(request: Request, waiter: Waiter, to?: MemberId): void {
+    const sinceMs = this.#ports.nowMs();
+    const deadlineMs = sinceMs + this.#ports.timeoutMs;
+    this.#send({ id: 0, request, to, waiter, sinceMs, deadlineMs, attempts: 0, mayBeApplied: false });
+  }
+
+  #send(operation: Operation): void {
+    operation.id = this.#inFlight.nextId();
+    operation.attempts++;
+    this.#inFlight.add(operation.id, operation);
+    this.#asked.push(operation);
+    if (this.#asked.length === 1 && !this.#isFlushing) this.#ports.soon();
+    this.#sweep ??= setTimeout(() => this.#sweepDeadlines(), SWEEP_MS);
+  }
+
+  /** Sends up to `BATCH_MAX` operations. Those without a target member share one step. */
+  #ask(): void {
+    const { feed } = this.#ports;
+    const asked = this.#asked;
+    this.#asked = asked.splice(BATCH_MAX);
+    const requests: ClientRequest[] = [];
+    for (const operation of asked) {
+      const { to } = operation;
+      if (to === undefined) requests.push(requestOf(operation));
+      else feed({ kind: "client", client: REDIS_HANDLE, request: requestOf(operation), to });
+    }
+    if (requests.length > 0) feed({ kind: "clientBatch", client: REDIS_HANDLE, requests });
+  }
+
+  #drain(): void {
+    const arrived = this.#arrived;
+    this.#arrived = [];
+    const nowMs = this.#ports.nowMs();
+    for (const answer of arrived) {
+      const operation = this.#inFlight.get(answer.id);
+      if (operation === undefined) continue;
+      this.#inFlight.delete(answer.id);
+      if (answer.kind === "failed") this.#failed(operation, answer, nowMs);
+      else
+        this.#settle(
+          operation,
+          answer.kind === "got" ? this.#ports.withoutMetadata(answer) : answer,
+          "ok",
+          nowMs,
+        );
+    }
+  }
+
+  #settle(operation: Operation, answer: Answer, outcome: "ok" | Failure["code"], nowMs: number): void {
+    const { request, sinceMs, waiter } = operation;
+    this.#ports.metrics.observe(request.kind, outcome, Math.max(0, nowMs - sinceMs));
+    if (answer.kind === "got") this.#ports.metrics.read(answer.found);
+    waiter.settle(answer);
+  }
+
+  #failed(operation: Operation, failure: Failure, nowMs: number): void {
+    if (failure.applied === "maybe") operation.mayBeApplied = true;
+    const pauseMs =
+      Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** (operation.attempts - 1)) * (1 + this.#ports.random());
+    const isLate = nowMs + pauseMs >= operation.deadlineMs;
+    const isBusy = failure.code === "ERR_OVERLOADED" && operation.attempts < OVERLOADED_ATTEMPTS_MAX;
+    if (!(failure.elsewhere || isBusy) || operation.to !== undefined || isLate) {
+      const applied = operation.mayBeApplied ? "maybe" : "no";
+      this.#settle(operation, { ...failure, applied }, failure.code, nowMs);
+      return;
+    }
+    const timer = setTimeout(() => {
+      this.#backingOff.delete(operation);
+      this.#send(operation);
+    }, pauseMs);
+    this.#backingOff.set(operation, timer);
+  }
+
+  /** Fails overdue operations. The core normally answers first, unless it forwarded to a peer that hangs. */
+  #sweepDeadlines(): void {
+    this.#sweep = undefined;
+    const nowMs = this.#ports.nowMs();
+    for (const operation of this.#inFlight.values()) {
+      if (operation.deadlineMs > nowMs) continue;
+      this.#inFlight.delete(operation.id);
+      const failure = abandoned(operation, "ERR_TIMEOUT", `No answer within ${this.#ports.timeoutMs} ms`);
+      this.#settle(operation, failure, "ERR_TIMEOUT", nowMs);
+    }
+    if (this.#inFlight.size > 0) this.#sweep = setTimeout(() => this.#sweepDeadlines(), SWEEP_MS);
+  }
+}
+
+/** The failure of an operation that got no answer. A write or clear may still have been applied. */
+function abandoned({ id, request }: Operation, code: Failure["code"], message: string): Failure {
+  const applied = request.kind === "write" || request.kind === "clear" ? "maybe" : "no";
+  return { ...localFailure(code, message), id, applied };
+}
+
+function gotOf(entry: Entry | undefined, want: Want): GetReply {
+  if (entry === undefined) return NOT_FOUND;
+  const { format, value } = bareValue(entry);
+  return {
+    kind: "got",
+    id: 0,
+    found: true,
+    format,
+    value: want === "exists" || value === undefined ? NO_BYTES : value,
+    version: entry.version,
+    expiresAt: freshUntil(entry),
+  };
+}
+
+/** The request for the current attempt, with its ID, attempt number and deadline. */
+function requestOf({ id, request, attempts, sinceMs, deadlineMs }: Operation): ClientRequest {
+  if (request.kind === "write") {
+    const { key, change, write, opClient, opSeq, isDecidedHere } = request;
+    return {
+      kind: "write",
+      id,
+      key,
+      change,
+      write,
+      opClient,
+      opSeq,
+      attempt: attempts,
+      isDecidedHere,
+      notAfter: deadlineMs,
+      begunAt: sinceMs,
+    };
+  }
+  if (request.kind === "clear")
+    return { ...request, id, attempt: attempts, notAfter: deadlineMs, begunAt: sinceMs };
+  if (request.kind === "get") return { ...request, id, notAfter: deadlineMs };
+  return { ...request, id };
+}

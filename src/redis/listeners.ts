@@ -1,0 +1,114 @@
+// Cluster-wide PUBSUB queries (scatter-gather). A client that sees a standalone Redis server expects PUBSUB
+// to cover all subscribers: socket.io, for example, waits for as many answers as NUMSUB reports. So this node
+// queries the other nodes and adds up their answers.
+//
+// A node that does not answer within `ANSWER_MS_MAX`, or runs an earlier version, is treated as having no
+// subscribers.
+
+import type { MemberId } from "../base/ids.ts";
+import type { ListenedTo, Listeners, Listening } from "../core/messages/redis-server.ts";
+import { clearTimeout, setTimeout } from "../io/timers.ts";
+import { LISTENED_MAX } from "../wire/limits.ts";
+import { CommandError } from "./protocol/errors.ts";
+import { globOf } from "./protocol/glob.ts";
+import { channelBytes, channelText, type PubSub } from "./pub-sub.ts";
+
+/** Timeout per node. Failure detection takes longer than a client would wait. */
+const ANSWER_MS_MAX = 500;
+
+export interface ListenerPorts {
+  readonly pubSub: PubSub;
+  /** Returns the reachable members other than this node. */
+  others(): readonly MemberId[];
+  /** Sends a message to a member. Returns false if the message cannot be sent. */
+  tell(member: MemberId, message: Listeners | Listening): boolean;
+}
+
+type Query = Pick<Listeners, "of" | "names">;
+
+/** Collects channel and subscriber counts from all nodes, and answers the same queries from them. */
+export class PubSubQueries {
+  readonly #ports: ListenerPorts;
+  /** Pending queries by ID. Each times out after `ANSWER_MS_MAX`. */
+  readonly #asked = new Map<number, (answer: Listening | undefined) => void>();
+  #lastId = 0;
+
+  constructor(ports: ListenerPorts) {
+    this.#ports = ports;
+  }
+
+  /** Returns the cluster-wide number of subscribers of each channel, in the order given. */
+  async countsOf(channels: readonly Uint8Array[]): Promise<readonly number[]> {
+    const counts = await this.#queryAll({ of: "names", names: channels });
+    return channels.map((channel) => counts.get(channelText(channel)) ?? 0);
+  }
+
+  /** Channels that match the pattern and have at least one subscriber. */
+  async channels(pattern: Uint8Array): Promise<readonly string[]> {
+    return [...(await this.#queryAll({ of: "channels", names: [pattern] })).keys()];
+  }
+
+  /** Number of distinct patterns with at least one subscriber. */
+  async patternCount(): Promise<number> {
+    return (await this.#queryAll({ of: "patterns", names: [] })).size;
+  }
+
+  /** Handles a query or an answer from another node. */
+  heard(member: MemberId, message: Listeners | Listening): void {
+    if (message.kind === "listening") this.#asked.get(message.id)?.(message);
+    else this.#ports.tell(member, this.#answerTo(message));
+  }
+
+  /** Sums the subscriber counts of all nodes. @throws {CommandError} if a node's answer was truncated */
+  async #queryAll(query: Query): Promise<ReadonlyMap<string, number>> {
+    if (query.names.length > LISTENED_MAX)
+      throw new CommandError(`ERR at most ${LISTENED_MAX} channels, received ${query.names.length}`);
+    const others = this.#ports.others().map((member) => this.#ask(member, query));
+    const answers = await Promise.all(others);
+    if (answers.some((answer) => answer?.isWhole === false))
+      throw new CommandError(`ERR a node has more than ${LISTENED_MAX} matching channels or patterns`);
+    const items = [this.#listenedTo(query), ...answers.map((answer) => answer?.items ?? [])].flat();
+    const counts = new Map<string, number>();
+    for (const { name, count } of items) {
+      const text = channelText(name);
+      counts.set(text, (counts.get(text) ?? 0) + count);
+    }
+    return counts;
+  }
+
+  #ask(member: MemberId, query: Query): Promise<Listening | undefined> {
+    return new Promise((resolve) => {
+      this.#lastId = (this.#lastId + 1) >>> 0;
+      const id = this.#lastId;
+      const end = (answer: Listening | undefined): void => {
+        clearTimeout(timer);
+        this.#asked.delete(id);
+        resolve(answer);
+      };
+      const timer = setTimeout(() => end(undefined), ANSWER_MS_MAX);
+      this.#asked.set(id, end);
+      if (!this.#ports.tell(member, { kind: "listeners", id, ...query })) end(undefined);
+    });
+  }
+
+  #answerTo(query: Listeners): Listening {
+    const all = this.#listenedTo(query);
+    const items = all.slice(0, LISTENED_MAX);
+    return { kind: "listening", id: query.id, items, isWhole: items.length === all.length };
+  }
+
+  /** Answers a query from this node's own subscriptions. */
+  #listenedTo({ of, names }: Query): readonly ListenedTo[] {
+    const { pubSub } = this.#ports;
+    if (of === "patterns") return pubSub.patterns().map((name) => ({ name: channelBytes(name), count: 1 }));
+    if (of === "names")
+      return [...new Set(names.map(channelText))].map((name) => itemOf(name, pubSub.subscribersOf(name)));
+    const matches = globOf(channelText(names[0] ?? channelBytes("*")));
+    const matching = pubSub.channels().filter(matches);
+    return matching.map((name) => itemOf(name, pubSub.subscribersOf(name)));
+  }
+}
+
+function itemOf(name: string, count: number): ListenedTo {
+  return { name: channelBytes(name), count };
+}

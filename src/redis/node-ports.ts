@@ -1,0 +1,29 @@
+// The parts of the node that the Redis server uses, as interfaces. `src/server` implements them and imports
+// this folder, so nothing here imports `src/server`.
+
+import type { Server } from "node:net";
+import type { ErrorCode } from "../base/errors.ts";
+import type { ClientRequest } from "../core/messages/requests.ts";
+import type { Access } from "../io/link.ts";
+
+export interface Credentials {
+  /** Whether connections must authenticate. */
+  readonly isSecured: boolean;
+  /** Checks a user name and secret. Returns `undefined` if they are wrong. */
+  accessOf(name: string, secret: Uint8Array): Access | undefined;
+}
+
+/** Limits the node's connections. `proved` and `failed` report the result of a client's authentication. */
+export interface ConnectionGate {
+  attach(server: Server, isOpen: boolean): void;
+  proved(remoteAddress: string): void;
+  failed(remoteAddress: string): void;
+}
+
+export interface RequestMetrics {
+  readonly hotKeys: { read(key: string): void };
+  read(isFound: boolean): void;
+  observe(kind: Exclude<ClientRequest["kind"], "ping">, outcome: "ok" | ErrorCode, ms: number): void;
+}
+
+export type Logger = Readonly<Record<"info" | "error", (facts: object, text: string) => void>>;

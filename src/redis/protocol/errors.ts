@@ -1,0 +1,75 @@
+// Error replies in Redis' wording. Clients and test suites match on the first word; the rest is for people.
+
+import type { Failure } from "../../core/messages/replies.ts";
+import { COMMANDS } from "./command-table.ts";
+import { ErrorReply } from "./reply.ts";
+
+/** Thrown for an invalid request. Its message is the error reply. */
+export class CommandError extends Error {}
+
+export const SYNTAX_ERROR = "ERR syntax error";
+export const NOT_AN_INTEGER = "ERR value is not an integer or out of range";
+export const NOT_A_FLOAT = "ERR value is not a valid float";
+export const WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value";
+export const NO_SUCH_DATABASE = "ERR DB index is out of range";
+export const TOO_LONG = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
+
+/** The error for a key command on a connection that has selected a database other than 0. */
+export function inNoDatabase(index: bigint): ErrorReply {
+  return new ErrorReply(`${NO_SUCH_DATABASE}: this connection selected ${index}, and there is only 0`);
+}
+
+/** Converts a {@link CommandError} into its error reply. Rethrows any other error, which is a bug. */
+export function replyToError(error: unknown): ErrorReply {
+  if (!(error instanceof CommandError)) throw error;
+  return new ErrorReply(error.message);
+}
+
+/** Builds a failure that arises in the Redis server, not in the core, and has written nothing. */
+export function localFailure(code: Failure["code"], message: string): Failure {
+  return { kind: "failed", id: 0, code, message, applied: "no", elsewhere: false };
+}
+
+/** Converts a failure of the core into a Redis error reply. */
+export function errorOf(failure: Failure, isWrite: boolean): ErrorReply {
+  const appliedNote = failure.applied === "maybe" ? "; the write may have been applied" : "";
+  switch (failure.code) {
+    case "ERR_NO_QUORUM":
+      if (!isWrite) return new ErrorReply("CLUSTERDOWN Not enough replicas of the key can be reached");
+      if (failure.applied === "no") return new ErrorReply("NOREPLICAS Not enough good replicas to write.");
+      return new ErrorReply(`TIMEOUT Not enough replicas answered${appliedNote}`);
+    case "ERR_TIMEOUT":
+      return new ErrorReply(`TIMEOUT ${failure.message}${appliedNote}`);
+    case "ERR_OVERLOADED":
+      return new ErrorReply(`BUSY ${failure.message}${appliedNote}`);
+    case "ERR_TOO_LARGE":
+      return new ErrorReply(`${TOO_LONG}${appliedNote}`);
+    case "ERR_NOT_A_NUMBER":
+      return new ErrorReply(NOT_AN_INTEGER);
+    default:
+      return new ErrorReply(`ERR ${failure.message}${appliedNote}`);
+  }
+}
+
+export function wrongArity(name: string): ErrorReply {
+  return new ErrorReply(`ERR wrong number of arguments for '${name}' command`);
+}
+
+/** The error for an unknown command or subcommand. Like Redis, it quotes 128 characters of the arguments. */
+export function unknownCommand(args: readonly Uint8Array[]): ErrorReply {
+  const name = latin1(args[0]!, 128);
+  if (COMMANDS.has(name.toLowerCase()))
+    return new ErrorReply(
+      `ERR unknown subcommand '${latin1(args[1]!, 128)}'. Try ${name.toUpperCase()} HELP.`,
+    );
+  let rest = "";
+  for (const arg of args.slice(1)) {
+    if (rest.length >= 128) break;
+    rest += `'${latin1(arg, 128 - rest.length)}' `;
+  }
+  return new ErrorReply(`ERR unknown command '${name}', with args beginning with: ${rest}`);
+}
+
+function latin1(bytes: Uint8Array, lengthMax: number): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, Math.min(bytes.length, lengthMax)).toString("latin1");
+}

@@ -1,0 +1,79 @@
+// Conversion between the bytes of Redis clients and the core's keys and values. A cache key is UTF-8 text of
+// 1 to 1,024 bytes; other keys are refused, never altered. A value may be any bytes. It is stored as text if
+// it is valid UTF-8, so that SDK clients read a string, and as bytes otherwise. A number stored by an SDK
+// client reads as its decimal text.
+
+import { isUtf8 } from "node:buffer";
+import type { GetReply } from "../../core/messages/replies.ts";
+import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
+import { KEY_BYTES_MAX } from "../../wire/limits.ts";
+import { CommandError, WRONG_TYPE } from "./errors.ts";
+
+export const NO_BYTES: Uint8Array = new Uint8Array(0);
+
+/** The reply to a read of an absent key. */
+export const NOT_FOUND: GetReply = Object.freeze({
+  kind: "got",
+  id: 0,
+  found: false,
+  format: 0,
+  value: NO_BYTES,
+  version: 0,
+  expiresAt: 0,
+});
+
+/** Decodes an argument as a key. @throws {CommandError} if it is empty, too long or not UTF-8 */
+export function keyOf(bytes: Buffer): string {
+  const { length } = bytes;
+  if (length === 0 || length > KEY_BYTES_MAX) {
+    throw new CommandError(`ERR keys must have from 1 to ${KEY_BYTES_MAX} bytes, received ${length}`);
+  }
+  for (let index = 0; index < length; index++) {
+    if (bytes[index]! < 0x80) continue;
+    if (!isUtf8(bytes)) throw new CommandError("ERR keys must be valid UTF-8");
+    return bytes.toString("utf8");
+  }
+  return bytes.toString("latin1");
+}
+
+/** Decodes an argument as a key, or returns `undefined` if it is not a valid key. */
+export function keyIn(bytes: Buffer): string | undefined {
+  try {
+    return keyOf(bytes);
+  } catch {
+    return undefined;
+  }
+}
+
+export function keyBytes(key: string): Buffer {
+  return Buffer.from(key);
+}
+
+/** A key's bytes as Latin-1 text, so that patterns compare bytes as Redis does. */
+export function byteText(key: string): string {
+  for (let index = 0; index < key.length; index++)
+    if (key.charCodeAt(index) >= 0x80) return keyBytes(key).toString("latin1");
+  return key;
+}
+
+/** Decodes the bytes of a Latin-1 text as UTF-8, dropping an incomplete last character. */
+export function keyPrefix(text: string): string {
+  return new TextDecoder("utf-8", { ignoreBOM: true }).decode(Buffer.from(text, "latin1"), { stream: true });
+}
+
+/** Chooses the format in which to store a value: text if it is valid UTF-8, otherwise bytes. */
+export function formatOf(bytes: Uint8Array): ValueFormat {
+  return isUtf8(bytes) ? VALUE_FORMAT.text : VALUE_FORMAT.bytes;
+}
+
+/** Returns a stored value, or `undefined` for a miss. @throws {CommandError} WRONGTYPE for an object */
+export function stringOf(reply: GetReply): Uint8Array | undefined {
+  if (!reply.found) return undefined;
+  if (reply.format === VALUE_FORMAT.msgpack) throw new CommandError(WRONG_TYPE);
+  return reply.value;
+}
+
+/** The TYPE command's name for a value format. Objects that SDK clients stored have the type `object`. */
+export function typeName(format: ValueFormat): string {
+  return format === VALUE_FORMAT.msgpack ? "object" : "string";
+}

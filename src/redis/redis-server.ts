@@ -1,0 +1,420 @@
+// The Redis (RESP) server of a node. It accepts connections and runs their commands on the node's core
+// (keyspace.ts). It stores no data itself.
+//
+// Work is batched per event loop turn: the requests of all connections go to the core in one step, and each
+// connection's replies leave in one write. While the core is saturated, requests wait in their sockets,
+// because TCP backpressure is the only flow control that Redis clients understand.
+//
+// With a secret, a connection must authenticate (AUTH, HELLO AUTH) within a few seconds. With certificates,
+// the server uses TLS.
+
+import { randomBytes } from "node:crypto";
+import { createServer, type Server, type Socket } from "node:net";
+import {
+  createServer as createTlsServer,
+  type SecureContextOptions,
+  type Server as TlsServer,
+} from "node:tls";
+import { type Address, formatAddress } from "../base/address.ts";
+import type { Hashes } from "../base/hash.ts";
+import type { MemberId } from "../base/ids.ts";
+import { type ClusterView, majorityOf } from "../core/cluster/cluster-view.ts";
+import type { Input } from "../core/machine.ts";
+import type { RedisServerMessage } from "../core/messages/redis-server.ts";
+import type { ClientReply } from "../core/messages/replies.ts";
+import type { ReadMode, WriteMode } from "../core/messages/values.ts";
+import type { NodeStatus } from "../core/status.ts";
+import { ignoreError } from "../io/ignored-error.ts";
+import type { Access } from "../io/link.ts";
+import { clearTimeout, setImmediate, setTimeout } from "../io/timers.ts";
+import { SlotWatch } from "./caching/slot-watch.ts";
+import { Tracker } from "./caching/tracking.ts";
+import { ClusterMap } from "./cluster-map.ts";
+import { BIT_COMMANDS } from "./commands/bits.ts";
+import { CLUSTER_COMMANDS } from "./commands/cluster-commands.ts";
+import { CONNECTION_COMMANDS } from "./commands/connection-commands.ts";
+import { EditQueue } from "./commands/edit.ts";
+import { INTROSPECTION } from "./commands/introspection.ts";
+import { KEY_COMMANDS } from "./commands/keys.ts";
+import { LISTING_COMMANDS } from "./commands/listing.ts";
+import { PUB_SUB_COMMANDS } from "./commands/pub-sub-commands.ts";
+import { SCRIPT_COMMANDS } from "./commands/scripts.ts";
+import { SERVER_COMMANDS } from "./commands/server-commands.ts";
+import { STRING_COMMANDS } from "./commands/strings.ts";
+import { ATOMIC_COMMANDS, inTransaction, transactionCommands } from "./commands/transactions.ts";
+import { type Command, Connection, type ConnectionPorts } from "./connection.ts";
+import { type Handler, newCounters, type Services } from "./context.ts";
+import { endSocket } from "./end-socket.ts";
+import { CoreKeyspace, type CoreKeyspacePorts } from "./keyspace.ts";
+import { PubSubQueries } from "./listeners.ts";
+import type { ConnectionGate, Credentials, Logger, RequestMetrics } from "./node-ports.ts";
+import { COMMANDS, type CommandSpec } from "./protocol/command-table.ts";
+import { hashOfName, type Request } from "./protocol/request.ts";
+import { PubSub } from "./pub-sub.ts";
+import { ScriptCache } from "./scripts/script-cache.ts";
+import { ScriptRunner } from "./scripts/script-runner.ts";
+import { SlotSweep } from "./slot-sweep.ts";
+
+/**
+ * Arguments per request, a quarter of Redis' limit. Parsing a request and writing its reply each block the
+ * event loop: an MGET of a million keys blocked a node for 2 s, one of 250,000 for a third of a second. A
+ * request's bytes and its in-flight operations (call.ts) have their own limits.
+ */
+const ARGUMENTS_MAX = 256 * 1024;
+/** Timeouts for the TLS handshake and for authentication after it. A late connection is closed. */
+const TLS_MS_MAX = 2_000;
+const AUTH_MS_MAX = 2_500;
+/** Time for a rejected client to read its error. */
+const REJECTED_MS_MAX = 1_000;
+/** Limit on the rounds of flushing the core and resuming connections in one event loop turn. */
+const ROUNDS_MAX = 64;
+/** Time budget per event loop turn. Remaining work yields to other I/O. */
+const TURN_MS_MAX = 5;
+/** Idle time after which TCP keep-alive probes for a half-open connection. */
+const KEEP_ALIVE_MS = 60_000;
+
+export interface RedisServerOptions {
+  readonly credentials: Credentials;
+  readonly gate: ConnectionGate;
+  readonly isCluster: boolean;
+  readonly valueBytesMax: number;
+  readonly memoryBytes: number;
+  readonly connectionsMax: number;
+  readonly read: ReadMode;
+  readonly write: WriteMode;
+  /** Deadline for one key operation, including its retries. */
+  readonly timeoutMs: number;
+}
+
+/** What the Redis server needs from the rest of the node. */
+export interface RedisServerPorts extends Pick<CoreKeyspacePorts, "getAlone" | "withoutMetadata"> {
+  feed(input: Input): void;
+  /** Returns the node's current certificates; `undefined` without TLS. */
+  secureContext(): SecureContextOptions | undefined;
+  nowMs(): number;
+  /** Returns the cluster's wall-clock time, in Unix milliseconds. */
+  wallMs(): number;
+  status(): NodeStatus;
+  /** Sends to a member or to this node, best effort. Returns false if the message cannot be sent. */
+  tell(member: MemberId, message: RedisServerMessage): boolean;
+  readonly view: ClusterView;
+  readonly hashes: Hashes;
+  readonly metrics: RequestMetrics;
+  readonly logger: Logger;
+  /** Reports a request that the user is not authorized to make. */
+  onDenied(user: string, remoteAddress: string, reason: string): void;
+}
+
+/**
+ * Creates a server that is not listening yet; {@link RedisServerHandle} handles its connections. A client
+ * that half-closes (`printf ... | nc`) still gets its replies.
+ */
+export function createRedisListener(tls: SecureContextOptions | undefined): Server {
+  const keepAlive = { keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };
+  const options = { allowHalfOpen: true, noDelay: true, ...keepAlive };
+  if (tls === undefined) return createServer(options);
+  return createTlsServer({ ...options, ...tls, handshakeTimeout: TLS_MS_MAX });
+}
+
+/** The running Redis server: owns the connections and shared services, and schedules their work. */
+export class RedisServerHandle {
+  readonly #options: RedisServerOptions;
+  readonly #ports: RedisServerPorts;
+  readonly #server: Server;
+  readonly #address: Address;
+  readonly #connections = new Map<number, Connection>();
+  readonly #keyspace: CoreKeyspace;
+  readonly #pubSub: PubSub;
+  readonly #listeners: PubSubQueries;
+  readonly #scripts: ScriptRunner;
+  readonly #tracker: Tracker;
+  readonly #map: ClusterMap;
+  readonly #connectionPorts: ConnectionPorts;
+  readonly #counters = newCounters();
+  #awake: Connection[] = [];
+  #isTurnDue = false;
+  /** Connections paused by backpressure, until the core has fewer operations in flight. */
+  readonly #held = new Set<Connection>();
+  #lastId = 0;
+  #isDraining = false;
+
+  /** @param address Where Redis clients reach `server`. */
+  constructor(server: Server, address: Address, options: RedisServerOptions, ports: RedisServerPorts) {
+    this.#server = server;
+    this.#address = address;
+    this.#options = options;
+    this.#ports = ports;
+    const { read, write, timeoutMs, valueBytesMax } = options;
+    const { feed, getAlone, withoutMetadata, nowMs, metrics, view } = ports;
+    const clientId = randomBytes(6).readUIntBE(0, 6) + 1;
+    const firstRound = Math.max(1, Math.floor(ports.wallMs()));
+    this.#keyspace = new CoreKeyspace({
+      ...{ feed, getAlone, withoutMetadata, nowMs, metrics, view, read, write, timeoutMs, clientId },
+      random: Math.random,
+      soon: () => this.#turnSoon(),
+    });
+    this.#pubSub = new PubSub((channel, payload) => this.#broadcast(channel, payload));
+    // In cluster mode, clients query every node and add up the answers themselves.
+    const others = () => (options.isCluster ? [] : this.#others());
+    this.#listeners = new PubSubQueries({ pubSub: this.#pubSub, others, tell: ports.tell });
+    this.#scripts = new ScriptRunner(nowMs);
+    this.#tracker = new Tracker(
+      { keyspace: this.#keyspace, session: (id) => this.#connections.get(id), clientId },
+      (listener) => new SlotWatch({ view, send: ports.tell, nowMs, firstRound, ...listener }),
+    );
+    this.#map = new ClusterMap(view, address);
+    this.#connectionPorts = {
+      services: this.#services(),
+      limits: {
+        argumentsMax: ARGUMENTS_MAX,
+        argumentBytesMax: valueBytesMax,
+        requestBytesMax: 2 * valueBytesMax + 1024 * 1024,
+        // Redis' largest string: one oversized value in a data migration must not close the connection.
+        skippedBytesMax: 512 * 1024 * 1024,
+      },
+      commandOf: commandOf(commandTable()),
+      wake: (connection) => this.#wake(connection),
+      hold: (connection) => this.#held.add(connection),
+      onClose: (connection) => {
+        this.#connections.delete(connection.id);
+        this.#held.delete(connection);
+      },
+    };
+    const isTls = ports.secureContext() !== undefined;
+    server.on(isTls ? "secureConnection" : "connection", (socket: Socket) => this.#accept(socket));
+    options.gate.attach(server, !isTls && !options.credentials.isSecured);
+    ports.logger.info({ address: formatAddress(address), cluster: options.isCluster }, "redis door open");
+  }
+
+  /** The `host:port` at which Redis clients reach this server. */
+  get address(): string {
+    return formatAddress(this.#address);
+  }
+
+  /** Connection and command counts, for the node's metrics. */
+  get counts(): { readonly connections: number; readonly commandsTotal: number } {
+    return { connections: this.#connections.size, commandsTotal: this.#counters.commandsTotal };
+  }
+
+  /** Whether every accepted request has been answered. */
+  get isDrained(): boolean {
+    if (this.#keyspace.pending > 0) return false;
+    for (const { pending } of this.#connections.values()) if (pending > 0) return false;
+    return true;
+  }
+
+  /** Handles the core's reply to one of this server's operations. */
+  reply(message: ClientReply): void {
+    this.#keyspace.reply(message);
+  }
+
+  /** Announces this server's address to a member whose link has opened. */
+  linkUp(member: MemberId): void {
+    this.#ports.tell(member, { kind: "doorAddress", address: this.address });
+    this.#tracker.watch.linkChanged(member);
+  }
+
+  /** Handles the closing of the last link to a member, whose change notifications may have been lost. */
+  linkDown(member: MemberId): void {
+    this.#tracker.watch.linkChanged(member);
+  }
+
+  /** Handles a change of the membership or the ring. */
+  clusterChanged(): void {
+    const { view, tell } = this.#ports;
+    this.#tracker.watch.check();
+    // Announce again, since an earlier announcement may have been lost. It costs a few bytes per change.
+    for (const { id } of view.ring?.members ?? [])
+      if (id !== view.self) tell(id, { kind: "doorAddress", address: this.address });
+  }
+
+  /** Handles a message from another node's Redis server, or from a member's store. */
+  heard(member: MemberId, message: Exclude<RedisServerMessage, { kind: "watch" }>): void {
+    if (message.kind === "doorAddress") this.#map.setRedisServer(member, message.address);
+    else if (message.kind === "listeners" || message.kind === "listening")
+      this.#listeners.heard(member, message);
+    else if (message.kind === "publish") this.#pubSub.deliver(message.channel, message.payload);
+    else this.#tracker.watch.heard(member, message);
+  }
+
+  /** Stops accepting connections, and closes each open connection after its in-flight requests. */
+  drain(): void {
+    this.#isDraining = true;
+    this.#server.close();
+    for (const connection of this.#connections.values()) connection.close();
+  }
+
+  /** Closes the connections of matching users after their in-flight requests. Clients may reconnect. */
+  closeWhere(isMatch: (access: Access) => boolean): void {
+    for (const connection of [...this.#connections.values()]) {
+      if (connection.access !== undefined && isMatch(connection.access)) connection.close();
+    }
+  }
+
+  /** Applies the node's current TLS certificates to new connections. */
+  renewCertificates(): void {
+    const tls = this.#ports.secureContext();
+    if (tls !== undefined) (this.#server as TlsServer).setSecureContext(tls);
+  }
+
+  /** Destroys the remaining connections and fails in-flight operations. */
+  close(): void {
+    this.drain();
+    this.#keyspace.close();
+    this.#scripts.close();
+    for (const connection of [...this.#connections.values()]) connection.destroy();
+    this.#tracker.close();
+  }
+
+  #accept(socket: Socket): void {
+    if (this.#isDraining || this.#connections.size >= this.#options.connectionsMax) {
+      this.#counters.rejectedTotal++;
+      socket.on("error", ignoreError);
+      socket.write("-ERR max number of clients reached\r\n");
+      endSocket(socket, REJECTED_MS_MAX);
+      return;
+    }
+    this.#counters.connectionsTotal++;
+    const connection = new Connection(++this.#lastId, socket, this.#connectionPorts);
+    this.#connections.set(connection.id, connection);
+    if (!this.#options.credentials.isSecured) {
+      this.#options.gate.proved(connection.address);
+      return;
+    }
+    const timer = setTimeout(() => {
+      if (connection.access === undefined) connection.destroy();
+    }, AUTH_MS_MAX);
+    socket.once("close", () => clearTimeout(timer));
+  }
+
+  #wake(connection: Connection): void {
+    this.#awake.push(connection);
+    this.#turnSoon();
+  }
+
+  #turnSoon(): void {
+    if (this.#isTurnDue) return;
+    this.#isTurnDue = true;
+    setImmediate(() => this.#turn());
+  }
+
+  /**
+   * Alternates between flushing the core and resuming connections, then writes the replies. Work beyond
+   * `ROUNDS_MAX` or `TURN_MS_MAX` waits for the next event loop turn, so that other I/O is served.
+   */
+  #turn(): void {
+    this.#isTurnDue = false;
+    const touched: Connection[] = [];
+    const endMs = this.#ports.nowMs() + TURN_MS_MAX;
+    for (let round = 0; round < ROUNDS_MAX; round++) {
+      this.#keyspace.flush();
+      const isOver = this.#awake.length === 0 && !this.#keyspace.isWaiting;
+      if (isOver || this.#ports.nowMs() > endMs) break;
+      const awake = this.#awake;
+      this.#awake = [];
+      for (const connection of awake) {
+        connection.resume();
+        touched.push(connection);
+      }
+    }
+    // One write per connection. Connections that were woken again continue in the next turn.
+    for (const connection of new Set(touched)) connection.flush();
+    if (this.#awake.length > 0 || this.#keyspace.isWaiting) this.#turnSoon();
+    this.#wakeHeld();
+  }
+
+  /** Resumes the connections held by backpressure, once the core has room. */
+  #wakeHeld(): void {
+    if (this.#held.size === 0 || this.#keyspace.isFull) return;
+    const held = [...this.#held];
+    this.#held.clear();
+    for (const connection of held) connection.wake();
+  }
+
+  #broadcast(channel: Uint8Array, payload: Uint8Array): void {
+    for (const member of this.#others()) this.#ports.tell(member, { kind: "publish", channel, payload });
+  }
+
+  /** Returns the reachable members other than this node. */
+  #others(): readonly MemberId[] {
+    const { view } = this.#ports;
+    const ids = (view.ring?.members ?? []).map(({ id }) => id);
+    return ids.filter((id) => id !== view.self && view.isUsable(id));
+  }
+
+  #guaranteedReplicas(): number {
+    const { ring } = this.#ports.view;
+    const copies = Math.min(ring?.replicas ?? 1, ring?.members.length ?? 1);
+    const { write } = this.#options;
+    return write === "all" ? copies : write === "async" ? 1 : majorityOf(copies);
+  }
+
+  #services(): Services {
+    const { credentials, gate, isCluster, valueBytesMax, memoryBytes, connectionsMax } = this.#options;
+    const { wallMs, status, hashes, logger, onDenied } = this.#ports;
+    return {
+      keyspace: this.#keyspace,
+      edits: new EditQueue(),
+      pubSub: this.#pubSub,
+      listeners: this.#listeners,
+      scripts: this.#scripts,
+      scriptCache: new ScriptCache(),
+      tracker: this.#tracker,
+      sweep: new SlotSweep(this.#keyspace, hashes, isCluster ? () => this.#map.ownSlots() : undefined),
+      map: this.#map,
+      counters: this.#counters,
+      isSecured: credentials.isSecured,
+      accessOf: (name, secret) => credentials.accessOf(name, secret),
+      onAuthFailed: ({ address }) => gate.failed(address),
+      onAuthenticated: ({ address }) => gate.proved(address),
+      onDenied: (session, reason) => onDenied(session.access?.user ?? "", session.address, reason),
+      port: this.#address.port,
+      guaranteedReplicas: () => this.#guaranteedReplicas(),
+      runId: randomBytes(20).toString("hex"),
+      ...{ isCluster, valueBytesMax, memoryBytes, connectionsMax, wallMs, status },
+      sessions: () => this.#connections.values(),
+      session: (id) => this.#connections.get(id),
+      onBug: (error) => logger.error({ err: error }, "internal error in the Redis server: please report it"),
+    };
+  }
+}
+
+/** Pairs every command specification with its handler. Throws at startup if a handler is missing. */
+function commandTable(): ReadonlyMap<string, Command> {
+  const handlers: Record<string, Handler> = {
+    ...STRING_COMMANDS,
+    ...BIT_COMMANDS,
+    ...KEY_COMMANDS,
+    ...LISTING_COMMANDS,
+    ...CONNECTION_COMMANDS,
+    ...SCRIPT_COMMANDS,
+    ...SERVER_COMMANDS,
+    ...PUB_SUB_COMMANDS,
+    ...CLUSTER_COMMANDS,
+    ...INTROSPECTION,
+    ...transactionCommands(({ name }) => handlers[name]!),
+  };
+  for (const name of ATOMIC_COMMANDS) handlers[name] = inTransaction(handlers[name]!);
+  const commandFor = (spec: CommandSpec): Command => {
+    const subcommands = new Map([...spec.subcommands].map(([word, sub]) => [word, commandFor(sub)]));
+    // A container command such as CLIENT needs no handler: without a subcommand it fails the arity check.
+    const handler = handlers[spec.name] ?? (subcommands.size > 0 ? () => undefined : undefined);
+    if (handler === undefined) throw new Error(`No handler for ${spec.name}`);
+    return { spec, handler, subcommands, isOnKeys: spec.firstKey > 0 && spec.name !== "watch" };
+  };
+  return new Map([...COMMANDS].map(([name, spec]) => [name, commandFor(spec)]));
+}
+
+/** Returns a function that looks up a request's command by a case-insensitive hash of its name. */
+function commandOf(table: ReadonlyMap<string, Command>): (request: Request) => Command | undefined {
+  const byHash = new Map<number, Command[]>();
+  for (const [name, command] of table) {
+    const hash = hashOfName(name);
+    byHash.set(hash, [...(byHash.get(hash) ?? []), command]);
+  }
+  return (request) => {
+    const command = byHash.get(request.nameHash)?.find(({ spec }) => request.isNamed(spec.name));
+    if (command === undefined || command.subcommands.size === 0 || request.length === 1) return command;
+    return command.subcommands.get(request.text(1).toLowerCase());
+  };
+}

@@ -1,0 +1,89 @@
+// The per-connection state of a Redis client, as command handlers, Pub/Sub and client-side caching see it.
+// `Connection` implements it.
+
+import type { Access } from "../io/link.ts";
+import type { CommandSpec } from "./protocol/command-table.ts";
+import type { Protocol, Reply } from "./protocol/reply.ts";
+import type { Request } from "./protocol/request.ts";
+
+/** A command queued between MULTI and EXEC. */
+export interface Queued {
+  readonly spec: CommandSpec;
+  readonly request: Request;
+}
+
+/** The CLIENT TRACKING options and state of one connection. */
+export interface Tracking {
+  readonly isBroadcast: boolean;
+  readonly isOptIn: boolean;
+  readonly isOptOut: boolean;
+  readonly skipsOwn: boolean;
+  /** ID of the connection that receives the invalidations instead (REDIRECT); 0 for this one. */
+  readonly redirect: number;
+  /** BCAST prefixes as Latin-1 text; `[""]` matches every key. */
+  readonly prefixes: readonly string[];
+  /** Set by CLIENT CACHING: the next command or transaction is exempt from the OPTIN or OPTOUT default. */
+  isExcepted: boolean;
+  /** Whether the redirect target has disconnected. */
+  isRedirectBroken: boolean;
+}
+
+/** The state of one connection that commands read and change. */
+export interface Session {
+  readonly id: number;
+  readonly address: string;
+  readonly localAddress: string;
+  readonly sinceMs: number;
+  /** Time and name of the last request. */
+  lastMs: number;
+  lastCommand: string;
+  protocol: Protocol;
+  /** The authenticated user and its grants; `undefined` before authentication. */
+  access: Access | undefined;
+  /** The index passed to SELECT. Only database 0 exists: with any other index, key commands are refused. */
+  database: bigint;
+  name: string;
+  libraryName: string;
+  libraryVersion: string;
+  /** The requests since MULTI; `undefined` outside of a transaction. */
+  queue: Queued[] | undefined;
+  queueBytes: number;
+  /** Whether a request failed to queue, which makes EXEC fail. */
+  isQueueBroken: boolean;
+  /** Versions of watched keys, 0 for absent ones. */
+  readonly watched: Map<string, number>;
+  readonly channels: Set<string>;
+  readonly patterns: Set<string>;
+  /** Total size of `patterns`, maintained by `PubSub`. */
+  patternsBytes: number;
+  /**
+   * CLIENT REPLY mode. `skip next` suppresses the reply to CLIENT REPLY SKIP itself, and `skip` the reply to
+   * the following request.
+   */
+  replies: "on" | "off" | "skip" | "skip next";
+  /** Set while client-side caching is on (caching/tracking.ts). */
+  tracking: Tracking | undefined;
+  /** Runs `action` after the replies to all in-flight requests are written; immediately if there are none. */
+  afterRunning(action: () => void): void;
+  /** Sends an out-of-band message. */
+  push(reply: Reply): void;
+  /** Closes the connection after sending the replies to its in-flight requests. */
+  close(): void;
+}
+
+/** Whether the connection may use only subscriber commands: RESP2 cannot tell pushes from replies. */
+export function isSubscriber(session: Session): boolean {
+  return session.protocol === 2 && subscriptionCount(session) > 0;
+}
+
+export function subscriptionCount({ channels, patterns }: Session): number {
+  return channels.size + patterns.size;
+}
+
+/** Leaves MULTI: drops the queued commands and the watched keys. */
+export function endTransaction(session: Session): void {
+  session.queue = undefined;
+  session.queueBytes = 0;
+  session.isQueueBroken = false;
+  session.watched.clear();
+}
