@@ -1,0 +1,133 @@
+// The tracking table for client-side caching: which client has read which version of each key. When a key
+// changes, its readers are invalidated and removed until they read it again.
+//
+// Invariants:
+// 1. A reader is notified of every version newer than the one it read, and of no version that its read
+//    already included. Replicas report changes late and independently.
+// 2. An in-flight read has an unknown version. Changes that arrive meanwhile are compared when it ends.
+// 3. The table holds at most `READS_MAX` reads and `KEY_UNITS_MAX` of keys. Beyond that, the oldest key is
+//    invalidated as if it had changed.
+
+/** Limit on the (client, key) pairs in the tracking table, over all clients. */
+export const READS_MAX = 250_000;
+/** Limit on the total length of the tracked keys, in UTF-16 code units. */
+const KEY_UNITS_MAX = 16 * 1024 * 1024;
+
+/** The tracking state of one key for one client. Only `ReadTable` changes these fields. */
+export interface Read {
+  /** The version read. While reads are in flight, the lowest version among those that have ended. */
+  version: number;
+  inFlight: number;
+  /** The newest version reported while reads were in flight. */
+  changed: number;
+}
+
+interface ReadResult {
+  readonly read: Read;
+  /** The version that the read returned; 0 for a miss. */
+  readonly version: number;
+  /** Whether the key's slot is subscribed to, so that later changes will be reported. */
+  readonly isCovered: boolean;
+}
+
+/** Called when a reader's cached value of the key must be invalidated. */
+export type OnStale = (reader: number, key: string) => void;
+
+/** Records which clients have read each key, and reports their reads as stale when the key changes. */
+export class ReadTable {
+  readonly #byKey = new Map<string, Map<number, Read>>();
+  readonly #onStale: OnStale;
+  readonly #readsMax: number;
+  #reads = 0;
+  #keyUnits = 0;
+
+  constructor(onStale: OnStale, readsMax: number = READS_MAX) {
+    this.#onStale = onStale;
+    this.#readsMax = readsMax;
+  }
+
+  get keys(): number {
+    return this.#byKey.size;
+  }
+
+  get reads(): number {
+    return this.#reads;
+  }
+
+  /** Registers the start of a read. Pass the result to {@link ReadTable.end}. */
+  begin(reader: number, key: string): Read {
+    let readers = this.#byKey.get(key);
+    if (readers === undefined) {
+      readers = new Map();
+      this.#byKey.set(key, readers);
+      this.#keyUnits += key.length;
+    }
+    const known = readers.get(reader);
+    if (known !== undefined) {
+      if (known.inFlight++ === 0) known.version = Number.POSITIVE_INFINITY;
+      return known;
+    }
+    const read: Read = { version: Number.POSITIVE_INFINITY, inFlight: 1, changed: 0 };
+    readers.set(reader, read);
+    this.#reads++;
+    while (this.#reads > this.#readsMax || this.#keyUnits > KEY_UNITS_MAX) this.#dropOldest();
+    return read;
+  }
+
+  /** Registers the end of a read, and invalidates the key if it changed while the read was in flight. */
+  end(reader: number, key: string, { read, version, isCovered }: ReadResult): void {
+    // The record was invalidated meanwhile. The reader may have started a new read since.
+    if (this.#byKey.get(key)?.get(reader) !== read) return;
+    read.version = Math.min(read.version, version);
+    if (!isCovered) read.changed = Number.POSITIVE_INFINITY;
+    if (--read.inFlight > 0) return;
+    if (read.changed > read.version) {
+      this.#remove(key, reader);
+      this.#onStale(reader, key);
+    }
+    read.changed = 0;
+  }
+
+  /**
+   * Invalidates the readers of older versions.
+   *
+   * @param version The key's new version; 0 if its value was removed.
+   * @param except The writer, if it does not want to be notified (NOLOOP).
+   */
+  changed(key: string, version: number, except: number | undefined): void {
+    const readers = this.#byKey.get(key);
+    if (readers === undefined) return;
+    const newest = version === 0 ? Number.POSITIVE_INFINITY : version;
+    for (const [reader, read] of [...readers]) {
+      if (read.inFlight > 0) read.changed = Math.max(read.changed, newest);
+      else if (newest > read.version) {
+        this.#remove(key, reader);
+        if (reader !== except) this.#onStale(reader, key);
+      }
+    }
+  }
+
+  /** Empties the table without notifying any reader. */
+  clear(): void {
+    this.#byKey.clear();
+    this.#reads = 0;
+    this.#keyUnits = 0;
+  }
+
+  #remove(key: string, reader: number): void {
+    const readers = this.#byKey.get(key);
+    if (readers?.delete(reader) !== true) return;
+    this.#reads--;
+    if (readers.size > 0) return;
+    this.#byKey.delete(key);
+    this.#keyUnits -= key.length;
+  }
+
+  #dropOldest(): void {
+    const [key, readers] = this.#byKey.entries().next().value!; // a limit is exceeded, so there is a key
+    for (const reader of [...readers.keys()]) {
+      this.#remove(key, reader);
+      this.#onStale(reader, key);
+    }
+  }
+}

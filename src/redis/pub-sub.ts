@@ -1,0 +1,127 @@
+// Pub/Sub: this node's subscriptions, and the broadcast of messages to the other nodes. Delivery is at most
+// once, as in Redis: a message is neither stored nor resent, so a disconnected client or an unreachable node
+// misses it.
+
+import { type Glob, globOf } from "./protocol/glob.ts";
+import { PushReply } from "./protocol/reply.ts";
+import type { Session } from "./session.ts";
+
+/** Limit on the channel and pattern subscriptions of one connection; more are refused. */
+export const SUBSCRIPTIONS_MAX = 10_000;
+
+/**
+ * Total pattern bytes per connection; more are refused. Every message is matched against each pattern. At
+ * this limit, a 1,024-byte channel name and worst-case patterns take 33 million steps and block the node for
+ * 0.1 to 0.3 s. Half of it would refuse a thousand ordinary patterns.
+ */
+export const PATTERNS_BYTES_MAX = 64 * 1024;
+
+/** Channel names are kept as Latin-1 text, because they need not be UTF-8. */
+export function channelText(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
+}
+
+export function channelBytes(channel: string): Buffer {
+  return Buffer.from(channel, "latin1");
+}
+
+/** Keeps this node's channel and pattern subscriptions, and delivers messages to them. */
+export class PubSub {
+  readonly #channels = new Map<string, Set<Session>>();
+  readonly #patterns = new Map<string, Set<Session>>();
+  /** The compiled matcher of each pattern. */
+  readonly #globs = new Map<string, Glob>();
+  readonly #broadcast: (channel: Uint8Array, payload: Uint8Array) => void;
+
+  /** @param broadcast Sends a message to all other nodes, best effort. */
+  constructor(broadcast: (channel: Uint8Array, payload: Uint8Array) => void) {
+    this.#broadcast = broadcast;
+  }
+
+  /** Publishes a message cluster-wide. Like Redis Cluster, returns the number of receivers on this node. */
+  publish(channel: Uint8Array, payload: Uint8Array): number {
+    this.#broadcast(channel, payload);
+    return this.deliver(channel, payload);
+  }
+
+  /** Delivers a message to this node's subscribers, and returns their number. */
+  deliver(channel: Uint8Array, payload: Uint8Array): number {
+    const name = channelText(channel);
+    let receivers = 0;
+    for (const session of this.#channels.get(name) ?? []) {
+      session.push(new PushReply(["message", channel, payload]));
+      receivers++;
+    }
+    for (const [pattern, sessions] of this.#patterns) {
+      if (this.#globs.get(pattern)?.(name) !== true) continue;
+      for (const session of sessions) {
+        session.push(new PushReply(["pmessage", channelBytes(pattern), channel, payload]));
+        receivers++;
+      }
+    }
+    return receivers;
+  }
+
+  /** Counts this node's channel and pattern subscriptions that a message on the channel would reach. */
+  receiversOf(channel: string): number {
+    const patterns = [...this.#patterns].filter(([pattern]) => this.#globs.get(pattern)?.(channel) === true);
+    return this.subscribersOf(channel) + patterns.reduce((sum, [, sessions]) => sum + sessions.size, 0);
+  }
+
+  subscribe(session: Session, channel: string): void {
+    session.channels.add(channel);
+    join(this.#channels, channel, session);
+  }
+
+  unsubscribe(session: Session, channel: string): void {
+    session.channels.delete(channel);
+    part(this.#channels, channel, session);
+  }
+
+  subscribePattern(session: Session, pattern: string): void {
+    if (session.patterns.has(pattern)) return;
+    session.patterns.add(pattern);
+    session.patternsBytes += pattern.length;
+    if (!this.#globs.has(pattern)) this.#globs.set(pattern, globOf(pattern));
+    join(this.#patterns, pattern, session);
+  }
+
+  unsubscribePattern(session: Session, pattern: string): void {
+    if (!session.patterns.delete(pattern)) return;
+    session.patternsBytes -= pattern.length;
+    part(this.#patterns, pattern, session);
+    if (!this.#patterns.has(pattern)) this.#globs.delete(pattern);
+  }
+
+  /** Removes all subscriptions of a connection that was closed or reset. */
+  forget(session: Session): void {
+    for (const channel of [...session.channels]) this.unsubscribe(session, channel);
+    for (const pattern of [...session.patterns]) this.unsubscribePattern(session, pattern);
+  }
+
+  /** Channels with a subscriber on this node. */
+  channels(): readonly string[] {
+    return [...this.#channels.keys()];
+  }
+
+  subscribersOf(channel: string): number {
+    return this.#channels.get(channel)?.size ?? 0;
+  }
+
+  /** Patterns with a subscriber on this node. */
+  patterns(): readonly string[] {
+    return [...this.#patterns.keys()];
+  }
+}
+
+function join(map: Map<string, Set<Session>>, name: string, session: Session): void {
+  const sessions = map.get(name);
+  if (sessions === undefined) map.set(name, new Set([session]));
+  else sessions.add(session);
+}
+
+function part(map: Map<string, Set<Session>>, name: string, session: Session): void {
+  const sessions = map.get(name);
+  sessions?.delete(session);
+  if (sessions?.size === 0) map.delete(name);
+}

@@ -1,0 +1,8 @@
+// Entry point of the worker thread that runs Lua scripts, one job at a time. `script-runner.ts` starts it.
+
+import { parentPort } from "node:worker_threads";
+import { ScriptHost } from "./host.ts";
+import type { ScriptJob } from "./job.ts";
+
+const host = new ScriptHost();
+parentPort?.on("message", (job: ScriptJob) => parentPort?.postMessage(host.take(job)));
