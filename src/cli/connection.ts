@@ -10,7 +10,7 @@ import type { NodeCommandOptions } from "../local/node-command.ts";
 import type { NodeHttpOptions } from "../local/node-http.ts";
 import { secretLines } from "../server/security/secret.ts";
 import { UsageError } from "./failure.ts";
-import { option, type ServerAddress, serverAddress, timeout } from "./options.ts";
+import { option, type ServerAddress, serverAddress, timeout, withOptions } from "./options.ts";
 
 const DEFAULT_SERVER = `127.0.0.1:${DEFAULT_PORT}`;
 
@@ -32,32 +32,26 @@ export interface ConnectionOptions {
  * Without a server, the command uses the local cluster that was started in the current folder.
  */
 export function withConnectionOptions(command: Command): Command {
-  return command
-    .hook("preAction", findLocalCluster)
-    .addOption(
-      option("--server <url>", "addresses of some nodes: ringhold://HOST:PORT,HOST:PORT or HOST:PORT", {
-        parse: serverAddress,
-        fallback: { seeds: [DEFAULT_SERVER], isTls: false },
-        fallbackText: `the local cluster of this folder, or ${DEFAULT_SERVER}`,
-        env: "RINGHOLD_URL",
-      }),
-    )
-    .addOption(
-      option("--timeout <duration>", "longest time for the call", {
-        parse: timeout,
-        fallback: 5000,
-        fallbackText: "5s",
-      }),
-    )
-    .addOption(option("--cluster <name>", "the cluster's name (default ringhold)"))
-    .addOption(
-      option("--secret-file <file>", "file with the cluster's or the user's secret (or RINGHOLD_SECRET)"),
-    )
-    .addOption(option("--user <name>", "the user whose secret it is"))
-    .addOption(option("--tls-ca <file>", "certificate authority of the nodes; turns TLS on"))
-    .addOption(option("--tls-cert <file>", "certificate to show to the nodes"))
-    .addOption(option("--tls-key <file>", "its private key"))
-    .addOption(option("--json", "print JSON"));
+  return withOptions(command.hook("preAction", findLocalCluster), [
+    option("--server <url>", "addresses of some nodes: ringhold://HOST:PORT,HOST:PORT or HOST:PORT", {
+      parse: serverAddress,
+      fallback: { seeds: [DEFAULT_SERVER], isTls: false },
+      fallbackText: `the local cluster of this folder, or ${DEFAULT_SERVER}`,
+      env: "RINGHOLD_URL",
+    }),
+    option("--timeout <duration>", "longest time for the call", {
+      parse: timeout,
+      fallback: 5000,
+      fallbackText: "5s",
+    }),
+    option("--cluster <name>", "the cluster's name (default ringhold)"),
+    option("--secret-file <file>", "file with the cluster's or the user's secret (or RINGHOLD_SECRET)"),
+    option("--user <name>", "the user whose secret it is"),
+    option("--tls-ca <file>", "certificate authority of the nodes; turns TLS on"),
+    option("--tls-cert <file>", "certificate to show to the nodes"),
+    option("--tls-key <file>", "its private key"),
+    option("--json", "print JSON"),
+  ]);
 }
 
 async function findLocalCluster(command: Command): Promise<void> {
@@ -90,11 +84,8 @@ export async function withCache(
 
 /** Returns the options for HTTP requests to nodes. */
 export function httpOptions(options: ConnectionOptions): NodeHttpOptions {
-  return {
-    timeoutMs: options.timeout,
-    ...httpLogin(options),
-    tls: tlsFor(options),
-  };
+  const { user, secret } = readLogin(options);
+  return { timeoutMs: options.timeout, user, secret: secret?.[0], tls: tlsFor(options) };
 }
 
 /** Returns the options for admin commands to nodes. */
@@ -116,11 +107,6 @@ function readLogin({ server, user, secretFile }: ConnectionOptions): {
   if (login === undefined) return { user, secret: readSecrets(secretFile) };
   if (user === undefined && secretFile === undefined) return { user: login.user, secret: [login.secret] };
   throw new UsageError("RINGHOLD_URL names a user: leave --user and --secret-file out");
-}
-
-function httpLogin(options: ConnectionOptions): Pick<NodeHttpOptions, "user" | "secret"> {
-  const { user, secret } = readLogin(options);
-  return { user, secret: secret?.[0] };
 }
 
 /**

@@ -13,39 +13,41 @@ export interface Finding {
 }
 
 /** The statuses of all nodes at one time. */
-export interface Look {
+export interface Sample {
   readonly atMs: number;
   /** By node; those that did not answer are missing. */
   readonly answers: ReadonlyMap<string, NodeStatus>;
   /** Each node's worst recent event loop lag. */
-  readonly lateMs: ReadonlyMap<string, number>;
+  readonly lagMs: ReadonlyMap<string, number>;
 }
 
 /** Clock skew above this cannot be explained by network latency. */
 const SKEW_MS_MAX = 250;
-const LATE_MS_MAX = 500;
+const LAG_MS_MAX = 500;
 /** Memory that is projected to fill up within this time is reported. */
 const FULL_SOON_MS = 7 * 24 * 3_600_000;
 /** Growth over a few seconds is unreliable, so it is projected only once this share of memory is used. */
 const USED_MIN = 0.5;
 
 /** Returns the findings from two samples taken some seconds apart. */
-export function diagnose(before: Look, now: Look): readonly Finding[] {
+export function diagnose(before: Sample, now: Sample): readonly Finding[] {
   const statuses = [...now.answers.values()];
   const members = new Map(statuses.flatMap(({ members: seen }) => seen.map((member) => [member.id, member])));
   return [
-    ...absent(now, [...members.values()]),
-    ...links(now),
-    ...copies(statuses),
-    ...zones(statuses, [...members.values()]),
-    ...settings(statuses),
-    ...statuses.flatMap(snapshots),
-    ...statuses.flatMap((status) => condition(status, now.lateMs.get(status.id) ?? 0)),
-    ...statuses.flatMap((status) => memory(before.answers.get(status.id), status, now.atMs - before.atMs)),
+    ...checkMembers(now, [...members.values()]),
+    ...checkLinks(now),
+    ...checkReplication(statuses),
+    ...checkZones(statuses, [...members.values()]),
+    ...checkSettings(statuses),
+    ...statuses.flatMap(checkSnapshots),
+    ...statuses.flatMap((status) => checkClockAndLag(status, now.lagMs.get(status.id) ?? 0)),
+    ...statuses.flatMap((status) =>
+      checkMemory(before.answers.get(status.id), status, now.atMs - before.atMs),
+    ),
   ];
 }
 
-function absent({ answers }: Look, members: readonly MemberStatus[]): readonly Finding[] {
+function checkMembers({ answers }: Sample, members: readonly MemberStatus[]): readonly Finding[] {
   return members.flatMap(({ id, address, liveness }): readonly Finding[] => {
     if (answers.has(id)) return [];
     if (liveness === "dead") {
@@ -58,7 +60,7 @@ function absent({ answers }: Look, members: readonly MemberStatus[]): readonly F
 }
 
 /** Checks that each pair of nodes is connected in both directions. */
-function links({ answers }: Look): readonly Finding[] {
+function checkLinks({ answers }: Sample): readonly Finding[] {
   return [...answers.values()].flatMap((from) =>
     from.members.flatMap((to): readonly Finding[] => {
       const other = answers.get(to.id);
@@ -74,7 +76,7 @@ function links({ answers }: Look): readonly Finding[] {
   );
 }
 
-function copies(statuses: readonly NodeStatus[]): readonly Finding[] {
+function checkReplication(statuses: readonly NodeStatus[]): readonly Finding[] {
   const unsafe = statuses.find(({ isSafe }) => !isSafe);
   if (unsafe === undefined) return [];
   const isChanging = unsafe.change.phase !== "none" || statuses.some(({ slotsWarming }) => slotsWarming > 0);
@@ -84,7 +86,7 @@ function copies(statuses: readonly NodeStatus[]): readonly Finding[] {
   return [{ degree: "wrong", what: unsafe.verdict, cure }];
 }
 
-function zones(statuses: readonly NodeStatus[], members: readonly MemberStatus[]): readonly Finding[] {
+function checkZones(statuses: readonly NodeStatus[], members: readonly MemberStatus[]): readonly Finding[] {
   const replicas = Math.min(statuses[0]?.replicas ?? 0, members.length);
   const named = new Set(members.map(({ zone }) => zone));
   if (named.has("") && named.size > 1) {
@@ -102,7 +104,7 @@ function zones(statuses: readonly NodeStatus[], members: readonly MemberStatus[]
 }
 
 /** Checks the settings that must be equal on all nodes. */
-function settings(statuses: readonly NodeStatus[]): readonly Finding[] {
+function checkSettings(statuses: readonly NodeStatus[]): readonly Finding[] {
   const findings: Finding[] = [];
   const counts = new Set(statuses.map(({ replicas }) => replicas));
   if (counts.size > 1) {
@@ -126,32 +128,33 @@ function settings(statuses: readonly NodeStatus[]): readonly Finding[] {
 }
 
 /** Checks one node's clock skew and event loop lag. */
-function condition({ id, clockSkewMs }: NodeStatus, lateMs: number): readonly Finding[] {
+function checkClockAndLag({ id, clockSkewMs }: NodeStatus, lagMs: number): readonly Finding[] {
   const findings: Finding[] = [];
   if (Math.abs(clockSkewMs) > SKEW_MS_MAX) {
     const side = clockSkewMs > 0 ? "ahead of" : "behind";
     const what = `the clock of ${id} is ${formatDuration(Math.abs(clockSkewMs))} ${side} the others`;
-    findings.push({
-      degree: "wrong",
-      what,
-      cure: "let the machine set its clock by NTP (chrony, timesyncd)",
-    });
+    const cure = "let the machine set its clock by NTP (chrony, timesyncd)";
+    findings.push({ degree: "wrong", what, cure });
   }
-  if (lateMs > LATE_MS_MAX) {
-    const what = `${id} stalled for ${formatDuration(lateMs)}: its clients waited or failed over`;
+  if (lagMs > LAG_MS_MAX) {
+    const what = `${id} stalled for ${formatDuration(lagMs)}: its clients waited or failed over`;
     findings.push({ degree: "risk", what, cure: "give it a core of its own, and memory that does not swap" });
   }
   return findings;
 }
 
-function snapshots({ id, snapshots: status }: NodeStatus): readonly Finding[] {
+function checkSnapshots({ id, snapshots: status }: NodeStatus): readonly Finding[] {
   if (status?.problem === undefined) return [];
   const cure =
     "fix its data folder, then test it with `ringhold snapshot`: until then a restart loads old data";
   return [{ degree: "wrong", what: `${id} cannot write snapshots: ${status.problem}`, cure }];
 }
 
-function memory(before: NodeStatus | undefined, { id, store }: NodeStatus, ms: number): readonly Finding[] {
+function checkMemory(
+  before: NodeStatus | undefined,
+  { id, store }: NodeStatus,
+  ms: number,
+): readonly Finding[] {
   if (before === undefined || ms <= 0) return [];
   const cure = "give it more --memory, or the cluster more nodes; or keep values for a shorter time";
   const evicted = store.evictionsTotal - before.store.evictionsTotal;

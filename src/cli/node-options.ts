@@ -6,7 +6,7 @@ import { CacheError } from "../base/errors.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../core/messages/values.ts";
 import { readSecrets } from "./connection.ts";
 import { UsageError } from "./failure.ts";
-import { integer, interval, lifetime, option, size } from "./options.ts";
+import { integer, interval, lifetime, option, size, withOptions } from "./options.ts";
 
 /** Flags that all nodes of a cluster can share. */
 export interface SharedNodeFlags {
@@ -45,46 +45,29 @@ export interface NodeFlags extends SharedNodeFlags {
 
 /** Adds the {@link SharedNodeFlags}. */
 export function withSharedNodeFlags(command: Command): Command {
-  return command
-    .addOption(option("--memory <size>", "budget for entries (default 256mb)", { parse: size }))
-    .addOption(
-      option("--replicas <count>", "copies of each key, 1 to 7 (default 3)", { parse: integer(1, 7) }),
-    )
-    .addOption(
-      option("--write <mode>", "write consistency level for calls that set none (default quorum)", {
-        choices: WRITE_MODES,
-      }),
-    )
-    .addOption(
-      option("--read <mode>", "read consistency level for calls that set none (default one)", {
-        choices: READ_MODES,
-      }),
-    )
-    .addOption(
-      option("--value-bytes-max <size>", "largest value (default 8mb, or a quarter of --memory)", {
-        parse: size,
-      }),
-    )
-    .addOption(
-      option(
-        "--dead-grace <duration>",
-        "how long a node is dead before the others replace it (default 60s)",
-        {
-          parse: lifetime,
-        },
-      ),
-    )
-    .addOption(
-      option("--snapshot-every <duration>", "how often a snapshot is written to --data (default 5m)", {
-        parse: interval,
-      }),
-    )
-    .addOption(
-      option("--log-level <level>", "what is logged on stderr, as JSON lines", {
-        choices: ["silent", "error", "warn", "info", "debug"],
-        fallback: "info",
-      }),
-    );
+  return withOptions(command, [
+    option("--memory <size>", "budget for entries (default 256mb)", { parse: size }),
+    option("--replicas <count>", "copies of each key, 1 to 7 (default 3)", { parse: integer(1, 7) }),
+    option("--write <mode>", "write consistency level for calls that set none (default quorum)", {
+      choices: WRITE_MODES,
+    }),
+    option("--read <mode>", "read consistency level for calls that set none (default one)", {
+      choices: READ_MODES,
+    }),
+    option("--value-bytes-max <size>", "largest value (default 8mb, or a quarter of --memory)", {
+      parse: size,
+    }),
+    option("--dead-grace <duration>", "how long a node is dead before the others replace it (default 60s)", {
+      parse: lifetime,
+    }),
+    option("--snapshot-every <duration>", "how often a snapshot is written to --data (default 5m)", {
+      parse: interval,
+    }),
+    option("--log-level <level>", "what is logged on stderr, as JSON lines", {
+      choices: ["silent", "error", "warn", "info", "debug"],
+      fallback: "info",
+    }),
+  ]);
 }
 
 /** The flags as arguments again, to hand on to node processes. */

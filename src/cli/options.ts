@@ -2,7 +2,7 @@
 // whose errors state the expected format. Commander adds the name of the flag or variable and the value
 // received.
 
-import { InvalidArgumentError, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { formatAddress, parseAddress, parseSeeds, splitLogin } from "../base/address.ts";
 import { parseBytes, parseDurationMs } from "../base/units.ts";
 import { UsageError } from "./failure.ts";
@@ -43,6 +43,11 @@ export function option<T>(
   const text = process.env[name];
   if (text === "" || (text !== undefined && made.isBoolean() && !isFlagSet(name))) return made;
   return made.env(name);
+}
+
+export function withOptions(command: Command, options: readonly Option[]): Command {
+  for (const each of options) command.addOption(each);
+  return command;
 }
 
 /** `--secret-file` reads `RINGHOLD_SECRET_FILE`. */

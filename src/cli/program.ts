@@ -6,28 +6,18 @@ import { join } from "node:path";
 import { Command, CommanderError } from "commander";
 import { packageFolder } from "../local/package-folder.ts";
 import { benchCommand } from "./commands/bench.ts";
-import { clearCommand } from "./commands/clear.ts";
 import { clusterCommand } from "./commands/cluster.ts";
 import { dashboardCommand } from "./commands/dashboard.ts";
-import { delCommand } from "./commands/del.ts";
 import { doctorCommand } from "./commands/doctor.ts";
-import { getCommand } from "./commands/get.ts";
-import { hasCommand } from "./commands/has.ts";
-import { incrCommand } from "./commands/incr.ts";
-import { keysCommand } from "./commands/keys.ts";
-import { locateCommand } from "./commands/locate.ts";
+import { keyCommands } from "./commands/key-commands.ts";
 import { lockCommand } from "./commands/lock.ts";
 import { memberCommand } from "./commands/member.ts";
 import { nodeCommand } from "./commands/node.ts";
 import { planCommand } from "./commands/plan.ts";
 import { ringCommand } from "./commands/ring.ts";
 import { secretCommand } from "./commands/secret.ts";
-import { setCommand } from "./commands/set.ts";
-import { sizeCommand } from "./commands/size.ts";
 import { snapshotCommand } from "./commands/snapshot.ts";
 import { statusCommand } from "./commands/status.ts";
-import { touchCommand } from "./commands/touch.ts";
-import { ttlCommand } from "./commands/ttl.ts";
 import { userCommand } from "./commands/user.ts";
 import { describeError, EXIT, errorLine, exitCodeOf, QuietExit } from "./failure.ts";
 import { isJsonAsked, tell } from "./output/output.ts";
@@ -67,17 +57,7 @@ export function buildProgram(isJson = false): Command {
     ringCommand(),
     planCommand(),
     memberCommand(),
-    getCommand(),
-    setCommand(),
-    delCommand(),
-    incrCommand(),
-    ttlCommand(),
-    touchCommand(),
-    hasCommand(),
-    keysCommand(),
-    sizeCommand(),
-    clearCommand(),
-    locateCommand(),
+    ...keyCommands(),
     lockCommand(),
     secretCommand(),
     userCommand(),

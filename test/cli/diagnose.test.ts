@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../src/base/ids.ts";
-import { diagnose, type Look } from "../../src/cli/diagnose.ts";
+import { diagnose, type Sample } from "../../src/cli/diagnose.ts";
 import type { MemberStatus, NodeStatus } from "../../src/core/status.ts";
 import { aStatus } from "../server/fakes.ts";
 
@@ -15,10 +15,10 @@ function member(id: MemberId, changes: Partial<MemberStatus> = {}): MemberStatus
 }
 
 /** Three healthy nodes, and what is different about some of them. */
-function look(atMs: number, changes: Readonly<Record<string, Partial<NodeStatus>>> = {}, lateMs = 0): Look {
+function look(atMs: number, changes: Readonly<Record<string, Partial<NodeStatus>>> = {}, lagMs = 0): Sample {
   const members = IDS.map((id) => member(id));
   const answers = new Map(IDS.map((id) => [id as string, aStatus({ id, members, ...changes[id] })]));
-  return { atMs, answers, lateMs: new Map([["n1", lateMs]]) };
+  return { atMs, answers, lagMs: new Map([["n1", lagMs]]) };
 }
 
 const seen = (of: (member: MemberStatus) => Partial<MemberStatus>) =>
@@ -33,7 +33,7 @@ describe("diagnose", () => {
     expect(diagnose(look(0), look(5_000))).toEqual([]);
   });
 
-  test.each<[string, Look, RegExp]>([
+  test.each<[string, Sample, RegExp]>([
     ["a clock that is off", look(5_000, { n2: { clockSkewMs: -2_000 } }), /clock of n2 is 2.0 s behind/],
     [
       "snapshots that fail",
@@ -94,7 +94,7 @@ describe("diagnose", () => {
     const members = seen(({ id }) => (id === "n2" ? { liveness: "dead" } : {}));
     const answers = new Map([["n1", aStatus({ members })]]);
 
-    const findings = diagnose(look(0), { atMs: 1, answers, lateMs: new Map() });
+    const findings = diagnose(look(0), { atMs: 1, answers, lagMs: new Map() });
 
     expect(findings.map(({ what }) => what)).toEqual([
       "n2 is dead",

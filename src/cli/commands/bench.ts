@@ -5,17 +5,8 @@ import { Command } from "commander";
 import { FAILOVER_USAGE, LOAD_USAGE, REBALANCE_USAGE } from "../../benchmarks/usage.ts";
 import { QuietExit } from "../failure.ts";
 
-/** Runs a benchmark with its own arguments; returns the exit code. */
-type Run = (args: readonly string[]) => Promise<number>;
-
-interface Benchmark {
-  readonly name: string;
-  readonly description: string;
-  readonly usage: string;
-  readonly load: () => Promise<Run>;
-}
-
-const BENCHMARKS: readonly Benchmark[] = [
+/** `load` imports the function that runs the benchmark with its arguments and returns the exit code. */
+const BENCHMARKS = [
   {
     name: "load",
     description: "how many calls a fresh cluster takes, or a running one (--server), and how long they take",

@@ -14,8 +14,8 @@ import {
   sharedNodeArguments,
   withSharedNodeFlags,
 } from "../node-options.ts";
-import { integer, option } from "../options.ts";
-import { type ClusterView, collectView, processesOf } from "../output/cluster-view.ts";
+import { integer, option, withOptions } from "../options.ts";
+import { type ClusterView, collectLocalView, processesOf } from "../output/cluster-view.ts";
 import { redraw } from "../output/live-view.ts";
 import { renderMembers, renderVerdict, stateOf } from "../output/members-table.ts";
 import { paintFor, printJson, printLine, tell } from "../output/output.ts";
@@ -35,33 +35,23 @@ interface StartOptions extends SharedNodeFlags {
 
 /** Builds `ringhold cluster start`, which starts a local cluster. */
 export function clusterStartCommand(): Command {
-  const command = new Command("start")
-    .description("start a local cluster")
-    .addOption(option("--nodes <count>", "how many nodes, 1 to 64", { parse: integer(1, 64), fallback: 5 }))
-    .addOption(
-      option("--port <port>", "the first node's port, the others follow; 0 for any free ones", {
-        parse: integer(0, PORT_MAX),
-        fallback: DEFAULT_PORT,
-      }),
-    )
-    .addOption(
-      option(
-        "--redis-port <port>",
-        "accept Redis clients: the first node's port, the others follow; 0 for any free ones",
-        {
-          parse: integer(0, PORT_MAX),
-        },
-      ),
-    )
-    .addOption(
-      option("--redis-cluster", "show Redis clients the cluster's nodes, instead of one server each"),
-    )
-    .addOption(option("--detach", "return when all nodes are ready, and leave them running"))
-    .addOption(option("--state <directory>", "where its state and logs go", { fallback: STATE_DIRECTORY }))
-    .addOption(
-      option("--data <folder>", "keep snapshots in folders below, one a node, and start from the last ones"),
-    )
-    .addOption(option("--secret-file <file>", "file with the cluster's secret (or RINGHOLD_SECRET)"));
+  const command = withOptions(new Command("start").description("start a local cluster"), [
+    option("--nodes <count>", "how many nodes, 1 to 64", { parse: integer(1, 64), fallback: 5 }),
+    option("--port <port>", "the first node's port, the others follow; 0 for any free ones", {
+      parse: integer(0, PORT_MAX),
+      fallback: DEFAULT_PORT,
+    }),
+    option(
+      "--redis-port <port>",
+      "accept Redis clients: the first node's port, the others follow; 0 for any free ones",
+      { parse: integer(0, PORT_MAX) },
+    ),
+    option("--redis-cluster", "show Redis clients the cluster's nodes, instead of one server each"),
+    option("--detach", "return when all nodes are ready, and leave them running"),
+    option("--state <directory>", "where its state and logs go", { fallback: STATE_DIRECTORY }),
+    option("--data <folder>", "keep snapshots in folders below, one a node, and start from the last ones"),
+    option("--secret-file <file>", "file with the cluster's secret (or RINGHOLD_SECRET)"),
+  ]);
   return withSharedNodeFlags(command).addOption(option("--json", "print JSON")).action(start);
 }
 
@@ -142,31 +132,29 @@ const NO_ANSWER = "no node answers";
 async function show(cluster: LocalCluster, options: StartOptions, interrupted: AbortSignal): Promise<void> {
   const over = new AbortController();
   const paint = paintFor(process.stdout);
-  const look = async (): Promise<ClusterView | undefined> => {
-    const nodes = cluster.nodes();
-    if (nodes.every((node) => node.state === "gone")) over.abort();
-    const running = nodes.filter((node) => node.state === "running").map((node) => node.address);
-    return collectView(running, cluster.http()).catch(() => undefined);
+  const fetchView = async (): Promise<ClusterView | undefined> => {
+    if (cluster.nodes().every((node) => node.state === "gone")) over.abort();
+    return collectLocalView(cluster).catch(() => undefined);
   };
   await redraw({
     stream: process.stdout,
     isLive: process.stdout.isTTY && !options.json,
     signal: AbortSignal.any([interrupted, over.signal]),
     lines: async () => {
-      const view = await look();
+      const view = await fetchView();
       if (view === undefined) return [NO_ANSWER];
       return renderMembers({ ...view, processes: processesOf(cluster) }, paint);
     },
     plain: async () => {
-      const view = await look();
-      if (view !== undefined) return changeLine(view, cluster, options.json === true);
+      const view = await fetchView();
+      if (view !== undefined) return statesLine(view, cluster, options.json === true);
       return options.json ? JSON.stringify({ error: { message: NO_ANSWER } }) : NO_ANSWER;
     },
   });
 }
 
 /** Returns the members' states and the verdict on one line. */
-function changeLine(view: ClusterView, cluster: LocalCluster, isJson: boolean): string {
+function statesLine(view: ClusterView, cluster: LocalCluster, isJson: boolean): string {
   const processes = processesOf(cluster);
   const states = view.asked.members.map((member) => [member.id, stateOf(member, processes.get(member.id))]);
   const verdict = renderVerdict(view);

@@ -7,9 +7,9 @@ import type { LocalCluster } from "../../local/local-cluster.ts";
 import { STATE_DIRECTORY } from "../../local/state-directory.ts";
 import { namedCommand } from "../named-command.ts";
 import { option } from "../options.ts";
-import { collectView, processesOf } from "../output/cluster-view.ts";
+import { collectLocalView, processesOf } from "../output/cluster-view.ts";
 import { renderMembers } from "../output/members-table.ts";
-import { paintFor, printJson, printLine, tell } from "../output/output.ts";
+import { paintFor, printResult, tell } from "../output/output.ts";
 import { renderPlan } from "../output/ring-text.ts";
 import { type Simulated, simulate } from "../planning/simulate.ts";
 import { clusterStartCommand } from "./cluster-start.ts";
@@ -25,94 +25,37 @@ interface ChangeOptions extends StateOptions {
 
 /** Builds `ringhold cluster` and its subcommands. */
 export function clusterCommand(): Command {
-  const command = new Command("cluster").description("run a local cluster of real processes");
-  command.addCommand(clusterStartCommand());
-  command.addCommand(
-    withState("status", "the members, their processes, and whether losing one would lose anything").action(
-      showStatus,
-    ),
-  );
-  command.addCommand(
-    withState("stop", "stop all nodes").action((options: StateOptions) =>
-      work(options, async (cluster) => {
-        const names = cluster.nodes().map((node) => node.name);
-        await cluster.stop();
-        return { stopped: names };
-      }),
-    ),
-  );
-  command.addCommand(
-    withDryRun(withState("add", "start one more node")).action((options: ChangeOptions) =>
-      options.dryRun
-        ? showPlan(options, (cluster) => ({ verb: "add", count: 1, names: [cluster.nextName()] }))
-        : work(options, async (cluster) => {
-            const { name, address, pid } = await cluster.add({ onProgress: tell });
-            return { added: name, address, pid };
-          }),
-    ),
-  );
-  command.addCommand(
-    withDryRun(
-      withState("remove <name>", "let a node hand its slots over and end; evict it when it is dead"),
-    ).action((name: string, options: ChangeOptions) =>
-      options.dryRun
-        ? showPlan(options, () => ({ verb: "remove", name }))
-        : work(options, async (cluster) => {
-            await cluster.remove(name);
-            return { removed: name };
-          }),
-    ),
-  );
-  for (const { verb, description, done, act } of NODE_VERBS) {
-    command.addCommand(
-      withState(`${verb} <name>`, description).action((name: string, options: StateOptions) =>
-        work(options, async (cluster) => {
-          await act(cluster, name, tell);
-          return { [done]: name };
-        }),
+  return new Command("cluster")
+    .description("run a local cluster of real processes")
+    .addCommand(clusterStartCommand())
+    .addCommand(
+      withState("status", "the members, their processes, and whether losing one would lose anything").action(
+        showStatus,
       ),
-    );
-  }
-  return command;
+    )
+    .addCommand(withState("stop", "stop all nodes").action(stop))
+    .addCommand(withDryRun(withState("add", "start one more node")).action(add))
+    .addCommand(
+      withDryRun(
+        withState("remove <name>", "let a node hand its slots over and end; evict it when it is dead"),
+      ).action(remove),
+    )
+    .addCommand(nodeAction("kill", "end a node at once (SIGKILL)"))
+    .addCommand(nodeAction("pause", "freeze a node (SIGSTOP)"))
+    .addCommand(nodeAction("resume", "let a paused node go on"))
+    .addCommand(nodeAction("restart", "stop a node if it runs, and start it under the same name"));
 }
 
-/** The other commands on one node. */
-const NODE_VERBS: readonly {
-  readonly verb: string;
-  readonly description: string;
-  /** The past tense of the verb, for the output. */
-  readonly done: string;
-  readonly act: (
-    cluster: LocalCluster,
-    name: string,
-    onProgress: (line: string) => void,
-  ) => Promise<void> | void;
-}[] = [
-  {
-    verb: "kill",
-    description: "end a node at once (SIGKILL)",
-    done: "killed",
-    act: (cluster, name) => cluster.kill(name),
-  },
-  {
-    verb: "pause",
-    description: "freeze a node (SIGSTOP)",
-    done: "paused",
-    act: (cluster, name) => cluster.pause(name),
-  },
-  {
-    verb: "resume",
-    description: "let a paused node go on",
-    done: "resumed",
-    act: (cluster, name) => cluster.resume(name),
-  },
-  {
-    verb: "restart",
-    description: "stop a node if it runs, and start it under the same name",
-    done: "restarted",
-    act: (cluster, name, onProgress) => cluster.restart(name, { onProgress }),
-  },
-];
+const PAST_TENSE = { kill: "killed", pause: "paused", resume: "resumed", restart: "restarted" } as const;
+
+/** Builds a subcommand that calls the `LocalCluster` method of the same name on one node. */
+function nodeAction(verb: keyof typeof PAST_TENSE, description: string): Command {
+  return withState(`${verb} <name>`, description).action(async (name: string, options: StateOptions) => {
+    const cluster = await openCluster(options);
+    await (verb === "restart" ? cluster.restart(name, { onProgress: tell }) : cluster[verb](name));
+    printDone(options, { [PAST_TENSE[verb]]: name });
+  });
+}
 
 function withState(nameAndArguments: string, description: string): Command {
   return namedCommand(nameAndArguments, description)
@@ -124,48 +67,49 @@ function withDryRun(command: Command): Command {
   return command.addOption(option("--dry-run", "only say what would move, and for how long"));
 }
 
-/** Prints what a change would move, without applying it. */
-async function showPlan(
-  options: StateOptions,
-  changeOf: (cluster: LocalCluster) => Simulated,
-): Promise<void> {
-  const { LocalCluster } = await import("../../local/local-cluster.ts");
-  const cluster = LocalCluster.open(options.state);
-  const running = cluster.nodes().filter((node) => node.state === "running");
-  const view = await collectView(
-    running.map((node) => node.address),
-    cluster.http(),
-  );
-  const plan = await simulate(view, changeOf(cluster));
-  if (options.json) printJson(plan);
-  else for (const line of renderPlan(plan)) printLine(line);
-}
-
-/** Opens the cluster, does the work, and prints what was done: `killed node-3`, or the same as JSON. */
-async function work(
-  options: StateOptions,
-  act: (cluster: LocalCluster) => Promise<Readonly<Record<string, unknown>>>,
-): Promise<void> {
-  const { LocalCluster } = await import("../../local/local-cluster.ts");
-  const done = await act(LocalCluster.open(options.state));
-  if (options.json) printJson(done);
-  else {
-    const words = Object.entries(done).map(([what, which]) => `${what} ${String(which)}`);
-    printLine(words.join(", ").replaceAll(",node", ", node"));
-  }
-}
-
 async function showStatus(options: StateOptions): Promise<void> {
-  const { LocalCluster } = await import("../../local/local-cluster.ts");
-  const cluster = LocalCluster.open(options.state);
+  const cluster = await openCluster(options);
   const nodes = cluster.nodes();
-  const running = nodes.filter((node) => node.state === "running").map((node) => node.address);
-  const view = await collectView(running, cluster.http());
-  if (options.json) {
-    printJson({ state: resolve(options.state), processes: nodes, status: view.asked });
-    return;
-  }
-  for (const line of renderMembers({ ...view, processes: processesOf(cluster) }, paintFor(process.stdout))) {
-    printLine(line);
-  }
+  const view = await collectLocalView(cluster);
+  const table = renderMembers({ ...view, processes: processesOf(cluster) }, paintFor(process.stdout));
+  printResult(options, { state: resolve(options.state), processes: nodes, status: view.asked }, ...table);
+}
+
+async function stop(options: StateOptions): Promise<void> {
+  const cluster = await openCluster(options);
+  const names = cluster.nodes().map((node) => node.name);
+  await cluster.stop();
+  printDone(options, { stopped: names });
+}
+
+async function add(options: ChangeOptions): Promise<void> {
+  const cluster = await openCluster(options);
+  if (options.dryRun)
+    return showPlan(cluster, { verb: "add", count: 1, names: [cluster.nextName()] }, options);
+  const { name, address, pid } = await cluster.add({ onProgress: tell });
+  printDone(options, { added: name, address, pid });
+}
+
+async function remove(name: string, options: ChangeOptions): Promise<void> {
+  const cluster = await openCluster(options);
+  if (options.dryRun) return showPlan(cluster, { verb: "remove", name }, options);
+  await cluster.remove(name);
+  printDone(options, { removed: name });
+}
+
+/** Prints how much data a ring change would move, without applying the change. */
+async function showPlan(cluster: LocalCluster, change: Simulated, options: StateOptions): Promise<void> {
+  const plan = await simulate(await collectLocalView(cluster), change);
+  printResult(options, plan, ...renderPlan(plan));
+}
+
+async function openCluster({ state }: StateOptions): Promise<LocalCluster> {
+  const { LocalCluster } = await import("../../local/local-cluster.ts");
+  return LocalCluster.open(state);
+}
+
+/** Prints the result of a subcommand: `killed node-3`, or `{"killed":"node-3"}` with `--json`. */
+function printDone(options: StateOptions, done: Readonly<Record<string, unknown>>): void {
+  const words = Object.entries(done).map(([what, which]) => `${what} ${String(which)}`);
+  printResult(options, done, words.join(", ").replaceAll(",node", ", node"));
 }

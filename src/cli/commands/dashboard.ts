@@ -6,7 +6,7 @@ import { Command } from "commander";
 import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { option } from "../options.ts";
 import { askAny } from "../output/cluster-view.ts";
-import { printJson, printLine, tell } from "../output/output.ts";
+import { printResult, tell } from "../output/output.ts";
 
 interface DashboardOptions extends ConnectionOptions {
   readonly print?: boolean;
@@ -29,8 +29,7 @@ async function open(options: DashboardOptions): Promise<void> {
   const http = httpOptions(options);
   const { address } = await askAny(options.server.seeds, http);
   const url = `${http.tls === undefined ? "http" : "https"}://${address}/`;
-  if (options.json) printJson({ url });
-  else printLine(url);
+  printResult(options, { url }, url);
   if (options.json || options.print) return;
   if (http.secret !== undefined)
     tell("log in as a user of the class admin, or `default` with the cluster's secret");

@@ -1,15 +1,16 @@
 // `ringhold doctor`: samples every node twice, some seconds apart, and prints problems and risks, each with a
 // remedy. Exits with 1 if there is a problem.
 
-import { Command } from "commander";
+import type { Command } from "commander";
 import { monotonicMs } from "../../io/clock.ts";
 import { sleep } from "../../io/timers.ts";
 import type { NodeHttpOptions } from "../../local/node-http.ts";
-import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
-import { diagnose, type Look } from "../diagnose.ts";
-import { option, timeout } from "../options.ts";
+import { type ConnectionOptions, httpOptions } from "../connection.ts";
+import { diagnose, type Sample } from "../diagnose.ts";
+import { option, timeout, withOptions } from "../options.ts";
 import { collectView } from "../output/cluster-view.ts";
 import { paintFor, printJson, printLine } from "../output/output.ts";
+import { dataCommand } from "./data.ts";
 
 interface DoctorOptions extends ConnectionOptions {
   readonly for: number;
@@ -17,24 +18,20 @@ interface DoctorOptions extends ConnectionOptions {
 
 /** Builds `ringhold doctor`, which checks the cluster's health. */
 export function doctorCommand(): Command {
-  return withConnectionOptions(
-    new Command("doctor").description("check the cluster for problems and risks, and suggest fixes"),
-  )
-    .addOption(
-      option("--for <duration>", "time between the two samples", {
-        parse: timeout,
-        fallback: 5_000,
-        fallbackText: "5s",
-      }),
-    )
-    .action(examine);
+  return withOptions(dataCommand("doctor", "check the cluster for problems and risks, and suggest fixes"), [
+    option("--for <duration>", "time between the two samples", {
+      parse: timeout,
+      fallback: 5_000,
+      fallbackText: "5s",
+    }),
+  ]).action(examine);
 }
 
 async function examine(options: DoctorOptions): Promise<void> {
   const http = httpOptions(options);
-  const before = await look(options, http);
+  const before = await takeSample(options, http);
   await sleep(options.for);
-  const now = await look(options, http);
+  const now = await takeSample(options, http);
   const findings = diagnose(before, now);
   if (findings.some(({ degree }) => degree === "wrong")) process.exitCode = 1;
   if (options.json === true) {
@@ -50,12 +47,12 @@ async function examine(options: DoctorOptions): Promise<void> {
     printLine(`${paint("green", "WELL")}   nothing is wrong with ${now.answers.size} nodes`);
 }
 
-async function look({ server }: DoctorOptions, http: NodeHttpOptions): Promise<Look> {
+async function takeSample({ server }: DoctorOptions, http: NodeHttpOptions): Promise<Sample> {
   const { answers } = await collectView(server.seeds, http);
-  const late = await Promise.all(
+  const lags = await Promise.all(
     [...answers.values()].map(async ({ id, address }) => [id, await eventLoopLagMs(address, http)] as const),
   );
-  return { atMs: monotonicMs(), answers, lateMs: new Map(late) };
+  return { atMs: monotonicMs(), answers, lagMs: new Map(lags) };
 }
 
 /** Returns the node's worst event loop lag in ms since its metrics were last read; 0 if unavailable. */

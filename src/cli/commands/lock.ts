@@ -6,7 +6,7 @@ import type { Lock } from "../../index.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
 import { QuietExit } from "../failure.ts";
-import { lifetime, option, timeout } from "../options.ts";
+import { lifetime, option, timeout, withOptions } from "../options.ts";
 import { tell } from "../output/output.ts";
 import { ProcessGroup } from "../process/process-group.ts";
 import { exitCodeOfSignal, onSignals, untilInterrupted } from "../process/signals.ts";
@@ -24,23 +24,19 @@ const KILL_AFTER_SHARE = 0.2;
 
 /** Builds `ringhold lock`, which runs a command under a distributed lock. */
 export function lockCommand(): Command {
-  return dataCommand("lock <name> <command...>", "run a command while holding a distributed lock")
-    .usage("[options] <name> -- <command...>")
-    .addOption(
-      option("--wait <duration>", "how long to wait for the lock (default not at all)", {
-        parse: lifetime,
-      }),
-    )
-    .addOption(
+  return withOptions(
+    dataCommand("lock <name> <command...>", "run a command while holding a distributed lock"),
+    [
+      option("--wait <duration>", "how long to wait for the lock (default not at all)", { parse: lifetime }),
       option("--lease <duration>", "how long the lock stays held after a crash (default 10s)", {
         parse: lifetime,
       }),
-    )
-    .addOption(
       option("--kill-after <duration>", "time to stop when the lock is lost (default a fifth of the lease)", {
         parse: timeout,
       }),
-    )
+    ],
+  )
+    .usage("[options] <name> -- <command...>")
     .addHelpText("after", HELP_END)
     .action(runLocked);
 }

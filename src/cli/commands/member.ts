@@ -8,9 +8,9 @@ import { isInRing } from "../../core/messages/members.ts";
 import { type ConnectionOptions, commandOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { UsageError } from "../failure.ts";
 import { namedCommand } from "../named-command.ts";
-import { integer, option } from "../options.ts";
+import { integer, option, withOptions } from "../options.ts";
 import { collectView } from "../output/cluster-view.ts";
-import { printJson, printLine } from "../output/output.ts";
+import { printResult } from "../output/output.ts";
 import { renderPlan } from "../output/ring-text.ts";
 import { simulate } from "../planning/simulate.ts";
 
@@ -22,14 +22,11 @@ interface SetOptions extends ConnectionOptions {
 
 /** Builds `ringhold member`, which changes a member's weight or zone. */
 export function memberCommand(): Command {
-  const set = namedCommand("set <name>", "give a running node another weight or zone")
-    .addOption(
-      option("--weight <number>", "share of the ring against other nodes, 1 to 64", {
-        parse: integer(1, 64),
-      }),
-    )
-    .addOption(option("--zone <name>", "failure domain, such as the machine's name"))
-    .addOption(option("--dry-run", "only say what would move, and for how long"));
+  const set = withOptions(namedCommand("set <name>", "give a running node another weight or zone"), [
+    option("--weight <number>", "share of the ring against other nodes, 1 to 64", { parse: integer(1, 64) }),
+    option("--zone <name>", "failure domain, such as the machine's name"),
+    option("--dry-run", "only say what would move, and for how long"),
+  ]);
   return new Command("member")
     .description("change a member of a running cluster")
     .addCommand(withConnectionOptions(set).action(setPlace));
@@ -44,9 +41,7 @@ async function setPlace(name: string, options: SetOptions): Promise<void> {
   const view = await collectView(options.server.seeds, httpOptions(options));
   if (options.dryRun) {
     const plan = await simulate(view, { verb: "set", name, zone, weight });
-    if (options.json) printJson(plan);
-    else for (const line of renderPlan(plan)) printLine(line);
-    return;
+    return printResult(options, plan, ...renderPlan(plan));
   }
   const member = view.asked.members.find(({ id, ringState }) => id === name && isInRing(ringState));
   if (member === undefined) {
@@ -56,9 +51,6 @@ async function setPlace(name: string, options: SetOptions): Promise<void> {
   const { sendCommand } = await import("../../local/node-command.ts");
   await sendCommand(member.address, { command: "place", zone, weight, ...commandOptions(options) });
   const place = { weight: weight ?? member.weight, zone: zone ?? member.zone };
-  if (options.json) printJson({ asked: name, ...place });
-  else
-    printLine(
-      `${name} asks for weight ${place.weight}${place.zone && ` in zone ${place.zone}`}: it takes effect after rebalancing (ringhold status --watch)`,
-    );
+  const text = `${name} asks for weight ${place.weight}${place.zone && ` in zone ${place.zone}`}: it takes effect after rebalancing (ringhold status --watch)`;
+  printResult(options, { asked: name, ...place }, text);
 }

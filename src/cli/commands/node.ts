@@ -5,58 +5,47 @@
 import { Command, Option } from "commander";
 import { UsageError } from "../failure.ts";
 import { type NodeFlags, withSharedNodeFlags } from "../node-options.ts";
-import { address, addressList, integer, option, redisAddress } from "../options.ts";
+import { address, addressList, integer, option, redisAddress, withOptions } from "../options.ts";
 
 /** Builds `ringhold node`, which runs one node in the foreground. */
 export function nodeCommand(): Command {
-  const command = new Command("node")
-    .description("run one node in the foreground")
-    .addOption(
-      option(
-        "--name <id>",
-        "its id, the same after a restart (default made of its address: node-127.0.0.1-7400)",
-      ),
-    )
-    .addOption(
-      option("--listen <host:port>", "where it listens (default 127.0.0.1:7400)", { parse: address }),
-    )
-    .addOption(
-      option("--advertise <host:port>", "where others reach it (default as --listen)", { parse: address }),
-    )
-    .addOption(
-      option("--join <addresses>", "all nodes of the cluster, or some: HOST:PORT,HOST:PORT", {
-        parse: addressList,
-      }),
-    )
-    .addOption(option("--bootstrap", "start a new cluster at once, even if --join is given"))
-    .addOption(option("--cluster <name>", "the cluster's name (default ringhold)"))
-    .addOption(option("--zone <name>", "failure domain, such as the machine's name"))
-    .addOption(
-      option("--weight <number>", "share of the ring against other nodes, 1 to 64 (default 1)", {
-        parse: integer(1, 64),
-      }),
-    )
-    .addOption(option("--redis <host:port>", "accept Redis clients on this address", { parse: redisAddress }))
-    .addOption(option("--redis-cluster", "show Redis clients the cluster's nodes, instead of one server"))
-    .addOption(option("--secret-file <file>", "file with the cluster's secret (or RINGHOLD_SECRET)"))
-    .addOption(
-      option("--users-file <file>", "file with users and what they may do (`ringhold user` edits it)"),
-    )
-    .addOption(option("--tls-cert <file>", "certificate of this node"))
-    .addOption(option("--tls-key <file>", "its private key"))
-    .addOption(option("--tls-ca <file>", "authority that signed the nodes' certificates"))
-    .addOption(option("--data <folder>", "keep snapshots there, and start from the last one"))
-    .addOption(option("--leave-on-stop", "hand the slots over for good when stopped"));
-  withSharedNodeFlags(command)
-    .addOption(option("--json", "print the ready line as JSON"))
-    // For local clusters: the node exits when this process does.
-    .addOption(new Option("--owner-pid <pid>").argParser(integer(1, 2 ** 31)).hideHelp())
-    .action(async (flags: NodeFlags) => {
-      checkTls(flags);
-      const { runNode } = await import("../process/run-node.ts");
-      await runNode(flags);
-    });
-  return command;
+  const command = withOptions(new Command("node").description("run one node in the foreground"), [
+    option(
+      "--name <id>",
+      "its id, the same after a restart (default made of its address: node-127.0.0.1-7400)",
+    ),
+    option("--listen <host:port>", "where it listens (default 127.0.0.1:7400)", { parse: address }),
+    option("--advertise <host:port>", "where others reach it (default as --listen)", { parse: address }),
+    option("--join <addresses>", "all nodes of the cluster, or some: HOST:PORT,HOST:PORT", {
+      parse: addressList,
+    }),
+    option("--bootstrap", "start a new cluster at once, even if --join is given"),
+    option("--cluster <name>", "the cluster's name (default ringhold)"),
+    option("--zone <name>", "failure domain, such as the machine's name"),
+    option("--weight <number>", "share of the ring against other nodes, 1 to 64 (default 1)", {
+      parse: integer(1, 64),
+    }),
+    option("--redis <host:port>", "accept Redis clients on this address", { parse: redisAddress }),
+    option("--redis-cluster", "show Redis clients the cluster's nodes, instead of one server"),
+    option("--secret-file <file>", "file with the cluster's secret (or RINGHOLD_SECRET)"),
+    option("--users-file <file>", "file with users and what they may do (`ringhold user` edits it)"),
+    option("--tls-cert <file>", "certificate of this node"),
+    option("--tls-key <file>", "its private key"),
+    option("--tls-ca <file>", "authority that signed the nodes' certificates"),
+    option("--data <folder>", "keep snapshots there, and start from the last one"),
+    option("--leave-on-stop", "hand the slots over for good when stopped"),
+  ]);
+  return (
+    withSharedNodeFlags(command)
+      .addOption(option("--json", "print the ready line as JSON"))
+      // For local clusters: the node exits when this process does.
+      .addOption(new Option("--owner-pid <pid>").argParser(integer(1, 2 ** 31)).hideHelp())
+      .action(async (flags: NodeFlags) => {
+        checkTls(flags);
+        const { runNode } = await import("../process/run-node.ts");
+        await runNode(flags);
+      })
+  );
 }
 
 function checkTls({ tlsCert, tlsKey, tlsCa }: NodeFlags): void {

@@ -7,9 +7,9 @@ import { formatBytes } from "../../base/units.ts";
 import { MEMORY_BYTES_MAX } from "../../server/options.ts";
 import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { UsageError } from "../failure.ts";
-import { amount, integer, option, size } from "../options.ts";
+import { amount, integer, option, size, withOptions } from "../options.ts";
 import { collectView } from "../output/cluster-view.ts";
-import { printJson, printLine, tell } from "../output/output.ts";
+import { printJson, printLine, printResult, tell } from "../output/output.ts";
 import { type CallCosts, type Capacity, planCapacity, roomIn } from "../planning/capacity.ts";
 import { untilInterrupted } from "../process/signals.ts";
 
@@ -34,37 +34,22 @@ const COSTS = { readMicros: 15, writeMicros: 130, readMicrosPerKib: 1.5, writeMi
 
 /** Builds `ringhold plan`, which sizes a cluster. */
 export function planCommand(): Command {
-  const given = { parse: amount };
-  return withConnectionOptions(new Command("plan").description("how many nodes a cache needs, and how large"))
-    .addOption(option("--running", "show the free capacity of the running cluster"))
-    .addOption(option("--keys <count>", "how many keys, such as 50m", given))
-    .addOption(
-      option("--value <size>", "average size of a value", {
-        parse: size,
-        fallback: 400,
-        fallbackText: "400b",
-      }),
-    )
-    .addOption(
-      option("--key <size>", "average size of a key", { parse: size, fallback: 32, fallbackText: "32b" }),
-    )
-    .addOption(option("--reads <count>", "peak reads per second", { ...given, fallback: 0 }))
-    .addOption(option("--writes <count>", "peak writes per second", { ...given, fallback: 0 }))
-    .addOption(
-      option("--survive <count>", "nodes that may fail at once, 0 to 3", {
-        parse: integer(0, 3),
-        fallback: 1,
-      }),
-    )
-    .addOption(
-      option("--memory <size>", "largest memory budget for one node", {
-        parse: size,
-        fallback: 16 * GIB,
-        fallbackText: "16gb",
-      }),
-    )
-    .addOption(option("--measure", "measure on this machine what a call costs, for half a minute"))
-    .action((options: PlanOptions) => (options.running ? showRoom(options) : plan(options)));
+  const command = new Command("plan").description("how many nodes a cache needs, and how large");
+  return withOptions(withConnectionOptions(command), [
+    option("--running", "show the free capacity of the running cluster"),
+    option("--keys <count>", "how many keys, such as 50m", { parse: amount }),
+    option("--value <size>", "average size of a value", { parse: size, fallback: 400, fallbackText: "400b" }),
+    option("--key <size>", "average size of a key", { parse: size, fallback: 32, fallbackText: "32b" }),
+    option("--reads <count>", "peak reads per second", { parse: amount, fallback: 0 }),
+    option("--writes <count>", "peak writes per second", { parse: amount, fallback: 0 }),
+    option("--survive <count>", "nodes that may fail at once, 0 to 3", { parse: integer(0, 3), fallback: 1 }),
+    option("--memory <size>", "largest memory budget for one node", {
+      parse: size,
+      fallback: 16 * GIB,
+      fallbackText: "16gb",
+    }),
+    option("--measure", "measure on this machine what a call costs, for half a minute"),
+  ]).action((options: PlanOptions) => (options.running ? showRoom(options) : plan(options)));
 }
 
 async function showRoom(options: PlanOptions): Promise<void> {
@@ -104,8 +89,7 @@ async function plan(options: PlanOptions): Promise<void> {
     throw new UsageError(
       "This needs more nodes than a ring can have: raise --memory, or use several clusters",
     );
-  if (options.json) printJson({ ...capacity, costs });
-  else for (const line of linesOf(capacity, options, costs)) printLine(line);
+  printResult(options, { ...capacity, costs }, ...linesOf(capacity, options, costs));
 }
 
 function costsFor(valueBytes: number): CallCosts {

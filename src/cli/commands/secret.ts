@@ -9,7 +9,7 @@ import { readSecretFile, secretLines } from "../../server/security/secret.ts";
 import { UsageError } from "../failure.ts";
 import { namedCommand } from "../named-command.ts";
 import { option } from "../options.ts";
-import { printJson, printLine } from "../output/output.ts";
+import { printResult } from "../output/output.ts";
 import { newSecret, replaceFile } from "../private-file.ts";
 
 /** Builds `ringhold secret`, with one subcommand per rotation step. */
@@ -26,11 +26,10 @@ export function secretCommand(): Command {
     command.addCommand(
       namedCommand(usage, description)
         .addOption(option("--json", "print JSON"))
-        .action((file: string, { json }: { readonly json?: boolean }) => {
+        .action((file: string, options: { readonly json?: boolean }) => {
           step(file);
           const fingerprints = readSecretFile(file).fingerprints();
-          if (json) printJson({ file, fingerprints });
-          else for (const name of fingerprints) printLine(name);
+          printResult(options, { file, fingerprints }, ...fingerprints);
         }),
     );
   }

@@ -8,7 +8,7 @@ import type { Command } from "commander";
 import { decodeText } from "../../io/text-file.ts";
 import { withCache } from "../connection.ts";
 import { EXIT, QuietExit, UsageError } from "../failure.ts";
-import { integer, lifetime, option } from "../options.ts";
+import { integer, lifetime, option, withOptions } from "../options.ts";
 import { printJson, printLine, tell } from "../output/output.ts";
 import { parseJson, parseNumber } from "../value-text.ts";
 import { dataCommand, given, type WriteOptions, withWriteMode } from "./data.ts";
@@ -24,40 +24,36 @@ interface SetOptions extends WriteOptions {
 
 /** Builds `ringhold set`, which stores a value. */
 export function setCommand(): Command {
-  return withWriteMode(dataCommand("set <key> <value>", "store a value; VALUE - reads stdin"))
-    .addOption(
-      option("--ttl <duration>", "let it expire: 30s, 5m, 2h; a bare number is milliseconds", {
-        parse: lifetime,
-      }),
-    )
-    .addOption(option("--pinned", "never evict it"))
-    .addOption(option("--if-absent", "only when the key is absent"))
-    .addOption(option("--if-present", "only when the key is present"))
-    .addOption(
-      option("--if-version <version>", "only when this version is held", {
-        parse: integer(1, Number.MAX_SAFE_INTEGER),
-      }),
-    )
-    .addOption(
-      option("--as <type>", "what VALUE is (default text, and bytes for what is no text on stdin)", {
-        choices: ["text", "json", "number", "bytes"],
-      }),
-    )
-    .action(async (key: string, text: string, options: SetOptions) => {
-      const value = await readValue(text, options.as);
-      await withCache(options, async (cache) => {
-        const { ttl, pinned, ifAbsent, ifPresent, ifVersion, write } = options;
-        const isStored = await cache.set(
-          key,
-          value,
-          given({ ttl, pinned, ifAbsent, ifPresent, ifVersion, write }),
-        );
-        if (options.json) printJson({ key, stored: isStored });
-        else if (isStored) printLine("OK");
-        else tell("not stored: the condition does not hold");
-        if (!isStored) throw new QuietExit(EXIT.failed);
-      });
-    });
+  return withOptions(withWriteMode(dataCommand("set <key> <value>", "store a value; VALUE - reads stdin")), [
+    option("--ttl <duration>", "let it expire: 30s, 5m, 2h; a bare number is milliseconds", {
+      parse: lifetime,
+    }),
+    option("--pinned", "never evict it"),
+    option("--if-absent", "only when the key is absent"),
+    option("--if-present", "only when the key is present"),
+    option("--if-version <version>", "only when this version is held", {
+      parse: integer(1, Number.MAX_SAFE_INTEGER),
+    }),
+    option("--as <type>", "what VALUE is (default text, and bytes for what is no text on stdin)", {
+      choices: ["text", "json", "number", "bytes"],
+    }),
+  ]).action(set);
+}
+
+async function set(key: string, text: string, options: SetOptions): Promise<void> {
+  const value = await readValue(text, options.as);
+  await withCache(options, async (cache) => {
+    const { ttl, pinned, ifAbsent, ifPresent, ifVersion, write } = options;
+    const isStored = await cache.set(
+      key,
+      value,
+      given({ ttl, pinned, ifAbsent, ifPresent, ifVersion, write }),
+    );
+    if (options.json) printJson({ key, stored: isStored });
+    else if (isStored) printLine("OK");
+    else tell("not stored: the condition does not hold");
+    if (!isStored) throw new QuietExit(EXIT.failed);
+  });
 }
 
 async function readValue(text: string, type: SetOptions["as"]): Promise<unknown> {

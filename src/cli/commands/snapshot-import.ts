@@ -6,7 +6,7 @@ import { type ConnectionOptions, withCache } from "../connection.ts";
 import { EXIT } from "../failure.ts";
 import type { ImportPlan, LineOutcome } from "../import-export/entry-import.ts";
 import { ImportSource } from "../import-export/import-source.ts";
-import { integer, option } from "../options.ts";
+import { integer, option, withOptions } from "../options.ts";
 import { note, printJson, printLine, tell } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import { withCleanUp } from "../process/signals.ts";
@@ -19,16 +19,14 @@ type ImportOptions = ConnectionOptions & ImportPlan;
 
 /** Builds `ringhold snapshot import`, which stores entries from JSON Lines. */
 export function importCommand(): Command {
-  return dataCommand("import <file>", "store entries from lines of JSON; - is stdin")
-    .addOption(
-      option("--skip <count>", "skip this many lines, to resume an interrupted import", {
-        parse: integer(0, Number.MAX_SAFE_INTEGER),
-        fallback: 0,
-      }),
-    )
-    .addOption(option("--ttl-unit <unit>", 'the unit of a "ttl" that is a number', { choices: ["s", "ms"] }))
-    .addOption(option("--time-zone <zone>", "the zone of times without one", { choices: ["utc", "local"] }))
-    .action(importFrom);
+  return withOptions(dataCommand("import <file>", "store entries from lines of JSON; - is stdin"), [
+    option("--skip <count>", "skip this many lines, to resume an interrupted import", {
+      parse: integer(0, Number.MAX_SAFE_INTEGER),
+      fallback: 0,
+    }),
+    option("--ttl-unit <unit>", 'the unit of a "ttl" that is a number', { choices: ["s", "ms"] }),
+    option("--time-zone <zone>", "the zone of times without one", { choices: ["utc", "local"] }),
+  ]).action(importFrom);
 }
 
 async function importFrom(file: string, options: ImportOptions): Promise<void> {

@@ -5,7 +5,7 @@ import { Command } from "commander";
 import { type ConnectionOptions, commandOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { EXIT } from "../failure.ts";
 import { collectView } from "../output/cluster-view.ts";
-import { printJson, printLine } from "../output/output.ts";
+import { printResult } from "../output/output.ts";
 import { exportCommand } from "./snapshot-export.ts";
 import { importCommand } from "./snapshot-import.ts";
 
@@ -37,6 +37,5 @@ async function writeAll(options: ConnectionOptions): Promise<void> {
     }),
   );
   if (answers.some(({ isWritten }) => !isWritten)) process.exitCode = EXIT.failed;
-  if (options.json) printJson(answers);
-  else for (const { node, error } of answers) printLine(`${node}  ${error ?? "written"}`);
+  printResult(options, answers, ...answers.map(({ node, error }) => `${node}  ${error ?? "written"}`));
 }

@@ -1,8 +1,8 @@
 // `ringhold status`: the members table and one verdict line. `--watch` draws it again and again until Ctrl-C;
 // `--json` prints the asked node's whole status.
 
-import { Command } from "commander";
-import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
+import type { Command } from "commander";
+import { type ConnectionOptions, httpOptions } from "../connection.ts";
 import { describeError } from "../failure.ts";
 import { option } from "../options.ts";
 import { changeLine } from "../output/change-line.ts";
@@ -11,6 +11,7 @@ import { redraw } from "../output/live-view.ts";
 import { renderMembers, renderVerdict } from "../output/members-table.ts";
 import { paintFor, printJson, printLine } from "../output/output.ts";
 import { untilInterrupted } from "../process/signals.ts";
+import { dataCommand } from "./data.ts";
 
 interface StatusOptions extends ConnectionOptions {
   readonly watch?: boolean;
@@ -18,19 +19,14 @@ interface StatusOptions extends ConnectionOptions {
 
 /** Builds `ringhold status`, which prints the members and the cluster's health. */
 export function statusCommand(): Command {
-  return withConnectionOptions(
-    new Command("status").description("the members, and whether losing one would lose anything"),
-  )
+  return dataCommand("status", "the members, and whether losing one would lose anything")
     .addOption(option("--watch", "keep it up to date until Ctrl-C"))
     .action((options: StatusOptions) => (options.watch ? watch(options) : showOnce(options)));
 }
 
 async function showOnce(options: StatusOptions): Promise<void> {
   const http = httpOptions(options);
-  if (options.json) {
-    printJson(await askAny(options.server.seeds, http));
-    return;
-  }
+  if (options.json) return printJson(await askAny(options.server.seeds, http));
   const view = await collectView(options.server.seeds, http);
   for (const line of renderMembers(view, paintFor(process.stdout))) printLine(line);
 }
@@ -38,21 +34,20 @@ async function showOnce(options: StatusOptions): Promise<void> {
 async function watch(options: StatusOptions): Promise<void> {
   const http = httpOptions(options);
   const paint = paintFor(process.stdout);
-  const orReason = (look: Promise<string[]>): Promise<string[]> =>
-    look.catch((error: unknown) => [error instanceof Error ? error.message : String(error)]);
+  const render = (toLines: (view: ClusterView) => string[]): Promise<string[]> =>
+    collectView(options.server.seeds, http)
+      .then(toLines)
+      .catch((error: unknown) => [describeError(error).message]);
   await untilInterrupted((signal) =>
     redraw({
       stream: process.stdout,
       isLive: process.stdout.isTTY && !options.json,
       signal,
-      lines: () =>
-        orReason(collectView(options.server.seeds, http).then((view) => renderMembers(view, paint))),
-      plain: async () => {
-        if (options.json) return jsonLine(options.server.seeds, http);
-        return (
-          await orReason(collectView(options.server.seeds, http).then((view) => [plainLine(view)]))
-        ).join("");
-      },
+      lines: () => render((view) => renderMembers(view, paint)),
+      plain: async () =>
+        options.json
+          ? jsonLine(options.server.seeds, http)
+          : (await render((view) => [plainLine(view)])).join(""),
     }),
   );
 }

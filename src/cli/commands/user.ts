@@ -11,8 +11,8 @@ import { isUserName, parseUsers, readUsersFile, userEntry } from "../../server/s
 import { readFile, readSecrets } from "../connection.ts";
 import { UsageError } from "../failure.ts";
 import { namedCommand } from "../named-command.ts";
-import { option } from "../options.ts";
-import { printJson, printLine } from "../output/output.ts";
+import { option, withOptions } from "../options.ts";
+import { printJson, printLine, printResult } from "../output/output.ts";
 import { newSecret, replaceFile } from "../private-file.ts";
 
 interface FileFlags {
@@ -34,54 +34,33 @@ interface Entry {
 
 /** Builds `ringhold user` and its subcommands. */
 export function userCommand(): Command {
-  const command = new Command("user").description("edit a users file");
-  command.addCommand(
-    withFile(namedCommand("set <name>", "add or replace a user; prints its new secret, unless it is given"))
-      .addOption(
-        option("--allow <classes>", `what it may do, with commas: ${COMMAND_CLASSES.join(", ")}`, {
-          parse: classes,
-        }).makeOptionMandatory(),
-      )
-      .addOption(
-        option(
-          "--prefix <prefixes...>",
-          'keys it may use: those that begin with these; "" for all',
-        ).makeOptionMandatory(),
-      )
+  const setCommand = withOptions(
+    subcommand("set <name>", "add or replace a user; prints its new secret, unless it is given"),
+    [
+      option("--allow <classes>", `what it may do, with commas: ${COMMAND_CLASSES.join(", ")}`, {
+        parse: classes,
+      }).makeOptionMandatory(),
+      option(
+        "--prefix <prefixes...>",
+        'keys it may use: those that begin with these; "" for all',
+      ).makeOptionMandatory(),
       // No environment variable for this option: RINGHOLD_SECRET_FILE names the cluster's secret.
-      .addOption(new Option("--secret-file <file>", "a secret for it, instead of a new one"))
-      .action(set),
+      new Option("--secret-file <file>", "a secret for it, instead of a new one"),
+    ],
   );
-  command.addCommand(
-    withFile(
-      namedCommand("rotate <name>", "accept a new secret beside the present one, and print it"),
-    ).action((name: string, flags: FileFlags) => rotate(name, flags)),
-  );
-  command.addCommand(
-    withFile(namedCommand("retire <name>", "accept only the newest secret")).action(
-      (name: string, flags: FileFlags) => {
-        change(flags, name, (entry) => ({ ...entry, keys: entry.keys.slice(0, 1) }));
-        if (flags.json) printJson({ retired: name });
-      },
-    ),
-  );
-  command.addCommand(
-    withFile(namedCommand("remove <name>", "remove a user")).action((name: string, flags: FileFlags) => {
-      change(flags, name, () => undefined);
-      if (flags.json) printJson({ removed: name });
-    }),
-  );
-  command.addCommand(
-    withFile(namedCommand("list", "print the users and what they may do")).action((flags: FileFlags) => {
-      for (const { name, grants, keys } of readUsersFile(fileIn(flags)).values())
-        printJson({ name, ...grants, secrets: keys.length });
-    }),
-  );
-  return command;
+  return new Command("user")
+    .description("edit a users file")
+    .addCommand(setCommand.action(set))
+    .addCommand(
+      subcommand("rotate <name>", "accept a new secret beside the present one, and print it").action(rotate),
+    )
+    .addCommand(subcommand("retire <name>", "accept only the newest secret").action(retire))
+    .addCommand(subcommand("remove <name>", "remove a user").action(remove))
+    .addCommand(subcommand("list", "print the users and what they may do").action(list));
 }
 
-function withFile(command: Command): Command {
-  return command
+function subcommand(usage: string, description: string): Command {
+  return namedCommand(usage, description)
     .addOption(option("--users-file <file>", "the file"))
     .addOption(option("--json", "print JSON"));
 }
@@ -136,8 +115,22 @@ function rotate(name: string, flags: FileFlags): void {
     const fresh = userEntry(name, [secret], grants) as Entry;
     return { ...entry, keys: [...fresh.keys, entry.keys[0]!] };
   });
-  if (flags.json) printJson({ name, secret });
-  else printLine(secret);
+  printResult(flags, { name, secret }, secret);
+}
+
+function retire(name: string, flags: FileFlags): void {
+  change(flags, name, (entry) => ({ ...entry, keys: entry.keys.slice(0, 1) }));
+  printResult(flags, { retired: name });
+}
+
+function remove(name: string, flags: FileFlags): void {
+  change(flags, name, () => undefined);
+  printResult(flags, { removed: name });
+}
+
+function list(flags: FileFlags): void {
+  for (const { name, grants, keys } of readUsersFile(fileIn(flags)).values())
+    printJson({ name, ...grants, secrets: keys.length });
 }
 
 function change(flags: FileFlags, name: string, edit: (entry: Entry) => Entry | undefined): void {

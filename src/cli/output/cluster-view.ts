@@ -59,6 +59,12 @@ export async function askAny(servers: readonly string[], http: NodeHttpOptions):
   throw new CacheError("ERR_UNREACHABLE", `No node answered: ${failures.join("; ")}`);
 }
 
+/** Calls {@link collectView} with the running nodes of a local cluster. */
+export function collectLocalView(cluster: LocalCluster): Promise<ClusterView> {
+  const addresses = cluster.runningNodes().map((node) => node.address);
+  return collectView(addresses, cluster.http());
+}
+
 /** A local cluster's processes by name, as the members table wants them. */
 export function processesOf(cluster: LocalCluster): Map<string, MemberProcess> {
   return new Map(cluster.nodes().map(({ name, pid, state }) => [name, { pid, state }]));

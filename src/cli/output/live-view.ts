@@ -29,12 +29,8 @@ export async function redraw(options: {
     if (options.isLive) {
       const lines = await options.lines();
       if (signal.aborted) return;
-      stream.write(
-        replaceLines(
-          drawn,
-          lines.map((line) => clip(line, stream.columns ?? 80)),
-        ),
-      );
+      const clipped = lines.map((line) => clip(line, stream.columns ?? 80));
+      stream.write(replaceLines(drawn, clipped));
       drawn = lines.length;
     } else {
       const line = await options.plain();

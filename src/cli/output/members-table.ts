@@ -18,22 +18,15 @@ const UNKNOWN = "-";
 export function renderMembers(view: ClusterView, paint: Paint = plainPaint): string[] {
   const { processes } = view;
   const columns = [
-    { title: "node" },
-    { title: "state" },
-    { title: "zone" },
-    { title: "slots", align: "right" as const },
-    { title: "copies", align: "right" as const },
-    { title: "share", align: "right" as const },
-    { title: "keys", align: "right" as const },
-    { title: "memory", align: "right" as const },
-    { title: "calls/s", align: "right" as const },
-    { title: "hits", align: "right" as const },
-    { title: "p99", align: "right" as const },
-    { title: "uptime", align: "right" as const },
+    ...["node", "state", "zone"].map((title) => ({ title })),
+    ...["slots", "copies", "share", "keys", "memory", "calls/s", "hits", "p99", "uptime"].map((title) => ({
+      title,
+      align: "right" as const,
+    })),
     { title: "address" },
     ...(processes === undefined ? [] : [{ title: "pid", align: "right" as const }]),
   ];
-  const members = view.asked.members.filter((member) => !isOut(member) || processes?.has(member.id));
+  const members = view.asked.members.filter((member) => !hasLeftRing(member) || processes?.has(member.id));
   const rows = members.map((member) => memberRow(member, view));
   const known = new Set<string>(members.map((member) => member.id));
   for (const [name, process] of processes ?? []) {
@@ -41,7 +34,7 @@ export function renderMembers(view: ClusterView, paint: Paint = plainPaint): str
   }
   const table = renderTable(columns, rows, {
     paint,
-    look: (row, column) => (column === 1 ? lookOfState(rows[row]?.[1] ?? "") : undefined),
+    look: (row, column) => (column === 1 ? colorOfState(rows[row]?.[1] ?? "") : undefined),
   });
   const change = changeLine(view);
   return [
@@ -63,7 +56,7 @@ const FEATURE_NAMES: Readonly<Record<string, string>> = {
 
 /** During a rolling upgrade: each member's build, and the features that wait for members to be upgraded. */
 function buildLines({ asked }: ClusterView): string[] {
-  const there = asked.members.filter((member) => !isOut(member) && member.isReachable);
+  const there = asked.members.filter((member) => !hasLeftRing(member) && member.isReachable);
   const builds = grouped(there, ({ build }) => build ?? "an earlier build");
   const isThere = (id: string) => there.some((member) => member.id === id);
   const waits = grouped(Object.entries(asked.lacking ?? {}), ([, ids]) => ids.filter(isThere).join(", "));
@@ -108,7 +101,7 @@ export function renderVerdict(view: ClusterView, paint: Paint = plainPaint): str
 /** Returns a member's most important state, in one word. */
 export function stateOf(member: MemberStatus, process?: MemberProcess): string {
   if (process?.state === "paused") return "paused";
-  if (isOut(member)) return member.ringState;
+  if (hasLeftRing(member)) return member.ringState;
   if (member.liveness !== "alive") return member.liveness;
   return member.ringState === "active" && !member.isSettled ? "filling" : member.ringState;
 }
@@ -145,11 +138,11 @@ function trafficCells(traffic: TrafficStatus | undefined): string[] {
   ];
 }
 
-function isOut(member: MemberStatus): boolean {
+function hasLeftRing(member: MemberStatus): boolean {
   return member.ringState === "left" || member.ringState === "evicted";
 }
 
-function lookOfState(state: string): Parameters<Paint>[0] | undefined {
+function colorOfState(state: string): Parameters<Paint>[0] | undefined {
   if (state === "active") return "green";
   if (["dead", "stopped", "evicted"].includes(state)) return "red";
   return state === "left" ? "dim" : "yellow";

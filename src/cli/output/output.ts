@@ -16,6 +16,12 @@ export function printJson(data: unknown): void {
   printLine(escapeControls(JSON.stringify(data, jsonValue)));
 }
 
+/** Prints a command's result: `data` with `--json`, otherwise the lines of `text`. */
+export function printResult({ json }: { readonly json?: boolean }, data: unknown, ...text: string[]): void {
+  if (json) printJson(data);
+  else for (const line of text) printLine(line);
+}
+
 /** Writes a key as a line: unchanged for a program, with its control characters escaped for a terminal. */
 export function printKey(key: string): void {
   printLine(process.stdout.isTTY ? escapeControls(key) : key);

@@ -1,10 +1,9 @@
 // The ring and a planned change of it, as text. Pure.
 
-import { formatCount, formatShare, renderTable } from "../../base/text-table.ts";
+import { type Column, formatCount, formatShare, renderTable } from "../../base/text-table.ts";
 import { formatBytes, formatDuration } from "../../base/units.ts";
-import type { ChangePlan, MemberPlan, Place } from "../planning/ring-plan.ts";
+import type { ChangePlan, MemberPlan, RingShare } from "../planning/ring-plan.ts";
 
-const right = { align: "right" as const };
 const ABSENT = "-";
 
 /** Renders a plan: a summary, a row per member, the data to move and the estimated time. */
@@ -18,14 +17,7 @@ export function renderPlan(plan: ChangePlan): string[] {
       ({ id, weight, zone }) => `${id} would have weight ${weight}${zone && ` in zone ${zone}`}`,
     ),
   ];
-  const columns = [
-    { title: "node" },
-    { title: "slots", ...right },
-    { title: "copies", ...right },
-    { title: "share", ...right },
-    { title: "held", ...right },
-    { title: "receives", ...right },
-  ];
+  const columns = [{ title: "node" }, ...rightAligned("slots", "copies", "share", "held", "receives")];
   return [
     `${words.join(", ")}: ring ${plan.ringIdBefore} to ${plan.ringIdAfter}, ${plan.replicas} copies of each key. Nothing was changed.`,
     "",
@@ -37,13 +29,8 @@ export function renderPlan(plan: ChangePlan): string[] {
 }
 
 function planRow({ id, before, after, slotsGained, entriesReceived, bytesReceived }: MemberPlan): string[] {
-  const change = (show: (place: Place) => string): string => {
-    const [then, now] = [
-      after === undefined ? ABSENT : show(after),
-      before === undefined ? ABSENT : show(before),
-    ];
-    return `${now} → ${then}`;
-  };
+  const change = (show: (place: RingShare) => string): string =>
+    [before, after].map((place) => (place === undefined ? ABSENT : show(place))).join(" → ");
   return [
     id,
     change(({ slotsOwned }) => formatCount(slotsOwned)),
@@ -56,13 +43,8 @@ function planRow({ id, before, after, slotsGained, entriesReceived, bytesReceive
   ];
 }
 
-function movesLine({
-  slotsMoved,
-  slotsMovedIdeal,
-  slotCopies,
-  entriesMoved,
-  bytesMoved,
-}: ChangePlan): string {
+function movesLine(plan: ChangePlan): string {
+  const { slotsMoved, slotsMovedIdeal, slotCopies, entriesMoved, bytesMoved } = plan;
   const share = slotCopies === 0 ? 0 : slotsMoved / slotCopies;
   const ideal = slotCopies === 0 ? 0 : slotsMovedIdeal / slotCopies;
   return `moves  ${formatCount(slotsMoved)} of ${formatCount(slotCopies)} copies of slots (${formatShare(share)}, ideal ${formatShare(ideal)}): about ${formatCount(entriesMoved)} keys, ${formatBytes(bytesMoved)}`;
@@ -101,13 +83,7 @@ export function renderRing(ring: {
   const columns = [
     { title: "node" },
     { title: "zone" },
-    { title: "weight", ...right },
-    { title: "slots", ...right },
-    { title: "copies", ...right },
-    { title: "share", ...right },
-    { title: "ideal", ...right },
-    { title: "keys", ...right },
-    { title: "held", ...right },
+    ...rightAligned("weight", "slots", "copies", "share", "ideal", "keys", "held"),
   ];
   const rows = ring.members.map((member) => [
     member.id,
@@ -121,16 +97,12 @@ export function renderRing(ring: {
     member.bytes === undefined ? ABSENT : formatBytes(member.bytes),
   ]);
   const slots = ring.members.reduce((sum, { slotsOwned }) => sum + slotsOwned, 0);
-  const peak = Math.max(
-    0,
-    ...ring.members.map(({ share, shareIdeal }) => (shareIdeal === 0 ? 0 : share / shareIdeal)),
-  );
+  const ratios = ring.members.map(({ share, shareIdeal }) => (shareIdeal === 0 ? 0 : share / shareIdeal));
   const name = `ring ${ring.ringId}: ${formatCount(slots)} slots on ${ring.members.length} nodes, ${Math.min(ring.replicas, ring.members.length)} copies of each`;
-  return [
-    name,
-    "",
-    ...renderTable(columns, rows),
-    "",
-    `the fullest node owns ${peak.toFixed(3)} times its share`,
-  ];
+  const imbalance = `the fullest node owns ${Math.max(0, ...ratios).toFixed(3)} times its share`;
+  return [name, "", ...renderTable(columns, rows), "", imbalance];
+}
+
+function rightAligned(...titles: string[]): Column[] {
+  return titles.map((title) => ({ title, align: "right" }));
 }

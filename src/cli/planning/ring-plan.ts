@@ -28,7 +28,7 @@ export interface RingPlanInput {
 }
 
 /** A member's share of one ring. Entries and bytes are estimates for the new ring. */
-export interface Place {
+export interface RingShare {
   readonly slotsOwned: number;
   readonly slotsReplicated: number;
   /** Owned slots over all, 0 to 1. */
@@ -41,8 +41,8 @@ export interface Place {
 export interface MemberPlan {
   readonly id: MemberId;
   /** `undefined` for one that is not in the ring before, or after. */
-  readonly before: Place | undefined;
-  readonly after: Place | undefined;
+  readonly before: RingShare | undefined;
+  readonly after: RingShare | undefined;
   /** Slot replicas that it gains and loses, and the data in those that it gains. */
   readonly slotsGained: number;
   readonly slotsLost: number;
@@ -127,7 +127,7 @@ interface Comparison {
 
 function planMember(id: MemberId, { from, to, perSlot, loads }: Comparison): MemberPlan {
   const { gained, lost } = ringDiff(from, to, id);
-  const all = perSlot.get("") ?? NOTHING;
+  const all = perSlot.get("") ?? EMPTY_SLOT;
   let [entries, bytes] = [0, 0];
   for (const slot of gained) {
     const mean = perSlot.get(from.ownerOf(slot)) ?? all;
@@ -138,14 +138,14 @@ function planMember(id: MemberId, { from, to, perSlot, loads }: Comparison): Mem
   const ownMean = perSlot.get(id) ?? all;
   const before = from.has(id)
     ? {
-        ...placeOf(from, id),
+        ...shareOf(from, id),
         entries: own?.entries ?? Math.round(ownMean.entries * from.slotsReplicatedBy(id)),
         bytes: own?.bytes ?? Math.round(ownMean.bytes * from.slotsReplicatedBy(id)),
       }
     : undefined;
   const after = to.has(id)
     ? {
-        ...placeOf(to, id),
+        ...shareOf(to, id),
         entries: Math.max(0, Math.round((before?.entries ?? 0) + entries - lost.length * ownMean.entries)),
         bytes: Math.max(0, Math.round((before?.bytes ?? 0) + bytes - lost.length * ownMean.bytes)),
       }
@@ -156,18 +156,15 @@ function planMember(id: MemberId, { from, to, perSlot, loads }: Comparison): Mem
   };
 }
 
-function placeOf(ring: Ring, id: MemberId): Omit<Place, "entries" | "bytes"> {
+function shareOf(ring: Ring, id: MemberId): Omit<RingShare, "entries" | "bytes"> {
   const slotsOwned = ring.slotsOwnedBy(id);
   const all = ring.members.reduce((sum, member) => sum + ring.slotsOwnedBy(member.id), 0);
   return { slotsOwned, slotsReplicated: ring.slotsReplicatedBy(id), share: slotsOwned / all };
 }
 
-const NOTHING: PerSlot = Object.freeze({ entries: 0, bytes: 0 });
+const EMPTY_SLOT: PerSlot = Object.freeze({ entries: 0, bytes: 0 });
 
-function meansPerSlot(
-  ring: Ring,
-  loads: ReadonlyMap<MemberId, MemberLoad>,
-): ReadonlyMap<MemberId | "", PerSlot> {
+function meansPerSlot(ring: Ring, loads: ReadonlyMap<MemberId, MemberLoad>): Comparison["perSlot"] {
   const means = new Map<MemberId | "", PerSlot>();
   let [entries, bytes, slots] = [0, 0, 0];
   for (const { id } of ring.members) {
@@ -179,7 +176,7 @@ function meansPerSlot(
     bytes += load.bytes;
     slots += count;
   }
-  means.set("", slots === 0 ? NOTHING : { entries: entries / slots, bytes: bytes / slots });
+  means.set("", slots === 0 ? EMPTY_SLOT : { entries: entries / slots, bytes: bytes / slots });
   return means;
 }
 

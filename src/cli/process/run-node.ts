@@ -43,16 +43,13 @@ export async function runNode(flags: NodeFlags): Promise<void> {
 function nodeOptions(flags: NodeFlags): NodeOptions {
   const { name, listen, advertise, join, bootstrap, cluster, zone, weight } = flags;
   const { memory, replicas, write, read, valueBytesMax, leaveOnStop, logLevel } = flags;
+  const { redis, redisCluster, usersFile, deadGrace, data, snapshotEvery } = flags;
   return {
     ...{ name, listen, advertise, join, bootstrap, cluster, zone, weight },
     ...{ memory, replicas, write, read, valueBytesMax, leaveOnStop, logLevel },
-    ...{ redis: flags.redis, redisCluster: flags.redisCluster },
+    ...{ redis, redisCluster, usersFile, deadGrace, data, snapshotEvery },
     ...secretOptions(flags.secretFile),
-    usersFile: flags.usersFile,
     tls: tlsFiles(flags),
-    deadGrace: flags.deadGrace,
-    data: flags.data,
-    snapshotEvery: flags.snapshotEvery,
   };
 }
 
@@ -64,12 +61,10 @@ function secretOptions(secretFile: string | undefined): Pick<NodeOptions, "secre
 
 function tlsFiles({ tlsCert, tlsKey, tlsCa }: NodeFlags): NodeOptions["tls"] {
   if (tlsCert === undefined || tlsKey === undefined || tlsCa === undefined) return undefined;
-  for (const [flag, file] of Object.entries({
-    "--tls-cert": tlsCert,
-    "--tls-key": tlsKey,
-    "--tls-ca": tlsCa,
-  }))
-    readFile(flag, file);
+  // Fails early, with the flag's name, if a file is unreadable.
+  readFile("--tls-cert", tlsCert);
+  readFile("--tls-key", tlsKey);
+  readFile("--tls-ca", tlsCa);
   return { certFile: tlsCert, keyFile: tlsKey, caFile: tlsCa };
 }
 

@@ -1,0 +1,142 @@
+// The commands that read and write keys: get, set (in set.ts), del, incr, ttl, touch, has, keys, size, clear
+// and locate. A command that finds its key absent exits with code 1.
+import type { Command } from "commander";
+import { wallMs } from "../../io/clock.ts";
+import { type ConnectionOptions, withCache } from "../connection.ts";
+import { EXIT, QuietExit, UsageError } from "../failure.ts";
+import { finiteNumber, integer, lifetime, option, withOptions } from "../options.ts";
+import { printJson, printKey, printLine, printResult, tell, writeValue } from "../output/output.ts";
+import {
+  dataCommand,
+  given,
+  type ReadOptions,
+  type WriteOptions,
+  withReadMode,
+  withWriteMode,
+} from "./data.ts";
+import { setCommand } from "./set.ts";
+
+/** Returns the commands in the order in which `--help` lists them. */
+export function keyCommands(): Command[] {
+  return [
+    withReadMode(dataCommand("get <key>", "print a value; exit 1 when the key is absent")).action(get),
+    setCommand(),
+    withWriteMode(dataCommand("del <key...>", "delete keys; print how many existed")).action(del),
+    withOptions(withWriteMode(dataCommand("incr <key>", "add to a number; print the new one")), [
+      option("--by <number>", "how much", { parse: finiteNumber, fallback: 1 }),
+      option("--ttl <duration>", "let it expire, when this call creates it; a bare number is milliseconds", {
+        parse: lifetime,
+      }),
+    ]).action(increment),
+    withReadMode(
+      dataCommand(
+        "ttl <key>",
+        "print the milliseconds until a key expires, or none; exit 1 when it is absent",
+      ),
+    ).action(printTtl),
+    withWriteMode(dataCommand("touch <key>", "let a key expire that much from now; exit 1 when it is absent"))
+      .argument("<duration>", "30s, 5m, 2h; a bare number is milliseconds; none: it stays", (text) =>
+        text === "none" ? Number.POSITIVE_INFINITY : lifetime(text),
+      )
+      .action(touch),
+    withReadMode(dataCommand("has <key>", "print whether a key is there; exit 1 when it is not")).action(has),
+    withOptions(dataCommand("keys", "print the keys, one per line"), [
+      option("--prefix <text>", "only keys with this prefix"),
+      option("--limit <count>", "maximum number of keys", { parse: integer(1, Number.MAX_SAFE_INTEGER) }),
+    ]).action(listKeys),
+    dataCommand("size", "print about how many keys there are").action(size),
+    dataCommand("clear", "delete every key of the cluster")
+      .addOption(option("--yes", "confirm the deletion"))
+      .action(clear),
+    dataCommand("locate <key>", "print a key's slot and the nodes that keep it, owner first").action(locate),
+  ];
+}
+
+/** Prints the key's value. The JSON output includes the entry's version, for `set --if-version`. */
+function get(key: string, options: ReadOptions): Promise<void> {
+  return withCache(options, async (cache) => {
+    const entry = await cache.getEntry(key, given({ read: options.read }));
+    if (options.json) printJson({ key, found: entry !== undefined, ...entry });
+    else if (entry !== undefined) writeValue(entry.value);
+    else tell("(nil)");
+    if (entry === undefined) throw new QuietExit(EXIT.failed);
+  });
+}
+
+function del(keys: string[], options: WriteOptions): Promise<void> {
+  return withCache(options, async (cache) => {
+    const deleted = await cache.deleteMany(keys, given({ write: options.write }));
+    printResult(options, { keys, deleted }, String(deleted));
+  });
+}
+
+function increment(key: string, options: WriteOptions & { by: number; ttl?: number }): Promise<void> {
+  return withCache(options, async (cache) => {
+    const { by, ttl, write } = options;
+    const value = await cache.increment(key, by, given({ ttl, write }));
+    printResult(options, { key, value }, String(value));
+  });
+}
+
+function printTtl(key: string, options: ReadOptions): Promise<void> {
+  return withCache(options, async (cache) => {
+    const entry = await cache.getEntry(key, given({ read: options.read }));
+    const isFound = entry !== undefined;
+    const ttlMs = entry?.expiresAt === undefined ? null : Math.max(0, entry.expiresAt - wallMs());
+    if (options.json) printJson({ key, found: isFound, ...(isFound ? { ttlMs } : {}) });
+    else if (isFound) printLine(ttlMs === null ? "none" : String(Math.round(ttlMs)));
+    else tell("(nil)");
+    if (!isFound) throw new QuietExit(EXIT.failed);
+  });
+}
+
+function touch(key: string, ttl: number, options: WriteOptions): Promise<void> {
+  return withCache(options, async (cache) =>
+    reportFound(key, await cache.touch(key, ttl, given({ write: options.write })), options),
+  );
+}
+
+function has(key: string, options: ReadOptions): Promise<void> {
+  return withCache(options, async (cache) =>
+    reportFound(key, await cache.has(key, given({ read: options.read })), options),
+  );
+}
+
+function reportFound(key: string, isFound: boolean, options: ConnectionOptions): void {
+  printResult(options, { key, found: isFound }, String(isFound));
+  if (!isFound) throw new QuietExit(EXIT.failed);
+}
+
+/** Prints one key per line, in no particular order. With `--json`, each line is a JSON string. */
+function listKeys(options: ConnectionOptions & { prefix?: string; limit?: number }): Promise<void> {
+  return withCache(options, async (cache) => {
+    let left = options.limit ?? Number.POSITIVE_INFINITY;
+    for await (const key of cache.keys(given({ prefix: options.prefix }))) {
+      if (options.json) printJson(key);
+      else printKey(key);
+      if (--left <= 0) break;
+    }
+  });
+}
+
+function size(options: ConnectionOptions): Promise<void> {
+  return withCache(options, async (cache) => {
+    const keys = await cache.size();
+    printResult(options, { keys }, String(keys));
+  });
+}
+
+async function clear(options: ConnectionOptions & { yes?: boolean }): Promise<void> {
+  if (!options.yes) throw new UsageError("clear deletes every key of the cluster: say --yes to do it");
+  await withCache(options, async (cache) => {
+    await cache.clear();
+    printResult(options, { cleared: true }, "OK");
+  });
+}
+
+function locate(key: string, options: ConnectionOptions): Promise<void> {
+  return withCache(options, async (cache) => {
+    const { slot, replicas } = await cache.locate(key);
+    printResult(options, { key, slot, replicas }, `slot ${slot}  nodes ${replicas.join(", ")}`);
+  });
+}
