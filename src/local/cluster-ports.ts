@@ -19,15 +19,8 @@ export function portsFrom(basePort: number | undefined, count: number): number[]
  */
 export async function choosePorts(
   flag: "--port" | "--redis-port",
-  options: {
-    /** The first one, the others follow; 0 for any free ones. */
-    readonly basePort: number;
-    readonly count: number;
-    /** Ports to exclude when `basePort` is 0. */
-    readonly besides: readonly number[];
-  },
+  { basePort, count, besides }: { basePort: number; count: number; besides: readonly number[] },
 ): Promise<number[]> {
-  const { basePort, count, besides } = options;
   if (basePort === 0) return findFreePorts(count, besides);
   if (basePort + count - 1 > PORT_MAX) {
     throw new LocalClusterError(

@@ -14,15 +14,9 @@ const handedOut = new Set<number>();
 
 /** Whether 127.0.0.1 has this port free now. */
 export async function isPortFree(port: number): Promise<boolean> {
-  const server = createServer();
-  try {
-    await listen(server, port);
-    return true;
-  } catch {
-    return false;
-  } finally {
-    server.close();
-  }
+  const server = await tryListen(port);
+  server?.close();
+  return server !== undefined;
 }
 
 /**
@@ -39,14 +33,10 @@ export async function findFreePorts(count: number, besides: readonly number[] = 
     for (let attempt = 0; ports.length < count && attempt < ATTEMPTS_MAX; attempt++) {
       const port = PORT_MIN + (process.pid % PARTS) * PART_SIZE + Math.floor(Math.random() * PART_SIZE);
       if (handedOut.has(port) || besides.includes(port)) continue;
-      const server = createServer();
-      try {
-        await listen(server, port);
-        servers.push(server);
-        ports.push(port);
-      } catch {
-        // Taken: try another.
-      }
+      const server = await tryListen(port);
+      if (server === undefined) continue;
+      servers.push(server);
+      ports.push(port);
     }
   } finally {
     for (const server of servers) server.close();
@@ -57,9 +47,11 @@ export async function findFreePorts(count: number, besides: readonly number[] = 
   return ports;
 }
 
-function listen(server: Server, port: number): Promise<void> {
-  return new Promise((resolve, reject) => {
+/** Returns a server that listens on the port, or `undefined` if the port cannot be bound. */
+function tryListen(port: number): Promise<Server | undefined> {
+  const server = createServer();
+  return new Promise<Server>((resolve, reject) => {
     server.once("error", reject);
-    server.listen({ port, host: "127.0.0.1", exclusive: true }, resolve);
-  });
+    server.listen({ port, host: "127.0.0.1", exclusive: true }, () => resolve(server));
+  }).catch(() => undefined);
 }

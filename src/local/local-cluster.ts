@@ -70,6 +70,13 @@ export interface LocalClusterOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** How to wait for a node that joins a running cluster. */
+interface JoinOptions {
+  readonly onProgress?: (line: string) => void;
+  /** @default 90000; longer for more than five nodes */
+  readonly timeoutMs?: number;
+}
+
 /** One node and its current process state. */
 export interface LocalNode {
   readonly name: string;
@@ -84,7 +91,7 @@ export interface LocalNode {
 /** Time limit for a node to become ready. A loaded machine needs a few seconds. */
 const READY_TIMEOUT_MS = 30_000;
 /** Above this many nodes, timeouts grow in proportion, because the nodes share the CPUs. */
-const NODES_QUICK = 5;
+const TIMEOUT_SCALE_NODES = 5;
 /** A joining node may have to wait for a dead node's eviction, which takes a minute by default. */
 const JOIN_TIMEOUT_MS = 90_000;
 /** The system needs a moment to release the port of a killed process. */
@@ -184,11 +191,14 @@ export class LocalCluster {
     return (this.#read()?.nodes ?? []).map(describeNode);
   }
 
-  /** Where the clients find the cluster: every node's address. */
+  runningNodes(): LocalNode[] {
+    return this.nodes().filter((node) => node.state === "running");
+  }
+
+  /** Returns the URL that clients connect to, with the address of every node. */
   url(): string {
-    return `ringhold://${this.nodes()
-      .map((node) => node.address)
-      .join(",")}`;
+    const addresses = this.nodes().map((node) => node.address);
+    return `ringhold://${addresses.join(",")}`;
   }
 
   /** Returns the options for HTTP requests to its nodes. */
@@ -205,11 +215,6 @@ export class LocalCluster {
     return secrets.length === 0 ? undefined : secrets;
   }
 
-  /** Whether the nodes end when another process does. */
-  isDetached(): boolean {
-    return this.#read()?.owner === undefined;
-  }
-
   /** The file the node's output goes to. */
   logFile(name: string): string {
     return this.#directory.logFile(name);
@@ -217,12 +222,12 @@ export class LocalCluster {
 
   /** Returns the node's status. @throws {Error} when it does not answer */
   async status(name: string): Promise<NodeStatus> {
-    return fetchNodeStatus(this.#demandNode(name).address, this.http());
+    return fetchNodeStatus(findNode(this.nodes(), name).address, this.http());
   }
 
   /** Returns the status of every running node that answers, by name. */
   async statuses(): Promise<Map<string, NodeStatus>> {
-    const running = this.nodes().filter((node) => node.state === "running");
+    const running = this.runningNodes();
     const answers = await Promise.allSettled(running.map((node) => this.status(node.name)));
     const statuses = new Map<string, NodeStatus>();
     for (const [index, answer] of answers.entries()) {
@@ -260,16 +265,16 @@ export class LocalCluster {
       readonly signal?: AbortSignal | undefined;
     } = {},
   ): Promise<void> {
-    const { address } = this.#demandNode(name);
+    const { address } = findNode(this.nodes(), name);
     let waitsFor = "";
-    const look = async (): Promise<boolean> => {
+    const isReady = async (): Promise<boolean> => {
       const unready = await this.#notReadyReason(name, address);
       if (unready !== waitsFor && unready.includes("WAITING to join"))
         options.onProgress?.(`${name} ${unready}`);
       waitsFor = unready;
       return unready === "";
     };
-    await waitFor(look, {
+    await waitFor(isReady, {
       what: `${name} to be ready`,
       timeoutMs: options.timeoutMs ?? this.#scaledTimeoutMs(READY_TIMEOUT_MS),
       // Polling costs the nodes CPU time, so poll larger clusters less often.
@@ -283,43 +288,35 @@ export class LocalCluster {
    * Waits until all running nodes but itself say that the member is dead, or out of the ring. Returns the
    * milliseconds it took.
    */
-  async untilDead(name: string, options: { readonly timeoutMs?: number } = {}): Promise<number> {
+  async untilDead(name: string): Promise<number> {
     const startMs = monotonicMs();
     await waitFor(
       async () => {
         const statuses = [...(await this.statuses())].filter(([other]) => other !== name);
         return statuses.length > 0 && statuses.every(([, status]) => isGoneFor(status, name));
       },
-      { what: `all nodes to see that ${name} is dead`, timeoutMs: options.timeoutMs ?? 30_000 },
+      { what: `all nodes to see that ${name} is dead`, timeoutMs: 30_000 },
     );
     return monotonicMs() - startMs;
   }
 
   /** The name that {@link add} gives. */
   nextName(): string {
-    return `node-${1 + Math.max(0, ...this.#demand().nodes.map((node) => numberOf(node.name)))}`;
+    return `node-${1 + Math.max(0, ...this.#readOrThrow().nodes.map((node) => numberOf(node.name)))}`;
   }
 
   /** Starts one more node under the next free name and waits until it is ready. */
-  async add(
-    options: {
-      readonly onProgress?: (line: string) => void;
-      /** As in {@link LocalClusterOptions}. @default loopback */
-      readonly place?: NodePlace;
-      /** @default 90000; longer for more than five nodes */
-      readonly timeoutMs?: number;
-    } = {},
-  ): Promise<LocalNode> {
+  async add(options: JoinOptions & { readonly place?: NodePlace } = {}): Promise<LocalNode> {
     const entry = await this.#reserve(options.place);
     try {
       this.#spawn(entry);
       await this.#untilJoined(entry.name, options);
     } catch (error) {
-      await this.#end(entry.name, STOP_TIMEOUT_MS);
+      await this.stopNode(entry.name);
       this.#forget(entry.name);
       throw error;
     }
-    return this.#demandNode(entry.name);
+    return findNode(this.nodes(), entry.name);
   }
 
   /**
@@ -327,13 +324,15 @@ export class LocalCluster {
    * told to evict it.
    */
   async remove(name: string): Promise<void> {
-    const node = this.#demandNode(name);
+    const node = findNode(this.nodes(), name);
     if (node.state === "paused") this.resume(name);
     if (node.state === "gone") {
-      const other = this.#demandLiving(name);
+      const [other] = this.runningNodes();
+      if (other === undefined)
+        throw new LocalClusterError(`No other node is running that could evict ${name}`);
       await sendCommand(other.address, { command: "evict", member: name, secret: this.secrets() });
     } else {
-      if (livingNodes(this.#demand()).length === 1) {
+      if (livingNodes(this.#readOrThrow()).length === 1) {
         throw new LocalClusterError(
           `${name} is the last node, so no other can take its slots: use \`ringhold cluster stop\``,
         );
@@ -364,28 +363,32 @@ export class LocalCluster {
     this.#signal(name, "SIGCONT");
   }
 
-  /** Stops the node so that it can come back under the same name (SIGTERM), and waits until it has ended. */
+  /** Stops the node with SIGTERM, then SIGKILL after a timeout. The node can be restarted later. */
   async stopNode(name: string): Promise<void> {
-    await this.#end(name, STOP_TIMEOUT_MS);
+    const state = this.#read();
+    const entry = state?.nodes.find((node) => node.name === name);
+    if (entry?.process === undefined) return;
+    const timeoutMs = STOP_TIMEOUT_MS + (state?.dataDirectory === undefined ? 0 : SNAPSHOT_TIMEOUT_MS);
+    const { process: identity } = entry;
+    const isGone = () => processState(identity) === "gone";
+    // A paused process handles SIGTERM only after it is resumed.
+    if (processState(identity) === "paused") signalProcess(identity, "SIGCONT");
+    if (!signalProcess(identity, "SIGTERM")) return;
+    try {
+      await waitFor(isGone, { what: `${name} to stop`, timeoutMs, intervalMs: 10 });
+    } catch {
+      signalProcess(identity, "SIGKILL");
+      await waitFor(isGone, { what: `${name} to be gone`, intervalMs: 10 });
+    }
   }
 
   /**
    * Stops the node if it runs, starts it under the same name and port, and waits until it is ready. The
    * timeout is that of {@link add}, because a node that was evicted meanwhile joins again.
    */
-  async restart(
-    name: string,
-    options: {
-      readonly onProgress?: (line: string) => void;
-      /** As in {@link LocalClusterOptions}. @default as before */
-      readonly command?: string;
-      /** As for {@link add}. */
-      readonly timeoutMs?: number;
-    } = {},
-  ): Promise<void> {
-    await this.#end(name, STOP_TIMEOUT_MS);
-    const known = this.#demand().nodes.find((node) => node.name === name);
-    if (known === undefined) throw unknownNode(name, this.nodes());
+  async restart(name: string, options: JoinOptions & { readonly command?: string } = {}): Promise<void> {
+    await this.stopNode(name);
+    const known = findNode(this.#readOrThrow().nodes, name);
     const entry = { ...known, command: options.command ?? known.command };
     await waitFor(() => entry.place !== undefined || isPortFree(entry.port), {
       what: `port ${entry.port} to be free`,
@@ -402,7 +405,7 @@ export class LocalCluster {
    * Stops all nodes, by force those that take too long, and forgets the cluster. The logs stay. Idempotent.
    */
   async stop(): Promise<void> {
-    await Promise.all(this.nodes().map((node) => this.#end(node.name, STOP_TIMEOUT_MS)));
+    await Promise.all(this.nodes().map((node) => this.stopNode(node.name)));
     if (this.#read() !== undefined) this.#directory.clear();
   }
 
@@ -424,7 +427,7 @@ export class LocalCluster {
   }
 
   /** Like {@link #read}. @throws {LocalClusterError} if the cluster was stopped or replaced */
-  #demand(): ClusterState {
+  #readOrThrow(): ClusterState {
     return this.#checked(this.#directory.demand());
   }
 
@@ -447,7 +450,7 @@ export class LocalCluster {
    */
   async #reserve(place: NodePlace | undefined): Promise<NodeEntry> {
     for (;;) {
-      const state = this.#demand();
+      const state = this.#readOrThrow();
       const taken = state.nodes.flatMap(portsOf);
       const isBasePort = place !== undefined && state.basePort !== 0;
       const port = isBasePort ? state.basePort : await nextPort(state, "port", taken);
@@ -474,61 +477,41 @@ export class LocalCluster {
     readonly timeoutMs: number | undefined;
     readonly signal: AbortSignal | undefined;
   }): Promise<void> {
-    const { nodes, dataDirectory } = this.#demand();
+    const { nodes, dataDirectory } = this.#readOrThrow();
     const [founder, ...others] = nodes;
     const all = nodes.map(addressOf);
     const isTogether = dataDirectory !== undefined && others.length > 0;
-    this.#spawn(founder!, { seeds: isTogether ? all : [] });
-    for (const node of others) this.#spawn(node, { seeds: isTogether ? all : [addressOf(founder!)] });
+    this.#spawn(founder!, isTogether ? all : []);
+    for (const node of others) this.#spawn(node, isTogether ? all : [addressOf(founder!)]);
     // Wait for one node at a time: they become ready together, and polling all at once would slow them down.
     for (const node of nodes) await this.untilReady(node.name, waitOptions);
   }
 
-  #untilJoined(
-    name: string,
-    {
-      timeoutMs = this.#scaledTimeoutMs(JOIN_TIMEOUT_MS),
-      onProgress,
-    }: { readonly timeoutMs?: number; readonly onProgress?: (line: string) => void },
-  ): Promise<void> {
+  #untilJoined(name: string, options: JoinOptions): Promise<void> {
+    const { timeoutMs = this.#scaledTimeoutMs(JOIN_TIMEOUT_MS), onProgress } = options;
     return this.untilReady(name, { timeoutMs, onProgress });
   }
 
-  #scaledTimeoutMs(quickMs: number): number {
-    return quickMs * Math.max(1, this.nodes().length / NODES_QUICK);
+  #scaledTimeoutMs(baseMs: number): number {
+    return baseMs * Math.max(1, this.nodes().length / TIMEOUT_SCALE_NODES);
   }
 
   /**
    * Starts the node's process. Without `seeds` it joins the running nodes, or bootstraps if there are none.
    */
-  #spawn(entry: NodeEntry, options: { readonly seeds?: readonly string[] } = {}): void {
-    const state = this.#demand();
+  #spawn(entry: NodeEntry, givenSeeds?: readonly string[]): void {
+    const state = this.#readOrThrow();
     const running = livingNodes(state).filter((node) => node.name !== entry.name);
-    const seeds = options.seeds ?? running.map(addressOf);
+    const seeds = givenSeeds ?? running.map(addressOf);
     const log = openSync(this.#directory.logFile(entry.name), "a");
     try {
       const { launcher = [], environment = {} } = entry.place ?? {};
       const [program, ...words] = [...launcher, process.execPath];
-      const child = spawn(
-        program!,
-        [
-          ...words,
-          entry.command ?? commandFile(),
-          "node",
-          ...["--name", entry.name, "--listen", addressOf(entry)],
-          ...(entry.redisPort === undefined ? [] : ["--redis", redisAddressOf(entry)]),
-          ...(seeds.length === 0 ? ["--bootstrap"] : ["--join", seeds.join(",")]),
-          ...(state.secretFile === undefined ? [] : ["--secret-file", state.secretFile]),
-          ...(state.dataDirectory === undefined ? [] : ["--data", join(state.dataDirectory, entry.name)]),
-          ...(state.owner === undefined ? [] : ["--owner-pid", String(state.owner.pid)]),
-          ...state.nodeArguments,
-        ],
-        {
-          stdio: ["ignore", log, log],
-          detached: state.owner === undefined,
-          env: { ...nodeEnvironment(), ...environment },
-        },
-      );
+      const child = spawn(program!, [...words, ...nodeArguments(state, entry, seeds)], {
+        stdio: ["ignore", log, log],
+        detached: state.owner === undefined,
+        env: { ...nodeEnvironment(), ...environment },
+      });
       // A process that could not be started has no pid; the wait for readiness then finds it gone.
       child.on("error", () => {});
       child.unref();
@@ -554,7 +537,7 @@ export class LocalCluster {
 
   /** Returns a line for each running node that does not report SAFE. */
   async #unsafeNodes(): Promise<string[]> {
-    const running = this.nodes().filter((node) => node.state === "running");
+    const running = this.runningNodes();
     const answers = await Promise.allSettled(running.map((node) => askNode(node.address, "/safez")));
     return answers.flatMap((answer, index) => {
       const name = running[index]!.name;
@@ -563,28 +546,8 @@ export class LocalCluster {
     });
   }
 
-  /** Ends the node's process: SIGTERM, and SIGKILL for one that does not end in time. */
-  async #end(name: string, timeoutMs: number): Promise<void> {
-    const state = this.#read();
-    const entry = state?.nodes.find((node) => node.name === name);
-    if (entry?.process === undefined) return;
-    const snapshotMs = state?.dataDirectory === undefined ? 0 : SNAPSHOT_TIMEOUT_MS;
-    const { process: identity } = entry;
-    const isGone = () => processState(identity) === "gone";
-    // A paused process handles SIGTERM only after it is resumed.
-    if (processState(identity) === "paused") signalProcess(identity, "SIGCONT");
-    if (!signalProcess(identity, "SIGTERM")) return;
-    try {
-      await waitFor(isGone, { what: `${name} to stop`, timeoutMs: timeoutMs + snapshotMs, intervalMs: 10 });
-    } catch {
-      signalProcess(identity, "SIGKILL");
-      await waitFor(isGone, { what: `${name} to be gone`, intervalMs: 10 });
-    }
-  }
-
   #signal(name: string, signal: NodeJS.Signals): void {
-    const entry = this.#demand().nodes.find((node) => node.name === name);
-    if (entry === undefined) throw unknownNode(name, this.nodes());
+    const entry = findNode(this.#readOrThrow().nodes, name);
     if (entry.process === undefined || !signalProcess(entry.process, signal)) {
       throw new LocalClusterError(
         `${name} is not running: start it with \`ringhold cluster restart ${name}\`. Its log ends with: ${lastLine(this.logFile(name))}`,
@@ -596,23 +559,21 @@ export class LocalCluster {
     return this.nodes().find((node) => node.name === name)?.state ?? "gone";
   }
 
-  #demandNode(name: string): LocalNode {
-    const nodes = this.nodes();
-    const node = nodes.find((candidate) => candidate.name === name);
-    if (node === undefined) throw unknownNode(name, nodes);
-    return node;
-  }
-
-  #demandLiving(besides: string): LocalNode {
-    const living = this.nodes().find((node) => node.name !== besides && node.state === "running");
-    if (living === undefined)
-      throw new LocalClusterError(`No other node is running that could evict ${besides}`);
-    return living;
-  }
-
   #forget(name: string): void {
     this.#update((now) => ({ ...now, nodes: now.nodes.filter((node) => node.name !== name) }));
   }
+}
+
+function nodeArguments(state: ClusterState, entry: NodeEntry, seeds: readonly string[]): string[] {
+  return [
+    ...[entry.command ?? commandFile(), "node", "--name", entry.name, "--listen", addressOf(entry)],
+    ...(entry.redisPort === undefined ? [] : ["--redis", redisAddressOf(entry)]),
+    ...(seeds.length === 0 ? ["--bootstrap"] : ["--join", seeds.join(",")]),
+    ...(state.secretFile === undefined ? [] : ["--secret-file", state.secretFile]),
+    ...(state.dataDirectory === undefined ? [] : ["--data", join(state.dataDirectory, entry.name)]),
+    ...(state.owner === undefined ? [] : ["--owner-pid", String(state.owner.pid)]),
+    ...state.nodeArguments,
+  ];
 }
 
 /**
@@ -620,8 +581,8 @@ export class LocalCluster {
  * dropped, except the secret. npm's lifecycle variables are dropped so that a node does not exit with npx.
  */
 function nodeEnvironment(): NodeJS.ProcessEnv {
-  const isForUs = (name: string) => name.startsWith("RINGHOLD_") || name.startsWith("npm_lifecycle_");
-  const kept = Object.entries(process.env).filter(([name]) => !isForUs(name) || name === "RINGHOLD_SECRET");
+  const isDropped = (name: string) => name.startsWith("RINGHOLD_") || name.startsWith("npm_lifecycle_");
+  const kept = Object.entries(process.env).filter(([name]) => !isDropped(name) || name === "RINGHOLD_SECRET");
   return Object.fromEntries(kept);
 }
 
@@ -640,9 +601,11 @@ function replaceStale(directory: StateDirectory, onProgress: LocalClusterOptions
   directory.clear();
 }
 
-function unknownNode(name: string, nodes: readonly LocalNode[]): LocalClusterError {
+function findNode<Node extends { readonly name: string }>(nodes: readonly Node[], name: string): Node {
+  const found = nodes.find((node) => node.name === name);
+  if (found !== undefined) return found;
   const names = nodes.map((node) => node.name).join(", ");
-  return new LocalClusterError(`There is no node ${name} in this cluster: it has ${names}`);
+  throw new LocalClusterError(`There is no node ${name} in this cluster: it has ${names}`);
 }
 
 function describeNode(entry: NodeEntry): LocalNode {
@@ -667,12 +630,7 @@ function numberOf(name: string): number {
 
 function isGoneFor(status: NodeStatus, name: string): boolean {
   const member = status.members.find((candidate) => candidate.id === name);
-  return (
-    member === undefined ||
-    member.liveness === "dead" ||
-    member.ringState === "left" ||
-    member.ringState === "evicted"
-  );
+  return member === undefined || member.liveness === "dead" || ["left", "evicted"].includes(member.ringState);
 }
 
 function lastLine(file: string): string {

@@ -13,14 +13,7 @@ export interface NodeHttpOptions {
   /** @default none: a holder of the cluster's secret */
   readonly user?: string | undefined;
   /** Where the cluster's links are TLS: certificates in PEM. `{}` trusts the authorities that Node trusts. */
-  readonly tls?: NodeHttpTls | undefined;
-}
-
-/** In PEM. */
-export interface NodeHttpTls {
-  readonly ca?: string;
-  readonly cert?: string;
-  readonly key?: string;
+  readonly tls?: { readonly ca?: string; readonly cert?: string; readonly key?: string } | undefined;
 }
 
 /** An answer, whatever its status. */
@@ -99,11 +92,7 @@ async function readBody(incoming: IncomingMessage): Promise<string> {
 }
 
 function authorization(secret: string, user: string | undefined): string {
-  if (user === undefined) return `Bearer ${latin1OfUtf8(secret)}`;
+  // Node sends header values as Latin-1, so this conversion puts the secret's UTF-8 bytes on the wire.
+  if (user === undefined) return `Bearer ${Buffer.from(secret, "utf8").toString("latin1")}`;
   return `Basic ${Buffer.from(`${user}:${secret}`, "utf8").toString("base64")}`;
-}
-
-/** Header values travel as Latin-1: so written, the bytes on the wire are the secret's UTF-8 bytes. */
-function latin1OfUtf8(text: string): string {
-  return Buffer.from(text, "utf8").toString("latin1");
 }

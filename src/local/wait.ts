@@ -17,19 +17,19 @@ export interface WaitOptions {
 }
 
 /**
- * Polls `look` until it returns something other than `undefined` or `false`, and returns that.
+ * Polls `check` until it returns something other than `undefined` or `false`, and returns that.
  *
- * @throws {Error} on timeout, naming what was awaited; `signal.reason` when aborted; any error of `look`
+ * @throws {Error} on timeout, naming what was awaited; `signal.reason` when aborted; any error of `check`
  */
 export async function waitFor<T>(
-  look: () => Promise<T | undefined | false> | T | undefined | false,
+  check: () => Promise<T | undefined | false> | T | undefined | false,
   options: WaitOptions,
 ): Promise<T> {
   const timeoutMs = options.timeoutMs ?? 30_000;
   const endMs = monotonicMs() + timeoutMs;
   for (;;) {
     options.signal?.throwIfAborted();
-    const seen = await look();
+    const seen = await check();
     if (seen !== undefined && seen !== false) return seen;
     if (monotonicMs() >= endMs) {
       const facts = options.explain?.() ?? "";
