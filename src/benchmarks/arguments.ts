@@ -47,3 +47,10 @@ export function wholeFrom1(name: string, given: string, max = Number.MAX_SAFE_IN
   const upTo = max === Number.MAX_SAFE_INTEGER ? "on" : `to ${max}`;
   throw new Error(`--${name} must be a whole number from 1 ${upTo}, received ${given}`);
 }
+
+/** Returns `given` if it is one of the `known` values. @throws {Error} naming the option */
+export function oneOf<T extends string>(name: string, given: string, known: readonly T[]): T {
+  const found = known.find((each) => each === given);
+  if (found === undefined) throw new Error(`--${name} must be one of ${known.join(", ")}, received ${given}`);
+  return found;
+}

@@ -8,7 +8,7 @@
 
 import { parseArgs } from "node:util";
 import { parseSeeds } from "../base/address.ts";
-import { above0, from0, runBenchmark, wholeFrom1 } from "./arguments.ts";
+import { above0, from0, oneOf, runBenchmark, wholeFrom1 } from "./arguments.ts";
 import { runApart } from "./load/client-process.ts";
 import { CLIENT_NAMES, type ClientName, OPERATIONS, type Operation } from "./load/target.ts";
 import type { Work } from "./load/work.ts";
@@ -43,12 +43,6 @@ interface Settings {
   /** `host:port` texts; `undefined` for a fresh cluster. */
   readonly servers: readonly string[] | undefined;
   readonly isJson: boolean;
-}
-
-function oneOf<T extends string>(name: string, given: string, known: readonly T[]): T {
-  const found = known.find((each) => each === given);
-  if (found === undefined) throw new Error(`--${name} must be one of ${known.join(", ")}, received ${given}`);
-  return found;
 }
 
 function readSettings(args: readonly string[]): Settings | undefined {

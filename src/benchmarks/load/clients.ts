@@ -27,18 +27,15 @@ export async function openTarget(spec: TargetSpec): Promise<Target> {
 
 /** Whether the client's package is installed. */
 export function hasClient(client: TargetSpec["client"]): boolean {
+  if (client === "null" || client === "ringhold") return true;
   const packages = {
-    null: "",
-    ringhold: "",
     ioredis: "ioredis6",
     "ioredis+auto": "ioredis6",
     "node-redis": "redis6",
     memjs: "memjs",
   };
-  const name = packages[client];
-  if (name === "") return true;
   try {
-    require.resolve(name);
+    require.resolve(packages[client]);
     return true;
   } catch {
     return false;
@@ -84,13 +81,29 @@ async function openRinghold({ addresses, write, timeoutMs }: TargetSpec): Promis
   };
 }
 
-/** The part of ioredis that is used. */
-interface Ioredis {
+/** The methods that ioredis and node-redis have in common. */
+interface RedisClient {
   get(key: string): Promise<string | null>;
   set(key: string, value: string): Promise<unknown>;
+  on(event: "error", listener: (error: Error) => void): void;
+}
+
+function redisCalls(cluster: RedisClient): Omit<Target, "close"> {
+  return {
+    get: (key) => cluster.get(key),
+    set: (key, value) => cluster.set(key, value),
+    getMany: (keys) => Promise.all(keys.map((key) => cluster.get(key))),
+    setMany: (entries) => Promise.all(entries.map(([key, value]) => cluster.set(key, value))),
+  };
+}
+
+/** The part of ioredis that is used. */
+export interface Ioredis extends RedisClient {
+  readonly slots: readonly (readonly string[])[];
+  del(key: string): Promise<number>;
+  incr(key: string): Promise<number>;
   disconnect(): void;
   once(event: "ready", listener: () => void): void;
-  on(event: "error", listener: (error: Error) => void): void;
   nodes(role: "master"): readonly { pipeline(): IoredisPipeline; options: { host: string; port: number } }[];
 }
 interface IoredisPipeline {
@@ -99,25 +112,25 @@ interface IoredisPipeline {
   exec(): Promise<unknown>;
 }
 interface IoredisModule {
-  readonly Cluster: new (
-    nodes: readonly { host: string; port: number }[],
-    options: Record<string, unknown>,
-  ) => Ioredis & { slots: readonly (readonly string[])[] };
+  readonly Cluster: new (nodes: readonly { host: string; port: number }[], options: object) => Ioredis;
+}
+
+/** Connects ioredis to a Redis Cluster, and resolves when the client is ready. */
+export async function connectIoredis(addresses: readonly string[], options: object): Promise<Ioredis> {
+  const { Cluster } = require("ioredis6") as IoredisModule;
+  const cluster = new Cluster(hostsOf(addresses), options);
+  cluster.on("error", () => {});
+  await new Promise<void>((resolve) => cluster.once("ready", resolve));
+  return cluster;
 }
 
 async function openIoredis({ client, addresses, timeoutMs }: TargetSpec): Promise<Target> {
-  const { Cluster } = require("ioredis6") as IoredisModule;
-  const cluster = new Cluster(hostsOf(addresses), {
+  const cluster = await connectIoredis(addresses, {
     enableAutoPipelining: client === "ioredis+auto",
     ...(timeoutMs === undefined ? {} : { redisOptions: { commandTimeout: timeoutMs } }),
   });
-  cluster.on("error", () => {});
-  await new Promise<void>((resolve) => cluster.once("ready", resolve));
   return {
-    get: (key) => cluster.get(key),
-    set: (key, value) => cluster.set(key, value),
-    getMany: (keys) => Promise.all(keys.map((key) => cluster.get(key))),
-    setMany: (entries) => Promise.all(entries.map(([key, value]) => cluster.set(key, value))),
+    ...redisCalls(cluster),
     // Pipelines SET and WAIT to the key's master in one round trip, the fastest way with ioredis.
     setAndWait(key, value) {
       const [address] = cluster.slots[slotOfKey(key)] ?? [];
@@ -131,12 +144,9 @@ async function openIoredis({ client, addresses, timeoutMs }: TargetSpec): Promis
   };
 }
 
-interface NodeRedis {
+interface NodeRedis extends RedisClient {
   connect(): Promise<unknown>;
-  get(key: string): Promise<string | null>;
-  set(key: string, value: string): Promise<unknown>;
   destroy(): void;
-  on(event: "error", listener: (error: Error) => void): void;
 }
 interface NodeRedisModule {
   createCluster(options: { rootNodes: readonly { url: string }[] }): NodeRedis;
@@ -147,13 +157,7 @@ async function openNodeRedis({ addresses }: TargetSpec): Promise<Target> {
   const cluster = createCluster({ rootNodes: addresses.map((address) => ({ url: `redis://${address}` })) });
   cluster.on("error", () => {});
   await cluster.connect();
-  return {
-    get: (key) => cluster.get(key),
-    set: (key, value) => cluster.set(key, value),
-    getMany: (keys) => Promise.all(keys.map((key) => cluster.get(key))),
-    setMany: (entries) => Promise.all(entries.map(([key, value]) => cluster.set(key, value))),
-    close: async () => cluster.destroy(),
-  };
+  return { ...redisCalls(cluster), close: async () => cluster.destroy() };
 }
 
 interface Memjs {

@@ -186,9 +186,9 @@ class Run {
         if (open < IN_FLIGHT_MAX) void makeCall(dueMs);
         else this.wrong++;
       }
-      await turn();
+      await nextLoopTurn();
     }
-    while (open > 0) await turn();
+    while (open > 0) await nextLoopTurn();
   }
 
   /** Makes one call and checks what came back by its length. */
@@ -233,6 +233,6 @@ function textOf(bytes: number): string {
   return "abcdefghij".repeat(Math.ceil(bytes / 10)).slice(0, bytes);
 }
 
-function turn(): Promise<void> {
+function nextLoopTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

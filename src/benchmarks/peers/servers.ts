@@ -67,24 +67,15 @@ export async function startRedisCluster(
   const directory = mkdtempSync(join(tmpdir(), "redis-bench-"));
   const ports = await findFreePorts(2 * count);
   const clientPorts = ports.slice(0, count);
+  const replication = ["--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0"];
   const startOne = (port: number, index: number) =>
-    spawn(
-      "redis-server",
-      [
-        ...["--port", `${port}`, "--bind", "127.0.0.1", "--dir", directory],
-        ...["--cluster-enabled", "yes", "--cluster-port", `${ports[count + index]}`],
-        ...["--cluster-config-file", `nodes-${port}.conf`, "--save", "", "--appendonly", "no"],
-        ...["--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0"],
-        ...config,
-      ],
-      { stdio: "ignore" },
-    );
+    spawnRedisClusterNode({ port, busPort: ports[count + index]!, directory }, [...replication, ...config]);
   const children = clientPorts.map(startOne);
   const addresses = clientPorts.map((port) => `127.0.0.1:${port}`);
   const servers = {
     addresses,
     pids: pidsOf(children),
-    stop: () => stopAll(children, directory),
+    stop: () => killAll(children, directory),
     async end(index: number, signal: NodeJS.Signals) {
       children[index]!.kill(signal);
       await once(children[index]!, "exit");
@@ -96,15 +87,8 @@ export async function startRedisCluster(
   };
   try {
     await Promise.all(clientPorts.map(untilListening));
-    const flags = [
-      "--cluster",
-      "create",
-      ...addresses,
-      "--cluster-replicas",
-      `${replicasEach}`,
-      "--cluster-yes",
-    ];
-    execFileSync("redis-cli", flags, { stdio: "ignore", timeout: 60_000 });
+    const flags = ["--cluster", "create", ...addresses, "--cluster-replicas", `${replicasEach}`];
+    execFileSync("redis-cli", [...flags, "--cluster-yes"], { stdio: "ignore", timeout: 60_000 });
     await waitFor(() => clientPorts.every((port) => isRedisReady(port, replicasEach)), {
       what: "the Redis Cluster to be ready",
       timeoutMs: 30_000,
@@ -115,6 +99,19 @@ export async function startRedisCluster(
     throw error;
   }
   return servers;
+}
+
+/** Starts one `redis-server` in cluster mode, without persistence. */
+export function spawnRedisClusterNode(
+  { port, busPort, directory }: { port: number; busPort: number; directory: string },
+  config: readonly string[] = [],
+): ChildProcess {
+  const flags = [
+    ...["--port", `${port}`, "--bind", "127.0.0.1", "--dir", directory],
+    ...["--cluster-enabled", "yes", "--cluster-port", `${busPort}`],
+    ...["--cluster-config-file", `nodes-${port}.conf`, "--save", "", "--appendonly", "no"],
+  ];
+  return spawn("redis-server", [...flags, ...config], { stdio: "ignore" });
 }
 
 function isRedisReady(port: number, replicasEach: number): boolean {
@@ -145,7 +142,7 @@ async function startEach(
   return {
     addresses: ports.map((port) => `127.0.0.1:${port}`),
     pids: pidsOf(children),
-    stop: () => stopAll(children, undefined),
+    stop: () => killAll(children),
   };
 }
 
@@ -166,16 +163,11 @@ function pidsOf(children: readonly ChildProcess[]): number[] {
   return children.flatMap(({ pid }) => (pid === undefined ? [] : [pid]));
 }
 
-async function stopAll(children: readonly ChildProcess[], directory: string | undefined): Promise<void> {
-  await Promise.all(
-    children.map(
-      (child) =>
-        new Promise<void>((resolve) => {
-          if (child.exitCode !== null || child.signalCode !== null) return resolve();
-          child.once("exit", () => resolve());
-          child.kill("SIGKILL");
-        }),
-    ),
-  );
+/** Kills the processes with SIGKILL, waits until they have exited, and removes `directory` if given. */
+export async function killAll(children: readonly ChildProcess[], directory?: string): Promise<void> {
+  const running = children.filter((child) => child.exitCode === null && child.signalCode === null);
+  const exits = running.map((child) => new Promise((resolve) => child.once("exit", resolve)));
+  for (const child of running) child.kill("SIGKILL");
+  await Promise.all(exits);
   if (directory !== undefined) rmSync(directory, { recursive: true, force: true });
 }

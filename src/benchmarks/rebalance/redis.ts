@@ -1,42 +1,37 @@
 // Redis Cluster as the benchmark's subject: masters without replicas or persistence, rebalanced by
 // `redis-cli --cluster` and called through ioredis. Servers and tool run with their default settings.
 
-import { type ChildProcess, execFile, spawn } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { createRequire } from "node:module";
+import { type ChildProcess, execFile } from "node:child_process";
+import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { findFreePorts } from "../../local/free-port.ts";
 import { waitFor } from "../../local/wait.ts";
+import { connectIoredis, hasClient, type Ioredis } from "../load/clients.ts";
+import { killAll, spawnRedisClusterNode, versionOf } from "../peers/servers.ts";
 import type { LoadTarget } from "../traffic/load.ts";
 import type { Moved, Step, Subject, SubjectOptions } from "./subject.ts";
 
 const run = promisify(execFile);
-const require = createRequire(import.meta.url);
+
 const MASTERS_MIN = 3;
 const TOOL_TIMEOUT_MS = 180_000;
 
 /** Why the comparison cannot be made here, or `undefined`. */
-export async function redisObstacle({ nodes }: { readonly nodes: number }): Promise<string | undefined> {
+export function whyRedisUnavailable({ nodes }: { readonly nodes: number }): string | undefined {
   if (nodes < MASTERS_MIN) return `a Redis Cluster has at least ${MASTERS_MIN} masters, --nodes is ${nodes}`;
   for (const program of ["redis-server", "redis-cli"]) {
-    if ((await versionOf(program)) === undefined)
+    if (versionOf(program) === undefined)
       return `${program} is not installed (Debian: redis-server, redis-tools)`;
   }
-  try {
-    require.resolve("ioredis6");
-    return undefined;
-  } catch {
-    return "the client ioredis is not installed (it is a development dependency: npm ci)";
-  }
+  if (hasClient("ioredis")) return undefined;
+  return "the client ioredis is not installed (it is a development dependency: npm ci)";
 }
 
 /** Starts the masters, joins them and connects. */
 export async function startRedis(options: SubjectOptions): Promise<Subject> {
-  const directory = mkdtempSync(join(tmpdir(), "redis-rebalance-"));
-  const version = (await versionOf("redis-server")) ?? "unknown";
-  const subject = new RedisSubject({ directory, options, version });
+  const subject = new RedisSubject(options);
   try {
     await subject.start();
     return subject;
@@ -46,61 +41,33 @@ export async function startRedis(options: SubjectOptions): Promise<Subject> {
   }
 }
 
-/** The part of ioredis that is used. */
-interface RedisClient {
-  get(key: string): Promise<string | null>;
-  set(key: string, value: string): Promise<unknown>;
-  del(key: string): Promise<number>;
-  incr(key: string): Promise<number>;
-  once(event: "ready", listener: () => void): unknown;
-  on(event: "error", listener: () => void): unknown;
-  disconnect(): void;
-}
-
-interface RedisModule {
-  readonly Cluster: new (
-    nodes: readonly { readonly host: string; readonly port: number }[],
-    options: Readonly<Record<string, unknown>>,
-  ) => RedisClient;
-}
-
 interface Master {
   readonly port: number;
   readonly process: ChildProcess;
 }
 
-interface Parts {
-  readonly directory: string;
-  readonly options: SubjectOptions;
-  readonly version: string;
-}
-
 class RedisSubject implements Subject {
   readonly name = "Redis Cluster";
-  readonly description: string;
+  readonly description =
+    `Redis ${versionOf("redis-server") ?? "unknown"}, masters without replicas (1 copy), redis-cli --cluster rebalance, ioredis`;
   readonly copies = 1;
-  readonly target: LoadTarget;
-  readonly #parts: Parts;
+  readonly target = this.#makeTarget();
+  readonly #directory = mkdtempSync(join(tmpdir(), "redis-rebalance-"));
+  readonly #options: SubjectOptions;
   #masters: Master[] = [];
-  #client: RedisClient | undefined;
+  #client: Ioredis | undefined;
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
-    this.description = `Redis ${parts.version}, masters without replicas (1 copy), redis-cli --cluster rebalance, ioredis`;
-    this.target = this.#makeTarget();
+  constructor(options: SubjectOptions) {
+    this.#options = options;
   }
 
   async start(): Promise<void> {
-    const { nodes, callTimeoutMs } = this.#parts.options;
+    const { nodes, callTimeoutMs } = this.#options;
     for (let index = 0; index < nodes; index++) await this.#startMaster();
     await this.#tool("create", ...this.#masters.map(addressOf), "--cluster-yes");
     await this.#untilAgreed();
-    const { Cluster } = require("ioredis6") as RedisModule;
-    const seeds = this.#masters.map(({ port }) => ({ host: "127.0.0.1", port }));
-    const client = new Cluster(seeds, { redisOptions: { commandTimeout: callTimeoutMs } });
-    client.on("error", () => {});
-    this.#client = client;
-    await new Promise<void>((resolve) => client.once("ready", resolve));
+    const redisOptions = { commandTimeout: callTimeoutMs };
+    this.#client = await connectIoredis(this.#masters.map(addressOf), { redisOptions });
   }
 
   can(step: Step): boolean {
@@ -121,12 +88,8 @@ class RedisSubject implements Subject {
     const sinceMs = performance.now();
     await this.#tool("rebalance", addressOf(seed), "--cluster-use-empty-masters");
     await this.#untilAgreed();
-    return this.#moved({
-      node: addressOf(added),
-      startMs: sinceMs - beginMs,
-      sinceMs,
-      keys: await keysOf(added),
-    });
+    const keys = await keysOf(added);
+    return this.#moved({ node: addressOf(added), startMs: sinceMs - beginMs, sinceMs, keys });
   }
 
   async #remove(): Promise<Moved> {
@@ -141,13 +104,13 @@ class RedisSubject implements Subject {
     // Stopping the node is not timed: the move ends when its slots have migrated.
     await this.#tool("del-node", addressOf(seed), id);
     this.#masters = this.#masters.filter((master) => master !== gone);
-    await endOf(gone.process);
+    await killAll([gone.process]);
     return moved;
   }
 
   #moved(facts: { node: string; startMs: number; sinceMs: number; keys: number }): Moved {
     const { node, startMs, sinceMs, keys } = facts;
-    const { keys: all, valueBytes } = this.#parts.options;
+    const { keys: all, valueBytes } = this.#options;
     const masters = this.#masters.length;
     return {
       ...{ node, startMs, moveMs: performance.now() - sinceMs },
@@ -162,22 +125,14 @@ class RedisSubject implements Subject {
 
   async stop(): Promise<void> {
     this.#client?.disconnect();
-    await Promise.all(this.#masters.map(({ process }) => endOf(process)));
+    const children = this.#masters.map(({ process }) => process);
+    await killAll(children, this.#directory);
     this.#masters = [];
-    rmSync(this.#parts.directory, { recursive: true, force: true });
   }
 
   async #startMaster(): Promise<Master> {
     const [port, busPort] = await findFreePorts(2);
-    const child = spawn(
-      "redis-server",
-      [
-        ...["--port", `${port}`, "--bind", "127.0.0.1", "--dir", this.#parts.directory],
-        ...["--cluster-enabled", "yes", "--cluster-port", `${busPort}`],
-        ...["--cluster-config-file", `nodes-${port}.conf`, "--save", "", "--appendonly", "no"],
-      ],
-      { stdio: "ignore" },
-    );
+    const child = spawnRedisClusterNode({ port: port!, busPort: busPort!, directory: this.#directory });
     const master = { port: port!, process: child };
     this.#masters.push(master);
     await waitFor(() => command(master, "ping").then(isPong, () => false), {
@@ -207,7 +162,7 @@ class RedisSubject implements Subject {
   }
 
   #makeTarget(): LoadTarget {
-    const client = (): RedisClient => this.#client!;
+    const client = (): Ioredis => this.#client!;
     const get = async (key: string): Promise<unknown> => {
       const text = await client().get(key);
       if (text === null) return undefined;
@@ -239,23 +194,4 @@ function isPong(answer: string): boolean {
 
 async function keysOf(master: Master): Promise<number> {
   return Number(await command(master, "dbsize"));
-}
-
-async function versionOf(program: string): Promise<string | undefined> {
-  try {
-    return /\d+\.\d+\.\d+/.exec((await run(program, ["--version"])).stdout)?.[0];
-  } catch {
-    return undefined;
-  }
-}
-
-function endOf(child: ChildProcess): Promise<void> {
-  return new Promise((resolve) => {
-    if (child.exitCode !== null || child.signalCode !== null) {
-      resolve();
-      return;
-    }
-    child.once("exit", () => resolve());
-    child.kill("SIGKILL");
-  });
 }

@@ -1,6 +1,6 @@
 // The benchmark's result as a table: one column of figures per phase, subject after subject. Pure.
 
-import { formatCount, renderTable } from "../../base/text-table.ts";
+import { type Column, formatCount, renderTable } from "../../base/text-table.ts";
 import { formatBytes } from "../../base/units.ts";
 import { formatMs } from "../traffic/report.ts";
 import type { Phase, SubjectResult } from "./scenario.ts";
@@ -22,18 +22,8 @@ export function disturbances({ phases }: SubjectResult): Disturbance[] {
 
 /** What moved: one row per subject and step. */
 export function renderMoves(results: readonly SubjectResult[]): string[] {
-  const columns = [
-    { title: "moves" },
-    { title: "step" },
-    { title: "copies moved", align: "right" as const },
-    { title: "bytes", align: "right" as const },
-    { title: "ideal", align: "right" as const },
-    { title: "moved/ideal", align: "right" as const },
-    { title: "start s", align: "right" as const },
-    { title: "move s", align: "right" as const },
-    { title: "copies/s", align: "right" as const },
-    { title: "p99/quiet", align: "right" as const },
-  ];
+  const figures = ["copies moved", "bytes", "ideal", "moved/ideal", "start s", "move s", "copies/s"];
+  const columns = columnsOf(["moves", "step"], [...figures, "p99/quiet"]);
   const rows = results.flatMap((result) => {
     const ratios = disturbances(result);
     const moves = result.phases.filter(({ moved }) => moved !== undefined);
@@ -61,20 +51,8 @@ function moveRow(subject: string, { name, moved }: Phase, p99Ratio: number): str
 
 /** Renders errors and latency: one row per subject and phase. */
 export function renderPhases(results: readonly SubjectResult[]): string[] {
-  const right = { align: "right" as const };
-  const columns = [
-    { title: "callers" },
-    { title: "phase" },
-    { title: "seconds", ...right },
-    { title: "calls", ...right },
-    { title: "failed", ...right },
-    { title: "missed", ...right },
-    { title: "stale", ...right },
-    { title: "p50", ...right },
-    { title: "p99", ...right },
-    { title: "p99.9", ...right },
-    { title: "slowest", ...right },
-  ];
+  const figures = ["seconds", "calls", "failed", "missed", "stale", "p50", "p99", "p99.9", "slowest"];
+  const columns = columnsOf(["callers", "phase"], figures);
   const rows = results.flatMap(({ subject, phases }) =>
     phases.map(({ name, fromSeconds, toSeconds, stats }) => [
       ...[subject, name, (toSeconds - fromSeconds).toFixed(1)],
@@ -105,4 +83,11 @@ export function renderVerdicts(results: readonly SubjectResult[]): string[] {
 export function isClean({ phases, verdict, load }: SubjectResult): boolean {
   const isQuiet = phases.every(({ stats }) => stats.failed === 0 && stats.missed === 0);
   return isQuiet && verdict.lost === 0 && verdict.phantoms === 0 && load.skipped === 0;
+}
+
+function columnsOf(labels: readonly string[], figures: readonly string[]): Column[] {
+  return [
+    ...labels.map((title) => ({ title })),
+    ...figures.map((title) => ({ title, align: "right" as const })),
+  ];
 }

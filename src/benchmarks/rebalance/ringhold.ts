@@ -29,22 +29,14 @@ export async function startRinghold(options: SubjectOptions): Promise<Subject> {
     ...["--replicas", String(options.copies), "--dead-grace", `${DEAD_GRACE_MS}ms`, "--memory", "1gb"],
     ...["--log-level", "warn"],
   ];
+  let cluster: LocalCluster | undefined;
   try {
-    const cluster = await LocalCluster.start({
-      stateDirectory,
-      nodes: options.nodes,
-      basePort: 0,
-      nodeArguments,
-    });
-    try {
-      await cluster.untilSafe();
-      const cache = await connect(cluster.url(), { timeout: options.callTimeoutMs });
-      return new RingholdSubject({ cluster, cache, options, stateDirectory });
-    } catch (error) {
-      await cluster.stop();
-      throw error;
-    }
+    cluster = await LocalCluster.start({ stateDirectory, nodes: options.nodes, basePort: 0, nodeArguments });
+    await cluster.untilSafe();
+    const cache = await connect(cluster.url(), { timeout: options.callTimeoutMs });
+    return new RingholdSubject({ cluster, cache, options, stateDirectory });
   } catch (error) {
+    await cluster?.stop();
     rmSync(stateDirectory, { recursive: true, force: true });
     throw error;
   }
@@ -80,7 +72,7 @@ class RingholdSubject implements Subject {
     const before = await this.#statuses();
     const ringBefore = await ringOf(before);
     const counts = new Map([...before].map(([name, { copied }]) => [name, copied]));
-    const { node, startMs, sinceMs } = step === "add" ? await this.#add() : await this.#lose(step);
+    const { node, startMs, sinceMs } = step === "add" ? await this.#add() : await this.#removeNewest(step);
     await this.#parts.cluster.untilSafe({ timeoutMs: SAFE_TIMEOUT_MS });
     const moveMs = performance.now() - sinceMs;
     const after = await this.#statuses();
@@ -102,18 +94,11 @@ class RingholdSubject implements Subject {
     const beginMs = performance.now();
     const added = cluster.add();
     // The move is timed from the node's first answer, which excludes process start-up.
-    const answering = waitFor(
-      async () => {
-        const node = cluster.nodes().find(({ name }) => !known.has(name));
-        return node === undefined
-          ? false
-          : fetchNodeStatus(node.address).then(
-              () => true,
-              () => false,
-            );
-      },
-      { what: "the new process to answer", intervalMs: POLL_MS },
-    );
+    const isAnswering = async (): Promise<boolean> => {
+      const node = cluster.nodes().find(({ name }) => !known.has(name));
+      return node !== undefined && fetchNodeStatus(node.address).then(Boolean, () => false);
+    };
+    const answering = waitFor(isAnswering, { what: "the new process to answer", intervalMs: POLL_MS });
     await Promise.race([answering, added]);
     const sinceMs = performance.now();
     const { name } = await added;
@@ -121,7 +106,7 @@ class RingholdSubject implements Subject {
   }
 
   /** Removes the newest node, gracefully or by SIGKILL. A kill is timed from the start of the eviction. */
-  async #lose(step: "remove" | "kill"): Promise<{ node: string; startMs: number; sinceMs: number }> {
+  async #removeNewest(step: "remove" | "kill"): Promise<{ node: string; startMs: number; sinceMs: number }> {
     const { cluster } = this.#parts;
     const { name } = cluster.nodes().findLast(({ state }) => state === "running")!;
     const beginMs = performance.now();
@@ -132,21 +117,18 @@ class RingholdSubject implements Subject {
     await cluster.kill(name);
     await cluster.untilDead(name);
     // After the grace period the other nodes evict it, pre-copy its slots and switch rings: that is the move.
-    await waitFor(
-      async () =>
-        [...(await this.#statuses()).values()].some(({ members }) =>
-          members.some(({ id, ringState }) => id === name && ringState !== "active"),
-        ),
-      { what: `${name} to be given up`, timeoutMs: SAFE_TIMEOUT_MS, intervalMs: POLL_MS },
-    );
+    const ringStates = async () =>
+      [...(await cluster.statuses()).values()].flatMap(({ members }) =>
+        members.filter(({ id }) => id === name).map(({ ringState }) => ringState),
+      );
+    const timing = { timeoutMs: SAFE_TIMEOUT_MS, intervalMs: POLL_MS };
+    const hasEvictionBegun = async () => (await ringStates()).some((state) => state !== "active");
+    await waitFor(hasEvictionBegun, { what: `${name} to be given up`, ...timing });
     const sinceMs = performance.now();
-    await waitFor(
-      async () =>
-        [...(await this.#statuses()).values()].every(
-          ({ members }) => !members.some(({ id, ringState }) => id === name && isInRing(ringState)),
-        ),
-      { what: `${name} to be evicted`, timeoutMs: SAFE_TIMEOUT_MS, intervalMs: POLL_MS },
-    );
+    await waitFor(async () => !(await ringStates()).some(isInRing), {
+      what: `${name} to be evicted`,
+      ...timing,
+    });
     return { node: name, startMs: sinceMs - beginMs, sinceMs };
   }
 

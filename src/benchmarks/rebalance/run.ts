@@ -14,13 +14,14 @@ import { writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
 import { commandFile } from "../../local/node-process.ts";
+import { oneOf, wholeFrom1 } from "../arguments.ts";
 import { REBALANCE_USAGE } from "../usage.ts";
 import { svgChart, terminalChart } from "./chart.ts";
-import { redisObstacle, startRedis } from "./redis.ts";
+import { startRedis, whyRedisUnavailable } from "./redis.ts";
 import { isClean, renderMoves, renderPhases, renderVerdicts } from "./report.ts";
 import { startRinghold } from "./ringhold.ts";
 import { runScenario, type SubjectResult } from "./scenario.ts";
-import { STEPS, type Step, type Subject, type SubjectOptions } from "./subject.ts";
+import { STEPS, type Step, type SubjectOptions } from "./subject.ts";
 
 const SUBJECTS = ["ringhold", "redis"] as const;
 type SubjectName = (typeof SUBJECTS)[number];
@@ -53,7 +54,7 @@ async function runWith(args: readonly string[]): Promise<number> {
   const results: SubjectResult[] = [];
   const isAlone = settings.subjects.length === 1;
   for (const name of settings.subjects) {
-    const result = await (isAlone ? runSubject(name, settings) : runApart(name, args));
+    const result = await (isAlone ? runSubject(name, settings) : runInChildProcess(name, args));
     if (result !== undefined) results.push(result);
   }
   const { keys, valueBytes, rate, nodes } = settings;
@@ -73,7 +74,10 @@ async function runWith(args: readonly string[]): Promise<number> {
 /**
  * Runs a subject in its own process, so that it does not pay for collecting the previous subject's garbage.
  */
-async function runApart(name: SubjectName, args: readonly string[]): Promise<SubjectResult | undefined> {
+async function runInChildProcess(
+  name: SubjectName,
+  args: readonly string[],
+): Promise<SubjectResult | undefined> {
   const own = ["--only", name, "--json", "--svg", ""];
   const child = spawn(process.execPath, [commandFile(), "bench", "rebalance", ...args, ...own], {
     stdio: ["ignore", "pipe", "inherit"],
@@ -91,29 +95,22 @@ async function runApart(name: SubjectName, args: readonly string[]): Promise<Sub
 }
 
 async function runSubject(name: SubjectName, settings: Settings): Promise<SubjectResult | undefined> {
-  const obstacle = name === "redis" ? await redisObstacle(settings) : undefined;
+  const obstacle = name === "redis" ? whyRedisUnavailable(settings) : undefined;
   if (obstacle !== undefined) {
     tell(`Redis Cluster is left out: ${obstacle}`);
     return undefined;
   }
   const subject = name === "redis" ? await startRedis(settings) : await startRinghold(settings);
-  return useSubject(subject, async () => {
-    tell(`${subject.name}: ${settings.nodes} nodes ready (${subject.description})`);
-    const steps = settings.steps.filter((step) => subject.can(step));
-    if (steps.length < settings.steps.length)
-      tell(`${subject.name}: left out what it cannot do without replicas: kill`);
-    return runScenario(subject, { ...settings, steps, onProgress: tell });
-  });
-}
-
-/** Ends the subject's processes also when the benchmark is interrupted. */
-async function useSubject<T>(subject: Subject, use: () => Promise<T>): Promise<T> {
   const onInterrupt = (): void => {
     subject.stop().finally(() => process.exit(130));
   };
   process.once("SIGINT", onInterrupt).once("SIGTERM", onInterrupt);
   try {
-    return await use();
+    tell(`${subject.name}: ${settings.nodes} nodes ready (${subject.description})`);
+    const steps = settings.steps.filter((step) => subject.can(step));
+    if (steps.length < settings.steps.length)
+      tell(`${subject.name}: left out what it cannot do without replicas: kill`);
+    return await runScenario(subject, { ...settings, steps, onProgress: tell });
   } finally {
     process.off("SIGINT", onInterrupt).off("SIGTERM", onInterrupt);
     await subject.stop();
@@ -147,14 +144,14 @@ function readSettings(args: readonly string[]): Settings | undefined {
   try {
     const { values } = parseArgs({ args: [...args], options });
     return {
-      keys: count(values.keys, 1),
-      valueBytes: count(values["value-bytes"], 1),
-      nodes: count(values.nodes, 1),
-      copies: count(values.copies, 1),
-      rate: count(values.rate, 1),
-      steps: oneOf(values.steps, STEPS),
-      quietMs: count(values["quiet-seconds"], 1) * 1000,
-      subjects: oneOf(values.only, SUBJECTS),
+      keys: wholeFrom1("keys", values.keys),
+      valueBytes: wholeFrom1("value-bytes", values["value-bytes"]),
+      nodes: wholeFrom1("nodes", values.nodes),
+      copies: wholeFrom1("copies", values.copies),
+      rate: wholeFrom1("rate", values.rate),
+      steps: values.steps.split(",").map((step) => oneOf("steps", step.trim(), STEPS)),
+      quietMs: wholeFrom1("quiet-seconds", values["quiet-seconds"]) * 1000,
+      subjects: values.only.split(",").map((name) => oneOf("only", name.trim(), SUBJECTS)),
       svgFile: values.svg,
       isJson: values.json,
       callTimeoutMs: 5_000,
@@ -163,20 +160,6 @@ function readSettings(args: readonly string[]): Settings | undefined {
     tell(error instanceof Error ? error.message : String(error));
     return undefined;
   }
-}
-
-function count(text: string, min: number): number {
-  const value = Number(text);
-  if (Number.isSafeInteger(value) && value >= min) return value;
-  throw new Error(`A whole number from ${min} was expected, received ${text}`);
-}
-
-function oneOf<T extends string>(text: string, allowed: readonly T[]): readonly T[] {
-  return text.split(",").map((word) => {
-    const found = allowed.find((name) => name === word.trim());
-    if (found === undefined) throw new Error(`One of ${allowed.join(", ")} was expected, received ${word}`);
-    return found;
-  });
 }
 
 function environment(): string {

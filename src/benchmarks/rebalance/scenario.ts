@@ -55,7 +55,9 @@ export async function runScenario(subject: Subject, options: ScenarioOptions): P
   const { keys, valueBytes, rate, steps, quietMs, onProgress } = options;
   const timeline = new Timeline();
   const load = new LoadGenerator(subject.target, { keys, valueBytes, rate, onCall: timeline.add });
-  const fillSeconds = (await timed(() => load.fill())) / 1000;
+  const fillStartMs = performance.now();
+  await load.fill();
+  const fillSeconds = (performance.now() - fillStartMs) / 1000;
   onProgress(`${subject.name}: ${keys} keys written in ${fillSeconds.toFixed(1)} s`);
   load.start();
   try {
@@ -86,16 +88,9 @@ export async function runScenario(subject: Subject, options: ScenarioOptions): P
     const result = await load.stop();
     onProgress(`${subject.name}: comparing every key with what was acknowledged`);
     const verdict = await load.verify();
-    return {
-      ...{ subject: subject.name, description: subject.description, copies: subject.copies, keys },
-      ...{
-        fillSeconds,
-        phases,
-        buckets: timeline.buckets(originMs, endMs, BUCKET_MS),
-        load: result,
-        verdict,
-      },
-    };
+    const { name, description, copies } = subject;
+    const buckets = timeline.buckets(originMs, endMs, BUCKET_MS);
+    return { subject: name, description, copies, keys, fillSeconds, phases, buckets, load: result, verdict };
   } finally {
     await load.stop();
   }
@@ -106,10 +101,4 @@ function phaseLine({ name, fromSeconds, toSeconds, stats, moved }: Phase): strin
   const keys =
     moved === undefined ? "" : `, ${moved.keysMoved} copies in ${(moved.moveMs / 1000).toFixed(1)} s`;
   return `${name} ${seconds} s${keys}: p50 ${stats.p50Ms.toFixed(2)} p99 ${stats.p99Ms.toFixed(2)} p99.9 ${stats.p999Ms.toFixed(2)} max ${stats.maxMs.toFixed(0)} ms, ${stats.failed} failed, ${stats.missed} missed`;
-}
-
-async function timed(work: () => Promise<unknown>): Promise<number> {
-  const sinceMs = performance.now();
-  await work();
-  return performance.now() - sinceMs;
 }

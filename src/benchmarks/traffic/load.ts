@@ -125,19 +125,10 @@ export class LoadGenerator {
   readonly #ledger = new Ledger();
   readonly #counters = new CounterLedger();
   #latencies = new Histogram();
-  readonly #callsByKind: Record<LoadCall, number> = { get: 0, set: 0, delete: 0, increment: 0 };
-  #failedByCode: Record<string, number> = {};
-  #failures: string[] = [];
+  #counts = zeroCounts();
   readonly #callers: Caller[];
   readonly #mixTotal: number;
-  #failed = 0;
-  #skipped = 0;
-  #staleReads = 0;
-  #missedReads = 0;
-  #staleExamples: string[] = [];
-  #silenceMaxMs = 0;
   #phaseSilenceMaxMs = 0;
-  #ownDelayMaxMs = 0;
   #isRunning = false;
   #inFlight = 0;
   #sinceMs = performance.now();
@@ -169,7 +160,7 @@ export class LoadGenerator {
    * Writes every key once with bulk calls. A failed batch is recorded as indeterminate, and its error is
    * thrown.
    */
-  async fill(options: { readonly onProgress?: (written: number) => void } = {}): Promise<void> {
+  async fill(): Promise<void> {
     const { keys, valueBytes } = this.#options;
     let start = 0;
     for (let round = 0; start < keys; round++) {
@@ -180,7 +171,6 @@ export class LoadGenerator {
       }
       await Promise.all(batches);
       start = end;
-      options.onProgress?.(end);
     }
   }
 
@@ -189,7 +179,7 @@ export class LoadGenerator {
     if (this.#isRunning) return;
     this.#isRunning = true;
     this.#sinceMs = performance.now();
-    this.#run = this.#pump();
+    this.#run = this.#scheduleCalls();
   }
 
   /**
@@ -205,32 +195,18 @@ export class LoadGenerator {
   /** Returns the results so far and resets them, so that rounds can be measured separately. */
   takeResult(): LoadResult {
     const result = this.result();
-    for (const call of LOAD_CALLS) this.#callsByKind[call] = 0;
-    this.#failedByCode = {};
-    this.#failures = [];
-    this.#staleExamples = [];
+    this.#counts = zeroCounts();
     this.#latencies = new Histogram();
-    this.#failed = this.#skipped = this.#staleReads = this.#missedReads = 0;
-    this.#silenceMaxMs = this.#ownDelayMaxMs = 0;
     this.#sinceMs = performance.now();
     return result;
   }
 
   /** What has happened so far, or since the last {@link takeResult}. */
   result(): LoadResult {
-    const calls = LOAD_CALLS.reduce((sum, call) => sum + this.#callsByKind[call], 0);
+    const calls = LOAD_CALLS.reduce((sum, call) => sum + this.#counts.callsByKind[call], 0);
     return {
       calls,
-      callsByKind: { ...this.#callsByKind },
-      failed: this.#failed,
-      failedByCode: { ...this.#failedByCode },
-      failures: [...this.#failures],
-      skipped: this.#skipped,
-      staleReads: this.#staleReads,
-      missedReads: this.#missedReads,
-      staleExamples: [...this.#staleExamples],
-      silenceMaxMs: this.#silenceMaxMs,
-      ownDelayMaxMs: this.#ownDelayMaxMs,
+      ...structuredClone(this.#counts),
       p50Ms: this.#latencies.percentileMs(50),
       p99Ms: this.#latencies.percentileMs(99),
       p999Ms: this.#latencies.percentileMs(99.9),
@@ -248,18 +224,16 @@ export class LoadGenerator {
     return ms;
   }
 
-  /** Writes acknowledged so far, those of {@link fill} included, increments not. */
-  get acknowledgedWrites(): number {
-    return this.#ledger.acknowledgedCount;
-  }
-
   /**
    * Reads every key that was ever written and compares it with the ledger. To be called after {@link stop}.
    */
   async verify(): Promise<Verdict> {
     const found = { ok: 0, lost: 0, phantom: 0 };
     const examples: string[] = [];
-    const look = async (keys: string[], check: (key: string, value: unknown) => Finding): Promise<void> => {
+    const checkKeys = async (
+      keys: string[],
+      check: (key: string, value: unknown) => Finding,
+    ): Promise<void> => {
       for (let from = 0; from < keys.length; from += BATCH) {
         const batch = keys.slice(from, from + BATCH);
         const values = await this.#target.getMany(batch);
@@ -272,8 +246,8 @@ export class LoadGenerator {
         }
       }
     };
-    await look([...this.#ledger.keys()], (key, value) => this.#ledger.check(key, value));
-    await look([...this.#counters.keys()], (key, value) => this.#counters.check(key, value));
+    await checkKeys([...this.#ledger.keys()], (key, value) => this.#ledger.check(key, value));
+    await checkKeys([...this.#counters.keys()], (key, value) => this.#counters.check(key, value));
     return {
       acknowledgedWrites: this.#ledger.acknowledgedCount + this.#counters.acknowledgedCount,
       keysChecked: found.ok + found.lost + found.phantom,
@@ -298,14 +272,14 @@ export class LoadGenerator {
     }
   }
 
-  async #pump(): Promise<void> {
+  async #scheduleCalls(): Promise<void> {
     const startMs = performance.now();
     const intervalMs = 1000 / this.#options.rate;
     let issued = 0;
     while (this.#isRunning) {
       const nowMs = performance.now();
       let dueMs = startMs + issued * intervalMs;
-      this.#ownDelayMaxMs = Math.max(this.#ownDelayMaxMs, nowMs - dueMs);
+      this.#counts.ownDelayMaxMs = Math.max(this.#counts.ownDelayMaxMs, nowMs - dueMs);
       for (; dueMs <= nowMs; dueMs = startMs + issued * intervalMs) {
         this.#offer(this.#callers[issued % this.#callers.length]!, dueMs);
         issued++;
@@ -317,7 +291,7 @@ export class LoadGenerator {
 
   #offer(caller: Caller, dueMs: number): void {
     if (caller.due.length >= this.#options.queueMax) {
-      this.#skipped++;
+      this.#counts.skipped++;
       return;
     }
     caller.due.push(dueMs);
@@ -342,23 +316,24 @@ export class LoadGenerator {
   }
 
   #noteSilence(ms: number): void {
-    this.#silenceMaxMs = Math.max(this.#silenceMaxMs, ms);
+    this.#counts.silenceMaxMs = Math.max(this.#counts.silenceMaxMs, ms);
     this.#phaseSilenceMaxMs = Math.max(this.#phaseSilenceMaxMs, ms);
   }
 
   async #call(caller: Caller): Promise<CallOutcome> {
     const kind = this.#pickKind();
-    this.#callsByKind[kind]++;
+    this.#counts.callsByKind[kind]++;
     try {
       if (kind === "get") return await this.#read();
       if (kind === "increment") await this.#increment(caller);
       else await this.#write(caller, kind === "delete");
       return "ok";
     } catch (error) {
-      this.#failed++;
+      this.#counts.failed++;
       const code = error instanceof CacheError ? error.code : error instanceof Error ? error.name : "unknown";
-      this.#failedByCode[code] = (this.#failedByCode[code] ?? 0) + 1;
-      if (this.#failures.length < EXAMPLES_MAX) this.#failures.push(`${kind}: ${code} ${messageOf(error)}`);
+      this.#counts.failedByCode[code] = (this.#counts.failedByCode[code] ?? 0) + 1;
+      if (this.#counts.failures.length < EXAMPLES_MAX)
+        this.#counts.failures.push(`${kind}: ${code} ${messageOf(error)}`);
       return "failed";
     }
   }
@@ -369,11 +344,11 @@ export class LoadGenerator {
     const value = await this.#target.get(mark.key);
     if (this.#ledger.judgeRead(mark, value) !== "stale") return "ok";
     const outcome = value === undefined ? "missed" : "stale";
-    this.#staleReads++;
-    if (outcome === "missed") this.#missedReads++;
-    if (this.#staleExamples.length >= EXAMPLES_MAX) return outcome;
+    this.#counts.staleReads++;
+    if (outcome === "missed") this.#counts.missedReads++;
+    if (this.#counts.staleExamples.length >= EXAMPLES_MAX) return outcome;
     const tookMs = Math.round(performance.now() - sinceMs);
-    this.#staleExamples.push(
+    this.#counts.staleExamples.push(
       `stale: ${mark.key} read as ${shown(value)} in ${tookMs} ms, write ${mark.acknowledged} was acknowledged before (${new Date().toISOString()})`,
     );
     return outcome;
@@ -423,6 +398,15 @@ export class LoadGenerator {
     }
     return "get";
   }
+}
+
+/** Returns the initial values of the {@link LoadResult} fields that are updated during a run. */
+function zeroCounts() {
+  return {
+    callsByKind: { get: 0, set: 0, delete: 0, increment: 0 },
+    ...{ failed: 0, failedByCode: {} as Record<string, number>, failures: [] as string[], skipped: 0 },
+    ...{ staleReads: 0, missedReads: 0, staleExamples: [] as string[], silenceMaxMs: 0, ownDelayMaxMs: 0 },
+  };
 }
 
 /** A failed write is indeterminate unless its error says that it was not applied. */
