@@ -48,9 +48,7 @@ function opening(cache: Cache | Promise<Cache>): Promise<Cache> {
   return opened;
 }
 
-// ---- "use cache"
-
-type KeptEntry = Omit<ComponentEntry, "value"> & { readonly value: Uint8Array<ArrayBuffer> };
+type StoredEntry = Omit<ComponentEntry, "value"> & { readonly value: Uint8Array<ArrayBuffer> };
 
 /**
  * A handler for `cacheHandlers` of next.config: the entries of `"use cache"`.
@@ -72,7 +70,7 @@ export function componentCacheHandler(
 
   const store = async (key: string, pendingEntry: Promise<ComponentEntry>): Promise<void> => {
     const { value, ...rest } = await pendingEntry;
-    const kept: KeptEntry = { ...rest, value: new Uint8Array(await new Response(value).arrayBuffer()) };
+    const kept: StoredEntry = { ...rest, value: new Uint8Array(await new Response(value).arrayBuffer()) };
     if (rest.expire <= 0) return;
     const ttl = boundedTtl(rest.expire * 1000);
     await (await opened).set(nameOf(key), kept, { ttl, tags: ownTags(rest.tags) });
@@ -82,7 +80,7 @@ export function componentCacheHandler(
     async get(key, softTags) {
       await pending.get(key);
       try {
-        const kept = await (await opened).get<KeptEntry>(nameOf(key));
+        const kept = await (await opened).get<StoredEntry>(nameOf(key));
         if (kept === undefined) return undefined;
         const state = await records.stateOf([...kept.tags, ...softTags], kept.timestamp);
         if (state === "expired") return undefined;
@@ -111,8 +109,6 @@ function warn(error: unknown): void {
   console.warn("Cannot store a Next.js cache entry in Ringhold; continuing without it:", error);
 }
 
-// ---- pages, routes and fetched data
-
 /** The context that Next.js passes when it constructs a handler, once per request. */
 export interface PageCacheContext {
   readonly serverDistDir?: string | undefined;
@@ -129,7 +125,7 @@ interface PageValue {
   readonly headers?: Readonly<Record<string, unknown>> | undefined;
 }
 
-interface KeptPage {
+interface StoredPage {
   readonly lastModified: number;
   readonly value: PageValue | null;
   readonly cacheControl?: Lifetime | undefined;
@@ -197,15 +193,15 @@ class PageCacheHandler {
     this.#records = new TagRecords(cache, prefix);
   }
 
-  async get(key: string, context: object = {}): Promise<Omit<KeptPage, "tags"> | null> {
+  async get(key: string, context: object = {}): Promise<Omit<StoredPage, "tags"> | null> {
     const { kind, tags = [], softTags = [] }: ReadContext = context;
     try {
-      const kept = await (await this.#cache).get<KeptPage>(this.#nameOf(key, kind === "FETCH"));
+      const kept = await (await this.#cache).get<StoredPage>(this.#nameOf(key, kind === "FETCH"));
       if (kept === undefined) return null;
       const state = await this.#records.stateOf([...kept.tags, ...tags, ...softTags], kept.lastModified);
       if (state === "expired") return null;
       const { tags: _, ...page } = { ...kept, value: withBuffers(kept.value) };
-      return state === "stale" ? aged(page) : page;
+      return state === "stale" ? backdated(page) : page;
     } catch {
       return null;
     }
@@ -216,7 +212,7 @@ class PageCacheHandler {
     const page = value as PageValue | null;
     const header = page?.headers?.["x-next-cache-tags"];
     const tags = rest.tags ?? (typeof header === "string" ? header.split(",") : []);
-    const kept: KeptPage = { lastModified: nowMs(), value: page, cacheControl, tags };
+    const kept: StoredPage = { lastModified: nowMs(), value: page, cacheControl, tags };
     const ttl = cacheControl?.expire ? boundedTtl(cacheControl.expire * 1000) : undefined;
     await (await this.#cache).set(this.#nameOf(key, fetchCache), kept, { ttl, tags: ownTags(tags) });
   }
@@ -237,7 +233,7 @@ class PageCacheHandler {
 }
 
 /** Backdates a page so that Next.js treats it as stale: it serves the page once more and refreshes it. */
-function aged(page: Omit<KeptPage, "tags">): Omit<KeptPage, "tags"> {
+function backdated(page: Omit<StoredPage, "tags">): Omit<StoredPage, "tags"> {
   // A fetch may have an arbitrarily long revalidation period, so use the earliest possible time.
   if (page.value?.kind === "FETCH") return { ...page, lastModified: Number.MIN_SAFE_INTEGER };
   return { ...page, lastModified: nowMs() - 2000, cacheControl: { ...page.cacheControl, revalidate: 1 } };

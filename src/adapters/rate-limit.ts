@@ -9,8 +9,6 @@ import { Counters, msLeft, type Window } from "./internal/counters.ts";
 /** To the libraries for Express and Fastify, a window of 0 ms ends at once; to `Counters` it never does. */
 const WINDOW_MS_MIN = 1;
 
-// ---- express-rate-limit
-
 export interface RateLimitStoreOptions {
   readonly cache: Cache;
   /** Key prefix. Each limiter needs its own. @default "rl:" */
@@ -76,8 +74,6 @@ function infoOf({ count, endsAt }: Window): RateLimitInfo {
   return { totalHits: count, resetTime: endsAt === 0 ? undefined : new Date(endsAt) };
 }
 
-// ---- @fastify/rate-limit
-
 export interface FastifyStoreOptions {
   /**
    * Key prefix. Applications that share a cluster need one each. The library does not pass its `nameSpace`
@@ -95,7 +91,7 @@ export interface FastifyLimitOptions {
   readonly routeInfo?: { readonly method?: unknown; readonly url?: string | undefined } | undefined;
 }
 
-type Counted = (error: Error | null, result?: { current: number; ttl: number }) => void;
+type CountCallback = (error: Error | null, result?: { current: number; ttl: number }) => void;
 
 /**
  * The class that @fastify/rate-limit takes as its `store`.
@@ -132,18 +128,18 @@ class FastifyStore {
   }
 
   /** Version 10 passes the last two arguments, but its types leave them out: hence the library's defaults. */
-  incr(key: string, done: Counted, timeWindow = 60_000, max = 1000): void {
+  incr(key: string, done: CountCallback, timeWindow = 60_000, max = 1000): void {
     const windowMs = Math.max(WINDOW_MS_MIN, timeWindow);
     this.#count(this.#prefix + key, windowMs, max).then((result) => done(null, result), done);
   }
 
   /** Like `incr`, but does not count the call. */
-  read(key: string, done: Counted): void {
+  read(key: string, done: CountCallback): void {
     report(this.#counters.read(this.#prefix + key), done);
   }
 
   /** Refunds one call, for `refund: true`. */
-  decr(key: string, done: Counted, timeWindow: number): void {
+  decr(key: string, done: CountCallback, timeWindow: number): void {
     report(this.#counters.refund(this.#prefix + key, Math.max(WINDOW_MS_MIN, timeWindow)), done);
   }
 
@@ -171,7 +167,7 @@ class FastifyStore {
   }
 }
 
-function report(result: Promise<Window | undefined>, done: Counted): void {
+function report(result: Promise<Window | undefined>, done: CountCallback): void {
   result.then(
     (window) => done(null, { current: window?.count ?? 0, ttl: window ? msLeft(window) : 0 }),
     done,
@@ -180,8 +176,6 @@ function report(result: Promise<Window | undefined>, done: Counted): void {
 
 /** Caps the exponential backoff, which doubles with each call, at one year. */
 const PENALTY_MS_MAX = 365 * 24 * 3_600_000;
-
-// ---- rate-limiter-flexible
 
 /** The parts of rate-limiter-flexible that this adapter uses. */
 export interface FlexibleLibrary<Options, Limiter> {
