@@ -33,7 +33,7 @@ class RingholdDriver {
   readonly type = "l2";
   readonly #cache: Cache;
   readonly #store: LibraryStore;
-  /** Includes the trailing colon; "" for no prefix. */
+  /** The key prefix with its trailing colon, or "" if there is none. */
   readonly #prefix: string;
 
   constructor(cache: Cache, prefix: string) {
@@ -54,7 +54,7 @@ class RingholdDriver {
     return this.#store.take<string>(this.#prefix + key);
   }
 
-  /** @param ttl Milliseconds. To bentocache, 0 means the same as none. */
+  /** @param ttl Milliseconds. In bentocache, 0 means that no TTL is given. */
   async set(key: string, value: string, ttl?: number): Promise<boolean> {
     await this.#store.set({ key: this.#prefix + key, value, ttl: ttl || undefined });
     return true;

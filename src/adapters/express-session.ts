@@ -12,8 +12,8 @@ export interface RingholdStoreOptions {
   /** TTL of sessions whose cookie has no expiry date. @default "1d" */
   readonly ttl?: Ttl | undefined;
   /**
-   * Sessions are never evicted. When pinned entries fill half of a node's memory, saving a new session fails
-   * with ERR_FULL.
+   * If true, sessions are never evicted to free memory. When pinned entries fill half of a node's memory,
+   * saving a new session fails with ERR_FULL.
    * @default false
    */
   readonly pinned?: boolean | undefined;
@@ -85,7 +85,7 @@ export class RingholdStore extends Store {
     });
   }
 
-  /** Returns 0 when the cookie has expired. */
+  /** Returns the time until the session's cookie expires (0 if it has), or else the default TTL. */
   #ttlOf({ cookie }: SessionData): Ttl {
     const { expires } = cookie;
     if (expires === undefined || expires === null) return this.#ttl;

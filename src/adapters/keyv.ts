@@ -14,14 +14,14 @@ import type { Cache } from "../index.ts";
 import { isView } from "./internal/key-names.ts";
 import { LibraryStore } from "./internal/library-store.ts";
 
-/** Single-key calls that one bulk call has in flight. The others start later, each with its own timeout. */
+/** Concurrency limit for the per-key calls of `hasMany` and `deleteMany`. Each call has its own timeout. */
 const CALLS_MAX = 100;
 
 /** One entry of `setMany`. */
 export interface KeyvRingholdEntry {
   readonly key: string;
   readonly value: unknown;
-  /** Milliseconds. */
+  /** TTL in milliseconds. */
   readonly ttl?: number;
 }
 
@@ -38,7 +38,7 @@ export interface KeyvRingholdEntry {
 export class KeyvRinghold extends EventEmitter {
   /** Keyv 5 enables `iterator` only for a fixed list of dialects, and reads the dialect from here. */
   readonly opts = { dialect: "redis", url: "" };
-  /** Set by Keyv. */
+  /** The key namespace, which Keyv assigns when it is given this store. */
   namespace: string | undefined;
   readonly #store: LibraryStore;
   readonly #isView: boolean;
@@ -74,7 +74,7 @@ export class KeyvRinghold extends EventEmitter {
     return true;
   }
 
-  /** Returns `true` for each entry. Keyv 5 declares no result, but hands it to its caller as this list. */
+  /** Returns `true` for each entry. Keyv 5's types declare no result, but its callers get the list. */
   setMany(entries: KeyvRingholdEntry[]): Promise<void>;
   setMany(entries: KeyvRingholdEntry[]): Promise<boolean[]>;
   async setMany(entries: KeyvRingholdEntry[]): Promise<unknown> {
@@ -86,7 +86,7 @@ export class KeyvRinghold extends EventEmitter {
     return this.#store.delete(this.#fullKey(key));
   }
 
-  /** Returns to Keyv 5 whether any key existed, and to Keyv 6 whether each did. */
+  /** For Keyv 5, returns whether any of the keys existed. For Keyv 6, returns one boolean per key. */
   deleteMany(keys: string[]): Promise<boolean>;
   deleteMany(keys: string[]): Promise<boolean[]>;
   async deleteMany(keys: string[]): Promise<boolean | boolean[]> {

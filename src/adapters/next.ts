@@ -30,18 +30,18 @@ export interface ComponentEntry {
   revalidate: number;
 }
 
-/** One of Next.js' `cacheHandlers`. */
+/** The interface that Next.js requires of an entry in its `cacheHandlers` setting. */
 export interface ComponentCacheHandler {
   get(cacheKey: string, softTags: string[]): Promise<ComponentEntry | undefined>;
   set(cacheKey: string, pendingEntry: Promise<ComponentEntry>): Promise<void>;
   refreshTags(): Promise<void>;
   getExpiration(tags: string[]): Promise<number>;
   updateTags(tags: string[], durations?: { expire?: number }): Promise<void>;
-  /** What Next.js 15 calls in place of `updateTags`. */
+  /** Called by Next.js 15 instead of `updateTags`. */
   expireTags(...tags: string[]): Promise<void>;
 }
 
-/** Marks a failed connection as handled, so that it fails the calls that need it instead of the process. */
+/** Prevents an unhandled rejection if connecting fails. Calls that await the returned promise still fail. */
 function opening(cache: Cache | Promise<Cache>): Promise<Cache> {
   const opened = Promise.resolve(cache);
   opened.catch(() => undefined);
@@ -115,7 +115,7 @@ export interface PageCacheContext {
 }
 
 interface Lifetime {
-  /** Seconds, or `false` for ever. */
+  /** Seconds until the page must be revalidated, or `false` for never. */
   readonly revalidate: number | false;
   readonly expire?: number | undefined;
 }
@@ -168,9 +168,7 @@ export function pageCacheHandler(
   };
 }
 
-/**
- * Returns the build ID as a key prefix. Pages reference their build's scripts, so builds must not share them.
- */
+/** Returns the build ID as a key prefix. A page references its build's scripts, so builds cannot share it. */
 function buildIn(folder: string | undefined): string {
   if (folder === undefined) return "";
   try {

@@ -4,7 +4,7 @@
 import { type Attributes, context, metrics, SpanKind, SpanStatusCode, trace } from "@opentelemetry/api";
 import type { Cache } from "../index.ts";
 
-/** Methods that contact the cluster. The others only read local client state. */
+/** The cache methods that are traced, because they contact the cluster. */
 const OPERATIONS: ReadonlySet<unknown> = new Set<keyof Cache>([
   ...(["get", "getEntry", "getMany", "getOrSet", "has", "size", "take"] as const),
   ...(["set", "setMany", "touch", "increment", "delete", "deleteMany", "clear", "invalidateTags"] as const),
@@ -19,8 +19,8 @@ const BUCKETS = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10];
 type Call = (...args: readonly unknown[]) => Promise<unknown>;
 
 /**
- * Wraps a cache so that each call produces a span and a sample in `db.client.operation.duration`. Its views
- * are instrumented too. A `getOrSet` loader or a transaction body runs inside the call's span.
+ * Wraps a cache so that each call produces a span and a sample in `db.client.operation.duration`. Caches
+ * returned by `view()` are instrumented too. A `getOrSet` loader or a transaction body runs inside the span.
  *
  * @example
  * ```ts

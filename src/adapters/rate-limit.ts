@@ -6,7 +6,7 @@
 import type { Cache } from "../index.ts";
 import { Counters, msLeft, type Window } from "./internal/counters.ts";
 
-/** To the libraries for Express and Fastify, a window of 0 ms ends at once; to `Counters` it never does. */
+/** The Express and Fastify limiters treat a 0 ms window as already over; `Counters` treats it as endless. */
 const WINDOW_MS_MIN = 1;
 
 export interface RateLimitStoreOptions {
@@ -56,7 +56,7 @@ export class RateLimitStore {
     return infoOf(await this.#counters.add(key, { by: 1, windowMs: this.#windowMs }));
   }
 
-  /** Refunds one call. */
+  /** Subtracts one call from the client's count. */
   async decrement(key: string): Promise<void> {
     await this.#counters.refund(key, this.#windowMs);
   }
@@ -127,18 +127,18 @@ class FastifyStore {
     this.#prefix = prefix;
   }
 
-  /** Version 10 passes the last two arguments, but its types leave them out: hence the library's defaults. */
+  /** Counts one call. @fastify/rate-limit 10 passes the last two arguments, though its types omit them. */
   incr(key: string, done: CountCallback, timeWindow = 60_000, max = 1000): void {
     const windowMs = Math.max(WINDOW_MS_MIN, timeWindow);
     this.#count(this.#prefix + key, windowMs, max).then((result) => done(null, result), done);
   }
 
-  /** Like `incr`, but does not count the call. */
+  /** Reports the current count without incrementing it. */
   read(key: string, done: CountCallback): void {
     report(this.#counters.read(this.#prefix + key), done);
   }
 
-  /** Refunds one call, for `refund: true`. */
+  /** Subtracts one call from the count, for the `refund: true` option. */
   decr(key: string, done: CountCallback, timeWindow: number): void {
     report(this.#counters.refund(this.#prefix + key, Math.max(WINDOW_MS_MIN, timeWindow)), done);
   }
@@ -157,9 +157,7 @@ class FastifyStore {
     return { current: window.count, ttl: ttl || msLeft(window) };
   }
 
-  /**
-   * Returns the lockout for a client that is `beyond` calls over the limit; 0 leaves its window unchanged.
-   */
+  /** Returns the lockout for a client that is `beyond` calls over the limit, or 0 for no lockout. */
   #penaltyMs(beyond: number, timeWindow: number): number {
     if (beyond <= 0) return 0;
     if (this.#options.continueExceeding) return timeWindow;

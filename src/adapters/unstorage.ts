@@ -19,7 +19,7 @@ export interface RingholdDriverOptions {
 }
 
 interface ItemOptions {
-  /** Seconds. */
+  /** TTL in seconds. */
   readonly ttl?: number | undefined;
 }
 
@@ -46,7 +46,7 @@ export default function ringholdDriver(options: RingholdDriverOptions) {
   const open = (): Promise<Cache> => {
     if (options.cache !== undefined) return Promise.resolve(options.cache);
     opened ??= connect(url!, { lazy: true, ...options.connect }).catch((error: unknown) => {
-      // The next call connects again.
+      // Forget the failed attempt, so that the next call connects again.
       opened = undefined;
       throw error;
     });

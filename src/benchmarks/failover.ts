@@ -1,13 +1,11 @@
-// What does a caller notice when a node is killed? One SIGKILL under a steady load of sets and gets of fresh
-// keys, on Ringhold and, where it is installed, on a Redis Cluster of 3 masters and 3 replicas through
-// ioredis.
+// Failover benchmark: what do callers notice when a node is killed? Sends one SIGKILL under a steady load of
+// sets and gets, on Ringhold and, if installed, on a Redis Cluster of 3 masters and 3 replicas.
 //
 // Baseline: ioredis on the Redis Cluster, at its default node timeout (15 s) and at a short one (2 s). Ideal:
-// no failed call, and no call that takes longer than a heartbeat. Open loop: each call is measured from the
-// instant it was due.
+// no failed call, and no call that takes longer than a heartbeat. Open loop: each call is measured from its
+// scheduled time.
 //
-// Run with `npm run bench:failover`, or `ringhold bench failover`; `--quick` leaves out the default node
-// timeout, which takes a minute.
+// Run with `npm run bench:failover` or `ringhold bench failover`. `--quick` skips the slow 15 s case.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -23,19 +21,19 @@ export interface FailoverResult {
   readonly name: string;
   readonly calls: number;
   readonly failed: number;
-  /** From the kill to the end of the last call that failed or took longer than 250 ms; 0 when none did. */
+  /** Time from the kill until the last failed or slow (over 250 ms) call ended; 0 if there was none. */
   readonly disturbedMs: number;
   readonly p50Ms: number;
   readonly p999Ms: number;
   readonly maxMs: number;
 }
 
-/** A slower call counts as disturbed. */
+/** A call that takes longer than this counts as affected by the failover. */
 const UNDISTURBED_MS_MAX = 250;
 /** Warm-up before the kill: new processes spend some seconds in JIT compilation. */
 const WARM_UP_MS = 6_000;
 
-/** Kills the server `victim` under load and watches for `watchMs`. */
+/** Kills the server at index `victim` under load, and measures the calls of the next `watchMs`. */
 export async function measureFailover(
   name: string,
   servers: Servers,
@@ -112,7 +110,7 @@ class Load {
     if (hasFailed || endMs - dueMs > UNDISTURBED_MS_MAX) this.lastTroubleMs = endMs;
   }
 
-  /** Makes no more calls; resolves when all have ended. */
+  /** Stops making calls, and resolves when all calls in flight have finished. */
   async stop(): Promise<void> {
     clearInterval(this.#timer);
     while (this.#open > 0) await sleep(10);
@@ -149,7 +147,7 @@ function readSettings(args: readonly string[]): Settings | undefined {
   return { ...values, rate };
 }
 
-/** Runs what the arguments ask for. Returns the exit code. */
+/** Runs `ringhold bench failover`, and returns the exit code. */
 export function runFailover(args: readonly string[]): Promise<number> {
   return runBenchmark({ help: FAILOVER_USAGE, read: readSettings, run: compare }, args);
 }

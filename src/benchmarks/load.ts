@@ -40,7 +40,7 @@ interface Settings {
   readonly work: Work;
   readonly write: "async" | "quorum" | "all";
   readonly nodes: number;
-  /** `host:port` texts; `undefined` for a fresh cluster. */
+  /** `host:port` of each running server to use; `undefined` to start a new cluster. */
   readonly servers: readonly string[] | undefined;
   readonly isJson: boolean;
 }
@@ -81,7 +81,7 @@ function readServers(client: ClientName, given: string | undefined): readonly st
   throw new Error(`--server must be HOST:PORT addresses separated by commas, received ${given}`);
 }
 
-/** Runs what the arguments ask for. Returns the exit code. */
+/** Runs `ringhold bench load`, and returns the exit code. */
 export function runLoad(args: readonly string[]): Promise<number> {
   return runBenchmark({ help: LOAD_USAGE, read: readSettings, run: measureLoad }, args);
 }

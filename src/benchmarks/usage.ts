@@ -3,7 +3,6 @@
 
 import { CLIENT_NAMES, OPERATIONS } from "./load/target.ts";
 
-/** Of `load.ts`. */
 export const LOAD_USAGE = `Usage: ringhold bench load [options]
 
   --operation NAME     ${OPERATIONS.join(", ")} (default get)
@@ -19,7 +18,6 @@ export const LOAD_USAGE = `Usage: ringhold bench load [options]
   --json               prints the measurement as JSON
 `;
 
-/** Of `benchmarks/rebalance/run.ts`. */
 export const REBALANCE_USAGE = `Usage: ringhold bench rebalance [options]
 
   --keys N             how many (default 1000000)         --value-bytes N    size of a value (default 100)
@@ -31,7 +29,6 @@ export const REBALANCE_USAGE = `Usage: ringhold bench rebalance [options]
   --json               prints the results as JSON
 `;
 
-/** Of `failover.ts`. */
 export const FAILOVER_USAGE = `Usage: ringhold bench failover [options]
 
   --rate R             calls a second (default 2000)

@@ -14,7 +14,7 @@ import { option, type ServerAddress, serverAddress, timeout, withOptions } from 
 
 const DEFAULT_SERVER = `127.0.0.1:${DEFAULT_PORT}`;
 
-/** What {@link withConnectionOptions} adds. */
+/** The parsed values of the flags that {@link withConnectionOptions} adds to a command. */
 export interface ConnectionOptions {
   readonly server: ServerAddress;
   readonly timeout: number;
@@ -65,7 +65,7 @@ async function findLocalCluster(command: Command): Promise<void> {
   if (!isSecretKnown) command.setOptionValueWithSource("secretFile", found.secretFile, "config");
 }
 
-/** Connects, lets `use` work with the cache, and closes. */
+/** Connects to the cluster, calls `use` with the client, and then closes the client. */
 export async function withCache(
   options: ConnectionOptions,
   use: (cache: Cache) => Promise<void>,
@@ -93,12 +93,12 @@ export function commandOptions(options: ConnectionOptions): NodeCommandOptions {
   return { timeoutMs: options.timeout, ...readLogin(options), tls: tlsFor(options) };
 }
 
-/** `undefined` for plain connections. */
+/** Returns the TLS settings, or `undefined` if TLS is off. */
 function tlsFor(options: ConnectionOptions): NodeHttpOptions["tls"] {
   return readTls(options) ?? (options.server.isTls ? {} : undefined);
 }
 
-/** Returns the credentials from the flags, or from a URL in the environment. */
+/** Returns the credentials from `--user` and `--secret-file`, or from RINGHOLD_URL. */
 function readLogin({ server, user, secretFile }: ConnectionOptions): {
   readonly user: string | undefined;
   readonly secret: readonly string[] | undefined;

@@ -6,7 +6,7 @@ import type { MemberStatus, NodeStatus } from "../core/status.ts";
 
 /** A problem or risk that needs an operator's attention. */
 export interface Finding {
-  /** `wrong`: a problem now. `risk`: a problem later, or at the next failure. */
+  /** Severity: `wrong` is a current problem; `risk` will become one later, or at the next node failure. */
   readonly degree: "wrong" | "risk";
   readonly what: string;
   readonly cure: string;
@@ -15,7 +15,7 @@ export interface Finding {
 /** The statuses of all nodes at one time. */
 export interface Sample {
   readonly atMs: number;
-  /** By node; those that did not answer are missing. */
+  /** Each node's status by node id. Nodes that did not answer are missing. */
   readonly answers: ReadonlyMap<string, NodeStatus>;
   /** Each node's worst recent event loop lag. */
   readonly lagMs: ReadonlyMap<string, number>;
@@ -24,7 +24,7 @@ export interface Sample {
 /** Clock skew above this cannot be explained by network latency. */
 const SKEW_MS_MAX = 250;
 const LAG_MS_MAX = 500;
-/** Memory that is projected to fill up within this time is reported. */
+/** A node is reported if its memory is projected to be full within this time. */
 const FULL_SOON_MS = 7 * 24 * 3_600_000;
 /** Growth over a few seconds is unreliable, so it is projected only once this share of memory is used. */
 const USED_MIN = 0.5;

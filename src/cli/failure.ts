@@ -22,7 +22,6 @@ export class QuietExit extends Error {
   }
 }
 
-/** The exit code that tells what kind of error this is. */
 export function exitCodeOf(error: unknown): number {
   if (error instanceof QuietExit) return error.exitCode;
   if (error instanceof UsageError) return EXIT.usage;
@@ -44,7 +43,7 @@ export function errorLine(error: unknown): string {
 
 const NO_CLUSTER_HINT = ": start a cluster with `ringhold cluster start`, or say where it is with --server";
 
-/** An error as plain data. */
+/** Converts an error to the object that `--json` prints. */
 export function describeError(error: unknown): {
   readonly message: string;
   readonly code?: string;

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// The `ringhold` command. Everything is in program.ts; this file only ends the process with the right code.
+// Entry point of the `ringhold` command: handles output errors and runs the program in program.ts.
 
 import { EXIT, errorLine } from "./failure.ts";
 import { tell } from "./output/output.ts";
@@ -7,7 +7,7 @@ import { whenNpxEnds } from "./process/npx.ts";
 import { runProgram } from "./program.ts";
 
 process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-  // A reader that goes away (`ringhold keys | head`) is no error.
+  // A closed pipe, as in `ringhold keys | head`, is not an error.
   if (error.code === "EPIPE") process.exit(EXIT.fine);
   // A closed terminal sends SIGHUP, which triggers a graceful shutdown.
   if (process.stdout.isTTY) return;

@@ -2,7 +2,7 @@
 
 import { Command } from "commander";
 
-/** A command with the arguments that follow its name: `<required>`, `[optional]`, `<several...>`. */
+/** Builds a command from its name and arguments: `<required>`, `[optional]` or `<several...>`. */
 export function namedCommand(usage: string, description: string): Command {
   const [name = "", ...args] = usage.split(" ");
   const command = new Command(name).description(description);

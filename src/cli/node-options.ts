@@ -43,7 +43,6 @@ export interface NodeFlags extends SharedNodeFlags {
   readonly ownerPid?: number;
 }
 
-/** Adds the {@link SharedNodeFlags}. */
 export function withSharedNodeFlags(command: Command): Command {
   return withOptions(command, [
     option("--memory <size>", "budget for entries (default 256mb)", { parse: size }),
@@ -70,7 +69,7 @@ export function withSharedNodeFlags(command: Command): Command {
   ]);
 }
 
-/** The flags as arguments again, to hand on to node processes. */
+/** Converts parsed flags back into command-line arguments for the node processes. */
 export function sharedNodeArguments(flags: SharedNodeFlags): string[] {
   const pairs: [string, string | number | undefined][] = [
     ["--memory", flags.memory],
@@ -85,11 +84,7 @@ export function sharedNodeArguments(flags: SharedNodeFlags): string[] {
   return pairs.flatMap(([flag, value]) => (value === undefined ? [] : [flag, String(value)]));
 }
 
-/**
- * Validates the flags before any node is started.
- *
- * @throws {UsageError} worded by {@link inFlagWords}
- */
+/** Validates the flags before any node is started. @throws {UsageError} naming the invalid flag */
 export async function checkSharedFlags(
   flags: SharedNodeFlags & { readonly secretFile?: string; readonly data?: string },
 ): Promise<void> {

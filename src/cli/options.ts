@@ -12,14 +12,12 @@ import { note } from "./output/output.ts";
 /** The longest delay that Node's timers support. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
-/**
- * Turns an option's text into its value, or throws an {@link InvalidArgumentError} that says what it must be.
- */
+/** Parses an option's value. @throws {InvalidArgumentError} stating the expected format */
 export type Parse<T> = (text: string) => T;
 
 /**
- * An option that also reads `RINGHOLD_<FLAG>`. Without a parser its value stays a text, or is a boolean for a
- * bare flag.
+ * Builds an option that falls back to the environment variable `RINGHOLD_<FLAG>`. Without a parser, the value
+ * is a string, or a boolean for a flag without an argument.
  */
 export function option<T>(
   flags: string,
@@ -28,7 +26,7 @@ export function option<T>(
     readonly parse?: Parse<T>;
     readonly choices?: readonly string[];
     readonly fallback?: T;
-    /** How help shows the fallback. @default as JSON */
+    /** How `--help` displays the default value. @default the value as JSON */
     readonly fallbackText?: string;
     readonly env?: string;
   } = {},
@@ -50,7 +48,7 @@ export function withOptions(command: Command, options: readonly Option[]): Comma
   return command;
 }
 
-/** `--secret-file` reads `RINGHOLD_SECRET_FILE`. */
+/** Returns a flag's environment variable: `RINGHOLD_SECRET_FILE` for `--secret-file`. */
 export function environmentName(longFlag: string): string {
   return `RINGHOLD_${longFlag.replace(/^--/, "").replaceAll("-", "_").toUpperCase()}`;
 }
@@ -65,7 +63,7 @@ export function amount(text: string): number {
   throw new InvalidArgumentError('It must be a count such as "200k" or "50m".');
 }
 
-/** An integer of `min` to `max`. */
+/** Returns a parser for integers from `min` to `max`, inclusive. */
 export function integer(min: number, max: number): Parse<number> {
   return (text) => {
     const value = isInteger(text) ? Number(text) : Number.NaN;
@@ -80,7 +78,7 @@ export function numberIn(text: string): number | undefined {
   return Number.isFinite(value) ? value : undefined;
 }
 
-/** A finite number. */
+/** Parses a finite number, and rejects integers that a double would round. */
 export function finiteNumber(text: string): number {
   const value = numberIn(text);
   if (value === undefined) throw new InvalidArgumentError("It must be a number.");
@@ -88,21 +86,18 @@ export function finiteNumber(text: string): number {
   throw new InvalidArgumentError(`It would be rounded: at most ${Number.MAX_SAFE_INTEGER} is exact.`);
 }
 
-/** Whether the text is an integer in digits. */
 export function isInteger(text: string): boolean {
   return /^[+-]?\d+$/.test(text.trim());
 }
 
-/** Milliseconds above 0, written as a number of milliseconds or as "250ms", "30s", "5m", "2h", "1d". */
+/** Parses a positive duration into milliseconds: a bare number, or "250ms", "30s", "5m", "2h", "1d". */
 export function duration(text: string): number {
   const value = /^\d+$/.test(text.trim()) ? Number(text) : parseDurationMs(text);
   if (value !== undefined && value > 0 && Number.isFinite(value)) return value;
   throw new InvalidArgumentError('It must be a duration above 0 such as "500ms", "30s", "5m" or "2h".');
 }
 
-/**
- * Parses a lifetime. A bare number is milliseconds; a small one gets a warning, as it usually means seconds.
- */
+/** Parses a duration, and warns about a bare number below 1000: the user probably meant seconds, not ms. */
 export function lifetime(text: string): number {
   const value = duration(text);
   if (isInteger(text) && value < 1_000)
@@ -110,51 +105,51 @@ export function lifetime(text: string): number {
   return value;
 }
 
-/** As {@link lifetime}, or 0 for never. */
+/** Parses a duration like {@link lifetime}, but also accepts 0, which means never. */
 export function interval(text: string): number {
   return /^0+(ms|s|m|h|d)?$/.test(text.trim()) ? 0 : lifetime(text);
 }
 
-/** A duration that timers can hold, in whole milliseconds. */
+/** Parses a duration into whole milliseconds, up to the maximum that Node.js timers support. */
 export function timeout(text: string): number {
   const value = Math.ceil(duration(text));
   if (value <= TIMEOUT_MS_MAX) return value;
   throw new InvalidArgumentError("It must be at most 24 days.");
 }
 
-/** Bytes, written as "512kb", "256mb", "2gb". */
+/** Parses a size such as "512kb", "256mb" or "2gb" into bytes. */
 export function size(text: string): number {
   const value = parseBytes(text);
   if (value !== undefined && value > 0 && Number.isSafeInteger(value)) return value;
   throw new InvalidArgumentError('It must be a size such as "64mb", "256mb" or "2gb".');
 }
 
-/** `host:port`, returned with its port. */
+/** Parses an address and returns it as `host:port`. */
 export function address(text: string): string {
   const parsed = parseAddress(text);
   if (parsed !== undefined) return formatAddress(parsed);
   throw new InvalidArgumentError("It must be HOST:PORT with a port from 0 to 65535.");
 }
 
-/** `host:port`; 6379 without a port. */
+/** Parses an address and returns it as `host:port`. The port defaults to 6379. */
 export function redisAddress(text: string): string {
   return /:\d+$/.test(text.trim()) ? address(text) : address(`${text.trim()}:6379`);
 }
 
 /** A cluster's seed addresses, TLS setting and credentials. */
 export interface ServerAddress {
-  /** `host:port` texts. */
+  /** Addresses in the form `host:port`. */
   readonly seeds: readonly string[];
   readonly isTls: boolean;
-  /** From a URL in the environment. */
+  /** Credentials that were embedded in the RINGHOLD_URL environment variable. */
   readonly login?: { readonly user: string; readonly secret: string };
 }
 
 /**
- * `ringhold://host:port,host:port`, `ringholds://...` for TLS, or just the addresses. In the environment also
- * `ringhold://user:secret@host`.
+ * Parses `ringhold://host:port,host:port`, `ringholds://...` for TLS, or a bare address list. Only
+ * RINGHOLD_URL may also have the form `ringhold://user:secret@host`.
  *
- * @throws {UsageError} when an argument holds a secret: every process of the machine can read arguments
+ * @throws {UsageError} if a command-line argument contains a secret, because other processes can read it
  */
 export function serverAddress(text: string): ServerAddress {
   const isTls = /^\s*ringholds:/.test(text);
@@ -175,7 +170,7 @@ function decoded(user: string, secret: string): { readonly user: string; readonl
   }
 }
 
-/** `host:port,host:port` or `ringhold://...`, returned as `host:port` texts. */
+/** Parses `host:port,host:port` or `ringhold://...` into a list of `host:port` strings. */
 export function addressList(text: string): readonly string[] {
   const result = parseSeeds(text);
   if ("seeds" in result) return result.seeds;

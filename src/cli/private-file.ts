@@ -6,7 +6,7 @@ import { chmodSync, chownSync, existsSync, renameSync, rmSync, statSync, writeFi
 import { dirname, join } from "node:path";
 import { UsageError } from "./failure.ts";
 
-/** A new secret: 256 random bits in hexadecimal. */
+/** Generates a secret: 256 random bits in hexadecimal. */
 export function newSecret(): string {
   return randomBytes(32).toString("hex");
 }

@@ -38,11 +38,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
   }
 }
 
-/**
- * The tree of commands.
- *
- * @param isJson Whether usage errors are printed as JSON, as other errors are with `--json`.
- */
+/** Builds the command tree. With `isJson`, usage errors are printed as JSON. */
 export function buildProgram(isJson = false): Command {
   const program = new Command("ringhold")
     .description("a replicated, self-healing cache for Node.js")
@@ -77,7 +73,7 @@ Data goes to stdout, messages to stderr. Exit code 0: done, 1: failed (or absent
 
 Start with:  ringhold cluster start`;
 
-/** Commander must not end the process: errors come back as exceptions, from every level of the tree. */
+/** Makes Commander throw instead of calling `process.exit`, in this command and all its subcommands. */
 function withoutExit(command: Command, isJson: boolean): void {
   command
     .exitOverride()

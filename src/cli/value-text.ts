@@ -6,7 +6,7 @@ import { UsageError } from "./failure.ts";
 import { isInteger, numberIn } from "./options.ts";
 import { note } from "./output/output.ts";
 
-/** Parses a number. @throws {UsageError} if the text is not a number */
+/** Parses a number; large integers become bigints. @throws {UsageError} if the text is not a number */
 export function parseNumber(text: string): number | bigint {
   const value = numberIn(text);
   if (value === undefined) throw new UsageError(`VALUE is no number: ${JSON.stringify(text.slice(0, 40))}`);
@@ -52,7 +52,7 @@ function parsedJson(text: string, subject: string): unknown {
   }
 }
 
-/** The numbers of valid JSON. Strings are stepped over: a pattern for long ones overflows the stack. */
+/** Yields the number tokens of valid JSON. Skips strings by hand: long ones overflow a regex's stack. */
 function* numbersIn(json: string): Generator<RegExpExecArray> {
   const token = /"|-?\d[\d.eE+-]*/g;
   for (let found = token.exec(json); found !== null; found = token.exec(json)) {

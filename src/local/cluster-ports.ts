@@ -1,5 +1,5 @@
 // Port allocation for the nodes of a local cluster and their Redis (RESP) servers: consecutive from a base
-// port, or any free ports. The two ranges may meet, and a node that is down keeps its ports.
+// port, or any free ports. The node and Redis port ranges may collide, and a stopped node keeps its ports.
 
 import { PORT_MAX } from "../base/address.ts";
 import { findFreePorts, isPortFree } from "./free-port.ts";
@@ -12,10 +12,10 @@ export function portsFrom(basePort: number | undefined, count: number): number[]
 }
 
 /**
- * Chooses the ports for a new cluster's nodes, or for their Redis servers.
+ * Returns `count` consecutive ports from `basePort`; if `basePort` is 0, any free ports not in `besides`.
  *
  * @param flag The flag that sets the base port, for error messages.
- * @throws {LocalClusterError} when a port is in use, or the range exceeds the highest port
+ * @throws {LocalClusterError} if a port is in use, or the range exceeds the highest port
  */
 export async function choosePorts(
   flag: "--port" | "--redis-port",
@@ -38,10 +38,10 @@ export async function choosePorts(
 }
 
 /**
- * Returns a port for a new node or its Redis server: the first free one above those of the other nodes.
+ * Returns a port for a new node or its Redis server: the first free port above those of the other nodes.
  *
- * @param taken Ports that the cluster has already; their nodes may be down.
- * @throws {LocalClusterError} when none is left
+ * @param taken Ports already assigned to the cluster's nodes, including stopped nodes.
+ * @throws {LocalClusterError} if no port is left
  */
 export async function nextPort(
   state: ClusterState,
@@ -56,7 +56,6 @@ export async function nextPort(
   return port;
 }
 
-/** All ports of a node. */
 export function portsOf({ port, redisPort }: NodeEntry): number[] {
   return redisPort === undefined ? [port] : [port, redisPort];
 }

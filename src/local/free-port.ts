@@ -9,10 +9,9 @@ const ATTEMPTS_MAX = 1_000;
 /** The range is split by process id, so that parallel test processes draw from different parts. */
 const PARTS = 16;
 const PART_SIZE = Math.floor((PORT_MAX - PORT_MIN) / PARTS);
-/** Ports that this process has returned and that may not be bound yet. Cleared when it covers half a part. */
+/** Ports that were returned but may not be bound yet. Cleared at half the size of this process's range. */
 const handedOut = new Set<number>();
 
-/** Whether 127.0.0.1 has this port free now. */
 export async function isPortFree(port: number): Promise<boolean> {
   const server = await tryListen(port);
   server?.close();
@@ -20,16 +19,15 @@ export async function isPortFree(port: number): Promise<boolean> {
 }
 
 /**
- * Returns `count` distinct free ports, chosen at random below the ephemeral range (32768 and up on Linux,
- * 49152 elsewhere), so that no outgoing connection takes the port of a node that is down.
- *
- * @param besides Ports that are not to be chosen, free or not.
+ * Returns `count` distinct free ports that are not in `besides`. They are chosen at random below the
+ * ephemeral range (from 32768 on Linux, 49152 elsewhere), so no outgoing connection takes a stopped node's
+ * port.
  */
 export async function findFreePorts(count: number, besides: readonly number[] = []): Promise<number[]> {
   const servers: Server[] = [];
   const ports: number[] = [];
   try {
-    // All are held open until the last one has been found, so that none is handed out twice.
+    // Keep each port bound until all are found, so that no port is returned twice.
     for (let attempt = 0; ports.length < count && attempt < ATTEMPTS_MAX; attempt++) {
       const port = PORT_MIN + (process.pid % PARTS) * PART_SIZE + Math.floor(Math.random() * PART_SIZE);
       if (handedOut.has(port) || besides.includes(port)) continue;

@@ -34,37 +34,31 @@ import {
 } from "./state-directory.ts";
 import { waitFor } from "./wait.ts";
 
-/** How to start a local cluster. */
 export interface LocalClusterOptions {
-  /** Where `cluster.json` and the logs go. @default ".ringhold" */
+  /** Directory for `cluster.json` and the node logs. @default ".ringhold" */
   readonly stateDirectory?: string;
-  /** 1 to 64. @default 5 */
+  /** Number of nodes, 1 to 64. @default 5 */
   readonly nodes?: number;
-  /** The first node's port, the others follow; 0 for any free ones. @default 7400 */
+  /** The first of the nodes' consecutive ports; 0 picks any free ports. @default 7400 */
   readonly basePort?: number;
-  /** The first node's Redis port, the others follow; 0 for any free ones. @default no Redis servers */
+  /** The first of the nodes' consecutive Redis ports; 0 picks any free ports. @default no Redis servers */
   readonly redisBasePort?: number | undefined;
   /**
-   * Where the nodes run, one place each; then `nodes` is their number, and every node has the base port
-   * unless that is 0. @default loopback
+   * One host (such as a network namespace) per node. Overrides `nodes`, and every node uses `basePort` unless
+   * that is 0. @default all nodes on 127.0.0.1
    */
   readonly places?: readonly NodePlace[];
   /** Further flags for every node, such as `["--memory", "64mb"]`. */
   readonly nodeArguments?: readonly string[];
   readonly secretFile?: string | undefined;
-  /** Where the nodes keep their snapshots, each in a folder of its name. @default none: they write none */
+  /** Snapshot directory, with a subfolder named after each node. @default no snapshots */
   readonly dataDirectory?: string | undefined;
-  /**
-   * The built `ringhold` command of another release to run the nodes with, for mixed-version tests.
-   *
-   * @default this package's own
-   */
+  /** Path of another release's built `ringhold` script, for mixed-version tests. @default this package's */
   readonly command?: string;
   /** Whether the nodes outlive this process. @default false */
   readonly isDetached?: boolean;
   /** Time limit for a node to become ready, in ms. @default 30000; longer for more than five nodes */
   readonly readyTimeoutMs?: number | undefined;
-  /** Receives progress messages. */
   readonly onProgress?: (line: string) => void;
   /** Aborting cancels the start, stops the nodes started so far, and rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
@@ -77,12 +71,10 @@ interface JoinOptions {
   readonly timeoutMs?: number;
 }
 
-/** One node and its current process state. */
 export interface LocalNode {
   readonly name: string;
   readonly port: number;
   readonly address: string;
-  /** Address of its Redis server, if it has one. */
   readonly redisAddress: string | undefined;
   readonly pid: number | undefined;
   readonly state: ProcessState;
@@ -94,23 +86,20 @@ const READY_TIMEOUT_MS = 30_000;
 const TIMEOUT_SCALE_NODES = 5;
 /** A joining node may have to wait for a dead node's eviction, which takes a minute by default. */
 const JOIN_TIMEOUT_MS = 90_000;
-/** The system needs a moment to release the port of a killed process. */
+/** How long a restart waits for the OS to release the port of a killed process. */
 const PORT_TIMEOUT_MS = 1_000;
-/**
- * SIGTERM is followed by SIGKILL after this long: a node that stops lets its calls finish, which takes a
- * second or two.
- */
+/** Time between SIGTERM and SIGKILL. A stopping node needs a second or two to finish its calls. */
 const STOP_TIMEOUT_MS = 10_000;
-/** Extra time for a node that writes a final snapshot. */
+/** Extra shutdown time for a node that writes a final snapshot. */
 const SNAPSHOT_TIMEOUT_MS = 60_000;
-/** Transferring a node's slots takes time in proportion to its data. */
+/** Time limit for a leaving node to transfer its slots, which takes longer the more data it has. */
 const REMOVE_TIMEOUT_MS = 120_000;
 const NODES_MAX = 64;
 
 /** Starts and controls the node processes of one local cluster. */
 export class LocalCluster {
   readonly #directory: StateDirectory;
-  /** See rule 1. */
+  /** Distinguishes this cluster from a later one in the same state directory (invariant 1). */
   readonly #id: string;
 
   private constructor(directory: StateDirectory, id: string) {
@@ -121,8 +110,7 @@ export class LocalCluster {
   /**
    * Starts the nodes and waits until all of them are ready.
    *
-   * @throws {LocalClusterError} when a cluster runs in the directory already, a port is taken, or a node does
-   * not come up
+   * @throws {LocalClusterError} if the directory has a running cluster, a port is taken, or a node exits
    */
   static async start(options: LocalClusterOptions = {}): Promise<LocalCluster> {
     const { places } = options;
@@ -169,11 +157,7 @@ export class LocalCluster {
     return cluster;
   }
 
-  /**
-   * The cluster that was started with this state directory.
-   *
-   * @throws {LocalClusterError} when there is none, or none of its processes is left
-   */
+  /** Opens the cluster in a state directory. @throws {LocalClusterError} if no cluster is running there */
   static open(stateDirectory = STATE_DIRECTORY): LocalCluster {
     const directory = new StateDirectory(resolve(stateDirectory));
     const state = directory.demand();
@@ -201,13 +185,13 @@ export class LocalCluster {
     return `ringhold://${addresses.join(",")}`;
   }
 
-  /** Returns the options for HTTP requests to its nodes. */
+  /** Returns the credentials for HTTP requests to the cluster's nodes. */
   http(): NodeHttpOptions {
     const secret = this.secrets()?.[0];
     return secret === undefined ? {} : { secret };
   }
 
-  /** The shared secrets, the one in use first, when it was started with one. */
+  /** Returns the cluster's shared secrets, the active one first, or `undefined` if it has none. */
   secrets(): readonly string[] | undefined {
     const file = this.#read()?.secretFile;
     const text = file === undefined ? (process.env.RINGHOLD_SECRET ?? "") : readText(file);
@@ -215,12 +199,11 @@ export class LocalCluster {
     return secrets.length === 0 ? undefined : secrets;
   }
 
-  /** The file the node's output goes to. */
   logFile(name: string): string {
     return this.#directory.logFile(name);
   }
 
-  /** Returns the node's status. @throws {Error} when it does not answer */
+  /** Fetches the node's `/status`. @throws {Error} if the node does not answer */
   async status(name: string): Promise<NodeStatus> {
     return fetchNodeStatus(findNode(this.nodes(), name).address, this.http());
   }
@@ -236,7 +219,7 @@ export class LocalCluster {
     return statuses;
   }
 
-  /** Waits until every running node says that all slots have all their copies. */
+  /** Waits until every running node reports SAFE, meaning that all replicas of all slots are in sync. */
   async untilSafe(options: { readonly timeoutMs?: number } = {}): Promise<void> {
     let unsafe: string[] = [];
     await waitFor(
@@ -254,7 +237,6 @@ export class LocalCluster {
     );
   }
 
-  /** Waits until the node is ready. */
   async untilReady(
     name: string,
     options: {
@@ -284,10 +266,7 @@ export class LocalCluster {
     });
   }
 
-  /**
-   * Waits until all running nodes but itself say that the member is dead, or out of the ring. Returns the
-   * milliseconds it took.
-   */
+  /** Waits until all other running nodes report the node as dead or removed. Returns the elapsed ms. */
   async untilDead(name: string): Promise<number> {
     const startMs = monotonicMs();
     await waitFor(
@@ -300,12 +279,12 @@ export class LocalCluster {
     return monotonicMs() - startMs;
   }
 
-  /** The name that {@link add} gives. */
+  /** Returns the name that {@link add} will give to the next node. */
   nextName(): string {
     return `node-${1 + Math.max(0, ...this.#readOrThrow().nodes.map((node) => numberOf(node.name)))}`;
   }
 
-  /** Starts one more node under the next free name and waits until it is ready. */
+  /** Starts a new node, on 127.0.0.1 unless `place` is given, and waits until it is ready. */
   async add(options: JoinOptions & { readonly place?: NodePlace } = {}): Promise<LocalNode> {
     const entry = await this.#reserve(options.place);
     try {
@@ -347,7 +326,7 @@ export class LocalCluster {
     this.#forget(name);
   }
 
-  /** Ends the node at once, as a power cut would (SIGKILL). */
+  /** Kills the node with SIGKILL, to simulate a crash. */
   async kill(name: string): Promise<void> {
     this.#signal(name, "SIGKILL");
     await waitFor(() => this.#stateOf(name) === "gone", { what: `${name} to be gone`, intervalMs: 5 });
@@ -358,7 +337,7 @@ export class LocalCluster {
     this.#signal(name, "SIGSTOP");
   }
 
-  /** Lets a paused node go on (SIGCONT). */
+  /** Resumes a paused node (SIGCONT). */
   resume(name: string): void {
     this.#signal(name, "SIGCONT");
   }
@@ -383,8 +362,8 @@ export class LocalCluster {
   }
 
   /**
-   * Stops the node if it runs, starts it under the same name and port, and waits until it is ready. The
-   * timeout is that of {@link add}, because a node that was evicted meanwhile joins again.
+   * Restarts the node with the same name and port, and waits until it is ready. `command` switches it to
+   * another release. Uses the join timeout, because a node that was evicted meanwhile must join again.
    */
   async restart(name: string, options: JoinOptions & { readonly command?: string } = {}): Promise<void> {
     await this.stopNode(name);
@@ -401,18 +380,16 @@ export class LocalCluster {
     await this.#untilJoined(name, options);
   }
 
-  /**
-   * Stops all nodes, by force those that take too long, and forgets the cluster. The logs stay. Idempotent.
-   */
+  /** Stops all nodes and deletes `cluster.json`, but keeps the logs. Idempotent. */
   async stop(): Promise<void> {
     await Promise.all(this.nodes().map((node) => this.stopNode(node.name)));
     if (this.#read() !== undefined) this.#directory.clear();
   }
 
-  /** As {@link stop}, and removes the logs too. */
+  /** Stops all nodes, and deletes both `cluster.json` and the logs. */
   async destroy(): Promise<void> {
     await this.stop();
-    // A state file here would belong to another cluster.
+    // If a state file exists now, another cluster has taken over the directory: leave its files alone.
     if (this.#directory.read() === undefined) this.#directory.removeAll();
   }
 
@@ -420,20 +397,18 @@ export class LocalCluster {
     return this.destroy();
   }
 
-  /** Returns this cluster's state, or `undefined` if it was stopped or replaced (rule 1). */
+  /** Returns this cluster's state, or `undefined` if it was stopped or replaced (invariant 1). */
   #read(): ClusterState | undefined {
     const state = this.#directory.read();
     return state?.id === this.#id ? state : undefined;
   }
 
-  /** Like {@link #read}. @throws {LocalClusterError} if the cluster was stopped or replaced */
+  /** Returns this cluster's state. @throws {LocalClusterError} if the cluster was stopped or replaced */
   #readOrThrow(): ClusterState {
     return this.#checked(this.#directory.demand());
   }
 
-  /**
-   * Reads, changes and writes the state. @throws {LocalClusterError} if the cluster was stopped or replaced
-   */
+  /** Updates `cluster.json`. @throws {LocalClusterError} if the cluster was stopped or replaced */
   #update(change: (state: ClusterState) => ClusterState): ClusterState {
     return this.#directory.update((state) => change(this.#checked(state)));
   }
@@ -445,9 +420,7 @@ export class LocalCluster {
     );
   }
 
-  /**
-   * Reserves a name and ports for a new node. Retries if another command took them during the port search.
-   */
+  /** Reserves a name and ports for a new node. Retries if another command took them in the meantime. */
   async #reserve(place: NodePlace | undefined): Promise<NodeEntry> {
     for (;;) {
       const state = this.#readOrThrow();
@@ -496,9 +469,7 @@ export class LocalCluster {
     return baseMs * Math.max(1, this.nodes().length / TIMEOUT_SCALE_NODES);
   }
 
-  /**
-   * Starts the node's process. Without `seeds` it joins the running nodes, or bootstraps if there are none.
-   */
+  /** Spawns the node. Without `givenSeeds` it joins the running nodes, or bootstraps if there are none. */
   #spawn(entry: NodeEntry, givenSeeds?: readonly string[]): void {
     const state = this.#readOrThrow();
     const running = livingNodes(state).filter((node) => node.name !== entry.name);
@@ -586,7 +557,7 @@ function nodeEnvironment(): NodeJS.ProcessEnv {
   return Object.fromEntries(kept);
 }
 
-/** Forgets a cluster whose processes are gone. @throws {LocalClusterError} when one of them still runs */
+/** Deletes the state file of a previous cluster. @throws {LocalClusterError} if that cluster still runs */
 function replaceStale(directory: StateDirectory, onProgress: LocalClusterOptions["onProgress"]): void {
   const state = directory.read();
   if (state === undefined) return;

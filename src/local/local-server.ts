@@ -5,15 +5,14 @@ import { statSync } from "node:fs";
 import { processState } from "../io/os-process.ts";
 import { addressOf, STATE_DIRECTORY, StateDirectory } from "./state-directory.ts";
 
-/** How clients reach a local cluster. */
 export interface LocalServer {
-  /** `host:port` of each node that runs. */
+  /** `host:port` of each running node. */
   readonly seeds: readonly string[];
-  /** Where its secret is kept, if it has one. */
+  /** Path of the cluster's secret file, if it has one. */
   readonly secretFile: string | undefined;
 }
 
-/** The cluster that was started in the current folder, if it runs. */
+/** Returns how to connect to the current folder's local cluster, or `undefined` if none is running. */
 export function localServer(path = STATE_DIRECTORY): LocalServer | undefined {
   try {
     // Secrets are sent to the addresses in the file, so do not trust a directory that another user owns.

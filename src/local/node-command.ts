@@ -17,24 +17,23 @@ export type NodeCommand =
   | { readonly command: "snapshot" }
   | { readonly command: "place"; readonly zone: string | undefined; readonly weight: number | undefined };
 
-/** Credentials and timeouts for an admin command. */
 export interface NodeCommandOptions {
   /** One secret, or several of which the node must know at least one. */
   readonly secret?: string | readonly string[] | undefined;
-  /** The user that the secret belongs to. @default "", for the cluster's secret */
+  /** The user that the secret belongs to. Omit it when `secret` is the cluster's secret. */
   readonly user?: string | undefined;
   readonly tls?: TlsOptions | undefined;
-  /** @default 5000 ms for connection and answer each */
+  /** Timeout for connecting, and again for the reply. @default 5000 */
   readonly timeoutMs?: number;
-  /** Timeout for the answer alone, for slow commands. @default `timeoutMs` */
+  /** A separate timeout for the reply, for slow commands. @default `timeoutMs` */
   readonly answerMs?: number;
 }
 
 /**
- * Resolves once the node has accepted the command. After `leave` it may still be transferring its slots.
+ * Sends an admin command to the node at `address` (`host:port`), and resolves once the node accepts it. After
+ * `leave`, the node may still be transferring its slots.
  *
- * @param address `host:port` of a node
- * @throws {Error} when the node cannot be reached, refuses, or does not answer
+ * @throws {Error} if the node is unreachable, refuses the command, or does not reply
  */
 export async function sendCommand(
   address: string,

@@ -4,33 +4,27 @@
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import type { NodeStatus } from "../core/status.ts";
 
-/** Request options; the same for all nodes of a cluster. */
 export interface NodeHttpOptions {
-  /** Milliseconds for the whole exchange. @default 1000 */
+  /** Timeout for the whole request, including the response body. @default 1000 */
   readonly timeoutMs?: number;
-  /** The cluster's shared secret, or the user's own, for the endpoints that ask for it. */
+  /** The cluster's or the user's secret, for endpoints that require authentication. */
   readonly secret?: string | undefined;
-  /** @default none: a holder of the cluster's secret */
+  /** The user that the secret belongs to. Omit it when `secret` is the cluster's secret. */
   readonly user?: string | undefined;
-  /** Where the cluster's links are TLS: certificates in PEM. `{}` trusts the authorities that Node trusts. */
+  /** PEM certificates and key for a cluster that uses TLS. `{}` trusts Node's default authorities. */
   readonly tls?: { readonly ca?: string; readonly cert?: string; readonly key?: string } | undefined;
 }
 
-/** An answer, whatever its status. */
+/** An HTTP response with any status code. */
 export interface NodeAnswer {
   readonly status: number;
   readonly body: string;
 }
 
-/** Limit on a response body. No node sends a longer one, so the request fails. */
+/** A request fails if the response body exceeds this size, which no node's response does. */
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
 
-/**
- * The node's answer to `GET path`.
- *
- * @param address `host:port`
- * @throws {Error} when there is no answer within the time, saying why
- */
+/** Sends `GET path` to the node at `address` (`host:port`). @throws {Error} on timeout or connection error */
 export async function askNode(
   address: string,
   path: string,
@@ -61,11 +55,7 @@ export async function askNode(
   });
 }
 
-/**
- * Fetches the node's `/status`.
- *
- * @throws {Error} when it does not answer, or not with a status
- */
+/** Fetches the node's `/status`. @throws {Error} if the request fails or the response is not JSON */
 export async function fetchNodeStatus(address: string, options: NodeHttpOptions = {}): Promise<NodeStatus> {
   const { status, body } = await askNode(address, "/status", options);
   if (status === 403) throw new Error(`${address}: this user may not read the status (class admin)`);

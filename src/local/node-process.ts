@@ -7,15 +7,15 @@ import { join } from "node:path";
 import { packageFolder } from "./package-folder.ts";
 import { LocalClusterError } from "./state-directory.ts";
 
-/** A node that is ready. */
+/** A node that runs as a child process and is ready for clients. */
 export interface NodeProcess {
   readonly child: ChildProcess;
   readonly pid: number;
-  /** `host:port`, for clients, nodes and HTTP. */
+  /** The `host:port` on which the node serves clients, peers and HTTP. */
   readonly address: string;
-  /** `host:port` of its Redis server; `undefined` if it has none. */
+  /** `host:port` of the node's Redis server; `undefined` if it has none. */
   readonly redisAddress: string | undefined;
-  /** Ends it with SIGKILL; resolves when it is gone. */
+  /** Kills the node with SIGKILL, and resolves once the process has exited. */
   kill(): Promise<void>;
 }
 
@@ -53,7 +53,7 @@ export async function startNodeProcess(flags: readonly string[] = []): Promise<N
   };
 }
 
-/** The `ringhold` command, as it was built. */
+/** Returns the path of the built `ringhold` script. @throws {LocalClusterError} if it has not been built */
 export function commandFile(): string {
   const file = join(packageFolder(), "dist", "src", "cli", "main.js");
   if (!existsSync(file)) throw new LocalClusterError(`${file} is missing: run \`npm run build\` first`);

@@ -1,10 +1,10 @@
-// Finds this package's root folder, from the sources and from the build alike.
+// Finds this package's root folder, whether the code runs from `src` or from `dist`.
 
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-/** The nearest folder above this file that has a package.json. */
+/** Returns the nearest ancestor folder of this file that contains a package.json. */
 export function packageFolder(): string {
   let folder = dirname(fileURLToPath(import.meta.url));
   while (!existsSync(join(folder, "package.json"))) folder = dirname(folder);

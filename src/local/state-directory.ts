@@ -10,56 +10,56 @@ import { readText } from "../io/text-file.ts";
 /** The default state directory, relative to the working directory. */
 export const STATE_DIRECTORY = ".ringhold";
 
-/** Where a node runs, when not on this machine's loopback interface. */
+/** The host of a node that does not listen on 127.0.0.1, such as a network namespace. */
 export interface NodePlace {
-  /** The address it listens on, without a port. */
+  /** The IP address or host name that the node listens on, without a port. */
   readonly host: string;
   /** A command prefix for starting the node. It must exec the node, keeping the process id. @default none */
   readonly launcher?: readonly string[];
-  /** Added to the node's environment. @default none */
+  /** Extra environment variables for the node process. @default none */
   readonly environment?: Readonly<Record<string, string>>;
 }
 
-/** One node as recorded in the file. */
+/** One node's record in `cluster.json`. */
 export interface NodeEntry {
   readonly name: string;
   readonly port: number;
-  /** `undefined` for the loopback interface. */
+  /** `undefined` if the node listens on 127.0.0.1. */
   readonly place?: NodePlace | undefined;
   /** `undefined` when the node has no Redis server. */
   readonly redisPort?: number | undefined;
-  /** The built `ringhold` command that runs it. @default this package's own */
+  /** Path of the built `ringhold` script that runs the node. @default this package's own */
   readonly command?: string | undefined;
-  /** `undefined` before it was first started. It may long be gone: see {@link processState}. */
+  /** The node's last process, which may have exited since; `undefined` until the node is first started. */
   readonly process?: ProcessIdentity | undefined;
 }
 
 /** The contents of `cluster.json`. */
 export interface ClusterState {
   readonly format: 1;
-  /** Tells this cluster from others that were started in the same directory before and after it; random. */
+  /** A random id that distinguishes this cluster from earlier and later ones in the same directory. */
   readonly id: string;
   /** The owner process, whose exit stops the cluster; `undefined` for a detached cluster. */
   readonly owner?: ProcessIdentity | undefined;
-  /** 0 when the operating system chose the ports. */
+  /** The first of the nodes' consecutive ports, or 0 if the nodes use any free ports. */
   readonly basePort: number;
   /** Like `basePort`, for the nodes' Redis servers; `undefined` when they have none. */
   readonly redisBasePort?: number | undefined;
   /** Flags that every node of this cluster is started with. */
   readonly nodeArguments: readonly string[];
-  /** Where the shared secret is kept, if there is one; never the secret itself. */
+  /** Path of the cluster's secret file, if any. The secret itself is never stored in `cluster.json`. */
   readonly secretFile?: string | undefined;
-  /** Holds a folder of snapshots for each node; `undefined` when they write none. */
+  /** Snapshot directory, with one subfolder per node; `undefined` if snapshots are off. */
   readonly dataDirectory?: string | undefined;
   readonly nodes: readonly NodeEntry[];
 }
 
-/** A local cluster cannot do what was asked; the message is one sentence that says what to do. */
+/** A failed operation on a local cluster. The message tells the user what to do. */
 export class LocalClusterError extends Error {
   override readonly name = "LocalClusterError";
 }
 
-/** A directory with the state of one local cluster. Makes nothing on disk until something is written. */
+/** Reads and writes the state of one local cluster. The directory is created on the first write. */
 export class StateDirectory {
   readonly path: string;
 
@@ -67,16 +67,11 @@ export class StateDirectory {
     this.path = path;
   }
 
-  /** The file a node's output is appended to. */
   logFile(name: string): string {
     return join(this.path, "logs", `${name}.log`);
   }
 
-  /**
-   * The cluster's state, or `undefined` when there is none.
-   *
-   * @throws {LocalClusterError} when the file is there but is no state of a cluster
-   */
+  /** Reads `cluster.json`, if it exists. @throws {LocalClusterError} if unreadable or invalid */
   read(): ClusterState | undefined {
     let text: string;
     try {
@@ -95,7 +90,7 @@ export class StateDirectory {
     return state;
   }
 
-  /** Replaces the state, making the directory when needed. */
+  /** Replaces `cluster.json` atomically, creating the directory if needed. */
   write(state: ClusterState): void {
     try {
       makeDirectory(join(this.path, "logs"));
@@ -110,22 +105,14 @@ export class StateDirectory {
     }
   }
 
-  /**
-   * Reads, changes and writes the state.
-   *
-   * @throws {LocalClusterError} when there is no cluster
-   */
+  /** Applies `change` to `cluster.json`. @throws {LocalClusterError} if the file is missing */
   update(change: (state: ClusterState) => ClusterState): ClusterState {
     const state = change(this.demand());
     this.write(state);
     return state;
   }
 
-  /**
-   * The state of a cluster that has been started here.
-   *
-   * @throws {LocalClusterError} when there is none
-   */
+  /** Reads `cluster.json`. @throws {LocalClusterError} if the file is missing */
   demand(): ClusterState {
     const state = this.read();
     if (state === undefined) {
@@ -136,7 +123,7 @@ export class StateDirectory {
     return state;
   }
 
-  /** Forgets the cluster; its logs stay. */
+  /** Deletes `cluster.json`, but keeps the logs. */
   clear(): void {
     rmSync(this.#file(), { force: true });
   }
@@ -148,7 +135,7 @@ export class StateDirectory {
     try {
       rmdirSync(this.path);
     } catch {
-      // It holds something else, or is gone already.
+      // The directory contains other files, or has already been removed.
     }
   }
 
@@ -157,19 +144,16 @@ export class StateDirectory {
   }
 }
 
-/** `host:port` of a node. */
 export function addressOf({ place, port }: NodeEntry): string {
   return `${place?.host ?? "127.0.0.1"}:${port}`;
 }
 
-/** The nodes of the state whose processes still are there, paused ones included. */
+/** Returns the nodes whose processes are running or paused. */
 export function livingNodes(state: ClusterState): NodeEntry[] {
   return state.nodes.filter((node) => node.process !== undefined && processState(node.process) !== "gone");
 }
 
-/**
- * Creates a directory and its parents. Node's `recursive` option hangs on paths such as those under `/proc`.
- */
+/** Creates a directory and its parents. Node's `recursive` option hangs on paths such as those in `/proc`. */
 function makeDirectory(path: string): void {
   try {
     mkdirSync(path);

@@ -3,9 +3,8 @@
 import { monotonicMs } from "../io/clock.ts";
 import { sleep } from "../io/timers.ts";
 
-/** See {@link waitFor}. */
 export interface WaitOptions {
-  /** What is awaited, for the error: "node-3 to be ready". */
+  /** Describes the condition in the timeout error, such as "node-3 to be ready". */
   readonly what: string;
   /** @default 30000 ms */
   readonly timeoutMs?: number;

@@ -7,11 +7,11 @@ import { boundedTtl } from "./ttl.ts";
 
 export interface Window {
   readonly count: number;
-  /** Milliseconds since 1970; 0 when it never ends. */
+  /** Unix time in milliseconds at which the rate limit window ends; 0 if it never ends. */
   readonly endsAt: number;
 }
 
-/** The key generator of an application may return a user's number. */
+/** An application's key generator may return a number, such as a user id. */
 type Key = string | number;
 
 /** Counters for keys of any length. A `windowMs` of 0 means that the window never ends. */
@@ -22,7 +22,7 @@ export class Counters {
     this.#cache = cache;
   }
 
-  /** Adds to the count, and starts a window where there is none. */
+  /** Increments the counter, and starts a new window if none is active. */
   async add(key: Key, { by, windowMs }: { readonly by: number; readonly windowMs: number }): Promise<Window> {
     const name = this.#nameOf(key);
     // The two requests are pipelined. The read may run before the increment and so see no current window.
@@ -49,14 +49,14 @@ export class Counters {
     return entry === undefined ? undefined : { count: entry.value, endsAt: entry.expiresAt ?? 0 };
   }
 
-  /** Refunds one call. Does nothing without a window, or at a count of 0. */
+  /** Decrements the counter by one. Does nothing if no window is active or the count is 0. */
   async refund(key: Key, windowMs: number): Promise<Window | undefined> {
     const window = await this.read(key);
     if (window === undefined || window.count <= 0) return window;
     const name = this.#nameOf(key);
     const options = { ttl: ttlOf(windowMs) };
     const count = await this.#cache.increment(name, -1, options);
-    // Since the read, the window has ended or another refund has taken the last call.
+    // Undo the decrement: since the read, the window has ended or another refund brought the count to 0.
     if (count < 0) await this.#cache.increment(name, 1, options);
     return { ...window, count: Math.max(0, count) };
   }

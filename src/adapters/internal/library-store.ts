@@ -1,12 +1,12 @@
 // Wraps a cache with the semantics that key-value libraries expect: any string is a key, and a ttl that has
-// already passed deletes the entry. An entry with a hashed name (see key-names.ts) stores its key beside its
+// already passed deletes the entry. An entry whose key had to be hashed stores its key beside its
 // value, so that listing returns the key that the library wrote.
 
 import type { Cache, Ttl } from "../../index.ts";
 import { headOf, isHashed, nameOf } from "./key-names.ts";
 import { boundedTtl } from "./ttl.ts";
 
-/** Keys that a listing reads or deletes at a time; it bounds the values held in memory. */
+/** Page size for reading or deleting listed keys, which bounds the values held in memory. */
 const PAGE_KEYS_MAX = 100;
 
 export interface StoreEntry {
@@ -16,10 +16,10 @@ export interface StoreEntry {
   readonly ttl?: Ttl | undefined;
 }
 
-/** The key is JSON, which can carry an unpaired surrogate. */
+/** The stored value of a hashed key. The original key is JSON-encoded to preserve unpaired surrogates. */
 type KeyedValue = readonly [keyJson: string, value: unknown];
 
-/** The calls of a cache that adapters need, for keys of any length. Errors are those of the cache. */
+/** The cache operations that adapters need, for keys of any length. Cache errors pass through unchanged. */
 export class LibraryStore {
   readonly #cache: Cache;
 
@@ -76,9 +76,7 @@ export class LibraryStore {
     return this.#cache.deleteMany(keys.map((key) => this.#nameOf(key)));
   }
 
-  /**
-   * Deletes the keys that begin with `prefix`: in one call, unless the prefix is longer than a key's head.
-   */
+  /** Deletes the keys that begin with `prefix`. A prefix of over 128 code points needs a key scan. */
   async clear(prefix = ""): Promise<void> {
     if (prefix === "") return this.#cache.clear();
     if (headOf(prefix) === prefix) return this.#cache.view(prefix).clear();
@@ -99,7 +97,7 @@ export class LibraryStore {
     }
   }
 
-  /** Yields pages of the names of all keys that begin with `prefix`; for a long prefix, a superset. */
+  /** Yields pages of the cluster keys that match `prefix`. For a long prefix, some may not match in full. */
   async *#pages(prefix: string): AsyncGenerator<readonly string[], void> {
     let names: string[] = [];
     for await (const name of this.#cache.keys({ prefix: headOf(prefix) })) {
@@ -116,7 +114,7 @@ export class LibraryStore {
     return keys.filter((key) => key.startsWith(prefix));
   }
 
-  /** Skips entries that were removed after they were listed. */
+  /** Reads the original key and the value for each cluster key. Skips entries that no longer exist. */
   async #read<T>(names: readonly string[]): Promise<[key: string, value: T][]> {
     const stored = await this.#cache.getMany(names);
     return names.flatMap((name, index): [string, T][] => {

@@ -4,16 +4,16 @@
 import { createHash } from "node:crypto";
 import type { Cache } from "../../index.ts";
 
-/** Keys of Next.js contain the arguments of the function that is cached. */
+/** Longer keys are hashed. Next.js keys can be long, because they contain the cached function's arguments. */
 const KEY_CHARACTERS_MAX = 200;
 
-/** The cluster's limits on an entry's tags. Tags beyond them are invalidated through the records only. */
+/** The cluster's limits on tags per entry and tag size. Other tags are checked only on read, by timestamp. */
 const TAGS_MAX = 64;
 const TAG_BYTES_MAX = 255;
 
 const UNPAIRED_SURROGATE = /\p{Surrogate}/u;
 
-/** Instants in milliseconds since 1970. */
+/** The last revalidation of one tag. All fields are Unix times in milliseconds. */
 interface TagRecord {
   /** Time of the last revalidation. Older entries are stale: served once more, and refreshed. */
   readonly stale: number;
@@ -23,7 +23,7 @@ interface TagRecord {
   readonly floor?: number;
 }
 
-/** The revalidations of one application. */
+/** Stores and checks the tag revalidation times of one Next.js application. */
 export class TagRecords {
   readonly #cache: Promise<Cache>;
   readonly #prefix: string;
@@ -84,7 +84,7 @@ function isClusterTag(tag: string): boolean {
   return tag !== "" && Buffer.byteLength(tag) <= TAG_BYTES_MAX && !UNPAIRED_SURROGATE.test(tag);
 }
 
-/** The instant before which entries have expired. A stored floor holds even if this clock is behind. */
+/** Returns the time before which a tag's entries are expired. The `floor` field guards against clock skew. */
 function floorOf(record: TagRecord | undefined, now: number): number {
   if (record === undefined) return 0;
   return Math.max(record.floor ?? 0, record.expired <= now ? record.expired : 0);

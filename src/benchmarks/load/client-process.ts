@@ -17,7 +17,7 @@ export interface ClientTask {
 /** A client process is killed when it exceeds its planned duration by this much. */
 const OVERRUN_MS_MAX = 60_000;
 
-/** Runs the task in a process of its own. @throws {Error} with what it printed, when it fails */
+/** Runs the task in a child process. @throws {Error} with the child's stderr output if it fails */
 export function runApart(task: ClientTask): Promise<Measurement> {
   const child = fork(commandFile(), ["bench", "client", JSON.stringify(task)], {
     stdio: ["ignore", "inherit", "pipe", "ipc"],

@@ -8,7 +8,7 @@ import type { Target, TargetSpec } from "./target.ts";
 
 const require = createRequire(import.meta.url);
 
-/** Connects. Rejects when the client's package is not installed or its servers do not answer. */
+/** Connects the client that `spec` names. Rejects if its package is missing or its servers do not answer. */
 export async function openTarget(spec: TargetSpec): Promise<Target> {
   switch (spec.client) {
     case "null":
@@ -25,7 +25,7 @@ export async function openTarget(spec: TargetSpec): Promise<Target> {
   }
 }
 
-/** Whether the client's package is installed. */
+/** Returns whether the client's npm package is installed. */
 export function hasClient(client: TargetSpec["client"]): boolean {
   if (client === "null" || client === "ringhold") return true;
   const packages = {
@@ -42,7 +42,7 @@ export function hasClient(client: TargetSpec["client"]): boolean {
   }
 }
 
-/** Answers from a Map once per event loop turn, to measure the benchmark's own overhead. */
+/** Returns a fake client that reads from a Map once per event loop turn, to measure benchmark overhead. */
 function openNull(): Target {
   const values = new Map<string, string>();
   let due: (() => void)[] = [];
@@ -97,7 +97,7 @@ function redisCalls(cluster: RedisClient): Omit<Target, "close"> {
   };
 }
 
-/** The part of ioredis that is used. */
+/** The methods of the ioredis cluster client that the benchmarks use. */
 export interface Ioredis extends RedisClient {
   readonly slots: readonly (readonly string[])[];
   del(key: string): Promise<number>;

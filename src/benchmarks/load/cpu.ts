@@ -22,7 +22,7 @@ export function ownCpuMicros(): number {
   return user + system;
 }
 
-/** proc(5): the name may hold anything, so fields are counted from the last parenthesis. */
+/** Reads a process's CPU ticks (proc(5)). Fields are counted from the last ")": the name may contain any. */
 function ticksOf(pid: number): number {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");

@@ -1,15 +1,14 @@
 // The common interface of the benchmarked cache clients. Values are set and returned as strings, so that
 // every client pays for decoding.
 
-/** The kinds of call that are measured. */
 export const OPERATIONS = ["get", "set", "setAndWait", "getMany", "setMany"] as const;
 export type Operation = (typeof OPERATIONS)[number];
 
-/** A connected client of some cache. */
+/** A connected client of Ringhold, Redis or memcached. */
 export interface Target {
   get(key: string): Promise<string | null | undefined>;
   set(key: string, value: string): Promise<unknown>;
-  /** In the order of the keys. */
+  /** Returns the values in the order of `keys`. */
   getMany(keys: readonly string[]): Promise<readonly (string | null | undefined)[]>;
   setMany(entries: readonly (readonly [string, string])[]): Promise<unknown>;
   /** `set`, then wait for one replica (Redis `WAIT`). Only for clients that support it. */
@@ -17,14 +16,14 @@ export interface Target {
   close(): Promise<void>;
 }
 
-/** How to reach a cache: enough for another process to connect to it. */
+/** Serializable connection settings, with which a child process connects to the cache under test. */
 export interface TargetSpec {
   readonly client: ClientName;
   /** `host:port` of the servers. */
   readonly addresses: readonly string[];
   /** The servers' process ids, for measuring their CPU time. */
   readonly pids: readonly number[];
-  /** Ringhold only: the mode of writes. */
+  /** The write consistency level. Only the Ringhold client uses it. */
   readonly write?: "async" | "quorum" | "all";
   /** Call timeout in milliseconds, for clients that support one. */
   readonly timeoutMs?: number;

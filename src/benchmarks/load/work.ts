@@ -10,17 +10,17 @@ import { Histogram } from "../../base/histogram.ts";
 import { cpuMicrosOf, ownCpuMicros } from "./cpu.ts";
 import type { Operation, Target } from "./target.ts";
 
-/** What to measure. */
+/** The workload of one measurement. */
 export interface Work {
   readonly operation: Operation;
   readonly valueBytes: number;
   /** Number of distinct keys, chosen uniformly. */
   readonly keys: number;
-  /** Callers of the closed loop. */
+  /** Number of concurrent callers in a closed loop. */
   readonly outstanding: number;
   /** Keys per call of `getMany` and `setMany`. */
   readonly batch?: number;
-  /** Calls per second. Selects the open loop. */
+  /** Calls per second. If set, the load is an open loop instead of a closed loop. */
   readonly rate?: number;
   readonly warmupMs: number;
   readonly measureMs: number;
@@ -37,21 +37,18 @@ export interface Measurement {
   /** Microseconds of CPU per operation. */
   readonly clientCpuMicros: number;
   readonly serverCpuMicros: number;
-  /** Calls that failed or returned something else than what was stored. */
+  /** Number of calls that failed or did not return the stored value. */
   readonly wrong: number;
 }
 
-/** Calls that an open loop may have in flight; further ones are counted as wrong. */
+/** Limit on the calls in flight in an open loop. Further calls are skipped and counted as `wrong`. */
 const IN_FLIGHT_MAX = 50_000;
 
-/** How often {@link fill} tries each key, and the pause between. */
+/** Attempts per key in {@link fill}, and the pause between attempts. */
 const FILL_TRIES_MAX = 20;
 const FILL_PAUSE_MS = 100;
 
-/**
- * The key of that number: 24 bytes, and different for every size of values, so that sizes do not overwrite
- * each other.
- */
+/** Returns a 24-byte key. It includes the value size, so runs with different sizes use different keys. */
 export function keyOf(valueBytes: number, index: number): string {
   return `key:${String(valueBytes).padStart(7, "0")}:${String(index).padStart(12, "0")}`;
 }
@@ -82,7 +79,7 @@ async function setWithRetries(target: Target, key: string, value: string): Promi
   }
 }
 
-/** Runs the work and reports it. The keys must have been written by {@link fill}. */
+/** Runs the workload and returns its measurements. {@link fill} must have written the keys first. */
 export async function measure(target: Target, work: Work, pids: readonly number[]): Promise<Measurement> {
   const run = new Run(target, work);
   const ended = run.start();
@@ -121,7 +118,7 @@ class Run {
   count = 0;
   wrong = 0;
   #isOver = false;
-  /** Xorshift: cheap, and good enough to pick keys. */
+  /** State of a xorshift generator, which is cheap and random enough to pick keys. */
   #random = 0x9e3779b9;
 
   constructor(target: Target, work: Work) {
@@ -131,7 +128,7 @@ class Run {
     this.#value = textOf(work.valueBytes);
   }
 
-  /** Resolves when everything has been answered after {@link stop}. */
+  /** Starts making calls. Resolves after {@link stop}, once all calls in flight have finished. */
   async start(): Promise<void> {
     if (this.#work.rate !== undefined) await this.#openLoop(this.#work.rate);
     else await Promise.all(Array.from({ length: this.#work.outstanding }, () => this.#closedLoop()));
@@ -160,9 +157,7 @@ class Run {
     }
   }
 
-  /**
-   * Polls the clock on every event loop turn, because timers with 1 ms resolution would distort latencies.
-   */
+  /** Polls the clock on every event loop turn, because 1 ms timer resolution would distort latencies. */
   async #openLoop(rate: number): Promise<void> {
     const startMs = performance.now();
     const gapMs = 1000 / rate;
@@ -191,7 +186,7 @@ class Run {
     while (open > 0) await nextLoopTurn();
   }
 
-  /** Makes one call and checks what came back by its length. */
+  /** Makes one call. A read counts as `wrong` if the returned value has the wrong length. */
   async #call(): Promise<void> {
     const target = this.#target;
     switch (this.#work.operation) {
@@ -228,7 +223,6 @@ class Run {
   }
 }
 
-/** ASCII text of that many bytes. */
 function textOf(bytes: number): string {
   return "abcdefghij".repeat(Math.ceil(bytes / 10)).slice(0, bytes);
 }

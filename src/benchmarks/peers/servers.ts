@@ -12,20 +12,19 @@ import { LocalCluster } from "../../local/local-cluster.ts";
 import { commandFile } from "../../local/node-process.ts";
 import { waitFor } from "../../local/wait.ts";
 
-/** A set of running servers. */
 export interface Servers {
   readonly addresses: readonly string[];
   readonly pids: readonly number[];
   stop(): Promise<void>;
 }
 
-/** Servers that can be killed and restarted one by one; `pids` are those of the first start. */
+/** Servers that can be killed and restarted individually. `pids` is not updated after a restart. */
 export interface RestartableServers extends Servers {
   end(index: number, signal: NodeJS.Signals): Promise<void>;
   startAgain(index: number): Promise<void>;
 }
 
-/** The version a program reports, or `undefined` when it is not installed. */
+/** Returns the version that `program --version` prints, or `undefined` if the program is not installed. */
 export function versionOf(program: string): string | undefined {
   try {
     const text = execFileSync(program, ["--version"], { encoding: "utf8" });
@@ -35,7 +34,7 @@ export function versionOf(program: string): string | undefined {
   }
 }
 
-/** Starts a Ringhold cluster of real processes. Waits for SAFE unless it has a single node. */
+/** Starts a local Ringhold cluster. With more than one node, waits until all replicas are in sync. */
 export async function startRingholdNodes(
   nodes: number,
   nodeArguments: readonly string[],
@@ -58,7 +57,7 @@ export async function startRedisServers(count: number, config: readonly string[]
   return startEach(count, "redis-server", (port) => [...flags(port), ...config]);
 }
 
-/** A Redis Cluster of 3 masters, each with `replicasEach` replicas, without persistence. */
+/** Starts a Redis Cluster of 3 masters, each with `replicasEach` replicas, without persistence. */
 export async function startRedisCluster(
   replicasEach: number,
   config: readonly string[] = [],
@@ -124,7 +123,7 @@ function isRedisReady(port: number, replicasEach: number): boolean {
     : replication.includes(`connected_slaves:${replicasEach}`);
 }
 
-/** Memcached servers with one thread each: as many cores as one node of the others uses. */
+/** Starts memcached servers with one thread each, so each uses one core like a Ringhold or Redis node. */
 export async function startMemcached(count: number): Promise<Servers> {
   const flags = ["-l", "127.0.0.1", "-t", "1", "-m", "1024", "-u", "nobody"];
   return startEach(count, "memcached", (port) => ["-p", port, ...flags]);

@@ -1,7 +1,6 @@
-// Latency over time, as a picture: in block letters for the terminal, and as an SVG file. Pure. One panel per
-// subject, all with the same axes, so that they can be compared by eye; time from left to right, milliseconds
-// upwards on a logarithmic scale. Moves are shaded. A point is a quarter of a second; where a terminal column
-// covers several, it shows the worst.
+// Charts of latency over time, as a terminal sparkline and as SVG. Pure. Each benchmarked system gets one
+// panel, with the same axes and a logarithmic latency scale. Rebalancing periods are shaded. A data point
+// covers 250 ms; a terminal column that covers several points shows the worst.
 
 import { escapeXml } from "../escape-xml.ts";
 import type { Phase, SubjectResult } from "./scenario.ts";
@@ -9,7 +8,7 @@ import type { Bucket } from "./timeline.ts";
 
 const BARS = "▁▂▃▄▅▆▇█";
 
-/** Draws p99 over time, one row per subject, with a ruler below that marks the steps. */
+/** Draws a sparkline of p99 latency for each benchmarked system, and marks each rebalancing period. */
 export function terminalChart(results: readonly SubjectResult[], widthMax = 72): string[] {
   const scale = scaleOf(results);
   const lines: string[] = [];
@@ -30,7 +29,7 @@ export function terminalChart(results: readonly SubjectResult[], widthMax = 72):
   return lines;
 }
 
-/** `----add-----` under the moves. */
+/** Returns the line below a sparkline, which labels each rebalancing period, such as `add─────`. */
 function ruler(phases: readonly Phase[], seconds: number, width: number): string {
   const cells = new Array<string>(width).fill(" ");
   for (const { name, isMove, fromSeconds, toSeconds } of phases) {
@@ -53,7 +52,7 @@ interface Scale {
   readonly text: string;
 }
 
-/** From the quickest p50 to the slowest call, in whole decades. */
+/** Returns a logarithmic axis from the lowest p50 to the slowest call, rounded out to powers of ten. */
 function scaleOf(results: readonly SubjectResult[]): Scale {
   const all = results.flatMap(({ buckets }) => buckets.filter(({ calls }) => calls > 0));
   const low = Math.min(1, ...all.map(({ p50Ms }) => p50Ms));
@@ -76,7 +75,7 @@ const SERIES: readonly {
   { name: "p50", colour: "#30638e", of: ({ p50Ms }) => p50Ms },
 ];
 
-/** The same as an SVG file: one panel per subject with labelled axes, and a legend. */
+/** Draws latency over time as an SVG document, with one panel per benchmarked system. */
 export function svgChart(results: readonly SubjectResult[], title: string): string {
   const scale = scaleOf(results);
   const seconds = Math.max(1, ...results.map(secondsOf));
@@ -149,7 +148,7 @@ function secondsOf({ buckets, phases }: SubjectResult): number {
   return Math.max(buckets.at(-1)?.atSeconds ?? 0, phases.at(-1)?.toSeconds ?? 0, 0.25);
 }
 
-/** About ten marks, at 1, 2, 5, 10, 20, ... seconds. */
+/** Returns the spacing of time axis ticks in seconds, chosen to give about ten ticks. */
 function tickOf(seconds: number): number {
   const steps = [1, 2, 5, 10, 20, 30, 60, 120, 300, 600];
   return steps.find((step) => seconds / step <= 12) ?? 1_200;

@@ -1,5 +1,5 @@
-// Redis Cluster as the benchmark's subject: masters without replicas or persistence, rebalanced by
-// `redis-cli --cluster` and called through ioredis. Servers and tool run with their default settings.
+// Redis Cluster as the system under test: masters without replicas or persistence, rebalanced by
+// `redis-cli --cluster` and called through ioredis. The servers and `redis-cli` use their default settings.
 
 import { type ChildProcess, execFile } from "node:child_process";
 import { mkdtempSync } from "node:fs";
@@ -18,7 +18,7 @@ const run = promisify(execFile);
 const MASTERS_MIN = 3;
 const TOOL_TIMEOUT_MS = 180_000;
 
-/** Why the comparison cannot be made here, or `undefined`. */
+/** Returns the reason why Redis Cluster cannot be benchmarked here, or `undefined` if it can. */
 export function whyRedisUnavailable({ nodes }: { readonly nodes: number }): string | undefined {
   if (nodes < MASTERS_MIN) return `a Redis Cluster has at least ${MASTERS_MIN} masters, --nodes is ${nodes}`;
   for (const program of ["redis-server", "redis-cli"]) {
@@ -29,7 +29,7 @@ export function whyRedisUnavailable({ nodes }: { readonly nodes: number }): stri
   return "the client ioredis is not installed (it is a development dependency: npm ci)";
 }
 
-/** Starts the masters, joins them and connects. */
+/** Starts the Redis masters, forms a cluster from them and connects a client. */
 export async function startRedis(options: SubjectOptions): Promise<Subject> {
   const subject = new RedisSubject(options);
   try {

@@ -1,18 +1,18 @@
-// The benchmark's result as a table: one column of figures per phase, subject after subject. Pure.
+// Formats the results of the rebalance benchmark as text tables. Pure.
 
 import { type Column, formatCount, renderTable } from "../../base/text-table.ts";
 import { formatBytes } from "../../base/units.ts";
 import { formatMs } from "../traffic/report.ts";
 import type { Phase, SubjectResult } from "./scenario.ts";
 
-/** The latency impact of one move. */
+/** The latency impact of one step: adding, removing or killing a node. */
 export interface Disturbance {
   readonly step: string;
-  /** p99 during the move over p99 before the first move. */
+  /** p99 latency during the step, divided by the p99 latency before the first step. */
   readonly p99Ratio: number;
 }
 
-/** p99 of each move against the quiet time before the first one. */
+/** Compares the p99 latency of each step with that of the steady state before the first step. */
 export function disturbances({ phases }: SubjectResult): Disturbance[] {
   const quiet = phases.find(({ isMove }) => !isMove)?.stats.p99Ms ?? 0;
   return phases
@@ -20,7 +20,7 @@ export function disturbances({ phases }: SubjectResult): Disturbance[] {
     .map(({ name, stats }) => ({ step: name, p99Ratio: quiet === 0 ? 0 : stats.p99Ms / quiet }));
 }
 
-/** What moved: one row per subject and step. */
+/** Renders the amount of data moved and the time taken: one row per system and step. */
 export function renderMoves(results: readonly SubjectResult[]): string[] {
   const figures = ["copies moved", "bytes", "ideal", "moved/ideal", "start s", "move s", "copies/s"];
   const columns = columnsOf(["moves", "step"], [...figures, "p99/quiet"]);
@@ -49,7 +49,7 @@ function moveRow(subject: string, { name, moved }: Phase, p99Ratio: number): str
   ];
 }
 
-/** Renders errors and latency: one row per subject and phase. */
+/** Renders errors and latency: one row per system and phase. */
 export function renderPhases(results: readonly SubjectResult[]): string[] {
   const figures = ["seconds", "calls", "failed", "missed", "stale", "p50", "p99", "p99.9", "slowest"];
   const columns = columnsOf(["callers", "phase"], figures);
@@ -63,7 +63,7 @@ export function renderPhases(results: readonly SubjectResult[]): string[] {
   return renderTable(columns, rows);
 }
 
-/** One line per subject: what was lost. */
+/** Renders one line per system with its acknowledged, lost and phantom writes. */
 export function renderVerdicts(results: readonly SubjectResult[]): string[] {
   return results.map(({ subject, verdict, load, fillSeconds, keys }) => {
     const facts = [
@@ -77,9 +77,7 @@ export function renderVerdicts(results: readonly SubjectResult[]): string[] {
   });
 }
 
-/**
- * Returns whether no call failed, missed or was skipped, and no write was lost or phantom. Ignores timing.
- */
+/** Returns whether no call failed, missed or was skipped, and no write was lost or phantom. */
 export function isClean({ phases, verdict, load }: SubjectResult): boolean {
   const isQuiet = phases.every(({ stats }) => stats.failed === 0 && stats.missed === 0);
   return isQuiet && verdict.lost === 0 && verdict.phantoms === 0 && load.skipped === 0;

@@ -1,4 +1,4 @@
-// Ringhold as the benchmark's subject: a local cluster of real processes. Actual transfers come from `copied`
+// Ringhold as the system under test: a local cluster of real processes. Actual transfers come from `copied`
 // in each node's status, and planned transfers from comparing the rings.
 
 import { mkdtempSync, rmSync } from "node:fs";
@@ -16,13 +16,12 @@ import { fetchNodeStatus } from "../../local/node-http.ts";
 import { waitFor } from "../../local/wait.ts";
 import type { Moved, Step, Subject, SubjectOptions } from "./subject.ts";
 
-/** Short, so that a killed node's data is re-replicated within the run; the default is one minute. */
+/** `--dead-grace` is cut from its one-minute default, so that re-replication happens within the run. */
 const DEAD_GRACE_MS = 5_000;
 const SAFE_TIMEOUT_MS = 180_000;
 const TIDY_TIMEOUT_MS = 20_000;
 const POLL_MS = 50;
 
-/** Starts the cluster and connects. */
 export async function startRinghold(options: SubjectOptions): Promise<Subject> {
   const stateDirectory = mkdtempSync(join(tmpdir(), "ringhold-rebalance-"));
   const nodeArguments = [
@@ -116,7 +115,7 @@ class RingholdSubject implements Subject {
     }
     await cluster.kill(name);
     await cluster.untilDead(name);
-    // After the grace period the other nodes evict it, pre-copy its slots and switch rings: that is the move.
+    // After the grace period, the other nodes evict the dead node, copy its slots and switch to the new ring.
     const ringStates = async () =>
       [...(await cluster.statuses()).values()].flatMap(({ members }) =>
         members.filter(({ id }) => id === name).map(({ ringState }) => ringState),

@@ -71,9 +71,7 @@ async function runWith(args: readonly string[]): Promise<number> {
   return own === undefined || isClean(own) ? 0 : 1;
 }
 
-/**
- * Runs a subject in its own process, so that it does not pay for collecting the previous subject's garbage.
- */
+/** Benchmarks one system in its own process, so that it does not pay for the other system's garbage. */
 async function runInChildProcess(
   name: SubjectName,
   args: readonly string[],

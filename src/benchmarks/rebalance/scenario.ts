@@ -1,17 +1,16 @@
 // The rebalance scenario: fill a cluster, start a steady load, take the steps (add a node, remove it, ...)
 // with a quiet period before and after each, then verify every key against the acknowledged writes. The load
-// is open loop (src/benchmarks/traffic/load.ts).
+// is open loop (see `LoadGenerator`).
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { LoadGenerator, type LoadResult, type Verdict } from "../traffic/load.ts";
 import type { Moved, Step, Subject } from "./subject.ts";
 import { type Bucket, type SpanStats, Timeline } from "./timeline.ts";
 
-/** Parameters of a run. */
 export interface ScenarioOptions {
   readonly keys: number;
   readonly valueBytes: number;
-  /** Calls a second. */
+  /** Calls per second. */
   readonly rate: number;
   readonly steps: readonly Step[];
   /** Quiet period in milliseconds before the first step, between steps and after the last one. */
@@ -19,20 +18,19 @@ export interface ScenarioOptions {
   readonly onProgress: (line: string) => void;
 }
 
-/** A phase of the run with its call statistics. */
 export interface Phase {
-  /** `before`, `add`, `after add`, ... */
+  /** The phase's label in the report, such as `before`, `add` or `after add`. */
   readonly name: string;
-  /** Whether the phase is a step, as opposed to a quiet period. */
+  /** Whether a node is added, removed or killed in this phase, as opposed to a quiet period. */
   readonly isMove: boolean;
   readonly fromSeconds: number;
   readonly toSeconds: number;
   readonly stats: SpanStats;
-  /** Set for a step only. */
+  /** The data that was moved; absent for a quiet period. */
   readonly moved?: Moved;
 }
 
-/** The results for one subject. */
+/** The benchmark results of one system (Ringhold or Redis Cluster). */
 export interface SubjectResult {
   readonly subject: string;
   readonly description: string;
@@ -47,10 +45,10 @@ export interface SubjectResult {
 
 /** Lets JIT compilation and connections settle before measuring. */
 const WARM_UP_MS = 3_000;
-/** One point of a chart: at 2,000 calls a second, p99 is of 500 calls. */
+/** Time covered by one point of the chart. At 2,000 calls a second, each p99 is based on 500 calls. */
 const BUCKET_MS = 250;
 
-/** Runs the scenario once. Does not stop the subject. */
+/** Runs the scenario once. The caller must stop the cluster afterwards. */
 export async function runScenario(subject: Subject, options: ScenarioOptions): Promise<SubjectResult> {
   const { keys, valueBytes, rate, steps, quietMs, onProgress } = options;
   const timeline = new Timeline();

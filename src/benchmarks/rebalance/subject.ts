@@ -3,14 +3,12 @@
 
 import type { LoadTarget } from "../traffic/load.ts";
 
-/** How many keys of what size, on how many nodes. */
 export interface SubjectOptions {
   readonly nodes: number;
   readonly keys: number;
   readonly valueBytes: number;
-  /** Copies of each key; Ringhold's `--replicas`, and masters' replicas plus one for Redis Cluster. */
+  /** Replication factor: `--replicas` for Ringhold; for Redis Cluster, the replicas per master plus one. */
   readonly copies: number;
-  /** Milliseconds a call may take. */
   readonly callTimeoutMs: number;
 }
 
@@ -18,13 +16,13 @@ export interface SubjectOptions {
 export const STEPS = ["add", "remove", "kill"] as const;
 export type Step = (typeof STEPS)[number];
 
-/** What one step moved, and how long it took. */
+/** The data moved by one step (adding, removing or killing a node), and how long the move took. */
 export interface Moved {
   /** The node that was added or removed. */
   readonly node: string;
   /** Time before keys start to move: until a new process answers or a dead node's eviction begins; else 0. */
   readonly startMs: number;
-  /** Time from then until every key is on all its new replicas. */
+  /** Time from the start of the move until every key is on all its new replicas. */
   readonly moveMs: number;
   /** Key copies that nodes received, including repeats, and the bytes of their keys and values. */
   readonly keysMoved: number;
@@ -39,14 +37,14 @@ export interface Subject {
   readonly name: string;
   /** Versions and relevant settings, for the report. */
   readonly description: string;
-  /** Copies of each key. */
+  /** The replication factor. */
   readonly copies: number;
   readonly target: LoadTarget;
-  /** Whether it can take the step at all. */
+  /** Whether this system supports the step. Redis Cluster without replicas does not support `kill`. */
   can(step: Step): boolean;
-  /** Takes the step and returns when it is over. */
+  /** Adds, removes or kills a node, and resolves when rebalancing has finished. */
   take(step: Step): Promise<Moved>;
-  /** Waits until what a step leaves behind has been cleaned up, such as keys that moved away. Bounded. */
+  /** Waits, with a time limit, until nodes have dropped the keys that the last step moved away. */
   untilTidy(): Promise<void>;
   /** Stops the client and all servers. Idempotent. */
   stop(): Promise<void>;

@@ -1,6 +1,5 @@
-// Every call of a run with the instant it was due, so that any span of time can be judged afterwards: phases
-// for the table, short buckets for the charts. Twenty bytes a call; a run of minutes at thousands of calls a
-// second is some megabytes.
+// Records every benchmark call with its scheduled time, so that statistics can be computed afterwards for any
+// time span: phases for the table, short buckets for the charts. Costs about 20 bytes per call.
 
 import type { CallEnd, CallOutcome } from "../traffic/load.ts";
 
@@ -17,9 +16,9 @@ export interface SpanStats {
   readonly maxMs: number;
 }
 
-/** One bucket of a chart. */
+/** Call statistics for one time interval, which is one point of the latency chart. */
 export interface Bucket {
-  /** Seconds since the timeline's origin, at the bucket's beginning. */
+  /** Start of the bucket, in seconds since the start of the chart. */
   readonly atSeconds: number;
   readonly calls: number;
   readonly failed: number;
@@ -28,20 +27,19 @@ export interface Bucket {
   readonly maxMs: number;
 }
 
-/** Records every call of a run, and computes statistics for any time span. */
 export class Timeline {
   readonly #dueMs: number[] = [];
   readonly #tookMs: number[] = [];
   readonly #outcomes: CallOutcome[] = [];
 
-  /** Adds a call. Calls come in the order of their ends. */
+  /** Records a completed call. Calls arrive in completion order, not in scheduled order. */
   readonly add = ({ dueMs, tookMs, outcome }: CallEnd): void => {
     this.#dueMs.push(dueMs);
     this.#tookMs.push(tookMs);
     this.#outcomes.push(outcome);
   };
 
-  /** The calls that were due from `fromMs` to before `toMs`. */
+  /** Returns statistics for the calls scheduled from `fromMs` (inclusive) to `toMs` (exclusive). */
   span(fromMs: number, toMs: number): SpanStats {
     const took: number[] = [];
     const counts: Record<CallOutcome, number> = { ok: 0, failed: 0, missed: 0, stale: 0 };
@@ -60,7 +58,7 @@ export class Timeline {
     };
   }
 
-  /** The span cut into buckets of `bucketMs`, each with its calls; a bucket without calls has zeros. */
+  /** Returns statistics for each `bucketMs` interval of the time span; zeros for an empty bucket. */
   buckets(fromMs: number, toMs: number, bucketMs: number): Bucket[] {
     const count = Math.max(0, Math.ceil((toMs - fromMs) / bucketMs));
     const took: number[][] = Array.from({ length: count }, () => []);
@@ -85,7 +83,7 @@ export class Timeline {
   }
 }
 
-/** The smallest of the ascending values that at least `percent` % of them do not exceed; 0 for none. */
+/** Returns the nearest-rank percentile of sorted values, or 0 if there are none. */
 export function percentile(ascending: readonly number[], percent: number): number {
   const rank = Math.max(1, Math.ceil((percent / 100) * ascending.length - 1e-9));
   return ascending[rank - 1] ?? 0;

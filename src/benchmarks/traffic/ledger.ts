@@ -13,34 +13,32 @@ export interface LedgerWrite {
   readonly isDelete: boolean;
 }
 
-/** How a write ended. */
+/** The outcome of a write: acknowledged, indeterminate (`maybe`), or definitely not applied (`no`). */
 export type WriteEnd = "acknowledged" | "maybe" | "no";
 
-/** What {@link Ledger.check} says of the value that a key holds at the end. */
+/** The result of checking a key's final value against the recorded writes. */
 export type Finding = "ok" | "lost" | "phantom";
 
-/** Taken before a read starts; see {@link Ledger.judgeRead}. */
+/** The sequence number of a key's last acknowledged write when a read began, to detect a stale read. */
 export interface ReadMark {
   readonly key: string;
   readonly acknowledged: number;
 }
 
 interface KeyRecord {
-  /** Number of the last write issued. */
+  /** Sequence number of the last write or delete sent for the key. */
   issued: number;
-  /** Number of the last delete issued. */
+  /** Sequence number of the last delete sent for the key. */
   deleteIssued: number;
   acknowledged: LedgerWrite | undefined;
-  /** Indeterminate writes sent after the acknowledged one. */
+  /** Writes with an unknown outcome that were sent after the last acknowledged write. */
   maybes: LedgerWrite[];
 }
 
-/**
- * Indeterminate writes kept per key. At the bound the oldest is dropped, and its value would be a phantom.
- */
+/** Limit on indeterminate writes per key. The oldest is then dropped, and would be reported as a phantom. */
 const MAYBES_MAX = 64;
 
-/** The text of a value: `key|sequence|` padded with dots to `bytes` (longer when that is too short). */
+/** Returns the value to write: `key|sequence|`, padded with dots to at least `bytes` characters. */
 export function ledgerValue(key: string, sequence: number, bytes: number): string {
   return `${key}|${sequence}|`.padEnd(bytes, ".");
 }
@@ -55,12 +53,11 @@ export class Ledger {
     return this.#records.keys();
   }
 
-  /** How many writes were acknowledged. */
   get acknowledgedCount(): number {
     return this.#acknowledgedCount;
   }
 
-  /** Notes a write before it is sent. The writer of the key waits for its end before the next. */
+  /** Records a write before it is sent. The key's next write must not begin until this one has settled. */
   begin(key: string, options: { readonly isDelete: boolean }): LedgerWrite {
     let record = this.#records.get(key);
     if (record === undefined) {
@@ -72,7 +69,6 @@ export class Ledger {
     return { key, sequence: record.issued, isDelete: options.isDelete };
   }
 
-  /** Notes how the write ended. */
   settle(write: LedgerWrite, end: WriteEnd): void {
     const record = this.#records.get(write.key);
     if (record === undefined) return;
@@ -91,7 +87,7 @@ export class Ledger {
     return { key, acknowledged: this.#records.get(key)?.acknowledged?.sequence ?? 0 };
   }
 
-  /** Whether what a read returned is older than what was acknowledged before it was sent. */
+  /** Returns "stale" if the value is older than the last write acknowledged before the read was sent. */
   judgeRead(mark: ReadMark, value: unknown): "ok" | "stale" {
     if (mark.acknowledged === 0) return "ok";
     if (value === undefined) {
@@ -101,7 +97,7 @@ export class Ledger {
     return (sequenceOf(mark.key, value) ?? -1) >= mark.acknowledged ? "ok" : "stale";
   }
 
-  /** Judges what a key holds once all its writes have ended; `undefined` for a key that is absent. */
+  /** Checks a key's final value (`undefined` if absent) after all its writes have settled. */
   check(key: string, value: unknown): Finding {
     const record = this.#records.get(key);
     if (record === undefined) return value === undefined ? "ok" : "phantom";
@@ -124,12 +120,11 @@ export class CounterLedger {
   readonly #counters = new Map<string, { acknowledged: number; maybe: number }>();
   #acknowledgedCount = 0;
 
-  /** How many increments were acknowledged. */
   get acknowledgedCount(): number {
     return this.#acknowledgedCount;
   }
 
-  /** Counters that were ever incremented. */
+  /** Returns the keys of all counters that were ever incremented. */
   keys(): IterableIterator<string> {
     return this.#counters.keys();
   }
@@ -144,7 +139,7 @@ export class CounterLedger {
     if (end === "maybe") counter.maybe++;
   }
 
-  /** `lost`: below what was acknowledged. `phantom`: above what can have happened. */
+  /** Returns `lost` if acknowledged increments are missing, and `phantom` if the counter is too high. */
   check(key: string, value: unknown): Finding {
     const { acknowledged, maybe } = this.#counters.get(key) ?? { acknowledged: 0, maybe: 0 };
     const held = value === undefined ? 0 : value;

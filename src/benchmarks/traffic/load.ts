@@ -12,7 +12,7 @@ import { Histogram } from "../../base/histogram.ts";
 import { Prng } from "../../base/prng.ts";
 import { CounterLedger, type Finding, Ledger, ledgerValue, type WriteEnd } from "./ledger.ts";
 
-/** What a load needs of a cache: the public client has all of it. */
+/** The cache methods that the load generator calls. Ringhold's `Cache` implements this interface. */
 export interface LoadTarget {
   get(key: string): Promise<unknown>;
   set(key: string, value: string): Promise<unknown>;
@@ -22,14 +22,10 @@ export interface LoadTarget {
   setMany(entries: readonly (readonly [string, string])[]): Promise<unknown>;
 }
 
-/** The kinds of call a load makes. */
 export const LOAD_CALLS = ["get", "set", "delete", "increment"] as const;
 export type LoadCall = (typeof LOAD_CALLS)[number];
 
-/**
- * A call's outcome. `missed`: a key that must exist was absent. `stale`: the value predates an acknowledged
- * write.
- */
+/** `missed`: a read found no value for a key that must exist. `stale`: it returned an outdated value. */
 export type CallOutcome = "ok" | "failed" | "missed" | "stale";
 
 /** A completed call. Times in milliseconds, `dueMs` on the scale of `performance.now()`. */
@@ -42,21 +38,20 @@ export interface CallEnd {
   readonly outcome: CallOutcome;
 }
 
-/** Shape and pace of a load. */
 export interface LoadOptions {
-  /** Calls a second. @default 2000 */
+  /** Calls per second. @default 2000 */
   readonly rate?: number;
-  /** Callers; each makes one call at a time. @default 64 */
+  /** Number of concurrent callers, each with at most one call in flight. @default 64 */
   readonly callers?: number;
-  /** Keys that are read, set and deleted: `key:0` to `key:(keys - 1)`. @default 10000 */
+  /** Number of keys, named `key:0` to `key:(keys - 1)`. @default 10000 */
   readonly keys?: number;
-  /** Bytes of a value, for ASCII keys. @default 100 */
+  /** Size of each value. @default 100 */
   readonly valueBytes?: number;
-  /** Weights of the kinds of call. @default 70 get, 25 set, 2 delete, 3 increment */
+  /** Relative frequency of each operation. @default 70 get, 25 set, 2 delete, 3 increment */
   readonly mix?: Readonly<Record<LoadCall, number>>;
   /** @default 1 */
   readonly seed?: number;
-  /** Due calls that may wait behind a slow one, per caller; more are skipped and counted. @default 10000 */
+  /** Limit on each caller's queue of overdue calls. Further calls are skipped and counted. @default 10000 */
   readonly queueMax?: number;
   /** Called for every completed call. Must not throw. */
   readonly onCall?: (end: CallEnd) => void;
@@ -70,7 +65,7 @@ export interface LoadResult {
   readonly failedByCode: Readonly<Record<string, number>>;
   /** Up to ten messages of failed calls. */
   readonly failures: readonly string[];
-  /** Never made, because a caller's queue was full. */
+  /** Calls that were never made because their caller's queue was full. */
   readonly skipped: number;
   /** Reads that returned a value older than a write acknowledged before they were sent. */
   readonly staleReads: number;
@@ -78,7 +73,7 @@ export interface LoadResult {
   readonly missedReads: number;
   /** Descriptions of up to ten stale reads. */
   readonly staleExamples: readonly string[];
-  /** The longest time any caller with a call outstanding waited for a completion. */
+  /** The longest stall: the maximum time that a caller with a pending call saw no call complete. */
   readonly silenceMaxMs: number;
   /** The load generator's own worst scheduling delay. The latencies include it. */
   readonly ownDelayMaxMs: number;
@@ -86,11 +81,11 @@ export interface LoadResult {
   readonly p99Ms: number;
   readonly p999Ms: number;
   readonly maxMs: number;
-  /** Since the load began, or since the last round's result was taken. */
+  /** Time since the load started, or since the last `takeResult`. */
   readonly elapsedMs: number;
 }
 
-/** What {@link LoadGenerator.verify} found. */
+/** The result of checking every key's final value against the recorded writes. */
 export interface Verdict {
   readonly acknowledgedWrites: number;
   readonly keysChecked: number;
@@ -103,7 +98,7 @@ export interface Verdict {
 }
 
 const DEFAULT_MIX: Readonly<Record<LoadCall, number>> = { get: 70, set: 25, delete: 2, increment: 3 };
-/** Keys per call of the bulk phases. */
+/** Keys per `setMany` or `getMany` call when filling and verifying the cache. */
 const BATCH = 500;
 /** The first fill rounds send one batch at a time: new processes are ten times slower before JIT warm-up. */
 const FILL_ROUNDS_SLOW = 20;
@@ -111,13 +106,13 @@ const EXAMPLES_MAX = 10;
 
 interface Caller {
   readonly index: number;
-  /** Instants at which calls were due that have not been made yet. */
+  /** Scheduled times of this caller's queued calls. */
   readonly due: number[];
   isBusy: boolean;
   lastCompletionMs: number;
 }
 
-/** One load against one target. Not reusable for two runs at a time. */
+/** Generates an open-loop load against one cache. An instance supports one run at a time. */
 export class LoadGenerator {
   readonly #target: LoadTarget;
   readonly #options: Required<LoadOptions>;
@@ -156,10 +151,7 @@ export class LoadGenerator {
     }));
   }
 
-  /**
-   * Writes every key once with bulk calls. A failed batch is recorded as indeterminate, and its error is
-   * thrown.
-   */
+  /** Writes every key once with bulk calls. If a batch fails, records it as indeterminate and rethrows. */
   async fill(): Promise<void> {
     const { keys, valueBytes } = this.#options;
     let start = 0;
@@ -174,7 +166,7 @@ export class LoadGenerator {
     }
   }
 
-  /** Begins to make calls; they go on until {@link stop}. */
+  /** Starts making calls, until {@link stop} is called. */
   start(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
@@ -182,9 +174,7 @@ export class LoadGenerator {
     this.#run = this.#scheduleCalls();
   }
 
-  /**
-   * Stops making calls, waits for those in flight, and returns the results since the last {@link takeResult}.
-   */
+  /** Stops making calls, waits for calls in flight, and returns the results since the last `takeResult`. */
   async stop(): Promise<LoadResult> {
     this.#isRunning = false;
     await this.#run;
@@ -201,7 +191,7 @@ export class LoadGenerator {
     return result;
   }
 
-  /** What has happened so far, or since the last {@link takeResult}. */
+  /** Returns the results since the start, or since the last {@link takeResult}. */
   result(): LoadResult {
     const calls = LOAD_CALLS.reduce((sum, call) => sum + this.#counts.callsByKind[call], 0);
     return {
@@ -215,18 +205,14 @@ export class LoadGenerator {
     };
   }
 
-  /**
-   * Returns the longest wait for a completion since the last call of this method. Does not reset the results.
-   */
+  /** Returns the longest stall that any caller saw since the last call of this method. */
   takeSilenceMs(): number {
     const ms = this.#phaseSilenceMaxMs;
     this.#phaseSilenceMaxMs = 0;
     return ms;
   }
 
-  /**
-   * Reads every key that was ever written and compares it with the ledger. To be called after {@link stop}.
-   */
+  /** Reads every key that was ever written and checks it against the ledger. Call it after {@link stop}. */
   async verify(): Promise<Verdict> {
     const found = { ok: 0, lost: 0, phantom: 0 };
     const examples: string[] = [];
@@ -298,7 +284,7 @@ export class LoadGenerator {
     if (!caller.isBusy) void this.#serve(caller);
   }
 
-  /** Works off the caller's queue, one call after the other. Never rejects. */
+  /** Makes the caller's queued calls one at a time. Never rejects. */
   async #serve(caller: Caller): Promise<void> {
     caller.isBusy = true;
     this.#inFlight++;

@@ -8,7 +8,7 @@ import { idealMovedShare, movedShare } from "../../core/ring/ring-diff.ts";
 import type { NodeStatus } from "../../core/status.ts";
 import { loadHashes } from "../../io/hashes.ts";
 
-/** Shares of all keys, 0 to 1. */
+/** The fraction of all keys that a join moves, and the theoretical minimum; both 0 to 1. */
 export interface MovedKeys {
   readonly moved: number;
   readonly ideal: number;

@@ -1,11 +1,10 @@
-// Formats the results of a load as rows for a table. Pure.
+// Formats the load generator's results as rows of a report. Pure.
 
 import { formatCount, formatShare } from "../../base/text-table.ts";
 import { formatDuration } from "../../base/units.ts";
 import type { LoadResult, Verdict } from "./load.ts";
 import type { MovedKeys } from "./moved-keys.ts";
 
-/** A line of a report. */
 export type Fact = readonly [label: string, value: string];
 
 /** Returns the rows for calls, failures, lost writes, latency and the longest stall. */
@@ -32,7 +31,7 @@ export function loadFacts(result: LoadResult, verdict: Verdict): Fact[] {
   ];
 }
 
-/** `16.9 % (ideal 16.7 %)` */
+/** Returns the report row for the share of keys that a join moved, such as `16.9 % (ideal 16.7 %)`. */
 export function movedFact({ moved, ideal }: MovedKeys): Fact {
   return ["keys moved by the new node", `${formatShare(moved)} (ideal ${formatShare(ideal)})`];
 }

@@ -27,7 +27,6 @@ const BENCHMARKS = [
   },
 ];
 
-/** Builds `ringhold bench`, with one subcommand per benchmark. */
 export function benchCommand(): Command {
   const command = new Command("bench").description("measure on a fresh local cluster");
   // Hidden subcommand: the client process that a benchmark forks.

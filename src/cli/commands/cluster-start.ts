@@ -1,6 +1,6 @@
-// `ringhold cluster start`: a local cluster of real processes. In the foreground it shows a live table on a
-// terminal, and otherwise one line whenever something changed; Ctrl-C stops all nodes. With --detach it
-// returns as soon as all nodes are ready.
+// `ringhold cluster start`: starts a local cluster of node processes. In the foreground it shows a live table
+// on a terminal, or else prints a line per change; Ctrl-C stops all nodes. With --detach it returns as soon
+// as all nodes are ready.
 
 import { Command } from "commander";
 import { DEFAULT_PORT, PORT_MAX } from "../../base/address.ts";
@@ -33,7 +33,6 @@ interface StartOptions extends SharedNodeFlags {
   readonly json?: boolean;
 }
 
-/** Builds `ringhold cluster start`, which starts a local cluster. */
 export function clusterStartCommand(): Command {
   const command = withOptions(new Command("start").description("start a local cluster"), [
     option("--nodes <count>", "how many nodes, 1 to 64", { parse: integer(1, 64), fallback: 5 }),
@@ -128,7 +127,7 @@ function announce(cluster: LocalCluster, options: StartOptions, ms: number): voi
 
 const NO_ANSWER = "no node answers";
 
-/** Draws until interrupted, or until the cluster was stopped from elsewhere. */
+/** Shows the live cluster status until the user interrupts or another command stops the cluster. */
 async function show(cluster: LocalCluster, options: StartOptions, interrupted: AbortSignal): Promise<void> {
   const over = new AbortController();
   const paint = paintFor(process.stdout);
@@ -153,7 +152,7 @@ async function show(cluster: LocalCluster, options: StartOptions, interrupted: A
   });
 }
 
-/** Returns the members' states and the verdict on one line. */
+/** Formats each member's state and the SAFE or DEGRADED verdict as one line. */
 function statesLine(view: ClusterView, cluster: LocalCluster, isJson: boolean): string {
   const processes = processesOf(cluster);
   const states = view.asked.members.map((member) => [member.id, stateOf(member, processes.get(member.id))]);

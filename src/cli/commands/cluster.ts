@@ -23,7 +23,6 @@ interface ChangeOptions extends StateOptions {
   readonly dryRun?: boolean;
 }
 
-/** Builds `ringhold cluster` and its subcommands. */
 export function clusterCommand(): Command {
   return new Command("cluster")
     .description("run a local cluster of real processes")

@@ -18,7 +18,6 @@ const OPENERS: Partial<Record<NodeJS.Platform, readonly [program: string, ...arg
   win32: ["rundll32", "url.dll,FileProtocolHandler"],
 };
 
-/** Builds `ringhold dashboard`, which opens the dashboard in a browser. */
 export function dashboardCommand(): Command {
   return withConnectionOptions(new Command("dashboard").description("open the dashboard in a browser"))
     .addOption(option("--print", "only print its address"))

@@ -1,4 +1,4 @@
-// What the data commands share: how a command is declared, and the options that several have.
+// Helpers for commands that contact a cluster: the connection flags, `--read` and `--write`.
 
 import type { Command } from "commander";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../../core/messages/values.ts";
@@ -6,27 +6,23 @@ import { type ConnectionOptions, withConnectionOptions } from "../connection.ts"
 import { namedCommand } from "../named-command.ts";
 import { option } from "../options.ts";
 
-/** A command with the connection options. */
+/** Builds a command that has the connection flags, such as `--server` and `--timeout`. */
 export function dataCommand(nameAndArguments: string, description: string): Command {
   return withConnectionOptions(namedCommand(nameAndArguments, description));
 }
 
-/** Adds `--write`. */
 export function withWriteMode(command: Command): Command {
   return command.addOption(option("--write <mode>", "write consistency level", { choices: WRITE_MODES }));
 }
 
-/** Adds `--read`. */
 export function withReadMode(command: Command): Command {
   return command.addOption(option("--read <mode>", "read consistency level", { choices: READ_MODES }));
 }
 
-/** See {@link withWriteMode}. */
 export interface WriteOptions extends ConnectionOptions {
   readonly write?: WriteMode;
 }
 
-/** See {@link withReadMode}. */
 export interface ReadOptions extends ConnectionOptions {
   readonly read?: ReadMode;
 }

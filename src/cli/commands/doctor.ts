@@ -16,7 +16,6 @@ interface DoctorOptions extends ConnectionOptions {
   readonly for: number;
 }
 
-/** Builds `ringhold doctor`, which checks the cluster's health. */
 export function doctorCommand(): Command {
   return withOptions(dataCommand("doctor", "check the cluster for problems and risks, and suggest fixes"), [
     option("--for <duration>", "time between the two samples", {

@@ -19,10 +19,12 @@ interface LockCommandOptions extends ConnectionOptions {
 }
 
 const LEASE_MS_DEFAULT = 10_000;
-/** A holder gives up after 0.9 leases and a waiter takes over after 1.1. The command must stop in between. */
+/**
+ * Default `--kill-after`, as a fraction of the lease. The holder considers its lock lost after 0.9 leases and
+ * a waiter takes over after 1.1, so the command must stop in between.
+ */
 const KILL_AFTER_SHARE = 0.2;
 
-/** Builds `ringhold lock`, which runs a command under a distributed lock. */
 export function lockCommand(): Command {
   return withOptions(
     dataCommand("lock <name> <command...>", "run a command while holding a distributed lock"),
@@ -56,9 +58,9 @@ function runLocked(name: string, command: readonly string[], options: LockComman
       await using lock = await cache.lock(name, { ...given({ wait, lease }), signal: stop });
       stop.throwIfAborted();
       const env = { ...process.env, RINGHOLD_LOCK_TOKEN: String(lock.token) };
-      // Before the command starts, so that no Ctrl-Z can pause this process alone.
+      // Relay signals before the command starts, so that Ctrl-Z cannot pause only this process.
       const stopRelaying = relayTerminalSignals(lock, (signal) => group?.signal(signal));
-      // Commander guarantees at least one word.
+      // Commander guarantees that `command` has at least one word.
       group = new ProcessGroup(command[0]!, command.slice(1), { env, killAfterMs: killAfter });
       const code = await supervise(group, lock, { stop, killAfterMs: killAfter }).finally(() => {
         group = undefined;
@@ -72,7 +74,7 @@ function runLocked(name: string, command: readonly string[], options: LockComman
   );
 }
 
-/** Stops the group when asked to or when the lock is lost. Resolves to the exit code once it has ended. */
+/** Terminates the process group when `stop` aborts or the lock is lost. Resolves to the exit code. */
 async function supervise(
   group: ProcessGroup,
   lock: Lock,
@@ -90,7 +92,7 @@ async function supervise(
   lock.signal.addEventListener("abort", onLost);
   try {
     const code = await group.ended;
-    // A command that was cut short has not succeeded, whatever its own handler of SIGTERM returns.
+    // After a lost lock, report failure even if the command handled SIGTERM and exited with 0.
     return killTimer === undefined ? code : exitCodeOfSignal("SIGTERM");
   } finally {
     clearTimeout(killTimer);
@@ -99,13 +101,13 @@ async function supervise(
   }
 }
 
-/** The terminal signals this process only. Ctrl-Z stops the renewals, so it must pause the command. */
+/** Forwards Ctrl-Z and window resizes to the command. Ctrl-Z stops lock renewal, so both must pause. */
 function relayTerminalSignals(lock: Lock, relay: (name: NodeJS.Signals) => void): () => void {
   if (process.platform === "win32") return () => {};
   return onSignals(["SIGTSTP", "SIGWINCH"], (name) => {
     if (name === "SIGWINCH") return relay(name);
     relay("SIGSTOP");
-    // Returns when this process is resumed. Reading `lock.signal` then ends a lock that has run out.
+    // `kill` returns once this process is resumed. Reading `lock.signal` then detects an expired lease.
     process.kill(process.pid, "SIGSTOP");
     if (!lock.signal.aborted) relay("SIGCONT");
   });

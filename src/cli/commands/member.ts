@@ -20,7 +20,6 @@ interface SetOptions extends ConnectionOptions {
   readonly dryRun?: boolean;
 }
 
-/** Builds `ringhold member`, which changes a member's weight or zone. */
 export function memberCommand(): Command {
   const set = withOptions(namedCommand("set <name>", "give a running node another weight or zone"), [
     option("--weight <number>", "share of the ring against other nodes, 1 to 64", { parse: integer(1, 64) }),

@@ -1,13 +1,12 @@
-// `ringhold node`: one node in the foreground. Prints one line on stdout when it is ready, logs on stderr.
-// SIGTERM and SIGINT stop it so that it can come back under its id; with --leave-on-stop it hands its slots
-// over first; a second signal forces the end.
+// `ringhold node`: runs one node in the foreground. Prints one line on stdout when ready, and logs to stderr.
+// After SIGTERM or SIGINT the node can restart under the same id; with --leave-on-stop it first transfers its
+// slots and leaves the ring. A second signal forces an immediate exit.
 
 import { Command, Option } from "commander";
 import { UsageError } from "../failure.ts";
 import { type NodeFlags, withSharedNodeFlags } from "../node-options.ts";
 import { address, addressList, integer, option, redisAddress, withOptions } from "../options.ts";
 
-/** Builds `ringhold node`, which runs one node in the foreground. */
 export function nodeCommand(): Command {
   const command = withOptions(new Command("node").description("run one node in the foreground"), [
     option(
@@ -38,7 +37,7 @@ export function nodeCommand(): Command {
   return (
     withSharedNodeFlags(command)
       .addOption(option("--json", "print the ready line as JSON"))
-      // For local clusters: the node exits when this process does.
+      // Used by local clusters: the node exits when the process with this pid does.
       .addOption(new Option("--owner-pid <pid>").argParser(integer(1, 2 ** 31)).hideHelp())
       .action(async (flags: NodeFlags) => {
         checkTls(flags);

@@ -26,13 +26,9 @@ interface PlanOptions extends ConnectionOptions {
 }
 
 const GIB = 1024 ** 3;
-/**
- * Defaults without `--measure`: measured on two virtual cores of an AMD EPYC with values of 100 bytes and 16
- * KiB, and interpolated.
- */
+/** Default CPU cost per call, interpolated between 100-byte and 16 KiB values on two AMD EPYC vCPUs. */
 const COSTS = { readMicros: 15, writeMicros: 130, readMicrosPerKib: 1.5, writeMicrosPerKib: 2.7 } as const;
 
-/** Builds `ringhold plan`, which sizes a cluster. */
 export function planCommand(): Command {
   const command = new Command("plan").description("how many nodes a cache needs, and how large");
   return withOptions(withConnectionOptions(command), [

@@ -15,7 +15,6 @@ interface RingOptions extends ConnectionOptions {
   readonly simulate?: readonly string[] | string;
 }
 
-/** Builds `ringhold ring`, which prints the ring or simulates a change. */
 export function ringCommand(): Command {
   return withOptions(
     dataCommand("ring", "the ring's members and shares, and what a change of it would move"),

@@ -12,7 +12,6 @@ import { option } from "../options.ts";
 import { printResult } from "../output/output.ts";
 import { newSecret, replaceFile } from "../private-file.ts";
 
-/** Builds `ringhold secret`, with one subcommand per rotation step. */
 export function secretCommand(): Command {
   const command = new Command("secret").description("make a secret file, and change the secret in it");
   const steps: readonly (readonly [usage: string, description: string, step: (file: string) => void])[] = [

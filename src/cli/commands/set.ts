@@ -1,6 +1,5 @@
-// `ringhold set KEY VALUE`: stores a value. VALUE is text unless `--as` says otherwise; `-` reads it from
-// stdin, where bytes that are no text are stored as bytes. When a condition does not hold, nothing is stored
-// and the exit code is 1.
+// `ringhold set KEY VALUE`: stores a value. VALUE is text unless `--as` says otherwise. `-` reads the value
+// from stdin, and stores it as bytes if it is not UTF-8. If an `--if-*` condition fails, the exit code is 1.
 
 import { isUtf8 } from "node:buffer";
 import { buffer } from "node:stream/consumers";
@@ -22,7 +21,6 @@ interface SetOptions extends WriteOptions {
   readonly as?: "text" | "json" | "number" | "bytes";
 }
 
-/** Builds `ringhold set`, which stores a value. */
 export function setCommand(): Command {
   return withOptions(withWriteMode(dataCommand("set <key> <value>", "store a value; VALUE - reads stdin")), [
     option("--ttl <duration>", "let it expire: 30s, 5m, 2h; a bare number is milliseconds", {

@@ -1,5 +1,4 @@
-// `ringhold snapshot export FILE`: writes a cluster's entries as lines of JSON, to look at them, to edit
-// them, or to move them to another cluster.
+// `ringhold snapshot export FILE`: writes all entries as JSON Lines, for inspection, editing or migration.
 
 import type { Command } from "commander";
 import type { Cache } from "../../index.ts";
@@ -12,7 +11,7 @@ import { tell } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import { dataCommand, given } from "./data.ts";
 
-/** A read may wait behind those of large values. */
+/** Timeout for each exported entry. It is long because a read may queue behind reads of large values. */
 const READ_MS_MAX = 30_000;
 /** Lines are buffered until they reach this many characters. */
 const BATCH_LENGTH = 64 * 1024;
@@ -29,7 +28,6 @@ interface ExportOptions extends ConnectionOptions {
   readonly prefix?: string;
 }
 
-/** Builds `ringhold snapshot export`, which writes entries as JSON Lines. */
 export function exportCommand(): Command {
   return dataCommand("export <file>", "write all entries as lines of JSON; - is stdout")
     .addOption(option("--prefix <text>", "only keys with this prefix"))
@@ -38,7 +36,7 @@ export function exportCommand(): Command {
 
 async function exportTo(file: string, options: ExportOptions): Promise<void> {
   const progress = new Progress();
-  // Entries on the terminal would run into the line of progress.
+  // Hide the progress line when the entries go to the terminal, where the two would be interleaved.
   const isShown = !(file === "-" && process.stdout.isTTY);
   let count = 0;
   await writeExport(file, (write) =>

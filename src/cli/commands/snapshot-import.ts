@@ -17,7 +17,6 @@ const REMARKS_MAX = 20;
 
 type ImportOptions = ConnectionOptions & ImportPlan;
 
-/** Builds `ringhold snapshot import`, which stores entries from JSON Lines. */
 export function importCommand(): Command {
   return withOptions(dataCommand("import <file>", "store entries from lines of JSON; - is stdin"), [
     option("--skip <count>", "skip this many lines, to resume an interrupted import", {
@@ -46,13 +45,13 @@ async function importFrom(file: string, options: ImportOptions): Promise<void> {
   report.finish(options.json === true);
 }
 
-/** Counts and reports the outcomes of lines. */
+/** Counts the outcomes of imported lines, and prints progress, warnings and the final summary. */
 class ImportReport {
   readonly #counts = { stored: 0, expired: 0, bad: 0, lock: 0, skipped: 0 };
   readonly #notes = new Set<string>();
   readonly #progress = new Progress();
   readonly #skip: number;
-  /** Every line up to this one is done. */
+  /** Number of the last processed line. All earlier lines have been processed too. */
   #done = 0;
 
   constructor(skip: number) {

@@ -1,5 +1,4 @@
-// `ringhold snapshot`: every node writes a snapshot now. Its subcommands `export` and `import` have files of
-// their own.
+// `ringhold snapshot`: makes every node write a snapshot now. `export` and `import` have their own files.
 
 import { Command } from "commander";
 import { type ConnectionOptions, commandOptions, httpOptions, withConnectionOptions } from "../connection.ts";
@@ -9,10 +8,9 @@ import { printResult } from "../output/output.ts";
 import { exportCommand } from "./snapshot-export.ts";
 import { importCommand } from "./snapshot-import.ts";
 
-/** Writing gigabytes to a slow disk takes minutes. */
+/** Timeout for one node's snapshot: writing gigabytes to a slow disk takes minutes. */
 const WRITE_MS_MAX = 600_000;
 
-/** Builds `ringhold snapshot` and its subcommands. */
 export function snapshotCommand(): Command {
   const write = new Command("write").description("write a snapshot on every node now (the default)");
   return new Command("snapshot")

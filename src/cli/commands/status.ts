@@ -1,5 +1,5 @@
-// `ringhold status`: the members table and one verdict line. `--watch` draws it again and again until Ctrl-C;
-// `--json` prints the asked node's whole status.
+// `ringhold status`: prints the members table and whether the cluster is SAFE or DEGRADED. `--watch`
+// refreshes the output until Ctrl-C; `--json` prints the queried node's full status.
 
 import type { Command } from "commander";
 import { type ConnectionOptions, httpOptions } from "../connection.ts";
@@ -17,7 +17,6 @@ interface StatusOptions extends ConnectionOptions {
   readonly watch?: boolean;
 }
 
-/** Builds `ringhold status`, which prints the members and the cluster's health. */
 export function statusCommand(): Command {
   return dataCommand("status", "the members, and whether losing one would lose anything")
     .addOption(option("--watch", "keep it up to date until Ctrl-C"))
@@ -52,13 +51,12 @@ async function watch(options: StatusOptions): Promise<void> {
   );
 }
 
-/** Returns the verdict, preceded by the ring change in progress, if any. */
+/** Returns the SAFE or DEGRADED line, preceded by the ring change in progress, if any. */
 function plainLine(view: ClusterView): string {
   const change = changeLine(view);
   return change === undefined ? renderVerdict(view) : `${change}; ${renderVerdict(view)}`;
 }
 
-/** Returns the status or the error as JSON. */
 async function jsonLine(...asked: Parameters<typeof askAny>): Promise<string> {
   return JSON.stringify(await askAny(...asked).catch((error: unknown) => ({ error: describeError(error) })));
 }

@@ -26,13 +26,12 @@ interface UserFlags extends FileFlags {
   readonly secretFile?: string;
 }
 
-/** A user as stored in the file. */
+/** A user's record in the users file. */
 interface Entry {
   readonly name: string;
   readonly keys: readonly string[];
 }
 
-/** Builds `ringhold user` and its subcommands. */
 export function userCommand(): Command {
   const setCommand = withOptions(
     subcommand("set <name>", "add or replace a user; prints its new secret, unless it is given"),

@@ -7,30 +7,33 @@ import { wallMs } from "../../io/clock.ts";
 
 /** The user's options for interpreting a file, and a callback for warnings. */
 export interface ExpiryOptions {
-  /** The instant from which a ttl counts. @default now */
+  /** The Unix time in milliseconds to which a TTL is added. @default now */
   readonly nowMs?: number;
-  /** The unit of a `ttl` that is a bare number. Without it such a line is refused. */
+  /** The unit of a `ttl` field that is a bare number. If unset, lines with such a field are rejected. */
   readonly ttlUnit?: "s" | "ms" | undefined;
-  /** The zone of a time that names none. Without it such a line is refused. */
+  /** The time zone for timestamps without one. If unset, lines with such a timestamp are rejected. */
   readonly timeZone?: "utc" | "local" | undefined;
   /** Called when a field is ignored or may have been misinterpreted. */
   readonly onNote?: (text: string) => void;
 }
 
-/** A field of a line: its name as it is written, and its value. */
+/** One property of an imported JSON object. */
 export type Field = readonly [name: string, raw: unknown];
 
-/** Field names, in lower case and without separators. */
+/** Names of fields that hold an expiry time or a TTL, matched in lower case and without separators. */
 const INSTANT_NAME = /^(?:expires?at|expiresatms|expires(?:on)?|expir(?:y|ation)(?:date)?)$/;
 const TTL_NAME = /^(?:pttl|(?:ttl|timetolive|expires?in)(ms|millis|milliseconds|s|secs?|seconds)?)$/;
 /** Names that suggest a lifetime: if such a field were ignored, its entry would never expire. */
 const LIFETIME_NAME = /^p?ttl|ttl$|expir|^(?:ex|px|exp|exat|pxat|maxage|lifetime|timeout|validuntil)$/;
 
-/** Unix time passed 1e9 seconds in 2001. From 1e11 to 1e12 it is before 2001 in ms, after 5000 in seconds. */
+/**
+ * Bounds for telling Unix seconds from milliseconds. Unix time passed 1e9 seconds in 2001. A number from 1e11
+ * to 1e12 is implausible in either unit: before 2001 in ms, after the year 5000 in seconds.
+ */
 const SECONDS_MIN = 1e9;
 const SECONDS_MAX = 1e11;
 const MS_MIN = 1e12;
-/** Above the longest ttl of an entry, and below today in microseconds. */
+/** Limit for a Unix time in ms: above an entry's longest TTL, but below the current time in microseconds. */
 const MS_MAX = 1e15;
 
 const CLOCK = String.raw`(?<clock>\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?)`;
@@ -38,26 +41,26 @@ const ZONE = String.raw`(?<zone>Z|UTC|GMT|(?:UTC|GMT)?[+-]\d\d(?::?\d\d)?)`;
 const TIME = `(?:[T ]${CLOCK} ?${ZONE}?)?`;
 const MONTH = "(?<month>[a-z]{3,9})";
 const WEEKDAY = "(?:[a-z]{3,9},? )?";
-/** ISO 8601, the dates of HTTP and mail, and `String(date)`. In none can day and month be confused. */
+/** Accepted date formats, none of which can confuse day and month: ISO 8601, HTTP/email, `String(date)`. */
 const DATE_FORMS: readonly RegExp[] = [
   String.raw`(?<year>\d{4}|\+\d{6})[-/](?<month>\d\d?)[-/](?<day>\d\d?)${TIME}`,
   String.raw`${WEEKDAY}(?<day>\d\d?)[ -]${MONTH}[ -](?<year>\d{4})${TIME}`,
   String.raw`${WEEKDAY}${MONTH} (?<day>\d\d?),? (?<year>\d{4})${TIME}(?: \([^()]*\))?`,
 ].map((form) => new RegExp(`^${form}$`, "i"));
 const MONTHS = "january february march april may june july august september october november december";
-/** 20270101 and 20270101120000 are dates without separators, and also Unix times. */
+/** Matches ambiguous numbers such as 20270101 or 20270101120000, which could be a date or a Unix time. */
 const DIGITS_OF_DATE = /^20\d\d(?:0[1-9]|1[0-2])[0-3]\d(?:[0-2]\d[0-5]\d[0-5]\d)?$/;
 
-/** Whether a field of this name is about the entry's lifetime. */
+/** Returns whether the field name suggests an expiry time or a TTL. */
 export function isLifetimeField(name: string): boolean {
   const plain = plainName(name);
   return INSTANT_NAME.test(plain) || TTL_NAME.test(plain) || LIFETIME_NAME.test(plain);
 }
 
 /**
- * Milliseconds since 1970 at which the entry expires; `undefined` for never.
+ * Returns the entry's expiry as a Unix time in milliseconds, or `undefined` if it never expires.
  *
- * @param fields Those for which {@link isLifetimeField} holds.
+ * @param fields The fields of the line that match {@link isLifetimeField}.
  * @throws {Error} naming the field, its value and what to write instead
  */
 export function expiryOf(fields: readonly Field[], options: ExpiryOptions): number | undefined {
@@ -74,7 +77,7 @@ export function expiryOf(fields: readonly Field[], options: ExpiryOptions): numb
   throw new Error(`${shown(field[0])} is not understood: name it "expiresAt" (a date) or "ttl" (a duration)`);
 }
 
-/** A name or value for a message: as JSON, and short. */
+/** Formats a field name or value for an error message, truncated to 50 characters. */
 export function shown(raw: unknown): string {
   if (typeof raw === "string") return JSON.stringify(raw.length > 50 ? `${raw.slice(0, 50)}...` : raw);
   return typeof raw === "object" ? "an object" : String(raw).slice(0, 50);
@@ -91,7 +94,7 @@ function refusal([name, raw]: Field, why: string): Error {
 function endOfTtl(field: Field, { nowMs = wallMs(), ttlUnit }: ExpiryOptions): number | undefined {
   const [name, raw] = field;
   const count = numberOf(raw);
-  // What the TTL and PTTL commands of Redis answer for a key that never expires.
+  // Redis's TTL and PTTL commands return -1 for a key that never expires.
   if (count === -1) return undefined;
   const withUnit = typeof raw === "string" ? parseDurationMs(raw) : undefined;
   const amount = withUnit ?? count;
@@ -122,7 +125,7 @@ function instantOf(field: Field, options: ExpiryOptions): number {
   const [name, raw] = field;
   const count = numberOf(raw);
   const isSmall = count !== undefined && count < SECONDS_MIN;
-  // Only the field's own name makes a small number an instant: under "expiry" it may be a duration.
+  // Treat a small number as a timestamp only if the field name ends in "at": "expiry" may hold a duration.
   const isReadable = !isSmall || (typeof raw === "number" && plainName(name).endsWith("at"));
   if (count !== undefined && isReadable) return unixTime(field, count, options);
   const text = typeof raw === "string" && raw.length < 100 ? raw.trim() : "";
@@ -146,7 +149,7 @@ function unixTime(field: Field, count: number, { onNote }: ExpiryOptions): numbe
   return count < SECONDS_MAX ? count * 1_000 : count;
 }
 
-/** Returns NaN for a date that does not exist. A date without a time means midnight. */
+/** Converts date parts to a Unix time in ms, or NaN for an invalid date. The time defaults to midnight. */
 function calendarTime(parts: Readonly<Record<string, string | undefined>>, isLocal: boolean): number {
   const { year = "", month = "", day = "", clock = "00:00", zone } = parts;
   const monthNumber =

@@ -9,16 +9,14 @@ import { isLockEntry } from "./lock-entry.ts";
 import { inOrder } from "./ordered-calls.ts";
 import { type TextLine, textLines } from "./text-lines.ts";
 
-/** A write may wait behind those of large values. */
+/** Timeout for each imported entry. It is long because a write may queue behind writes of large values. */
 const WRITE_MS_MAX = 30_000;
 
-/** How the lines are read. */
 export interface ImportPlan extends Pick<ExpiryOptions, "ttlUnit" | "timeZone"> {
   /** Number of lines to skip at the start. */
   readonly skip: number;
 }
 
-/** The outcome of importing one line. */
 export interface LineOutcome {
   readonly number: number;
   readonly kind: "stored" | "expired" | "lock" | "skipped" | "bad";
@@ -27,9 +25,9 @@ export interface LineOutcome {
 }
 
 /**
- * Yields the outcome of every line, in their order. Of several lines with one key the last is stored last.
+ * Imports each line and yields the outcomes in line order. If a key occurs twice, its last line wins.
  *
- * @throws {CacheError} when the cluster fails
+ * @throws {CacheError} if the cluster fails
  */
 export function importEntries(
   cache: Cache,
@@ -56,7 +54,7 @@ export function importEntries(
 
 type Store = (entry: LineEntry) => Promise<LineOutcome["kind"]>;
 
-/** Concurrent writes of one key have no order, so each waits for the one before it. */
+/** Wraps `store` to serialize writes to the same key, because concurrent writes may apply in any order. */
 function inOrderOfKey(store: Store): Store {
   const latest = new Map<string, Promise<unknown>>();
   return async (entry) => {

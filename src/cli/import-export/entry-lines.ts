@@ -18,20 +18,20 @@ import { escapeControls } from "../output/terminal-text.ts";
 import { parseJson } from "../value-text.ts";
 import { type ExpiryOptions, expiryOf, isLifetimeField, shown } from "./entry-expiry.ts";
 
-/** A value with more characters of JSON, or more bytes in format 1, is written in format 2 to fit a line. */
+/** Size limit for a value as JSON or V8 serialization. Larger values use msgpack, to fit the line limit. */
 const READABLE_MAX = 32 * 1024 * 1024;
 const CONTENT_NAMES = ["value", "bytes", "packed"] as const;
-/** `found` and `version` are what `ringhold get --json` prints beside an entry. */
+/** Fields that are imported without a warning. `found` and `version` come from `ringhold get --json`. */
 const KNOWN_NAMES: ReadonlySet<string> = new Set([
   ...CONTENT_NAMES,
   ...["key", "packedFormat", "tags", "pinned", "found", "version"],
 ]);
 
-/** The entry that a line describes. */
+/** A cache entry as read from, or written to, one line of an export file. */
 export interface LineEntry {
   readonly key: string;
   readonly value: unknown;
-  /** Milliseconds since 1970; `undefined` for never. */
+  /** Unix time in milliseconds; `undefined` if the entry never expires. */
   readonly expiresAt?: number | undefined;
   readonly tags?: readonly string[] | undefined;
   readonly pinned?: boolean | undefined;
@@ -39,7 +39,7 @@ export interface LineEntry {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** The entry as JSON, without a line end and without any character that a reader could take for one. */
+/** Formats the entry as one line of JSON, escaping every character that could be read as a line break. */
 export function lineOf({ key, value, expiresAt, tags, pinned }: LineEntry): string {
   const until = expiresAt === undefined ? undefined : new Date(expiresAt).toISOString();
   return escapeControls(JSON.stringify({ key, ...contentOf(value), expiresAt: until, tags, pinned }));
@@ -65,7 +65,7 @@ function isPlain(value: unknown): boolean {
   }
 }
 
-/** The cache's format byte, then its bytes of the value. */
+/** Encodes the value as the client does, prefixed with one byte that identifies the value format. */
 function encodedOf(value: unknown): Buffer {
   const { format, bytes } = encodeValue(value, Number.POSITIVE_INFINITY);
   return Buffer.concat([Uint8Array.of(format), bytes]);
@@ -75,7 +75,7 @@ function base64Of({ buffer, byteOffset, length }: Uint8Array): string {
   return Buffer.from(buffer, byteOffset, length).toString("base64");
 }
 
-/** The entry on the line. @throws {Error} saying what is wrong with it */
+/** Parses one line of an import into an entry. @throws {Error} describing why the line is invalid */
 export function parseLine(line: string, options: ExpiryOptions = {}): LineEntry {
   if (line.trimStart().startsWith("["))
     throw new Error("it is no JSON object: jq -c '.[]' turns a list into one entry on each line");
@@ -109,7 +109,7 @@ function valueIn(fields: Fields): unknown {
   return name === "bytes" ? new Uint8Array(bytes) : unpack(bytes, fields.packedFormat ?? 1);
 }
 
-/** With or without padding, in either alphabet. Node would decode whatever it can of any other text. */
+/** Validates base64 or base64url, with optional padding. `Buffer.from` would silently skip invalid input. */
 function isBase64(text: string): boolean {
   const padding = text.endsWith("==") ? 2 : Number(text.endsWith("="));
   const digits = text.slice(0, text.length - padding);

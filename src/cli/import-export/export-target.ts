@@ -13,9 +13,10 @@ import { withCleanUp } from "../process/signals.ts";
 export type Write = (text: string) => Promise<void>;
 
 /**
- * Lets `produce` write to the file, or to stdout for `-`. A failure or a signal leaves no file behind.
+ * Calls `produce` with a writer for the file, or for stdout if `file` is `-`. After a failure or a signal, no
+ * partial file remains.
  *
- * @throws {UsageError} when the file exists or cannot be written
+ * @throws {UsageError} if the file exists or cannot be written
  */
 export async function writeExport(file: string, produce: (write: Write) => Promise<void>): Promise<void> {
   if (file === "-") return produce(writeStdout);
@@ -44,9 +45,7 @@ async function writeStdout(text: string): Promise<void> {
   if (!process.stdout.write(text)) await once(process.stdout, "drain");
 }
 
-/**
- * Returns whether the path is a pipe or a device. @throws {UsageError} if another kind of file exists there
- */
+/** Returns whether the path is a pipe or a device. @throws {UsageError} if any other file exists there */
 function isStream(file: string): boolean {
   try {
     if (lstatSync(file, { throwIfNoEntry: false }) === undefined) return false;
@@ -58,9 +57,7 @@ function isStream(file: string): boolean {
   throw unwritable(file, { code: "EEXIST" });
 }
 
-/**
- * A hard link fails if the target has appeared meanwhile. Falls back to rename where links are unsupported.
- */
+/** Gives the finished file its final name by a hard link, which never overwrites; falls back to rename. */
 function publish(part: string, file: string): void {
   try {
     linkSync(part, file);

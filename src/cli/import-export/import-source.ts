@@ -1,15 +1,14 @@
-// Where an import comes from: stdin, a file or a pipe. All are read once, from the beginning to the end.
+// The input of `ringhold snapshot import`: stdin, a file or a pipe, read once from start to end.
 
 import { open } from "node:fs/promises";
 import { UsageError } from "../failure.ts";
 
 const GZIP_MAGIC = Buffer.of(0x1f, 0x8b);
 
-/** The bytes of an import. */
 export class ImportSource {
   readonly #name: string;
   readonly #stream: AsyncIterable<Buffer>;
-  /** 0 where it is not known. */
+  /** The file size in bytes, or 0 for stdin and pipes. */
   readonly #size: number;
   #bytesRead = 0;
 
@@ -19,7 +18,7 @@ export class ImportSource {
     this.#size = size;
   }
 
-  /** Opens the file, or stdin for `-`, for `use`. @throws {UsageError} when it cannot be read */
+  /** Opens the file (stdin for `-`), passes it to `use`, and closes it. @throws {UsageError} if unreadable */
   static async read(file: string, use: (source: ImportSource) => Promise<void>): Promise<void> {
     if (file === "-") return use(new ImportSource("stdin", process.stdin, 0));
     const handle = await open(file, "r").catch((error: unknown) => {

@@ -1,12 +1,12 @@
-// Recognises the state of a lock among entries. Exports and imports leave it out: its holder renews it in the
-// old cluster only, so a copy would block the lock in the new one.
+// Detects entries that hold the state of a distributed lock. Exports and imports skip them: the holder renews
+// its lock only in the old cluster, so a copy would block the lock in the new cluster.
 
 import { isLockState } from "../../client/locks/lock-state.ts";
 import type { LineEntry } from "./entry-lines.ts";
 
 /**
- * Whether the entry is the state of a lock or an election. A view's prefix may precede `lock:`, and
- * applications keep values of their own under such keys, so the value decides.
+ * Returns whether the entry holds the state of a lock or a leader election. The value is checked too, because
+ * a key prefix may precede `lock:`, and applications may store their own values under such keys.
  */
 export function isLockEntry({ key, value }: LineEntry): boolean {
   return key.includes("lock:") && isLockState(value);

@@ -1,15 +1,14 @@
-// Runs many calls at once and hands their results on in the order of the items: a sliding window. The order
-// tells an import exactly which lines are done, and lets an export write from one place.
+// Runs calls concurrently in a sliding window, and yields their results in input order. The order tells an
+// import exactly which lines are done, and lets an export use a single writer.
 
-/** Calls in flight or waiting to be handed on. At the bound the next item is not read. */
+/** Limit on calls that are in flight or not yet yielded. At the limit, no further input is read. */
 const CALLS_MAX = 256;
-/** Bytes that these calls may hold together; a single larger one runs alone. */
+/** Limit on the total memory of the calls in the window. A single larger call runs alone. */
 const BYTES_MAX = 32 * 1024 * 1024;
 
-/** The call to make for each item. */
 export interface OrderedCalls<Item, Result> {
   call(item: Item): Promise<Result>;
-  /** Roughly the memory that the item's call will hold. */
+  /** Estimates the memory that the item's call will hold. */
   bytesOf(item: Item): number;
 }
 
@@ -19,7 +18,7 @@ interface Pending<Result> {
   isSettled: boolean;
 }
 
-/** Yields each call's result. Throws the first failure in the items' order, after the results before it. */
+/** Yields each call's result in input order. If a call fails, throws after yielding the earlier results. */
 export async function* inOrder<Item, Result>(
   items: AsyncIterable<Item>,
   { call, bytesOf }: OrderedCalls<Item, Result>,

@@ -14,14 +14,14 @@ export const LINE_BYTES_MAX = 350 * 1024 * 1024;
 const LF = 0x0a;
 const CR = 0x0d;
 
-/** A line without its line end, or why it cannot be read. Numbers start at 1. */
+/** A line's text without the line break, or the reason it cannot be decoded. Line numbers start at 1. */
 export type TextLine =
   | { readonly number: number; readonly text: string }
   | { readonly number: number; readonly problem: string };
 
 type Encoding = ReturnType<typeof encodingOf>;
 
-/** The lines of UTF-8 or UTF-16 text, ended by LF, CRLF or CR, however the bytes are cut into chunks. */
+/** Yields the lines of UTF-8 or UTF-16 text. Lines end in LF, CRLF or CR, and may span chunks. */
 export async function* textLines(
   chunks: AsyncIterable<Buffer>,
   lineBytesMax = LINE_BYTES_MAX,
@@ -41,11 +41,11 @@ export async function* textLines(
 }
 
 class LineSplitter {
-  /** Bytes of one code unit. */
+  /** Size of one code unit: 1 for UTF-8, 2 for UTF-16. */
   readonly unitBytes: number;
   readonly #encoding: Encoding;
   readonly #bytesMax: number;
-  /** The current line so far; empty once it is too long. */
+  /** The bytes read so far of the current line. Discarded once the line exceeds the size limit. */
   #parts: Buffer[] = [];
   #bytes = 0;
   #count = 0;
@@ -57,10 +57,10 @@ class LineSplitter {
     this.#bytesMax = bytesMax;
   }
 
-  /** The lines that end in these bytes, which hold whole code units. */
+  /** Yields the lines that this chunk completes. The chunk must contain whole code units. */
   *split(bytes: Buffer): Generator<TextLine> {
     const ordered = this.#encoding === "utf-16be" ? Buffer.from(bytes).swap16() : bytes;
-    // One character for each code unit, so that positions in the text are positions in the bytes.
+    // Decode one character per code unit, so that a string index maps directly to a byte offset.
     const units = ordered.toString(this.unitBytes === 1 ? "latin1" : "utf16le");
     let start = 0;
     for (const { index } of units.matchAll(/[\n\r]/g)) {
@@ -74,7 +74,7 @@ class LineSplitter {
     this.#add(ordered.subarray(start * this.unitBytes));
   }
 
-  /** The last line, if it has no line end. */
+  /** Yields the final line if the input does not end with a line break. */
   *finish(rest: Buffer): Generator<TextLine> {
     if (rest.toString("latin1") !== CTRL_Z) this.#add(rest);
     if (this.#bytes === 0) return;
@@ -100,7 +100,7 @@ class LineSplitter {
     }
     const text = this.unitBytes === 1 ? utf8Text(bytes) : utf16Text(bytes);
     if (text === undefined) return { number, problem: this.unitBytes === 1 ? NOT_UTF8 : NOT_UTF16 };
-    // Files that were joined have a byte order mark where each of them began.
+    // Concatenated files can have a byte order mark at the start of any line.
     return { number, text: text.startsWith("\ufeff") ? text.slice(1) : text };
   }
 }

@@ -7,7 +7,7 @@ import type { ChangeStatus } from "../../core/rebalance/change-status.ts";
 import type { NodeStatus } from "../../core/status.ts";
 import type { ClusterView } from "./cluster-view.ts";
 
-/** The line, or `undefined` when the ring does not change. */
+/** Returns a one-line summary of the ring change in progress, or `undefined` if there is none. */
 export function changeLine(view: Pick<ClusterView, "asked" | "answers">): string | undefined {
   const leading = leadingChange(view);
   if (leading === undefined) return undefined;
@@ -26,9 +26,7 @@ export function changeLine(view: Pick<ClusterView, "asked" | "answers">): string
   return words.length === 0 ? what : `${what}: ${words.join("; ")}`;
 }
 
-/**
- * Returns the first change that any node reports, the asked node first: nodes learn of it at different times.
- */
+/** Returns the first ring change that any node reports: nodes learn of a change at different times. */
 function leadingChange({ asked, answers }: Pick<ClusterView, "asked" | "answers">): ChangeStatus | undefined {
   const all: readonly NodeStatus[] = [asked, ...answers.values()];
   // Nodes of an earlier version do not report `change`.

@@ -5,12 +5,12 @@ import type { NodeStatus } from "../../core/status.ts";
 import type { LocalCluster } from "../../local/local-cluster.ts";
 import type { NodeHttpOptions } from "../../local/node-http.ts";
 
-/** A member that does not answer its status this fast is shown without keys, memory and uptime. */
+/** A member whose `/status` takes longer than this is shown without its keys, memory and uptime. */
 const OWN_ANSWER_TIMEOUT_MS = 500;
 
 /** The statuses of a cluster's nodes at one time. */
 export interface ClusterView {
-  /** The status of the node that was asked. */
+  /** The status of the first seed node that answered. Its member list decides which nodes are shown. */
   readonly asked: NodeStatus;
   /** Each member's own status by id, including the asked node's. */
   readonly answers: ReadonlyMap<string, NodeStatus>;
@@ -18,16 +18,15 @@ export interface ClusterView {
   readonly processes?: ReadonlyMap<string, MemberProcess>;
 }
 
-/** A local node's process. */
 export interface MemberProcess {
   readonly pid: number | undefined;
   readonly state: "running" | "paused" | "gone";
 }
 
 /**
- * Asks the servers in turn until one answers, then every alive member it names.
+ * Fetches `/status` from the first server that answers, and then from every alive member that it lists.
  *
- * @throws {CacheError} ERR_UNREACHABLE when none answers, naming each and why
+ * @throws {CacheError} ERR_UNREACHABLE if no server answers, with the reason for each
  */
 export async function collectView(servers: readonly string[], http: NodeHttpOptions): Promise<ClusterView> {
   const { fetchNodeStatus } = await import("../../local/node-http.ts");
@@ -42,10 +41,7 @@ export async function collectView(servers: readonly string[], http: NodeHttpOpti
   return { asked, answers };
 }
 
-/**
- * The first answer to `/status`.
- * @throws {CacheError} ERR_UNREACHABLE when no server answers, naming each and why
- */
+/** Fetches `/status` from the first server that answers. @throws {CacheError} ERR_UNREACHABLE if none does */
 export async function askAny(servers: readonly string[], http: NodeHttpOptions): Promise<NodeStatus> {
   const { fetchNodeStatus } = await import("../../local/node-http.ts");
   const failures: string[] = servers.length === 0 ? ["none is running"] : [];
@@ -65,7 +61,7 @@ export function collectLocalView(cluster: LocalCluster): Promise<ClusterView> {
   return collectView(addresses, cluster.http());
 }
 
-/** A local cluster's processes by name, as the members table wants them. */
+/** Returns the pid and state of each node process of a local cluster, by node name. */
 export function processesOf(cluster: LocalCluster): Map<string, MemberProcess> {
   return new Map(cluster.nodes().map(({ name, pid, state }) => [name, { pid, state }]));
 }

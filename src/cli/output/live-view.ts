@@ -1,17 +1,12 @@
-// Redraws a block of lines in place on a terminal, at most twice a second; elsewhere prints a line when it
-// differs from the last.
+// Live output for `status --watch` and `cluster start`. On a terminal it redraws a block of lines in place;
+// otherwise it prints a line whenever the line changes.
 
 import { sleep } from "../../io/timers.ts";
 
 /** Milliseconds between redraws: short enough to show a failure promptly, long enough to read. */
 const REDRAW_MS = 500;
 
-/**
- * Draws `lines()` again and again until aborted. Never throws on abort.
- *
- * @param plain what to print where the stream is no terminal, one line at a time; a line equal to the last is
- * left out
- */
+/** Redraws `lines()` at an interval, or prints `plain()` on change if not `isLive`. Returns when aborted. */
 export async function redraw(options: {
   readonly stream: NodeJS.WriteStream;
   /** Whether to redraw in place: the stream is a terminal, and a person reads it. */
@@ -41,7 +36,7 @@ export async function redraw(options: {
   }
 }
 
-/** Moves up over the lines drawn before, writes the new ones and erases what is left of the old. */
+/** Returns the ANSI sequence that replaces the last `drawn` lines of the terminal with `lines`. */
 export function replaceLines(drawn: number, lines: readonly string[]): string {
   const up = drawn === 0 ? "" : `\x1b[${drawn}A`;
   return `${up}${lines.map((line) => `\r\x1b[2K${line}\n`).join("")}\x1b[J`;

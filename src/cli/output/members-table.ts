@@ -1,7 +1,7 @@
-// Renders the members table and the verdict line. Pure.
+// Renders the output of `ringhold status`: the members table and the verdict (SAFE or DEGRADED). Pure.
 //
-// Members, states and shares come from the node that was asked. Keys, memory and uptime come from each
-// member's own status, if it answered.
+// Members, states and shares come from the queried node. Keys, memory and uptime come from each member's own
+// status, if the member answered.
 
 import { formatCount, formatShare, type Paint, plainPaint, renderTable } from "../../base/text-table.ts";
 import { formatBytes, formatDuration } from "../../base/units.ts";
@@ -89,7 +89,7 @@ function secretLines({ asked }: ClusterView): string[] {
   return behind.map(({ member, difference }) => `SECRETS: ${member} ${difference}`);
 }
 
-/** Returns the verdict of the first node that reports the cluster as not safe, or else the asked node's. */
+/** Returns the SAFE or DEGRADED line. The result is DEGRADED if any node reports the cluster as unsafe. */
 export function renderVerdict(view: ClusterView, paint: Paint = plainPaint): string {
   const { asked, answers } = view;
   const unsafeNode = [asked, ...answers.values()].find((status) => !status.isSafe);
@@ -128,7 +128,7 @@ function memberRow(member: MemberStatus, view: ClusterView): string[] {
   ];
 }
 
-/** Client traffic of the last seconds. Nodes of the first build do not report it. */
+/** Formats recent calls per second, hit ratio and p99 latency. The oldest release does not report them. */
 function trafficCells(traffic: TrafficStatus | undefined): string[] {
   const { callsPerSecond, hitRatio, p99Ms } = traffic ?? {};
   return [

@@ -6,12 +6,10 @@ import { type Paint, plainPaint } from "../../base/text-table.ts";
 import { isFlagSet } from "../flags.ts";
 import { escapeControls, escapeWithinLines } from "./terminal-text.ts";
 
-/** Writes one line of data. */
 export function printLine(text: string): void {
   process.stdout.write(`${text}\n`);
 }
 
-/** Writes data as one line of JSON. */
 export function printJson(data: unknown): void {
   printLine(escapeControls(JSON.stringify(data, jsonValue)));
 }
@@ -22,7 +20,7 @@ export function printResult({ json }: { readonly json?: boolean }, data: unknown
   else for (const line of text) printLine(line);
 }
 
-/** Writes a key as a line: unchanged for a program, with its control characters escaped for a terminal. */
+/** Prints a key on its own line. Control characters are escaped only if stdout is a terminal. */
 export function printKey(key: string): void {
   printLine(process.stdout.isTTY ? escapeControls(key) : key);
 }
@@ -32,29 +30,26 @@ export function tell(text: string): void {
   process.stderr.write(`${escapeWithinLines(text)}\n`);
 }
 
-/** Returns whether JSON output was requested, which applies to stderr too. */
+/** Returns whether the user asked for JSON output. Errors and notes on stderr are then JSON too. */
 export function isJsonAsked(args: readonly string[] = process.argv): boolean {
   return args.includes("--json") || isFlagSet("RINGHOLD_JSON");
 }
 
-/** Warns that the input may have been interpreted differently than intended. */
+/** Prints a warning on stderr, such as that the input may have been misinterpreted. */
 export function note(text: string): void {
   tell(isJsonAsked() ? JSON.stringify({ note: text }) : `note: ${text}`);
 }
 
-/** Colours for a stream, or none when it is no terminal. */
+/** Returns a function that colours text for the stream, or leaves it plain if it is not a terminal. */
 export function paintFor(stream: NodeJS.WriteStream): Paint {
   if (!stream.isTTY && process.env.FORCE_COLOR === undefined) return plainPaint;
   return (look, text) => styleText(look, text, { stream });
 }
 
-/**
- * Formats a value for display: text and numbers as they are, everything else as JSON. For bytes, use {@link
- * writeValue}.
- */
+/** Formats a value for display: strings and numbers as they are, everything else as JSON. */
 export function valueText(value: unknown): string {
   if (typeof value === "string") return value;
-  // JSON has no NaN and no infinity: it would say null, which is another value.
+  // `JSON.stringify` would print NaN and Infinity as null.
   if (typeof value === "number" || typeof value === "bigint") return String(value);
   return JSON.stringify(value, jsonValue) ?? String(value);
 }

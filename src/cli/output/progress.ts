@@ -2,15 +2,14 @@
 
 import { monotonicMs } from "../../io/clock.ts";
 
-/** Often enough to look alive, seldom enough to read. */
+/** Minimum time between redraws, so that the progress line stays readable. */
 const REDRAW_MS = 200;
 const ERASE_LINE = "\r\x1b[2K";
 
-/** A line that is redrawn in place. */
 export class Progress {
   #drawnMs: number | undefined;
 
-  /** Draws the text, unless the line was drawn a moment ago. */
+  /** Redraws the progress line, at most once per `REDRAW_MS`. */
   show(text: () => string): void {
     if (!process.stderr.isTTY) return;
     const nowMs = monotonicMs();
@@ -19,7 +18,7 @@ export class Progress {
     process.stderr.write(`${ERASE_LINE}${text()}`);
   }
 
-  /** Erases the line. To be called before anything else is printed. */
+  /** Erases the progress line. Call this before printing anything else. */
   clear(): void {
     if (this.#drawnMs !== undefined) process.stderr.write(ERASE_LINE);
     this.#drawnMs = undefined;

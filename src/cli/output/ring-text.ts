@@ -1,4 +1,4 @@
-// The ring and a planned change of it, as text. Pure.
+// Renders the ring, and the plan for a ring change, as text tables. Pure.
 
 import { type Column, formatCount, formatShare, renderTable } from "../../base/text-table.ts";
 import { formatBytes, formatDuration } from "../../base/units.ts";
@@ -60,7 +60,7 @@ function timeLine({ seconds, rate, entriesMoved }: ChangePlan): string {
   return `time   ${seconds < 1 ? "under 1 s" : `about ${formatDuration(seconds * 1000)}`} at ${formatCount(entriesPerSecond)} keys a second for each node that receives (${source})`;
 }
 
-/** One member of the present ring. */
+/** One member's row in the output of `ringhold ring`. */
 export interface RingRow {
   readonly id: string;
   readonly zone: string;
@@ -69,7 +69,7 @@ export interface RingRow {
   readonly slotsReplicated: number;
   readonly share: number;
   readonly shareIdeal: number;
-  /** `undefined` for a member that did not answer. */
+  /** Stored entries and bytes; `undefined` if the member did not answer the status request. */
   readonly entries: number | undefined;
   readonly bytes: number | undefined;
 }

@@ -5,12 +5,12 @@
 const CONTROLS = /[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu;
 const LAYOUT = /^(?:\t|\n|\r\n)/;
 
-/** The text with control characters as `\u001b`. Applied to one line of JSON, it keeps the meaning. */
+/** Escapes control characters in the form `\u001b`. A line of JSON keeps its meaning when escaped. */
 export function escapeControls(text: string): string {
   return text.replaceAll(CONTROLS, escapeOf);
 }
 
-/** As {@link escapeControls}, but tabs and line ends stay. */
+/** Escapes control characters, except tabs and line breaks. */
 export function escapeWithinLines(text: string): string {
   return text.replaceAll(CONTROLS, (control: string, at: number) =>
     LAYOUT.test(text.slice(at, at + 2)) ? control : escapeOf(control),

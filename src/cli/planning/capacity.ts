@@ -14,7 +14,7 @@ export interface CallCosts {
 
 export interface Demand {
   readonly keys: number;
-  /** Average sizes of a key and of a value. */
+  /** Average sizes. */
   readonly keyBytes: number;
   readonly valueBytes: number;
   readonly readsPerSecond: number;
@@ -32,13 +32,13 @@ export interface Capacity {
   readonly replicas: number;
   /** The constraint that determines the number of nodes. */
   readonly because: "copies" | "memory" | "calls";
-  /** Store memory for one copy of an entry. */
+  /** Bytes that one replica of an entry takes in a node's store. */
   readonly entryBytes: number;
-  /** For `--memory`. */
+  /** The value to pass as each node's `--memory`. */
   readonly memoryBytes: number;
-  /** Memory of the whole process. */
+  /** Total memory of one node process: `memoryBytes` plus runtime overhead. */
   readonly processBytes: number;
-  /** Share of one core spent on calls. */
+  /** Fraction of one CPU core that each node spends on client calls. */
   readonly coreShare: number;
   readonly inBytesPerSecond: number;
   readonly outBytesPerSecond: number;
@@ -49,9 +49,9 @@ const CORE_SHARE_MAX = 0.6;
 /** Headroom for ring imbalance (4 %), tombstones and free segments. */
 const MEMORY_SPARE = 1.15;
 const MEMORY_STEP = 64 * 1024 * 1024;
-/** As `docs/operations.md` says. */
+/** Memory that a node process needs in addition to its store; see docs/operations.md. */
 const PROCESS_BYTES = 192 * 1024 * 1024;
-/** An entry's place in the index: 8 bytes in a table that is two thirds full. */
+/** Hash index memory per entry: an 8-byte bucket in a table that is two thirds full. */
 const INDEX_BYTES = 12;
 /**
  * Wire overhead of a request or reply beyond its key and value, including TCP. Measured with 32 callers; a
@@ -59,7 +59,7 @@ const INDEX_BYTES = 12;
  */
 const MESSAGE_BYTES = 25;
 
-/** A typical entry. Only its key and value affect its size. */
+/** A placeholder entry for `entrySize`. The key and value sizes are passed separately. */
 const ANY_ENTRY: Entry = {
   ...{ key: "", version: 1, origin: 1, expiresAt: 1 },
   ...{ format: VALUE_FORMAT.msgpack, value: undefined, opClient: 1, opSeq: 1, opAttempt: 1 },
@@ -98,11 +98,10 @@ export function planCapacity(demand: Demand): Capacity | undefined {
   };
 }
 
-/** The memory statistics of one running node. */
 export type Filling = Pick<StoreStats, "entries" | "bytes" | "bytesMax">;
 
 export interface Room {
-  /** Used of all nodes' budgets, 0 to 1. */
+  /** Fraction of the cluster's total memory budget that is in use, 0 to 1. */
   readonly usedShare: number;
   /** Keys stored, and how many more of the same size fit before eviction starts. */
   readonly keys: number;

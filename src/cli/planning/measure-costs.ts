@@ -13,7 +13,7 @@ import type { CallCosts } from "./capacity.ts";
 
 const KEYS = 2_000;
 const CALLERS = 64;
-/** Each phase ends after this many calls or this much time. */
+/** The warm-up and the measurement each end after this many calls or milliseconds, whichever is first. */
 const WARM_UP = { calls: 30_000, ms: 10_000 } as const;
 const MEASURED = { calls: 60_000, ms: 10_000 } as const;
 /** Error codes that overloaded nodes cause. */
@@ -23,7 +23,7 @@ const BUSY: ReadonlySet<string> = new Set([
   "ERR_NO_QUORUM",
   "ERR_UNREACHABLE",
 ]);
-/** Backoff after such an error. */
+/** Backoff after a call fails because the nodes are overloaded. */
 const PAUSE_MS = 250;
 
 interface MeasureOptions {
@@ -75,7 +75,7 @@ async function costOf(
   return (1e6 * ((await processorSeconds(cluster)) - before)) / calls;
 }
 
-/** Returns how many calls were answered. Those that a busy machine refuses are made again. */
+/** Makes calls until `limit` is reached, and returns how many succeeded. Retries after overload errors. */
 async function callFor(
   limit: { readonly calls: number; readonly ms: number },
   call: (index: number) => Promise<unknown>,

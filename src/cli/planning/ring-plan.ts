@@ -7,43 +7,41 @@ import type { CopyPace } from "../../core/repair/copy.ts";
 import { Ring, type RingMember, ringParameters } from "../../core/ring/ring.ts";
 import { idealMovedCopiesShare, movedCopiesShare, ringDiff } from "../../core/ring/ring-diff.ts";
 
-/** The data that a member reports holding. */
+/** The amount of data that a member stores, from its `/status`. */
 export interface MemberLoad {
   readonly entries: number;
   /** Memory for keys, values and metadata. */
   readonly bytes: number;
-  /** Its largest completed transfer; zeros if it has copied nothing yet. */
+  /** Size and duration of the member's largest completed slot transfer; zeros if it has had none. */
   readonly pace: CopyPace;
 }
 
-/** What a plan is made from. */
 export interface RingPlanInput {
   readonly members: readonly RingMember[];
   readonly replicas: number;
   /** Members to add and to remove. A member in both lists changes its weight or zone. */
   readonly add: readonly RingMember[];
   readonly remove: readonly MemberId[];
-  /** By member. */
   readonly loads: ReadonlyMap<MemberId, MemberLoad>;
 }
 
-/** A member's share of one ring. Entries and bytes are estimates for the new ring. */
+/** A member's slots and data in one ring. For the new ring, `entries` and `bytes` are estimates. */
 export interface RingShare {
   readonly slotsOwned: number;
   readonly slotsReplicated: number;
-  /** Owned slots over all, 0 to 1. */
+  /** Fraction of all slots that the member owns, 0 to 1. */
   readonly share: number;
   readonly entries: number;
   readonly bytes: number;
 }
 
-/** What the change does to one member. */
+/** The effect of a ring change on one member. */
 export interface MemberPlan {
   readonly id: MemberId;
-  /** `undefined` for one that is not in the ring before, or after. */
+  /** The member's share before and after the change; `undefined` where it is not in that ring. */
   readonly before: RingShare | undefined;
   readonly after: RingShare | undefined;
-  /** Slot replicas that it gains and loses, and the data in those that it gains. */
+  /** Slot replicas that the member gains and loses, and the amount of data in the gained slots. */
   readonly slotsGained: number;
   readonly slotsLost: number;
   readonly entriesReceived: number;
@@ -52,7 +50,6 @@ export interface MemberPlan {
 
 /** The transfer rate on which the time estimate is based. */
 export interface CopyRate {
-  /** Entries a second that one node receives. */
   readonly entriesPerSecond: number;
   /** The node on which the rate was measured; `undefined` if no node has copied enough. */
   readonly measuredAt: MemberId | undefined;
@@ -64,7 +61,7 @@ export interface ChangePlan {
   readonly replicas: number;
   readonly ringIdBefore: string;
   readonly ringIdAfter: string;
-  /** The members of either ring, in id order. */
+  /** Every member of the old or the new ring, sorted by id. */
   readonly members: readonly MemberPlan[];
   /** Members that stay with a different weight or zone. */
   readonly moved: readonly RingMember[];
@@ -78,15 +75,12 @@ export interface ChangePlan {
   readonly seconds: number;
 }
 
-/** A smaller transfer is dominated by its start-up cost, and gives no usable rate. */
+/** Transfers with fewer entries are dominated by start-up cost, so they give no usable rate. */
 const PACE_ENTRIES_MIN = 5_000;
-/**
- * What `npm run bench:rebalance` measured with keys of 100 bytes and all nodes on two cores: a cautious
- * figure.
- */
+/** A cautious default rate, from `npm run bench:rebalance` with 100-byte keys and all nodes on two cores. */
 const PACE_DEFAULT: CopyPace = Object.freeze({ entries: 20_000, bytes: 2_200_000, ms: 1_000 });
 
-/** Works the plan out. At least one member must stay. Costs two builds of the ring. */
+/** Computes what a ring change would move. At least one member must stay. Builds the ring twice. */
 export function planChange(input: RingPlanInput, hashes: Hashes): ChangePlan {
   const { members, replicas, add, remove, loads } = input;
   const parameters = ringParameters(replicas);

@@ -10,7 +10,6 @@ import { UsageError } from "../failure.ts";
 import type { ClusterView } from "../output/cluster-view.ts";
 import type { ChangePlan, MemberLoad } from "./ring-plan.ts";
 
-/** The most nodes that a simulated change may add. */
 export const SIMULATED_NODES_MAX = 256;
 
 /** The change to simulate: adding nodes, removing one, or changing a node's weight or zone. */
@@ -25,7 +24,7 @@ export type Simulated =
       readonly weight: number | undefined;
     };
 
-/** `add 2` or `remove node-3`. @throws {UsageError} for anything else */
+/** Parses `add 2` or `remove node-3`. @throws {UsageError} for any other text */
 export function parseSimulated(words: readonly string[]): Simulated {
   const [verb, what, ...more] = words.join(" ").trim().split(/\s+/);
   if (verb === "remove" && what !== undefined && more.length === 0) return { verb, name: what };
@@ -38,16 +37,15 @@ export function parseSimulated(words: readonly string[]): Simulated {
   );
 }
 
-/** The members that are in the ring, as the asked node sees it. */
+/** Returns the members that are in the ring, according to the queried node. */
 export function ringMembersOf(view: ClusterView): readonly MemberStatus[] {
   return view.asked.members.filter(({ ringState }) => isInRing(ringState));
 }
 
 /**
- * Works out what the change would move. New nodes have weight 1 and no zone.
+ * Computes how much data a ring change would move. New nodes have weight 1 and no zone.
  *
- * @throws {UsageError} when the node to be removed or moved is not in the ring, or the one to be removed is
- * alone there
+ * @throws {UsageError} if the named node is not in the ring, or the change would remove the only node
  */
 export async function simulate(view: ClusterView, change: Simulated): Promise<ChangePlan> {
   const members = ringMembersOf(view);
@@ -88,7 +86,7 @@ function membersToAdd(view: ClusterView, change: Simulated): readonly RingMember
     .map(({ id, weight, zone }) => ({ id, weight: change.weight ?? weight, zone: change.zone ?? zone }));
 }
 
-/** `node-4`, `node-5`, ... as a local cluster would name them, unless names are given. */
+/** Returns the given names, or else the next names that a local cluster would use: `node-4`, `node-5`, ... */
 function newNames(view: ClusterView, { count, names }: Extract<Simulated, { verb: "add" }>): MemberId[] {
   if (names !== undefined) return names.map((name) => name as MemberId);
   const taken = new Set<string>(view.asked.members.map(({ id }) => id));
@@ -97,7 +95,7 @@ function newNames(view: ClusterView, { count, names }: Extract<Simulated, { verb
   return Array.from({ length: count }, (_, index) => `node-${first + index}` as MemberId);
 }
 
-/** Nodes of an earlier version do not report their transfers, and get the pace `unknown`. */
+/** Returns each node's stored data and transfer rate. Older nodes report no rate, and get `unknown`. */
 function loadsOf(view: ClusterView, unknown: CopyPace): Map<MemberId, MemberLoad> {
   const loads = new Map<MemberId, MemberLoad>();
   for (const { id, store, copied } of view.answers.values()) {

@@ -4,13 +4,10 @@
 
 import { clearInterval, setInterval } from "../../io/timers.ts";
 
-/** Polling interval, and so the longest that this process outlives its shell. */
+/** Interval for checking whether npx's shell has exited; this process outlives the shell by at most this. */
 const POLL_MS = 250;
 
-/**
- * Calls `onEnd` once when npx has started this process and its shell has ended. Does not keep the process
- * alive.
- */
+/** If npx started this process, calls `onEnd` when npx's shell exits. Does not keep the process alive. */
 export function whenNpxEnds(onEnd: () => void, environment: NodeJS.ProcessEnv = process.env): void {
   const { npm_lifecycle_event: event, npm_lifecycle_script: script } = environment;
   // Every descendant of npx inherits the event; the script name identifies the command that npx ran itself.

@@ -1,8 +1,8 @@
-// A command and every process that it starts, signalled and awaited as one POSIX process group.
+// Runs a command in its own POSIX process group, so that all its descendants can be signalled and awaited.
 //
-// Node creates a group only together with a session, so signals for this process's group no longer reach the
-// command. A watchdog shell therefore ends the group if this process is killed. Windows has no process
-// groups: there the command stands alone.
+// Node.js creates a group only together with a session, so signals for this process's group no longer reach
+// the command. A watchdog shell therefore kills the group if this process is killed. On Windows, which has no
+// process groups, only the command itself is controlled.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -13,10 +13,13 @@ import { sleep } from "../../io/timers.ts";
 import { exitCodeOfSignal } from "./signals.ts";
 
 const HAS_GROUPS = process.platform !== "win32";
-/** The system reports the end of direct children only; the others are polled at this interval. */
+/** Polling interval for the exit of descendants: the OS notifies a process only about its direct children. */
 const POLL_MS = 25;
 
-/** `read` returns when this process has died. $1 is the group, $2 the seconds between SIGTERM and SIGKILL. */
+/**
+ * Shell script that kills process group $1 when this process dies (`read` then sees EOF). It waits $2 seconds
+ * between SIGTERM and SIGKILL.
+ */
 const WATCHDOG = `read _
 kill -s TERM -- "-$1"; kill -s CONT -- "-$1"
 left=$2
@@ -25,19 +28,15 @@ while kill -s 0 -- "-$1"; do
   sleep 1; left=$((left - 1))
 done`;
 
-/** How a {@link ProcessGroup} is started. */
 export interface ProcessGroupOptions {
   readonly env: NodeJS.ProcessEnv;
   /** Time between the watchdog's SIGTERM and its SIGKILL; rounded down to seconds. */
   readonly killAfterMs: number;
 }
 
-/** A running command with its descendants. They share this process's stdin, stdout and stderr. */
+/** A running command and its descendants, which share this process's stdin, stdout and stderr. */
 export class ProcessGroup {
-  /**
-   * Resolves to the command's exit code once no process of the group is left. Rejects if the command cannot
-   * be started.
-   */
+  /** Resolves to the command's exit code once the whole group has exited. Rejects if spawning fails. */
   readonly ended: Promise<number>;
   readonly #child: ChildProcess;
   /** The group's id; `undefined` on Windows, and when the command could not be started. */
@@ -51,7 +50,6 @@ export class ProcessGroup {
     this.ended = this.#wait().finally(() => watchdog?.kill("SIGKILL"));
   }
 
-  /** Signals every process of the group. */
   signal(name: NodeJS.Signals): void {
     const group = this.#group;
     if (group === undefined) this.#child.kill(name);
@@ -74,14 +72,14 @@ export class ProcessGroup {
 
 function startWatchdog(group: number, killAfterMs: number): ChildProcess {
   const args = ["-c", WATCHDOG, "ringhold-lock", String(group), String(Math.floor(killAfterMs / 1_000))];
-  // An image without a shell runs its command without a watchdog.
+  // Ignore spawn errors: in a container image without /bin/sh, the command runs without a watchdog.
   return spawn("/bin/sh", args, { stdio: ["pipe", "ignore", "ignore"], detached: true }).on(
     "error",
     ignoreError,
   );
 }
 
-/** Returns whether the group exists, also when it belongs to another user. */
+/** Sends the signal, and returns whether the process group exists (even if another user owns it). */
 function signalGroup(group: number, signal: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(-group, signal);
@@ -90,14 +88,14 @@ function signalGroup(group: number, signal: NodeJS.Signals | 0): boolean {
   }
 }
 
-/** Zombies do not count: in a container without an init process they stay in their group for ever. */
+/** Waits until the group has no live process. Ignores zombies, which a container without init never reaps. */
 async function untilEmpty(group: number): Promise<void> {
   let members: readonly number[] = [];
   while (signalGroup(group, 0)) {
     if (!members.some((pid) => isRunningIn(group, pid))) {
       const before = members.join();
       members = listedMembers(group);
-      // A process can fork and end during one listing, so only the same zombies twice show an empty group.
+      // A process can fork and exit during one scan of /proc, so wait until two scans list the same zombies.
       const isUnchanged = members.length > 0 && members.join() === before;
       if (isUnchanged) return;
     }
@@ -105,7 +103,7 @@ async function untilEmpty(group: number): Promise<void> {
   }
 }
 
-/** Empty where the system has no /proc. */
+/** Returns the pids in the process group, or an empty list on systems without /proc. */
 function listedMembers(group: number): readonly number[] {
   try {
     return readdirSync("/proc")
@@ -120,7 +118,7 @@ function isRunningIn(group: number, pid: number): boolean {
   return groupOf(pid) === group && identifyProcess(pid) !== undefined;
 }
 
-/** The third field after the name in /proc/PID/stat (proc(5)); `undefined` for a process that has gone. */
+/** Reads a process's group id from /proc/PID/stat (see proc(5)); `undefined` if the process has exited. */
 function groupOf(pid: number): number | undefined {
   try {
     return Number(/\) \S \d+ (\d+) [^)]*$/.exec(readFileSync(`/proc/${pid}/stat`, "latin1"))?.[1]);

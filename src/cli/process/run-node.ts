@@ -1,9 +1,8 @@
-// Runs one node until it ends: by a signal, by being told to leave, with the process that owns it, or by a
-// bug.
+// Runs one node until a signal, a `leave` command, the exit of its owner process or a bug stops it.
 //
-// The first SIGTERM, SIGINT or SIGHUP stops it gracefully; a second one ends the process at once, with exit
-// code 1. A node of a local cluster ignores Ctrl-C: its owner process gets the same SIGINT and stops all
-// nodes.
+// The first SIGTERM, SIGINT or SIGHUP starts a graceful shutdown; a second signal exits at once with code 1.
+// A node of a local cluster ignores Ctrl-C: its owner (the process that started the cluster) gets the same
+// SIGINT and stops all nodes.
 
 import { identifyProcess, processState } from "../../io/os-process.ts";
 import { clearInterval, setInterval, setTimeout } from "../../io/timers.ts";
@@ -13,15 +12,15 @@ import { readFile, readSecrets } from "../connection.ts";
 import { inFlagWords, type NodeFlags } from "../node-options.ts";
 import { printJson, printLine, tell } from "../output/output.ts";
 
-/** Interval at which a node checks that its owner process is alive. */
+/** Interval at which a node checks that the process named by `--owner-pid` is still alive. */
 const OWNER_CHECK_MS = 500;
 /** How long a stopped node waits for its output to be read before it exits. */
 const UNREAD_MS_MAX = 1_000;
 
 /**
- * Resolves when the node has stopped on request.
+ * Runs a node, and resolves after its graceful shutdown.
  *
- * @throws {UsageError} for flags that do not fit; the node's error when it cannot start or ends by a bug
+ * @throws {UsageError} for invalid flags; the node's own error if it cannot start or crashes
  */
 export async function runNode(flags: NodeFlags): Promise<void> {
   const server = await openServer(nodeOptions(flags)).catch((error: unknown) => {
@@ -30,12 +29,12 @@ export async function runNode(flags: NodeFlags): Promise<void> {
   const forget = [stopOnSignals(server, flags), stopWithOwner(server, flags.ownerPid)];
   server.ready.then(
     () => announce(server, flags.json === true),
-    // It ended before it was ready; `ended` has the reason.
+    // The node stopped before it was ready; `server.ended` reports the reason.
     () => {},
   );
   const problem = await server.ended;
   for (const off of forget) off();
-  // Only unread output can keep the process alive now.
+  // Force an exit later, in case unread stdout or stderr output keeps the process alive.
   setTimeout(() => process.exit(), UNREAD_MS_MAX).unref();
   if (problem !== undefined) throw problem;
 }

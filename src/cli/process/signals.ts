@@ -1,4 +1,4 @@
-// How commands react to SIGINT, SIGTERM and SIGHUP: they stop in order, or clean up and end at once.
+// Handlers for SIGINT, SIGTERM and SIGHUP: graceful shutdown, or cleanup followed by immediate exit.
 
 import { constants } from "node:os";
 import { monotonicMs } from "../../io/clock.ts";
@@ -18,9 +18,8 @@ export function exitCodeOfSignal(name: NodeJS.Signals): number {
 }
 
 /**
- * Runs `work` with a signal that aborts at the first SIGINT, SIGTERM or SIGHUP; its reason is a
- * {@link QuietExit} with that signal's exit code. A second one, more than half a second later, calls
- * `onSecond`. Resolves when `work` does.
+ * Runs `work` with an AbortSignal that aborts on the first SIGINT, SIGTERM or SIGHUP. The abort reason is a
+ * {@link QuietExit} with that signal's exit code. A second signal, over 500 ms later, calls `onSecond`.
  */
 export async function untilInterrupted(
   work: (signal: AbortSignal) => Promise<void>,
