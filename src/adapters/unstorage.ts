@@ -41,7 +41,7 @@ interface Item {
 export default function ringholdDriver(options: RingholdDriverOptions) {
   const { url, base = "" } = options;
   if (options.cache === undefined && url === undefined)
-    throw new TypeError("The driver ringhold needs a cache, or the url of one");
+    throw new TypeError("The ringhold driver needs either the `cache` or the `url` option");
   let opened: Promise<Cache> | undefined;
   const open = (): Promise<Cache> => {
     if (options.cache !== undefined) return Promise.resolve(options.cache);

@@ -37,7 +37,7 @@ export function above0(name: string, given: string): number {
 export function from0(name: string, given: string): number {
   const value = given.trim() === "" ? Number.NaN : Number(given);
   if (Number.isFinite(value) && value >= 0) return value;
-  throw new Error(`--${name} must be a number from 0 on, received ${given}`);
+  throw new Error(`--${name} must be a number of at least 0, received ${given}`);
 }
 
 /** Parses an integer from 1 to `max`. @throws {Error} naming the option */

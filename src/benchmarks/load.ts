@@ -74,7 +74,7 @@ function readServers(client: ClientName, given: string | undefined): readonly st
   if (given === undefined) {
     if (client === "ringhold") return undefined;
     if (client === "null") return [];
-    throw new Error(`--client ${client} needs --server: its servers are not started here`);
+    throw new Error(`--client ${client} needs --server: the benchmark starts only Ringhold servers`);
   }
   const result = parseSeeds(given);
   if ("seeds" in result) return result.seeds;

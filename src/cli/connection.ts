@@ -39,17 +39,17 @@ export function withConnectionOptions(command: Command): Command {
       fallbackText: `the local cluster of this folder, or ${DEFAULT_SERVER}`,
       env: "RINGHOLD_URL",
     }),
-    option("--timeout <duration>", "longest time for the call", {
+    option("--timeout <duration>", "timeout for the call", {
       parse: timeout,
       fallback: 5000,
       fallbackText: "5s",
     }),
     option("--cluster <name>", "the cluster's name (default ringhold)"),
     option("--secret-file <file>", "file with the cluster's or the user's secret (or RINGHOLD_SECRET)"),
-    option("--user <name>", "the user whose secret it is"),
+    option("--user <name>", "user to authenticate as"),
     option("--tls-ca <file>", "certificate authority of the nodes; turns TLS on"),
-    option("--tls-cert <file>", "certificate to show to the nodes"),
-    option("--tls-key <file>", "its private key"),
+    option("--tls-cert <file>", "client certificate for mutual TLS"),
+    option("--tls-key <file>", "private key for --tls-cert"),
     option("--json", "print JSON"),
   ]);
 }
@@ -106,7 +106,7 @@ function readLogin({ server, user, secretFile }: ConnectionOptions): {
   const { login } = server;
   if (login === undefined) return { user, secret: readSecrets(secretFile) };
   if (user === undefined && secretFile === undefined) return { user: login.user, secret: [login.secret] };
-  throw new UsageError("RINGHOLD_URL names a user: leave --user and --secret-file out");
+  throw new UsageError("RINGHOLD_URL names a user: omit --user and --secret-file");
 }
 
 /**
@@ -153,6 +153,6 @@ function readPem(flag: string, file: string): string {
   const text = pemText(readFile(flag, file));
   if (isPem(text)) return text;
   throw new UsageError(
-    `${flag} ${file} is not in PEM, the text form (openssl x509 -inform der -in FILE -out FILE.pem converts the binary one)`,
+    `${flag} ${file} is not in PEM format (convert a DER certificate with: openssl x509 -inform der -in FILE -out FILE.pem)`,
   );
 }

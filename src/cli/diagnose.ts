@@ -51,10 +51,10 @@ function checkMembers({ answers }: Sample, members: readonly MemberStatus[]): re
   return members.flatMap(({ id, address, liveness }): readonly Finding[] => {
     if (answers.has(id)) return [];
     if (liveness === "dead") {
-      const cure = "start it again, or another node in its place; in a minute the others make new copies";
+      const cure = "restart it or start a replacement; after a minute the other nodes re-replicate its data";
       return [{ degree: "wrong", what: `${id} is dead`, cure }];
     }
-    const cure = "look at its log, and whether its port can be reached from here";
+    const cure = "check its log, and that its port is reachable from this machine";
     return [{ degree: "wrong", what: `${id} (${address}) does not report its status`, cure }];
   });
 }
@@ -70,7 +70,7 @@ function checkLinks({ answers }: Sample): readonly Finding[] {
       const what = isMutual
         ? `${from.id} and ${to.id} cannot reach each other`
         : `${from.id} cannot reach ${to.id}, although ${to.id} reaches it`;
-      const cure = `look for a firewall or a route between them, and whether ${to.address} is right for others`;
+      const cure = `check the firewall and routes between them, and that other nodes can use the address ${to.address}`;
       return [{ degree: "wrong", what, cure }];
     }),
   );
@@ -92,14 +92,14 @@ function checkZones(statuses: readonly NodeStatus[], members: readonly MemberSta
   if (named.has("") && named.size > 1) {
     const without = members.filter(({ zone }) => zone === "").map(({ id }) => id);
     const cure = "give every node a --zone, or none";
-    return [{ degree: "risk", what: `${without.join(", ")} have no zone, and others have`, cure }];
+    return [{ degree: "risk", what: `${without.join(", ")} have no zone, but other nodes do`, cure }];
   }
   if (named.has("") || named.size === 0 || named.size >= replicas) return [];
   const cure = `run nodes in ${replicas} zones: then each keeps one copy of every key`;
   const what =
     named.size === 1
       ? `all nodes are in one zone, ${[...named][0]}: when it fails, everything is gone`
-      : `${replicas} copies in ${named.size} zones: one zone holds most copies of some keys, and writes of them stop with it`;
+      : `${replicas} copies in ${named.size} zones: one zone holds most copies of some keys, so writes to those keys stop if it fails`;
   return [{ degree: "risk", what, cure }];
 }
 
@@ -114,14 +114,14 @@ function checkSettings(statuses: readonly NodeStatus[]): readonly Finding[] {
   }
   const older = new Set(statuses.flatMap(({ lacking = {} }) => Object.values(lacking).flat()));
   if (older.size > 0) {
-    const what = `${[...older].join(", ")} run an earlier build: what is new stays off until they are upgraded`;
+    const what = `${[...older].join(", ")} run an earlier build: new features stay disabled until they are upgraded`;
     findings.push({ degree: "risk", what, cure: "upgrade them, one at a time" });
   }
   const behind = new Map(
     statuses.flatMap(({ secrets }) => (secrets?.behind ?? []).map((each) => [each.member, each.difference])),
   );
   for (const [member, difference] of behind) {
-    const cure = "give it the secret file of the others before the next step of a change";
+    const cure = "copy the other nodes' secret file to it before the next step of the secret rotation";
     findings.push({ degree: "risk", what: `${member} has other secrets: ${difference}`, cure });
   }
   return findings;
@@ -160,14 +160,14 @@ function checkMemory(
   const evicted = store.evictionsTotal - before.store.evictionsTotal;
   if (evicted > 0) {
     const rate = Math.ceil((1_000 * evicted) / ms);
-    return [
-      { degree: "risk", what: `${id} is full: it drops ${rate} values a second that may be wanted`, cure },
-    ];
+    return [{ degree: "risk", what: `${id} is full: it evicts ${rate} entries a second`, cure }];
   }
   const growth = (store.bytes - before.store.bytes) / ms;
   const leftMs = (store.bytesMax - store.bytes) / growth;
   if (growth <= 0 || leftMs > FULL_SOON_MS || store.bytes < USED_MIN * store.bytesMax) return [];
-  return [{ degree: "risk", what: `${id} will be full in ${inWords(leftMs)} if it goes on like this`, cure }];
+  return [
+    { degree: "risk", what: `${id} will be full in ${inWords(leftMs)} at its current growth rate`, cure },
+  ];
 }
 
 function inWords(ms: number): string {

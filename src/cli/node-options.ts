@@ -45,7 +45,7 @@ export interface NodeFlags extends SharedNodeFlags {
 
 export function withSharedNodeFlags(command: Command): Command {
   return withOptions(command, [
-    option("--memory <size>", "budget for entries (default 256mb)", { parse: size }),
+    option("--memory <size>", "memory limit for entries (default 256mb)", { parse: size }),
     option("--replicas <count>", "copies of each key, 1 to 7 (default 3)", { parse: integer(1, 7) }),
     option("--write <mode>", "write consistency level for calls that set none (default quorum)", {
       choices: WRITE_MODES,

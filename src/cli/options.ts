@@ -83,7 +83,9 @@ export function finiteNumber(text: string): number {
   const value = numberIn(text);
   if (value === undefined) throw new InvalidArgumentError("It must be a number.");
   if (!isInteger(text) || Number.isSafeInteger(value)) return value;
-  throw new InvalidArgumentError(`It would be rounded: at most ${Number.MAX_SAFE_INTEGER} is exact.`);
+  throw new InvalidArgumentError(
+    `It would be rounded: the largest exact integer is ${Number.MAX_SAFE_INTEGER}.`,
+  );
 }
 
 export function isInteger(text: string): boolean {
@@ -156,7 +158,7 @@ export function serverAddress(text: string): ServerAddress {
   const parts = splitLogin(text);
   if (parts !== undefined && process.argv.some((argument) => argument.includes(text)))
     throw new UsageError(
-      "--server must not hold a secret, which anybody here could read: set RINGHOLD_URL, or --user and --secret-file",
+      "--server must not contain a secret, because other users of this machine can read it: set RINGHOLD_URL, or --user and --secret-file",
     );
   const seeds = addressList((parts?.url ?? text).replace(/^\s*ringholds:/, "ringhold:"));
   return parts === undefined ? { seeds, isTls } : { seeds, isTls, login: decoded(parts.user, parts.secret) };

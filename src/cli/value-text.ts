@@ -9,7 +9,8 @@ import { note } from "./output/output.ts";
 /** Parses a number; large integers become bigints. @throws {UsageError} if the text is not a number */
 export function parseNumber(text: string): number | bigint {
   const value = numberIn(text);
-  if (value === undefined) throw new UsageError(`VALUE is no number: ${JSON.stringify(text.slice(0, 40))}`);
+  if (value === undefined)
+    throw new UsageError(`VALUE is not a number: ${JSON.stringify(text.slice(0, 40))}`);
   if (isInteger(text)) return exactInteger(text.trim());
   if (digitsOf(text) !== digitsOf(String(value)))
     note(`VALUE was rounded to ${value}: --as text keeps every digit`);
@@ -48,7 +49,9 @@ function parsedJson(text: string, subject: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw new UsageError(`${subject} is no JSON: ${error instanceof Error ? error.message : String(error)}`);
+    throw new UsageError(
+      `${subject} is not valid JSON: ${error instanceof Error ? error.message : String(error)}`,
+    );
   }
 }
 

@@ -52,7 +52,10 @@ export async function nextPort(
   if (basePort === 0) return (await findFreePorts(1, taken))[0]!;
   let port = Math.max(...state.nodes.map((node) => node[kind] ?? 0), basePort - 1) + 1;
   while (port <= PORT_MAX && (taken.includes(port) || !(await isPortFree(port)))) port++;
-  if (port > PORT_MAX) throw new LocalClusterError("No port above the cluster's others is free");
+  if (port > PORT_MAX)
+    throw new LocalClusterError(
+      "Cannot add a node: no free port is left above the ports of the existing nodes",
+    );
   return port;
 }
 

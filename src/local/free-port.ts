@@ -39,7 +39,8 @@ export async function findFreePorts(count: number, besides: readonly number[] = 
   } finally {
     for (const server of servers) server.close();
   }
-  if (ports.length < count) throw new Error(`Found no ${count} free ports from ${PORT_MIN} to ${PORT_MAX}`);
+  if (ports.length < count)
+    throw new Error(`Cannot find ${count} free ports from ${PORT_MIN} to ${PORT_MAX}`);
   if (handedOut.size > PART_SIZE / 2) handedOut.clear();
   for (const port of ports) handedOut.add(port);
   return ports;

@@ -318,7 +318,7 @@ export class LocalCluster {
       }
       await sendCommand(node.address, { command: "leave", member: name, secret: this.secrets() });
       await waitFor(() => this.#stateOf(name) === "gone", {
-        what: `${name} to hand its slots over and end`,
+        what: `${name} to transfer its slots and exit`,
         timeoutMs: REMOVE_TIMEOUT_MS,
         explain: () => `its log is ${this.logFile(name)}`,
       });
@@ -502,7 +502,7 @@ export class LocalCluster {
     if (answer?.status === 200) return "";
     if (this.#stateOf(name) !== "gone") return answer?.body.trim() ?? "no answer";
     throw new LocalClusterError(
-      `${name} ended while it was starting: ${lastLine(this.logFile(name))} (its log is ${this.logFile(name)})`,
+      `${name} exited during start-up: ${lastLine(this.logFile(name))} (its log is ${this.logFile(name)})`,
     );
   }
 

@@ -66,7 +66,7 @@ export async function sendCommand(
   );
   try {
     if (command.command === "snapshot" && !link.remote.capabilities.includes(SNAPSHOTS))
-      throw new Error(`${address} is of a release without snapshots`);
+      throw new Error(`${address} runs an older release that does not support snapshots`);
     link.send(requestOf(command));
     const answer = await answered;
     if (answer.kind === "failed")

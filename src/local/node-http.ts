@@ -58,9 +58,10 @@ export async function askNode(
 /** Fetches the node's `/status`. @throws {Error} if the request fails or the response is not JSON */
 export async function fetchNodeStatus(address: string, options: NodeHttpOptions = {}): Promise<NodeStatus> {
   const { status, body } = await askNode(address, "/status", options);
-  if (status === 403) throw new Error(`${address}: this user may not read the status (class admin)`);
+  if (status === 403)
+    throw new Error(`${address}: this user may not read the status (it needs the admin permission)`);
   if (status === 401) {
-    throw new Error(`${address}: asks for the cluster's secret (--secret-file or RINGHOLD_SECRET)`);
+    throw new Error(`${address}: requires the cluster's secret (--secret-file or RINGHOLD_SECRET)`);
   }
   if (status !== 200) throw new Error(`${address}: answered /status with HTTP ${status}`);
   try {
@@ -75,7 +76,8 @@ async function readBody(incoming: IncomingMessage): Promise<string> {
   let bytes = 0;
   for await (const chunk of incoming) {
     bytes += (chunk as Buffer).length;
-    if (bytes > BODY_BYTES_MAX) throw new Error(`An answer longer than ${BODY_BYTES_MAX} bytes`);
+    if (bytes > BODY_BYTES_MAX)
+      throw new Error(`The node's HTTP response is longer than ${BODY_BYTES_MAX} bytes`);
     chunks.push(chunk as Buffer);
   }
   return Buffer.concat(chunks).toString("utf8");

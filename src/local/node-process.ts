@@ -37,7 +37,7 @@ export async function startNodeProcess(flags: readonly string[] = []): Promise<N
       if (output.includes("\n")) resolve(output);
     });
     child.once("exit", (code) =>
-      reject(new LocalClusterError(`The node ended with ${code} before it was ready`)),
+      reject(new LocalClusterError(`The node exited with code ${code} before it was ready`)),
     );
   });
   const { url, redis } = JSON.parse(line) as { url: string; redis?: string };

@@ -112,7 +112,7 @@ describe.each([
 });
 
 test("The driver says what it needs", () => {
-  expect(() => ringholdDriver({})).toThrow("needs a cache, or the url of one");
+  expect(() => ringholdDriver({})).toThrow("needs either the `cache` or the `url` option");
 });
 
 test("The driver connects again after its first attempt has failed", async () => {

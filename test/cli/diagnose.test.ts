@@ -64,7 +64,7 @@ describe("diagnose", () => {
     [
       "memory that is full",
       look(5_000, { n1: store({ evictionsTotal: 50 }) }),
-      /n1 is full: it drops 10 values/,
+      /n1 is full: it evicts 10 entries/,
     ],
     ["an earlier build", look(5_000, { n1: { lacking: { loads: [IDS[1]!] } } }), /n2 run an earlier build/],
     ["different options", look(5_000, { n1: { replicas: 2 } }), /n1 2, n2 3, n3 3/],

@@ -193,7 +193,7 @@ describe("A secret", () => {
     );
 
     expect(status).toBe(2);
-    expect(stderr).toMatch(/^error: --server must not hold a secret/);
+    expect(stderr).toMatch(/^error: --server must not contain a secret/);
     expect(stderr).not.toContain(USER_CANARY);
   });
 });

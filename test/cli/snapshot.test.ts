@@ -52,7 +52,7 @@ describe("ringhold snapshot", () => {
     const imported = await snapshot(other, "import", file, "--json");
 
     expect(exported).toMatchObject({ code: 0, stderr: "3 entries written\n" });
-    expect(again.stderr).toContain("is there already");
+    expect(again.stderr).toContain("already exists");
     expect(readFileSync(file, "utf8").split("\n")).toHaveLength(4);
     expect(JSON.parse(imported.stdout)).toEqual({ stored: 3, expired: 0, bad: 0 });
     const copies = other.cache();
@@ -168,7 +168,9 @@ describe("ringhold snapshot import", () => {
       code: 1,
       stdout: "1 entries stored, 0 had expired, 2 lines left out\n",
     });
-    expect(stderr).toMatch(/^line 1 is left out: it is not UTF-8.*\nline 3 is left out: it is not UTF-8/);
+    expect(stderr).toMatch(
+      /^line 1 is left out: the line is not UTF-8.*\nline 3 is left out: the line is not UTF-8/,
+    );
   });
 
   test.each(["utf8", "utf16le"] as const)("reads %s with a byte order mark from stdin", async (encoding) => {
@@ -212,7 +214,7 @@ describe("ringhold snapshot import", () => {
     const { code, stderr } = await ringhold(["snapshot", "import", "-", "--server", small.url], { stdin });
 
     expect(code).toBe(1);
-    expect(stderr).toContain("go on with --skip 300\n");
+    expect(stderr).toContain("resume with --skip 300\n");
   });
 
   test("says that an empty file is empty", async () => {

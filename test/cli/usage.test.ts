@@ -89,8 +89,8 @@ describe("ringhold", () => {
       { RINGHOLD_WEIGHT: "heavy" },
       /'--weight <number>' value 'heavy' from env 'RINGHOLD_WEIGHT'/,
     ],
-    ["clear without --yes", ["clear"], {}, /say --yes/],
-    ["a plan for nothing", ["plan"], {}, /Say how many keys there are to be/],
+    ["clear without --yes", ["clear"], {}, /add --yes/],
+    ["a plan for nothing", ["plan"], {}, /Give the expected number of keys/],
     ["a count that is none", ["plan", "--keys", "lots"], {}, /'--keys <count>' argument 'lots'.*"50m"/],
     ["a plan beyond all rings", ["plan", "--keys", "9000b"], {}, /more nodes than a ring can have/],
     [
@@ -117,8 +117,8 @@ describe("ringhold", () => {
       {},
       /--secret-file \/no\/such cannot be read \(ENOENT\)/,
     ],
-    ["VALUE that is no JSON", ["set", "k", "{", "--as", "json"], {}, /VALUE is no JSON/],
-    ["VALUE that is no number", ["set", "k", "abc", "--as", "number"], {}, /VALUE is no number: "abc"/],
+    ["VALUE that is no JSON", ["set", "k", "{", "--as", "json"], {}, /VALUE is not valid JSON/],
+    ["VALUE that is no number", ["set", "k", "abc", "--as", "number"], {}, /VALUE is not a number: "abc"/],
     [
       "a timeout beyond all timers",
       ["status", "--timeout", "30d"],

@@ -32,7 +32,7 @@ describe("parseNumber", () => {
   });
 
   test("refuses what is no number", () => {
-    expect(() => parseNumber("12 apples")).toThrow('VALUE is no number: "12 apples"');
+    expect(() => parseNumber("12 apples")).toThrow('VALUE is not a number: "12 apples"');
   });
 });
 
@@ -59,6 +59,6 @@ describe("parseJson", () => {
   });
 
   test.each(["{", "012345678901234567890", "-", '{"a":12345678901234567890,}'])("refuses %j", (text) => {
-    expect(() => parseJson(text)).toThrow("VALUE is no JSON");
+    expect(() => parseJson(text)).toThrow("VALUE is not valid JSON");
   });
 });

@@ -39,14 +39,20 @@ export function runApart(task: ClientTask): Promise<Measurement> {
     child.on("close", (code) => {
       clearTimeout(timer);
       if (result !== undefined) resolve(result);
-      else reject(new Error(`The client process ended with ${code}: ${errors.trim() || "no output"}`));
+      else
+        reject(
+          new Error(
+            `The benchmark's client process exited with code ${code}: ${errors.trim() || "no output"}`,
+          ),
+        );
     });
   });
 }
 
 /** Entry point of `ringhold bench client TASK`, which {@link runApart} starts. Exits when its parent does. */
 export async function runClient(task: string): Promise<void> {
-  if (process.send === undefined) throw new Error("bench client is started by the benchmarks");
+  if (process.send === undefined)
+    throw new Error("`ringhold bench client` is internal: only a benchmark can start it");
   // On disconnect the parent has the result or has died. A client that keeps dialling unreachable servers
   // would never exit by itself.
   process.once("disconnect", () => process.exit());

@@ -137,7 +137,8 @@ async function openIoredis({ client, addresses, timeoutMs }: TargetSpec): Promis
       const master = cluster
         .nodes("master")
         .find(({ options }) => `${options.host}:${options.port}` === address);
-      if (master === undefined) return Promise.reject(new Error("no master of the key's slot"));
+      if (master === undefined)
+        return Promise.reject(new Error("ioredis knows no Redis master for the slot of this key"));
       return master.pipeline().set(key, value).call("WAIT", 1, 1000).exec();
     },
     close: async () => cluster.disconnect(),

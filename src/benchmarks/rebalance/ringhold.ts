@@ -122,7 +122,7 @@ class RingholdSubject implements Subject {
       );
     const timing = { timeoutMs: SAFE_TIMEOUT_MS, intervalMs: POLL_MS };
     const hasEvictionBegun = async () => (await ringStates()).some((state) => state !== "active");
-    await waitFor(hasEvictionBegun, { what: `${name} to be given up`, ...timing });
+    await waitFor(hasEvictionBegun, { what: `${name} to start being evicted`, ...timing });
     const sinceMs = performance.now();
     await waitFor(async () => !(await ringStates()).some(isInRing), {
       what: `${name} to be evicted`,

@@ -40,7 +40,7 @@ export async function runRebalance(args: readonly string[]): Promise<number> {
   try {
     return await runWith(args);
   } catch (error) {
-    tell(`The run could not go on: ${error instanceof Error ? error.message : String(error)}`);
+    tell(`The benchmark failed: ${error instanceof Error ? error.message : String(error)}`);
     return 1;
   }
 }
@@ -88,14 +88,15 @@ async function runInChildProcess(
   process.once("SIGTERM", onEnd);
   await once(child, "close");
   process.off("SIGTERM", onEnd);
-  if (!output.startsWith("{")) throw new Error(`the run of ${name} ended without a result`);
+  if (!output.startsWith("{"))
+    throw new Error(`the benchmark process for ${name} exited without printing a result`);
   return (JSON.parse(output) as { results: SubjectResult[] }).results[0];
 }
 
 async function runSubject(name: SubjectName, settings: Settings): Promise<SubjectResult | undefined> {
   const obstacle = name === "redis" ? whyRedisUnavailable(settings) : undefined;
   if (obstacle !== undefined) {
-    tell(`Redis Cluster is left out: ${obstacle}`);
+    tell(`Skipping Redis Cluster: ${obstacle}`);
     return undefined;
   }
   const subject = name === "redis" ? await startRedis(settings) : await startRinghold(settings);
@@ -107,7 +108,7 @@ async function runSubject(name: SubjectName, settings: Settings): Promise<Subjec
     tell(`${subject.name}: ${settings.nodes} nodes ready (${subject.description})`);
     const steps = settings.steps.filter((step) => subject.can(step));
     if (steps.length < settings.steps.length)
-      tell(`${subject.name}: left out what it cannot do without replicas: kill`);
+      tell(`${subject.name}: skipping the kill step, which needs replicas`);
     return await runScenario(subject, { ...settings, steps, onProgress: tell });
   } finally {
     process.off("SIGINT", onInterrupt).off("SIGTERM", onInterrupt);

@@ -9,7 +9,7 @@ import { QuietExit } from "../failure.ts";
 const BENCHMARKS = [
   {
     name: "load",
-    description: "how many calls a fresh cluster takes, or a running one (--server), and how long they take",
+    description: "measure throughput and latency on a fresh cluster, or on a running one (--server)",
     usage: LOAD_USAGE,
     load: async () => (await import("../../benchmarks/load.ts")).runLoad,
   },

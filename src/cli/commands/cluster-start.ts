@@ -45,10 +45,12 @@ export function clusterStartCommand(): Command {
       "accept Redis clients: the first node's port, the others follow; 0 for any free ones",
       { parse: integer(0, PORT_MAX) },
     ),
-    option("--redis-cluster", "show Redis clients the cluster's nodes, instead of one server each"),
+    option("--redis-cluster", "present the nodes to Redis clients as a Redis Cluster"),
     option("--detach", "return when all nodes are ready, and leave them running"),
-    option("--state <directory>", "where its state and logs go", { fallback: STATE_DIRECTORY }),
-    option("--data <folder>", "keep snapshots in folders below, one a node, and start from the last ones"),
+    option("--state <directory>", "directory for the cluster's state and logs", {
+      fallback: STATE_DIRECTORY,
+    }),
+    option("--data <folder>", "folder for snapshots, one subfolder per node; the latest are loaded at start"),
     option("--secret-file <file>", "file with the cluster's secret (or RINGHOLD_SECRET)"),
   ]);
   return withSharedNodeFlags(command).addOption(option("--json", "print JSON")).action(start);

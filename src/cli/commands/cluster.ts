@@ -28,20 +28,21 @@ export function clusterCommand(): Command {
     .description("run a local cluster of real processes")
     .addCommand(clusterStartCommand())
     .addCommand(
-      withState("status", "the members, their processes, and whether losing one would lose anything").action(
-        showStatus,
-      ),
+      withState(
+        "status",
+        "show the members, their processes, and whether a node can fail without data loss",
+      ).action(showStatus),
     )
     .addCommand(withState("stop", "stop all nodes").action(stop))
     .addCommand(withDryRun(withState("add", "start one more node")).action(add))
     .addCommand(
       withDryRun(
-        withState("remove <name>", "let a node hand its slots over and end; evict it when it is dead"),
+        withState("remove <name>", "transfer a node's slots and stop it, or evict it if it is dead"),
       ).action(remove),
     )
-    .addCommand(nodeAction("kill", "end a node at once (SIGKILL)"))
+    .addCommand(nodeAction("kill", "kill a node (SIGKILL)"))
     .addCommand(nodeAction("pause", "freeze a node (SIGSTOP)"))
-    .addCommand(nodeAction("resume", "let a paused node go on"))
+    .addCommand(nodeAction("resume", "resume a paused node"))
     .addCommand(nodeAction("restart", "stop a node if it runs, and start it under the same name"));
 }
 
@@ -63,7 +64,9 @@ function withState(nameAndArguments: string, description: string): Command {
 }
 
 function withDryRun(command: Command): Command {
-  return command.addOption(option("--dry-run", "only say what would move, and for how long"));
+  return command.addOption(
+    option("--dry-run", "only estimate how much data would move and how long it would take"),
+  );
 }
 
 async function showStatus(options: StateOptions): Promise<void> {

@@ -20,7 +20,7 @@ const OPENERS: Partial<Record<NodeJS.Platform, readonly [program: string, ...arg
 
 export function dashboardCommand(): Command {
   return withConnectionOptions(new Command("dashboard").description("open the dashboard in a browser"))
-    .addOption(option("--print", "only print its address"))
+    .addOption(option("--print", "only print the dashboard's URL"))
     .action(open);
 }
 
@@ -31,7 +31,7 @@ async function open(options: DashboardOptions): Promise<void> {
   printResult(options, { url }, url);
   if (options.json || options.print) return;
   if (http.secret !== undefined)
-    tell("log in as a user of the class admin, or `default` with the cluster's secret");
+    tell("log in as a user with the admin permission, or as `default` with the cluster's secret");
   if (!(await opens(url))) tell("no browser could be opened here: open the address yourself");
 }
 

@@ -23,8 +23,8 @@ export function keyCommands(): Command[] {
     setCommand(),
     withWriteMode(dataCommand("del <key...>", "delete keys; print how many existed")).action(del),
     withOptions(withWriteMode(dataCommand("incr <key>", "add to a number; print the new one")), [
-      option("--by <number>", "how much", { parse: finiteNumber, fallback: 1 }),
-      option("--ttl <duration>", "let it expire, when this call creates it; a bare number is milliseconds", {
+      option("--by <number>", "amount to add", { parse: finiteNumber, fallback: 1 }),
+      option("--ttl <duration>", "TTL if this call creates the key; a bare number is milliseconds", {
         parse: lifetime,
       }),
     ]).action(increment),
@@ -34,17 +34,17 @@ export function keyCommands(): Command[] {
         "print the milliseconds until a key expires, or none; exit 1 when it is absent",
       ),
     ).action(printTtl),
-    withWriteMode(dataCommand("touch <key>", "let a key expire that much from now; exit 1 when it is absent"))
-      .argument("<duration>", "30s, 5m, 2h; a bare number is milliseconds; none: it stays", (text) =>
+    withWriteMode(dataCommand("touch <key>", "set a key's TTL; exit 1 when the key is absent"))
+      .argument("<duration>", "30s, 5m, 2h; a bare number is milliseconds; none removes the TTL", (text) =>
         text === "none" ? Number.POSITIVE_INFINITY : lifetime(text),
       )
       .action(touch),
-    withReadMode(dataCommand("has <key>", "print whether a key is there; exit 1 when it is not")).action(has),
+    withReadMode(dataCommand("has <key>", "print whether a key exists; exit 1 when it does not")).action(has),
     withOptions(dataCommand("keys", "print the keys, one per line"), [
       option("--prefix <text>", "only keys with this prefix"),
       option("--limit <count>", "maximum number of keys", { parse: integer(1, Number.MAX_SAFE_INTEGER) }),
     ]).action(listKeys),
-    dataCommand("size", "print about how many keys there are").action(size),
+    dataCommand("size", "print the approximate number of keys").action(size),
     dataCommand("clear", "delete every key of the cluster")
       .addOption(option("--yes", "confirm the deletion"))
       .action(clear),
@@ -127,7 +127,7 @@ function size(options: ConnectionOptions): Promise<void> {
 }
 
 async function clear(options: ConnectionOptions & { yes?: boolean }): Promise<void> {
-  if (!options.yes) throw new UsageError("clear deletes every key of the cluster: say --yes to do it");
+  if (!options.yes) throw new UsageError("clear deletes every key of the cluster: add --yes to confirm");
   await withCache(options, async (cache) => {
     await cache.clear();
     printResult(options, { cleared: true }, "OK");

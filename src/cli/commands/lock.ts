@@ -29,13 +29,17 @@ export function lockCommand(): Command {
   return withOptions(
     dataCommand("lock <name> <command...>", "run a command while holding a distributed lock"),
     [
-      option("--wait <duration>", "how long to wait for the lock (default not at all)", { parse: lifetime }),
+      option("--wait <duration>", "how long to wait for the lock (default no waiting)", { parse: lifetime }),
       option("--lease <duration>", "how long the lock stays held after a crash (default 10s)", {
         parse: lifetime,
       }),
-      option("--kill-after <duration>", "time to stop when the lock is lost (default a fifth of the lease)", {
-        parse: timeout,
-      }),
+      option(
+        "--kill-after <duration>",
+        "time from SIGTERM to SIGKILL if the lock is lost (default a fifth of the lease)",
+        {
+          parse: timeout,
+        },
+      ),
     ],
   )
     .usage("[options] <name> -- <command...>")

@@ -22,9 +22,11 @@ interface SetOptions extends ConnectionOptions {
 
 export function memberCommand(): Command {
   const set = withOptions(namedCommand("set <name>", "give a running node another weight or zone"), [
-    option("--weight <number>", "share of the ring against other nodes, 1 to 64", { parse: integer(1, 64) }),
+    option("--weight <number>", "share of the ring relative to other nodes, 1 to 64", {
+      parse: integer(1, 64),
+    }),
     option("--zone <name>", "failure domain, such as the machine's name"),
-    option("--dry-run", "only say what would move, and for how long"),
+    option("--dry-run", "only estimate how much data would move and how long it would take"),
   ]);
   return new Command("member")
     .description("change a member of a running cluster")

@@ -11,28 +11,30 @@ export function nodeCommand(): Command {
   const command = withOptions(new Command("node").description("run one node in the foreground"), [
     option(
       "--name <id>",
-      "its id, the same after a restart (default made of its address: node-127.0.0.1-7400)",
+      "node id, stable across restarts (default derived from the address: node-127.0.0.1-7400)",
     ),
-    option("--listen <host:port>", "where it listens (default 127.0.0.1:7400)", { parse: address }),
-    option("--advertise <host:port>", "where others reach it (default as --listen)", { parse: address }),
+    option("--listen <host:port>", "address to listen on (default 127.0.0.1:7400)", { parse: address }),
+    option("--advertise <host:port>", "address that peers and clients connect to (default as --listen)", {
+      parse: address,
+    }),
     option("--join <addresses>", "all nodes of the cluster, or some: HOST:PORT,HOST:PORT", {
       parse: addressList,
     }),
     option("--bootstrap", "start a new cluster at once, even if --join is given"),
     option("--cluster <name>", "the cluster's name (default ringhold)"),
     option("--zone <name>", "failure domain, such as the machine's name"),
-    option("--weight <number>", "share of the ring against other nodes, 1 to 64 (default 1)", {
+    option("--weight <number>", "share of the ring relative to other nodes, 1 to 64 (default 1)", {
       parse: integer(1, 64),
     }),
     option("--redis <host:port>", "accept Redis clients on this address", { parse: redisAddress }),
-    option("--redis-cluster", "show Redis clients the cluster's nodes, instead of one server"),
+    option("--redis-cluster", "present the nodes to Redis clients as a Redis Cluster"),
     option("--secret-file <file>", "file with the cluster's secret (or RINGHOLD_SECRET)"),
     option("--users-file <file>", "file with users and what they may do (`ringhold user` edits it)"),
     option("--tls-cert <file>", "certificate of this node"),
-    option("--tls-key <file>", "its private key"),
+    option("--tls-key <file>", "private key for --tls-cert"),
     option("--tls-ca <file>", "authority that signed the nodes' certificates"),
-    option("--data <folder>", "keep snapshots there, and start from the last one"),
-    option("--leave-on-stop", "hand the slots over for good when stopped"),
+    option("--data <folder>", "folder for snapshots; the latest is loaded at start"),
+    option("--leave-on-stop", "transfer the slots and leave the ring permanently when stopped"),
   ]);
   return (
     withSharedNodeFlags(command)

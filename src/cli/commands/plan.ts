@@ -56,7 +56,7 @@ async function showRoom(options: PlanOptions): Promise<void> {
   );
   if (options.json) printJson(room ?? null);
   else if (room === undefined)
-    printLine("Too little is stored to tell: fill it with some of your data, and ask again.");
+    printLine("The cluster holds too little data for an estimate: load some of your data and try again.");
   else {
     printLine(`${formatCount(room.keys)} keys take ${(100 * room.usedShare).toFixed(0)} % of the memory.`);
     printLine(`There is room for ${formatCount(room.moreKeys)} more like them; then entries are evicted.`);
@@ -66,9 +66,11 @@ async function showRoom(options: PlanOptions): Promise<void> {
 async function plan(options: PlanOptions): Promise<void> {
   const { keys } = options;
   if (keys === undefined)
-    throw new UsageError("Say how many keys there are to be, such as --keys 50m; or --running");
+    throw new UsageError(
+      "Give the expected number of keys, such as --keys 50m, or use --running to inspect a running cluster",
+    );
   if (options.memory > MEMORY_BYTES_MAX)
-    throw new UsageError(`--memory is at most ${formatBytes(MEMORY_BYTES_MAX)}: no node keeps more`);
+    throw new UsageError(`--memory is at most ${formatBytes(MEMORY_BYTES_MAX)}: no node can store more`);
   let costs = costsFor(options.value);
   if (options.measure) {
     const { measureCosts } = await import("../planning/measure-costs.ts");
@@ -111,8 +113,8 @@ function linesOf(capacity: Capacity, { survive }: PlanOptions, costs: CallCosts)
   const copies = replicas === 1 ? "1 copy" : `${replicas} copies`;
   const safety =
     survive === 0
-      ? "What a node keeps is gone when it fails"
-      : `${failing} may fail, and the others still do all of it`;
+      ? "A node's data is lost when it fails"
+      : `${failing} may fail, and the others still handle all data and calls`;
   return [
     `${formatCount(nodes)} ${nodes === 1 ? "node" : `nodes, ${REASONS[because]}`}`,
     `${safety}: ${copies} of each key (--replicas ${replicas}).`,

@@ -16,10 +16,12 @@ interface RingOptions extends ConnectionOptions {
 }
 
 export function ringCommand(): Command {
-  return withOptions(
-    dataCommand("ring", "the ring's members and shares, and what a change of it would move"),
-    [option("--simulate <change...>", "what would `add COUNT` or `remove NAME` move, and for how long")],
-  ).action(showRing);
+  return withOptions(dataCommand("ring", "show the ring's members and shares, or simulate a ring change"), [
+    option(
+      "--simulate <change...>",
+      "estimate the data and time that `add COUNT` or `remove NAME` would take",
+    ),
+  ]).action(showRing);
 }
 
 async function showRing(options: RingOptions): Promise<void> {

@@ -23,16 +23,16 @@ interface SetOptions extends WriteOptions {
 
 export function setCommand(): Command {
   return withOptions(withWriteMode(dataCommand("set <key> <value>", "store a value; VALUE - reads stdin")), [
-    option("--ttl <duration>", "let it expire: 30s, 5m, 2h; a bare number is milliseconds", {
+    option("--ttl <duration>", "TTL: 30s, 5m, 2h; a bare number is milliseconds", {
       parse: lifetime,
     }),
-    option("--pinned", "never evict it"),
+    option("--pinned", "never evict the entry"),
     option("--if-absent", "only when the key is absent"),
     option("--if-present", "only when the key is present"),
-    option("--if-version <version>", "only when this version is held", {
+    option("--if-version <version>", "only when the entry has this version", {
       parse: integer(1, Number.MAX_SAFE_INTEGER),
     }),
-    option("--as <type>", "what VALUE is (default text, and bytes for what is no text on stdin)", {
+    option("--as <type>", "what VALUE is (default text, or bytes if stdin is not UTF-8)", {
       choices: ["text", "json", "number", "bytes"],
     }),
   ]).action(set);
@@ -60,7 +60,7 @@ async function readValue(text: string, type: SetOptions["as"]): Promise<unknown>
   if (type === "bytes" || (type === undefined && !isText)) return new Uint8Array(bytes);
   if (type === undefined || type === "text") {
     if (isText) return bytes.toString("utf8");
-    throw new UsageError("VALUE is no UTF-8 text: --as bytes stores it as it is");
+    throw new UsageError("VALUE is not UTF-8 text: use --as bytes to store it unchanged");
   }
   const decoded = decodeText(bytes);
   return type === "number" ? parseNumber(decoded) : parseJson(decoded);

@@ -74,7 +74,7 @@ class ImportReport {
   stopped(): void {
     this.#progress.clear();
     const done = Math.max(this.#done, this.#skip);
-    if (done > 0) tell(`stopped near line ${done + 1}: go on with --skip ${done}`);
+    if (done > 0) tell(`stopped near line ${done + 1}: resume with --skip ${done}`);
   }
 
   finish(isJson: boolean): void {

@@ -18,8 +18,8 @@ interface StatusOptions extends ConnectionOptions {
 }
 
 export function statusCommand(): Command {
-  return dataCommand("status", "the members, and whether losing one would lose anything")
-    .addOption(option("--watch", "keep it up to date until Ctrl-C"))
+  return dataCommand("status", "show the members, and whether the cluster can lose a node without data loss")
+    .addOption(option("--watch", "refresh the output until Ctrl-C"))
     .action((options: StatusOptions) => (options.watch ? watch(options) : showOnce(options)));
 }
 

@@ -36,15 +36,19 @@ export function userCommand(): Command {
   const setCommand = withOptions(
     subcommand("set <name>", "add or replace a user; prints its new secret, unless it is given"),
     [
-      option("--allow <classes>", `what it may do, with commas: ${COMMAND_CLASSES.join(", ")}`, {
-        parse: classes,
-      }).makeOptionMandatory(),
+      option(
+        "--allow <classes>",
+        `the user's permissions, separated by commas: ${COMMAND_CLASSES.join(", ")}`,
+        {
+          parse: classes,
+        },
+      ).makeOptionMandatory(),
       option(
         "--prefix <prefixes...>",
-        'keys it may use: those that begin with these; "" for all',
+        'key prefixes that the user may access; "" for all',
       ).makeOptionMandatory(),
       // No environment variable for this option: RINGHOLD_SECRET_FILE names the cluster's secret.
-      new Option("--secret-file <file>", "a secret for it, instead of a new one"),
+      new Option("--secret-file <file>", "file with the user's secret, instead of generating one"),
     ],
   );
   return new Command("user")
@@ -60,12 +64,13 @@ export function userCommand(): Command {
 
 function subcommand(usage: string, description: string): Command {
   return namedCommand(usage, description)
-    .addOption(option("--users-file <file>", "the file"))
+    .addOption(option("--users-file <file>", "the users file to edit"))
     .addOption(option("--json", "print JSON"));
 }
 
 function fileIn({ usersFile }: FileFlags): string {
-  if (usersFile === undefined) throw new UsageError("say which file: --users-file or RINGHOLD_USERS_FILE");
+  if (usersFile === undefined)
+    throw new UsageError("no users file given: set --users-file or RINGHOLD_USERS_FILE");
   return usersFile;
 }
 
@@ -93,7 +98,7 @@ function checkSecrets(source: string, secrets: readonly string[]): void {
   const ofCluster = clusterSecrets();
   for (const secret of secrets) {
     if (Buffer.byteLength(secret) < SECRET_BYTES_MIN)
-      throw new UsageError(`${source}: a secret must be of ${SECRET_BYTES_MIN} bytes or more`);
+      throw new UsageError(`${source}: a secret must be at least ${SECRET_BYTES_MIN} bytes long`);
     if (ofCluster.includes(secret))
       throw new UsageError(
         `${source} holds the cluster's secret, which allows everything: a user needs its own`,

@@ -68,7 +68,8 @@ export function expiryOf(fields: readonly Field[], options: ExpiryOptions): numb
   const field = given.find(([name]) => name === "expiresAt") ?? given[0];
   if (field === undefined) return undefined;
   for (const [other] of given.filter((each) => each !== field)) {
-    if (field[0] !== "expiresAt") throw new Error(`it has ${shown(field[0])} and ${shown(other)}: keep one`);
+    if (field[0] !== "expiresAt")
+      throw new Error(`the line has ${shown(field[0])} and ${shown(other)}: keep one`);
     options.onNote?.(`${shown(other)} is ignored on lines that have "expiresAt"`);
   }
   const name = plainName(field[0]);
@@ -99,11 +100,11 @@ function endOfTtl(field: Field, { nowMs = wallMs(), ttlUnit }: ExpiryOptions): n
   const withUnit = typeof raw === "string" ? parseDurationMs(raw) : undefined;
   const amount = withUnit ?? count;
   if (amount === undefined || amount <= 0)
-    throw refusal(field, 'no duration above 0 such as "30s" (null is for never)');
+    throw refusal(field, 'not a positive duration such as "30s" (null is for never)');
   if (withUnit !== undefined) return nowMs + withUnit;
   const unit = unitIn(plainName(name)) ?? ttlUnit;
   if (unit === undefined)
-    throw refusal(field, 'without a unit: write it as "30s", or give --ttl-unit s or ms');
+    throw refusal(field, 'missing a unit: write it as "30s", or give --ttl-unit s or ms');
   // DynamoDB and Memcached store a Unix time in the ttl field.
   if (unit === "s" && amount >= SECONDS_MIN) throw refusal(field, 'a Unix time: name the field "expiresAt"');
   return nowMs + (unit === "s" ? amount * 1_000 : amount);
@@ -133,7 +134,7 @@ function instantOf(field: Field, options: ExpiryOptions): number {
   if (parts === undefined)
     throw refusal(field, "neither a date such as 2027-01-31T00:00:00Z nor a Unix time");
   if (parts.clock !== undefined && parts.zone === undefined && options.timeZone === undefined)
-    throw refusal(field, "without a time zone: end it with Z or +01:00, or give --time-zone utc or local");
+    throw refusal(field, "missing a time zone: end it with Z or +01:00, or give --time-zone utc or local");
   const ms = calendarTime(parts, options.timeZone === "local");
   if (Number.isNaN(ms)) throw refusal(field, "a date or time that does not exist");
   return ms;

@@ -78,16 +78,18 @@ function base64Of({ buffer, byteOffset, length }: Uint8Array): string {
 /** Parses one line of an import into an entry. @throws {Error} describing why the line is invalid */
 export function parseLine(line: string, options: ExpiryOptions = {}): LineEntry {
   if (line.trimStart().startsWith("["))
-    throw new Error("it is no JSON object: jq -c '.[]' turns a list into one entry on each line");
-  const raw = parseJson(line, "it");
-  if (typeof raw !== "object" || raw === null) throw new Error("it is no JSON object");
+    throw new Error(
+      "the line is a JSON array, not an object: convert the file to one object per line with jq -c '.[]'",
+    );
+  const raw = parseJson(line, "the line");
+  if (typeof raw !== "object" || raw === null) throw new Error("the line is not a JSON object");
   const fields = raw as Fields;
   const { key } = fields;
   const tags = fields.tags ?? undefined;
   const pinned = fields.pinned ?? undefined;
-  if (typeof key !== "string" || key === "") throw new Error('it has no "key" that is a text');
+  if (typeof key !== "string" || key === "") throw new Error('"key" must be a non-empty string');
   if (tags !== undefined && !(Array.isArray(tags) && tags.every((tag) => typeof tag === "string")))
-    throw new Error('"tags" is no list of texts');
+    throw new Error('"tags" must be an array of strings');
   if (pinned !== undefined && typeof pinned !== "boolean")
     throw new Error('"pinned" is neither true nor false');
   const value = valueIn(fields);
@@ -101,10 +103,10 @@ export function parseLine(line: string, options: ExpiryOptions = {}): LineEntry 
 function valueIn(fields: Fields): unknown {
   const [name, second] = CONTENT_NAMES.filter((each) => each in fields);
   if (name === undefined || second !== undefined)
-    throw new Error('it needs one of "value", "bytes" and "packed"');
+    throw new Error('the line must have exactly one of "value", "bytes" and "packed"');
   const content = fields[name];
   if (name === "value") return content;
-  if (typeof content !== "string" || !isBase64(content)) throw new Error(`"${name}" is no base64`);
+  if (typeof content !== "string" || !isBase64(content)) throw new Error(`"${name}" is not valid base64`);
   const bytes = Buffer.from(content, "base64");
   return name === "bytes" ? new Uint8Array(bytes) : unpack(bytes, fields.packedFormat ?? 1);
 }

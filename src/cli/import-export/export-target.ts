@@ -73,6 +73,6 @@ function publish(part: string, file: string): void {
 
 function unwritable(file: string, error: unknown): UsageError {
   const { code } = error as NodeJS.ErrnoException;
-  const why = code === "EEXIST" ? "is there already: name another file" : `cannot be written (${code})`;
+  const why = code === "EEXIST" ? "already exists: choose another file name" : `cannot be written (${code})`;
   return new UsageError(`${file} ${why}`);
 }

@@ -96,7 +96,7 @@ class LineSplitter {
     this.#bytes = 0;
     if (size > this.#bytesMax) {
       const sizes = `${formatBytes(size)}, and a line may have ${formatBytes(this.#bytesMax)}`;
-      return { number, problem: `it has ${sizes}: write one entry on each line` };
+      return { number, problem: `the line has ${sizes}: write one entry on each line` };
     }
     const text = this.unitBytes === 1 ? utf8Text(bytes) : utf16Text(bytes);
     if (text === undefined) return { number, problem: this.unitBytes === 1 ? NOT_UTF8 : NOT_UTF16 };
@@ -105,8 +105,9 @@ class LineSplitter {
   }
 }
 
-const NOT_UTF8 = "it is not UTF-8: convert the file, for example with iconv -f WINDOWS-1252 -t UTF-8";
-const NOT_UTF16 = "it is not valid UTF-16, as the file's beginning is: the file is damaged or cut short";
+const NOT_UTF8 = "the line is not UTF-8: convert the file, for example with iconv -f WINDOWS-1252 -t UTF-8";
+const NOT_UTF16 =
+  "the line is not valid UTF-16, although the file starts as UTF-16: the file is damaged or truncated";
 
 function utf8Text(bytes: Buffer): string | undefined {
   return isUtf8(bytes) ? bytes.toString("utf8") : undefined;

@@ -55,7 +55,7 @@ function timeLine({ seconds, rate, entriesMoved }: ChangePlan): string {
   const { entriesPerSecond, measuredAt, pace } = rate;
   const source =
     measuredAt === undefined
-      ? "no node of this cluster has copied enough to tell; the benchmark's figure"
+      ? "default rate: no node of this cluster has copied enough data to measure one"
       : `${measuredAt} copied ${formatCount(pace.entries)} keys in ${formatDuration(pace.ms)}`;
   return `time   ${seconds < 1 ? "under 1 s" : `about ${formatDuration(seconds * 1000)}`} at ${formatCount(entriesPerSecond)} keys a second for each node that receives (${source})`;
 }

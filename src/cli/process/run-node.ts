@@ -78,11 +78,12 @@ function stopOnSignals(server: RunningServer, { ownerPid, leaveOnStop }: NodeFla
   let isStopping = false;
   const onSignal = (): void => {
     if (isStopping) {
-      tell("ended by force");
+      tell("second signal received: exiting immediately");
       process.exit(1);
     }
     isStopping = true;
-    if (leaveOnStop) tell("leaving: handing the slots over; a second signal ends at once");
+    if (leaveOnStop)
+      tell("leaving: transferring slots to the other nodes; a second signal exits immediately");
     server.stop().catch((error: unknown) => tell(error instanceof Error ? error.message : String(error)));
   };
   const onInterrupt = ownerPid === undefined ? onSignal : () => {};

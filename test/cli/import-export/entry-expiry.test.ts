@@ -75,7 +75,7 @@ test.each([
   [{ expiresAt: 253402300799 }, "not clearly Unix seconds or milliseconds"],
   [{ expiresAt: NOW_MS * 1_000 }, "not clearly Unix seconds or milliseconds"],
   [{ ttl: 30 }, "--ttl-unit"],
-  [{ ttl: 0 }, "no duration above 0"],
+  [{ ttl: 0 }, "not a positive duration"],
   [{ ttl_seconds: NOW_MS / 1_000 }, "a Unix time"],
   [{ ttl: "1h", expires_at: NOW_MS }, "keep one"],
   [{ maxAge: 30 }, '"maxAge" is not understood'],

@@ -43,20 +43,20 @@ test("a line can be written by hand", () => {
 });
 
 test.each([
-  ["nonsense", "no JSON"],
-  ["[", "turns a list into one entry on each line"],
-  ["[1]", "it is no JSON object"],
-  ['{"value":1}', 'it has no "key"'],
-  ['{"key":"a"}', 'it needs one of "value"'],
-  ['{"key":"a","value":1,"bytes":""}', 'it needs one of "value"'],
-  ['{"key":"a","bytes":"?"}', '"bytes" is no base64'],
+  ["nonsense", "not valid JSON"],
+  ["[", "convert the file to one object per line"],
+  ["[1]", "a JSON array, not an object"],
+  ['{"value":1}', '"key" must be a non-empty string'],
+  ['{"key":"a"}', 'must have exactly one of "value"'],
+  ['{"key":"a","value":1,"bytes":""}', 'must have exactly one of "value"'],
+  ['{"key":"a","bytes":"?"}', '"bytes" is not valid base64'],
   ['{"key":"a","packed":"AAAA"}', '"packed" is damaged'],
   ['{"key":"a","value":1,"expiresAt":"soon"}', '"expiresAt" is neither'],
-  ['{"key":"a","bytes":"AAAAA"}', '"bytes" is no base64'],
+  ['{"key":"a","bytes":"AAAAA"}', '"bytes" is not valid base64'],
   ['{"key":"a","packed":"CQ==","packedFormat":2}', '"packed" is damaged'],
   ['{"key":"a","packed":"AAAA","packedFormat":3}', '"packedFormat" 3 is unknown'],
   ['{"key":"a","value":1e400}', "a number that is too large"],
-  ['{"key":"a","value":1,"tags":"b"}', '"tags" is no list of texts'],
+  ['{"key":"a","value":1,"tags":"b"}', '"tags" must be an array of strings'],
 ])("%s is refused with the reason", (line, reason) => {
   expect(() => parseLine(line)).toThrow(reason);
 });

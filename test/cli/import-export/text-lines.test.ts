@@ -51,9 +51,9 @@ test("empty lines are counted, and a Ctrl-Z at the end is dropped", async () => 
 });
 
 test.each([
-  ["too long", Buffer.from(`${"x".repeat(100)}\nok`), "it has 100 B, and a line may have 10 B"],
-  ["not UTF-8", Buffer.from("Müller\nok", "latin1"), "it is not UTF-8"],
-  ["half a surrogate pair", Buffer.from("a\ud83d\nok", "utf16le"), "it is not valid UTF-16"],
+  ["too long", Buffer.from(`${"x".repeat(100)}\nok`), "the line has 100 B, and a line may have 10 B"],
+  ["not UTF-8", Buffer.from("Müller\nok", "latin1"), "the line is not UTF-8"],
+  ["half a surrogate pair", Buffer.from("a\ud83d\nok", "utf16le"), "the line is not valid UTF-16"],
 ])("a line that is %s is refused alone", async (_, bytes, problem) => {
   expect(await linesIn(bytes, 7, 10)).toEqual([
     { number: 1, problem: expect.stringContaining(problem) as string },
