@@ -6,10 +6,8 @@
 import type { Cache } from "../index.ts";
 import { Counters, msLeft, type Window } from "./internal/counters.ts";
 
-/** To the libraries for Express and Fastify, a window of 0 ms ends at once; to `Counters` it never does. */
+/** The Express and Fastify limiters treat a 0 ms window as already over; `Counters` treats it as endless. */
 const WINDOW_MS_MIN = 1;
-
-// ---- express-rate-limit
 
 export interface RateLimitStoreOptions {
   readonly cache: Cache;
@@ -58,7 +56,7 @@ export class RateLimitStore {
     return infoOf(await this.#counters.add(key, { by: 1, windowMs: this.#windowMs }));
   }
 
-  /** Refunds one call. */
+  /** Subtracts one call from the client's count. */
   async decrement(key: string): Promise<void> {
     await this.#counters.refund(key, this.#windowMs);
   }
@@ -75,8 +73,6 @@ export class RateLimitStore {
 function infoOf({ count, endsAt }: Window): RateLimitInfo {
   return { totalHits: count, resetTime: endsAt === 0 ? undefined : new Date(endsAt) };
 }
-
-// ---- @fastify/rate-limit
 
 export interface FastifyStoreOptions {
   /**
@@ -95,7 +91,7 @@ export interface FastifyLimitOptions {
   readonly routeInfo?: { readonly method?: unknown; readonly url?: string | undefined } | undefined;
 }
 
-type Counted = (error: Error | null, result?: { current: number; ttl: number }) => void;
+type CountCallback = (error: Error | null, result?: { current: number; ttl: number }) => void;
 
 /**
  * The class that @fastify/rate-limit takes as its `store`.
@@ -131,19 +127,19 @@ class FastifyStore {
     this.#prefix = prefix;
   }
 
-  /** Version 10 passes the last two arguments, but its types leave them out: hence the library's defaults. */
-  incr(key: string, done: Counted, timeWindow = 60_000, max = 1000): void {
+  /** Counts one call. @fastify/rate-limit 10 passes the last two arguments, though its types omit them. */
+  incr(key: string, done: CountCallback, timeWindow = 60_000, max = 1000): void {
     const windowMs = Math.max(WINDOW_MS_MIN, timeWindow);
     this.#count(this.#prefix + key, windowMs, max).then((result) => done(null, result), done);
   }
 
-  /** Like `incr`, but does not count the call. */
-  read(key: string, done: Counted): void {
+  /** Reports the current count without incrementing it. */
+  read(key: string, done: CountCallback): void {
     report(this.#counters.read(this.#prefix + key), done);
   }
 
-  /** Refunds one call, for `refund: true`. */
-  decr(key: string, done: Counted, timeWindow: number): void {
+  /** Subtracts one call from the count, for the `refund: true` option. */
+  decr(key: string, done: CountCallback, timeWindow: number): void {
     report(this.#counters.refund(this.#prefix + key, Math.max(WINDOW_MS_MIN, timeWindow)), done);
   }
 
@@ -161,9 +157,7 @@ class FastifyStore {
     return { current: window.count, ttl: ttl || msLeft(window) };
   }
 
-  /**
-   * Returns the lockout for a client that is `beyond` calls over the limit; 0 leaves its window unchanged.
-   */
+  /** Returns the lockout for a client that is `beyond` calls over the limit, or 0 for no lockout. */
   #penaltyMs(beyond: number, timeWindow: number): number {
     if (beyond <= 0) return 0;
     if (this.#options.continueExceeding) return timeWindow;
@@ -171,7 +165,7 @@ class FastifyStore {
   }
 }
 
-function report(result: Promise<Window | undefined>, done: Counted): void {
+function report(result: Promise<Window | undefined>, done: CountCallback): void {
   result.then(
     (window) => done(null, { current: window?.count ?? 0, ttl: window ? msLeft(window) : 0 }),
     done,
@@ -180,8 +174,6 @@ function report(result: Promise<Window | undefined>, done: Counted): void {
 
 /** Caps the exponential backoff, which doubles with each call, at one year. */
 const PENALTY_MS_MAX = 365 * 24 * 3_600_000;
-
-// ---- rate-limiter-flexible
 
 /** The parts of rate-limiter-flexible that this adapter uses. */
 export interface FlexibleLibrary<Options, Limiter> {

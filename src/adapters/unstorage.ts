@@ -19,7 +19,7 @@ export interface RingholdDriverOptions {
 }
 
 interface ItemOptions {
-  /** Seconds. */
+  /** TTL in seconds. */
   readonly ttl?: number | undefined;
 }
 
@@ -41,12 +41,12 @@ interface Item {
 export default function ringholdDriver(options: RingholdDriverOptions) {
   const { url, base = "" } = options;
   if (options.cache === undefined && url === undefined)
-    throw new TypeError("The driver ringhold needs a cache, or the url of one");
+    throw new TypeError("The ringhold driver needs either the `cache` or the `url` option");
   let opened: Promise<Cache> | undefined;
   const open = (): Promise<Cache> => {
     if (options.cache !== undefined) return Promise.resolve(options.cache);
     opened ??= connect(url!, { lazy: true, ...options.connect }).catch((error: unknown) => {
-      // The next call connects again.
+      // Forget the failed attempt, so that the next call connects again.
       opened = undefined;
       throw error;
     });

@@ -37,7 +37,7 @@ export function above0(name: string, given: string): number {
 export function from0(name: string, given: string): number {
   const value = given.trim() === "" ? Number.NaN : Number(given);
   if (Number.isFinite(value) && value >= 0) return value;
-  throw new Error(`--${name} must be a number from 0 on, received ${given}`);
+  throw new Error(`--${name} must be a number of at least 0, received ${given}`);
 }
 
 /** Parses an integer from 1 to `max`. @throws {Error} naming the option */
@@ -46,4 +46,11 @@ export function wholeFrom1(name: string, given: string, max = Number.MAX_SAFE_IN
   if (Number.isSafeInteger(value) && value >= 1 && value <= max) return value;
   const upTo = max === Number.MAX_SAFE_INTEGER ? "on" : `to ${max}`;
   throw new Error(`--${name} must be a whole number from 1 ${upTo}, received ${given}`);
+}
+
+/** Returns `given` if it is one of the `known` values. @throws {Error} naming the option */
+export function oneOf<T extends string>(name: string, given: string, known: readonly T[]): T {
+  const found = known.find((each) => each === given);
+  if (found === undefined) throw new Error(`--${name} must be one of ${known.join(", ")}, received ${given}`);
+  return found;
 }

@@ -8,7 +8,7 @@
 
 import { parseArgs } from "node:util";
 import { parseSeeds } from "../base/address.ts";
-import { above0, from0, runBenchmark, wholeFrom1 } from "./arguments.ts";
+import { above0, from0, oneOf, runBenchmark, wholeFrom1 } from "./arguments.ts";
 import { runApart } from "./load/client-process.ts";
 import { CLIENT_NAMES, type ClientName, OPERATIONS, type Operation } from "./load/target.ts";
 import type { Work } from "./load/work.ts";
@@ -40,15 +40,9 @@ interface Settings {
   readonly work: Work;
   readonly write: "async" | "quorum" | "all";
   readonly nodes: number;
-  /** `host:port` texts; `undefined` for a fresh cluster. */
+  /** `host:port` of each running server to use; `undefined` to start a new cluster. */
   readonly servers: readonly string[] | undefined;
   readonly isJson: boolean;
-}
-
-function oneOf<T extends string>(name: string, given: string, known: readonly T[]): T {
-  const found = known.find((each) => each === given);
-  if (found === undefined) throw new Error(`--${name} must be one of ${known.join(", ")}, received ${given}`);
-  return found;
 }
 
 function readSettings(args: readonly string[]): Settings | undefined {
@@ -80,14 +74,14 @@ function readServers(client: ClientName, given: string | undefined): readonly st
   if (given === undefined) {
     if (client === "ringhold") return undefined;
     if (client === "null") return [];
-    throw new Error(`--client ${client} needs --server: its servers are not started here`);
+    throw new Error(`--client ${client} needs --server: the benchmark starts only Ringhold servers`);
   }
   const result = parseSeeds(given);
   if ("seeds" in result) return result.seeds;
   throw new Error(`--server must be HOST:PORT addresses separated by commas, received ${given}`);
 }
 
-/** Runs what the arguments ask for. Returns the exit code. */
+/** Runs `ringhold bench load`, and returns the exit code. */
 export function runLoad(args: readonly string[]): Promise<number> {
   return runBenchmark({ help: LOAD_USAGE, read: readSettings, run: measureLoad }, args);
 }

@@ -10,11 +10,11 @@ import type { NodeCommandOptions } from "../local/node-command.ts";
 import type { NodeHttpOptions } from "../local/node-http.ts";
 import { secretLines } from "../server/security/secret.ts";
 import { UsageError } from "./failure.ts";
-import { option, type ServerAddress, serverAddress, timeout } from "./options.ts";
+import { option, type ServerAddress, serverAddress, timeout, withOptions } from "./options.ts";
 
 const DEFAULT_SERVER = `127.0.0.1:${DEFAULT_PORT}`;
 
-/** What {@link withConnectionOptions} adds. */
+/** The parsed values of the flags that {@link withConnectionOptions} adds to a command. */
 export interface ConnectionOptions {
   readonly server: ServerAddress;
   readonly timeout: number;
@@ -32,32 +32,26 @@ export interface ConnectionOptions {
  * Without a server, the command uses the local cluster that was started in the current folder.
  */
 export function withConnectionOptions(command: Command): Command {
-  return command
-    .hook("preAction", findLocalCluster)
-    .addOption(
-      option("--server <url>", "addresses of some nodes: ringhold://HOST:PORT,HOST:PORT or HOST:PORT", {
-        parse: serverAddress,
-        fallback: { seeds: [DEFAULT_SERVER], isTls: false },
-        fallbackText: `the local cluster of this folder, or ${DEFAULT_SERVER}`,
-        env: "RINGHOLD_URL",
-      }),
-    )
-    .addOption(
-      option("--timeout <duration>", "longest time for the call", {
-        parse: timeout,
-        fallback: 5000,
-        fallbackText: "5s",
-      }),
-    )
-    .addOption(option("--cluster <name>", "the cluster's name (default ringhold)"))
-    .addOption(
-      option("--secret-file <file>", "file with the cluster's or the user's secret (or RINGHOLD_SECRET)"),
-    )
-    .addOption(option("--user <name>", "the user whose secret it is"))
-    .addOption(option("--tls-ca <file>", "certificate authority of the nodes; turns TLS on"))
-    .addOption(option("--tls-cert <file>", "certificate to show to the nodes"))
-    .addOption(option("--tls-key <file>", "its private key"))
-    .addOption(option("--json", "print JSON"));
+  return withOptions(command.hook("preAction", findLocalCluster), [
+    option("--server <url>", "addresses of some nodes: ringhold://HOST:PORT,HOST:PORT or HOST:PORT", {
+      parse: serverAddress,
+      fallback: { seeds: [DEFAULT_SERVER], isTls: false },
+      fallbackText: `the local cluster of this folder, or ${DEFAULT_SERVER}`,
+      env: "RINGHOLD_URL",
+    }),
+    option("--timeout <duration>", "timeout for the call", {
+      parse: timeout,
+      fallback: 5000,
+      fallbackText: "5s",
+    }),
+    option("--cluster <name>", "the cluster's name (default ringhold)"),
+    option("--secret-file <file>", "file with the cluster's or the user's secret (or RINGHOLD_SECRET)"),
+    option("--user <name>", "user to authenticate as"),
+    option("--tls-ca <file>", "certificate authority of the nodes; turns TLS on"),
+    option("--tls-cert <file>", "client certificate for mutual TLS"),
+    option("--tls-key <file>", "private key for --tls-cert"),
+    option("--json", "print JSON"),
+  ]);
 }
 
 async function findLocalCluster(command: Command): Promise<void> {
@@ -71,7 +65,7 @@ async function findLocalCluster(command: Command): Promise<void> {
   if (!isSecretKnown) command.setOptionValueWithSource("secretFile", found.secretFile, "config");
 }
 
-/** Connects, lets `use` work with the cache, and closes. */
+/** Connects to the cluster, calls `use` with the client, and then closes the client. */
 export async function withCache(
   options: ConnectionOptions,
   use: (cache: Cache) => Promise<void>,
@@ -90,11 +84,8 @@ export async function withCache(
 
 /** Returns the options for HTTP requests to nodes. */
 export function httpOptions(options: ConnectionOptions): NodeHttpOptions {
-  return {
-    timeoutMs: options.timeout,
-    ...httpLogin(options),
-    tls: tlsFor(options),
-  };
+  const { user, secret } = readLogin(options);
+  return { timeoutMs: options.timeout, user, secret: secret?.[0], tls: tlsFor(options) };
 }
 
 /** Returns the options for admin commands to nodes. */
@@ -102,12 +93,12 @@ export function commandOptions(options: ConnectionOptions): NodeCommandOptions {
   return { timeoutMs: options.timeout, ...readLogin(options), tls: tlsFor(options) };
 }
 
-/** `undefined` for plain connections. */
+/** Returns the TLS settings, or `undefined` if TLS is off. */
 function tlsFor(options: ConnectionOptions): NodeHttpOptions["tls"] {
   return readTls(options) ?? (options.server.isTls ? {} : undefined);
 }
 
-/** Returns the credentials from the flags, or from a URL in the environment. */
+/** Returns the credentials from `--user` and `--secret-file`, or from RINGHOLD_URL. */
 function readLogin({ server, user, secretFile }: ConnectionOptions): {
   readonly user: string | undefined;
   readonly secret: readonly string[] | undefined;
@@ -115,12 +106,7 @@ function readLogin({ server, user, secretFile }: ConnectionOptions): {
   const { login } = server;
   if (login === undefined) return { user, secret: readSecrets(secretFile) };
   if (user === undefined && secretFile === undefined) return { user: login.user, secret: [login.secret] };
-  throw new UsageError("RINGHOLD_URL names a user: leave --user and --secret-file out");
-}
-
-function httpLogin(options: ConnectionOptions): Pick<NodeHttpOptions, "user" | "secret"> {
-  const { user, secret } = readLogin(options);
-  return { user, secret: secret?.[0] };
+  throw new UsageError("RINGHOLD_URL names a user: omit --user and --secret-file");
 }
 
 /**
@@ -167,6 +153,6 @@ function readPem(flag: string, file: string): string {
   const text = pemText(readFile(flag, file));
   if (isPem(text)) return text;
   throw new UsageError(
-    `${flag} ${file} is not in PEM, the text form (openssl x509 -inform der -in FILE -out FILE.pem converts the binary one)`,
+    `${flag} ${file} is not in PEM format (convert a DER certificate with: openssl x509 -inform der -in FILE -out FILE.pem)`,
   );
 }

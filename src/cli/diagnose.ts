@@ -6,59 +6,61 @@ import type { MemberStatus, NodeStatus } from "../core/status.ts";
 
 /** A problem or risk that needs an operator's attention. */
 export interface Finding {
-  /** `wrong`: a problem now. `risk`: a problem later, or at the next failure. */
+  /** Severity: `wrong` is a current problem; `risk` will become one later, or at the next node failure. */
   readonly degree: "wrong" | "risk";
   readonly what: string;
   readonly cure: string;
 }
 
 /** The statuses of all nodes at one time. */
-export interface Look {
+export interface Sample {
   readonly atMs: number;
-  /** By node; those that did not answer are missing. */
+  /** Each node's status by node id. Nodes that did not answer are missing. */
   readonly answers: ReadonlyMap<string, NodeStatus>;
   /** Each node's worst recent event loop lag. */
-  readonly lateMs: ReadonlyMap<string, number>;
+  readonly lagMs: ReadonlyMap<string, number>;
 }
 
 /** Clock skew above this cannot be explained by network latency. */
 const SKEW_MS_MAX = 250;
-const LATE_MS_MAX = 500;
-/** Memory that is projected to fill up within this time is reported. */
+const LAG_MS_MAX = 500;
+/** A node is reported if its memory is projected to be full within this time. */
 const FULL_SOON_MS = 7 * 24 * 3_600_000;
 /** Growth over a few seconds is unreliable, so it is projected only once this share of memory is used. */
 const USED_MIN = 0.5;
 
 /** Returns the findings from two samples taken some seconds apart. */
-export function diagnose(before: Look, now: Look): readonly Finding[] {
+export function diagnose(before: Sample, now: Sample): readonly Finding[] {
   const statuses = [...now.answers.values()];
   const members = new Map(statuses.flatMap(({ members: seen }) => seen.map((member) => [member.id, member])));
   return [
-    ...absent(now, [...members.values()]),
-    ...links(now),
-    ...copies(statuses),
-    ...zones(statuses, [...members.values()]),
-    ...settings(statuses),
-    ...statuses.flatMap(snapshots),
-    ...statuses.flatMap((status) => condition(status, now.lateMs.get(status.id) ?? 0)),
-    ...statuses.flatMap((status) => memory(before.answers.get(status.id), status, now.atMs - before.atMs)),
+    ...checkMembers(now, [...members.values()]),
+    ...checkLinks(now),
+    ...checkReplication(statuses),
+    ...checkZones(statuses, [...members.values()]),
+    ...checkSettings(statuses),
+    ...statuses.flatMap(checkSnapshots),
+    ...statuses.flatMap((status) => checkClockAndLag(status, now.lagMs.get(status.id) ?? 0)),
+    ...statuses.flatMap((status) =>
+      checkMemory(before.answers.get(status.id), status, now.atMs - before.atMs),
+    ),
   ];
 }
 
-function absent({ answers }: Look, members: readonly MemberStatus[]): readonly Finding[] {
+function checkMembers({ answers }: Sample, members: readonly MemberStatus[]): readonly Finding[] {
   return members.flatMap(({ id, address, liveness }): readonly Finding[] => {
     if (answers.has(id)) return [];
     if (liveness === "dead") {
-      const cure = "start it again, or another node in its place; in a minute the others make new copies";
+      const cure = "restart it or start a replacement; after a minute the other nodes re-replicate its data";
       return [{ degree: "wrong", what: `${id} is dead`, cure }];
     }
-    const cure = "look at its log, and whether its port can be reached from here";
+    const cure = "check its log, and that its port is reachable from this machine";
     return [{ degree: "wrong", what: `${id} (${address}) does not report its status`, cure }];
   });
 }
 
 /** Checks that each pair of nodes is connected in both directions. */
-function links({ answers }: Look): readonly Finding[] {
+function checkLinks({ answers }: Sample): readonly Finding[] {
   return [...answers.values()].flatMap((from) =>
     from.members.flatMap((to): readonly Finding[] => {
       const other = answers.get(to.id);
@@ -68,13 +70,13 @@ function links({ answers }: Look): readonly Finding[] {
       const what = isMutual
         ? `${from.id} and ${to.id} cannot reach each other`
         : `${from.id} cannot reach ${to.id}, although ${to.id} reaches it`;
-      const cure = `look for a firewall or a route between them, and whether ${to.address} is right for others`;
+      const cure = `check the firewall and routes between them, and that other nodes can use the address ${to.address}`;
       return [{ degree: "wrong", what, cure }];
     }),
   );
 }
 
-function copies(statuses: readonly NodeStatus[]): readonly Finding[] {
+function checkReplication(statuses: readonly NodeStatus[]): readonly Finding[] {
   const unsafe = statuses.find(({ isSafe }) => !isSafe);
   if (unsafe === undefined) return [];
   const isChanging = unsafe.change.phase !== "none" || statuses.some(({ slotsWarming }) => slotsWarming > 0);
@@ -84,25 +86,25 @@ function copies(statuses: readonly NodeStatus[]): readonly Finding[] {
   return [{ degree: "wrong", what: unsafe.verdict, cure }];
 }
 
-function zones(statuses: readonly NodeStatus[], members: readonly MemberStatus[]): readonly Finding[] {
+function checkZones(statuses: readonly NodeStatus[], members: readonly MemberStatus[]): readonly Finding[] {
   const replicas = Math.min(statuses[0]?.replicas ?? 0, members.length);
   const named = new Set(members.map(({ zone }) => zone));
   if (named.has("") && named.size > 1) {
     const without = members.filter(({ zone }) => zone === "").map(({ id }) => id);
     const cure = "give every node a --zone, or none";
-    return [{ degree: "risk", what: `${without.join(", ")} have no zone, and others have`, cure }];
+    return [{ degree: "risk", what: `${without.join(", ")} have no zone, but other nodes do`, cure }];
   }
   if (named.has("") || named.size === 0 || named.size >= replicas) return [];
   const cure = `run nodes in ${replicas} zones: then each keeps one copy of every key`;
   const what =
     named.size === 1
       ? `all nodes are in one zone, ${[...named][0]}: when it fails, everything is gone`
-      : `${replicas} copies in ${named.size} zones: one zone holds most copies of some keys, and writes of them stop with it`;
+      : `${replicas} copies in ${named.size} zones: one zone holds most copies of some keys, so writes to those keys stop if it fails`;
   return [{ degree: "risk", what, cure }];
 }
 
 /** Checks the settings that must be equal on all nodes. */
-function settings(statuses: readonly NodeStatus[]): readonly Finding[] {
+function checkSettings(statuses: readonly NodeStatus[]): readonly Finding[] {
   const findings: Finding[] = [];
   const counts = new Set(statuses.map(({ replicas }) => replicas));
   if (counts.size > 1) {
@@ -112,59 +114,60 @@ function settings(statuses: readonly NodeStatus[]): readonly Finding[] {
   }
   const older = new Set(statuses.flatMap(({ lacking = {} }) => Object.values(lacking).flat()));
   if (older.size > 0) {
-    const what = `${[...older].join(", ")} run an earlier build: what is new stays off until they are upgraded`;
+    const what = `${[...older].join(", ")} run an earlier build: new features stay disabled until they are upgraded`;
     findings.push({ degree: "risk", what, cure: "upgrade them, one at a time" });
   }
   const behind = new Map(
     statuses.flatMap(({ secrets }) => (secrets?.behind ?? []).map((each) => [each.member, each.difference])),
   );
   for (const [member, difference] of behind) {
-    const cure = "give it the secret file of the others before the next step of a change";
+    const cure = "copy the other nodes' secret file to it before the next step of the secret rotation";
     findings.push({ degree: "risk", what: `${member} has other secrets: ${difference}`, cure });
   }
   return findings;
 }
 
 /** Checks one node's clock skew and event loop lag. */
-function condition({ id, clockSkewMs }: NodeStatus, lateMs: number): readonly Finding[] {
+function checkClockAndLag({ id, clockSkewMs }: NodeStatus, lagMs: number): readonly Finding[] {
   const findings: Finding[] = [];
   if (Math.abs(clockSkewMs) > SKEW_MS_MAX) {
     const side = clockSkewMs > 0 ? "ahead of" : "behind";
     const what = `the clock of ${id} is ${formatDuration(Math.abs(clockSkewMs))} ${side} the others`;
-    findings.push({
-      degree: "wrong",
-      what,
-      cure: "let the machine set its clock by NTP (chrony, timesyncd)",
-    });
+    const cure = "let the machine set its clock by NTP (chrony, timesyncd)";
+    findings.push({ degree: "wrong", what, cure });
   }
-  if (lateMs > LATE_MS_MAX) {
-    const what = `${id} stalled for ${formatDuration(lateMs)}: its clients waited or failed over`;
+  if (lagMs > LAG_MS_MAX) {
+    const what = `${id} stalled for ${formatDuration(lagMs)}: its clients waited or failed over`;
     findings.push({ degree: "risk", what, cure: "give it a core of its own, and memory that does not swap" });
   }
   return findings;
 }
 
-function snapshots({ id, snapshots: status }: NodeStatus): readonly Finding[] {
+function checkSnapshots({ id, snapshots: status }: NodeStatus): readonly Finding[] {
   if (status?.problem === undefined) return [];
   const cure =
     "fix its data folder, then test it with `ringhold snapshot`: until then a restart loads old data";
   return [{ degree: "wrong", what: `${id} cannot write snapshots: ${status.problem}`, cure }];
 }
 
-function memory(before: NodeStatus | undefined, { id, store }: NodeStatus, ms: number): readonly Finding[] {
+function checkMemory(
+  before: NodeStatus | undefined,
+  { id, store }: NodeStatus,
+  ms: number,
+): readonly Finding[] {
   if (before === undefined || ms <= 0) return [];
   const cure = "give it more --memory, or the cluster more nodes; or keep values for a shorter time";
   const evicted = store.evictionsTotal - before.store.evictionsTotal;
   if (evicted > 0) {
     const rate = Math.ceil((1_000 * evicted) / ms);
-    return [
-      { degree: "risk", what: `${id} is full: it drops ${rate} values a second that may be wanted`, cure },
-    ];
+    return [{ degree: "risk", what: `${id} is full: it evicts ${rate} entries a second`, cure }];
   }
   const growth = (store.bytes - before.store.bytes) / ms;
   const leftMs = (store.bytesMax - store.bytes) / growth;
   if (growth <= 0 || leftMs > FULL_SOON_MS || store.bytes < USED_MIN * store.bytesMax) return [];
-  return [{ degree: "risk", what: `${id} will be full in ${inWords(leftMs)} if it goes on like this`, cure }];
+  return [
+    { degree: "risk", what: `${id} will be full in ${inWords(leftMs)} at its current growth rate`, cure },
+  ];
 }
 
 function inWords(ms: number): string {

@@ -6,10 +6,11 @@ import { UsageError } from "./failure.ts";
 import { isInteger, numberIn } from "./options.ts";
 import { note } from "./output/output.ts";
 
-/** Parses a number. @throws {UsageError} if the text is not a number */
+/** Parses a number; large integers become bigints. @throws {UsageError} if the text is not a number */
 export function parseNumber(text: string): number | bigint {
   const value = numberIn(text);
-  if (value === undefined) throw new UsageError(`VALUE is no number: ${JSON.stringify(text.slice(0, 40))}`);
+  if (value === undefined)
+    throw new UsageError(`VALUE is not a number: ${JSON.stringify(text.slice(0, 40))}`);
   if (isInteger(text)) return exactInteger(text.trim());
   if (digitsOf(text) !== digitsOf(String(value)))
     note(`VALUE was rounded to ${value}: --as text keeps every digit`);
@@ -48,11 +49,13 @@ function parsedJson(text: string, subject: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw new UsageError(`${subject} is no JSON: ${error instanceof Error ? error.message : String(error)}`);
+    throw new UsageError(
+      `${subject} is not valid JSON: ${error instanceof Error ? error.message : String(error)}`,
+    );
   }
 }
 
-/** The numbers of valid JSON. Strings are stepped over: a pattern for long ones overflows the stack. */
+/** Yields the number tokens of valid JSON. Skips strings by hand: long ones overflow a regex's stack. */
 function* numbersIn(json: string): Generator<RegExpExecArray> {
   const token = /"|-?\d[\d.eE+-]*/g;
   for (let found = token.exec(json); found !== null; found = token.exec(json)) {

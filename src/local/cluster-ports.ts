@@ -1,5 +1,5 @@
 // Port allocation for the nodes of a local cluster and their Redis (RESP) servers: consecutive from a base
-// port, or any free ports. The two ranges may meet, and a node that is down keeps its ports.
+// port, or any free ports. The node and Redis port ranges may collide, and a stopped node keeps its ports.
 
 import { PORT_MAX } from "../base/address.ts";
 import { findFreePorts, isPortFree } from "./free-port.ts";
@@ -12,22 +12,15 @@ export function portsFrom(basePort: number | undefined, count: number): number[]
 }
 
 /**
- * Chooses the ports for a new cluster's nodes, or for their Redis servers.
+ * Returns `count` consecutive ports from `basePort`; if `basePort` is 0, any free ports not in `besides`.
  *
  * @param flag The flag that sets the base port, for error messages.
- * @throws {LocalClusterError} when a port is in use, or the range exceeds the highest port
+ * @throws {LocalClusterError} if a port is in use, or the range exceeds the highest port
  */
 export async function choosePorts(
   flag: "--port" | "--redis-port",
-  options: {
-    /** The first one, the others follow; 0 for any free ones. */
-    readonly basePort: number;
-    readonly count: number;
-    /** Ports to exclude when `basePort` is 0. */
-    readonly besides: readonly number[];
-  },
+  { basePort, count, besides }: { basePort: number; count: number; besides: readonly number[] },
 ): Promise<number[]> {
-  const { basePort, count, besides } = options;
   if (basePort === 0) return findFreePorts(count, besides);
   if (basePort + count - 1 > PORT_MAX) {
     throw new LocalClusterError(
@@ -45,10 +38,10 @@ export async function choosePorts(
 }
 
 /**
- * Returns a port for a new node or its Redis server: the first free one above those of the other nodes.
+ * Returns a port for a new node or its Redis server: the first free port above those of the other nodes.
  *
- * @param taken Ports that the cluster has already; their nodes may be down.
- * @throws {LocalClusterError} when none is left
+ * @param taken Ports already assigned to the cluster's nodes, including stopped nodes.
+ * @throws {LocalClusterError} if no port is left
  */
 export async function nextPort(
   state: ClusterState,
@@ -59,11 +52,13 @@ export async function nextPort(
   if (basePort === 0) return (await findFreePorts(1, taken))[0]!;
   let port = Math.max(...state.nodes.map((node) => node[kind] ?? 0), basePort - 1) + 1;
   while (port <= PORT_MAX && (taken.includes(port) || !(await isPortFree(port)))) port++;
-  if (port > PORT_MAX) throw new LocalClusterError("No port above the cluster's others is free");
+  if (port > PORT_MAX)
+    throw new LocalClusterError(
+      "Cannot add a node: no free port is left above the ports of the existing nodes",
+    );
   return port;
 }
 
-/** All ports of a node. */
 export function portsOf({ port, redisPort }: NodeEntry): number[] {
   return redisPort === undefined ? [port] : [port, redisPort];
 }

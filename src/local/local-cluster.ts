@@ -34,48 +34,47 @@ import {
 } from "./state-directory.ts";
 import { waitFor } from "./wait.ts";
 
-/** How to start a local cluster. */
 export interface LocalClusterOptions {
-  /** Where `cluster.json` and the logs go. @default ".ringhold" */
+  /** Directory for `cluster.json` and the node logs. @default ".ringhold" */
   readonly stateDirectory?: string;
-  /** 1 to 64. @default 5 */
+  /** Number of nodes, 1 to 64. @default 5 */
   readonly nodes?: number;
-  /** The first node's port, the others follow; 0 for any free ones. @default 7400 */
+  /** The first of the nodes' consecutive ports; 0 picks any free ports. @default 7400 */
   readonly basePort?: number;
-  /** The first node's Redis port, the others follow; 0 for any free ones. @default no Redis servers */
+  /** The first of the nodes' consecutive Redis ports; 0 picks any free ports. @default no Redis servers */
   readonly redisBasePort?: number | undefined;
   /**
-   * Where the nodes run, one place each; then `nodes` is their number, and every node has the base port
-   * unless that is 0. @default loopback
+   * One host (such as a network namespace) per node. Overrides `nodes`, and every node uses `basePort` unless
+   * that is 0. @default all nodes on 127.0.0.1
    */
   readonly places?: readonly NodePlace[];
   /** Further flags for every node, such as `["--memory", "64mb"]`. */
   readonly nodeArguments?: readonly string[];
   readonly secretFile?: string | undefined;
-  /** Where the nodes keep their snapshots, each in a folder of its name. @default none: they write none */
+  /** Snapshot directory, with a subfolder named after each node. @default no snapshots */
   readonly dataDirectory?: string | undefined;
-  /**
-   * The built `ringhold` command of another release to run the nodes with, for mixed-version tests.
-   *
-   * @default this package's own
-   */
+  /** Path of another release's built `ringhold` script, for mixed-version tests. @default this package's */
   readonly command?: string;
   /** Whether the nodes outlive this process. @default false */
   readonly isDetached?: boolean;
   /** Time limit for a node to become ready, in ms. @default 30000; longer for more than five nodes */
   readonly readyTimeoutMs?: number | undefined;
-  /** Receives progress messages. */
   readonly onProgress?: (line: string) => void;
   /** Aborting cancels the start, stops the nodes started so far, and rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** One node and its current process state. */
+/** How to wait for a node that joins a running cluster. */
+interface JoinOptions {
+  readonly onProgress?: (line: string) => void;
+  /** @default 90000; longer for more than five nodes */
+  readonly timeoutMs?: number;
+}
+
 export interface LocalNode {
   readonly name: string;
   readonly port: number;
   readonly address: string;
-  /** Address of its Redis server, if it has one. */
   readonly redisAddress: string | undefined;
   readonly pid: number | undefined;
   readonly state: ProcessState;
@@ -84,26 +83,23 @@ export interface LocalNode {
 /** Time limit for a node to become ready. A loaded machine needs a few seconds. */
 const READY_TIMEOUT_MS = 30_000;
 /** Above this many nodes, timeouts grow in proportion, because the nodes share the CPUs. */
-const NODES_QUICK = 5;
+const TIMEOUT_SCALE_NODES = 5;
 /** A joining node may have to wait for a dead node's eviction, which takes a minute by default. */
 const JOIN_TIMEOUT_MS = 90_000;
-/** The system needs a moment to release the port of a killed process. */
+/** How long a restart waits for the OS to release the port of a killed process. */
 const PORT_TIMEOUT_MS = 1_000;
-/**
- * SIGTERM is followed by SIGKILL after this long: a node that stops lets its calls finish, which takes a
- * second or two.
- */
+/** Time between SIGTERM and SIGKILL. A stopping node needs a second or two to finish its calls. */
 const STOP_TIMEOUT_MS = 10_000;
-/** Extra time for a node that writes a final snapshot. */
+/** Extra shutdown time for a node that writes a final snapshot. */
 const SNAPSHOT_TIMEOUT_MS = 60_000;
-/** Transferring a node's slots takes time in proportion to its data. */
+/** Time limit for a leaving node to transfer its slots, which takes longer the more data it has. */
 const REMOVE_TIMEOUT_MS = 120_000;
 const NODES_MAX = 64;
 
 /** Starts and controls the node processes of one local cluster. */
 export class LocalCluster {
   readonly #directory: StateDirectory;
-  /** See rule 1. */
+  /** Distinguishes this cluster from a later one in the same state directory (invariant 1). */
   readonly #id: string;
 
   private constructor(directory: StateDirectory, id: string) {
@@ -114,8 +110,7 @@ export class LocalCluster {
   /**
    * Starts the nodes and waits until all of them are ready.
    *
-   * @throws {LocalClusterError} when a cluster runs in the directory already, a port is taken, or a node does
-   * not come up
+   * @throws {LocalClusterError} if the directory has a running cluster, a port is taken, or a node exits
    */
   static async start(options: LocalClusterOptions = {}): Promise<LocalCluster> {
     const { places } = options;
@@ -162,11 +157,7 @@ export class LocalCluster {
     return cluster;
   }
 
-  /**
-   * The cluster that was started with this state directory.
-   *
-   * @throws {LocalClusterError} when there is none, or none of its processes is left
-   */
+  /** Opens the cluster in a state directory. @throws {LocalClusterError} if no cluster is running there */
   static open(stateDirectory = STATE_DIRECTORY): LocalCluster {
     const directory = new StateDirectory(resolve(stateDirectory));
     const state = directory.demand();
@@ -184,20 +175,23 @@ export class LocalCluster {
     return (this.#read()?.nodes ?? []).map(describeNode);
   }
 
-  /** Where the clients find the cluster: every node's address. */
-  url(): string {
-    return `ringhold://${this.nodes()
-      .map((node) => node.address)
-      .join(",")}`;
+  runningNodes(): LocalNode[] {
+    return this.nodes().filter((node) => node.state === "running");
   }
 
-  /** Returns the options for HTTP requests to its nodes. */
+  /** Returns the URL that clients connect to, with the address of every node. */
+  url(): string {
+    const addresses = this.nodes().map((node) => node.address);
+    return `ringhold://${addresses.join(",")}`;
+  }
+
+  /** Returns the credentials for HTTP requests to the cluster's nodes. */
   http(): NodeHttpOptions {
     const secret = this.secrets()?.[0];
     return secret === undefined ? {} : { secret };
   }
 
-  /** The shared secrets, the one in use first, when it was started with one. */
+  /** Returns the cluster's shared secrets, the active one first, or `undefined` if it has none. */
   secrets(): readonly string[] | undefined {
     const file = this.#read()?.secretFile;
     const text = file === undefined ? (process.env.RINGHOLD_SECRET ?? "") : readText(file);
@@ -205,24 +199,18 @@ export class LocalCluster {
     return secrets.length === 0 ? undefined : secrets;
   }
 
-  /** Whether the nodes end when another process does. */
-  isDetached(): boolean {
-    return this.#read()?.owner === undefined;
-  }
-
-  /** The file the node's output goes to. */
   logFile(name: string): string {
     return this.#directory.logFile(name);
   }
 
-  /** Returns the node's status. @throws {Error} when it does not answer */
+  /** Fetches the node's `/status`. @throws {Error} if the node does not answer */
   async status(name: string): Promise<NodeStatus> {
-    return fetchNodeStatus(this.#demandNode(name).address, this.http());
+    return fetchNodeStatus(findNode(this.nodes(), name).address, this.http());
   }
 
   /** Returns the status of every running node that answers, by name. */
   async statuses(): Promise<Map<string, NodeStatus>> {
-    const running = this.nodes().filter((node) => node.state === "running");
+    const running = this.runningNodes();
     const answers = await Promise.allSettled(running.map((node) => this.status(node.name)));
     const statuses = new Map<string, NodeStatus>();
     for (const [index, answer] of answers.entries()) {
@@ -231,7 +219,7 @@ export class LocalCluster {
     return statuses;
   }
 
-  /** Waits until every running node says that all slots have all their copies. */
+  /** Waits until every running node reports SAFE, meaning that all replicas of all slots are in sync. */
   async untilSafe(options: { readonly timeoutMs?: number } = {}): Promise<void> {
     let unsafe: string[] = [];
     await waitFor(
@@ -249,7 +237,6 @@ export class LocalCluster {
     );
   }
 
-  /** Waits until the node is ready. */
   async untilReady(
     name: string,
     options: {
@@ -260,16 +247,16 @@ export class LocalCluster {
       readonly signal?: AbortSignal | undefined;
     } = {},
   ): Promise<void> {
-    const { address } = this.#demandNode(name);
+    const { address } = findNode(this.nodes(), name);
     let waitsFor = "";
-    const look = async (): Promise<boolean> => {
+    const isReady = async (): Promise<boolean> => {
       const unready = await this.#notReadyReason(name, address);
       if (unready !== waitsFor && unready.includes("WAITING to join"))
         options.onProgress?.(`${name} ${unready}`);
       waitsFor = unready;
       return unready === "";
     };
-    await waitFor(look, {
+    await waitFor(isReady, {
       what: `${name} to be ready`,
       timeoutMs: options.timeoutMs ?? this.#scaledTimeoutMs(READY_TIMEOUT_MS),
       // Polling costs the nodes CPU time, so poll larger clusters less often.
@@ -279,47 +266,36 @@ export class LocalCluster {
     });
   }
 
-  /**
-   * Waits until all running nodes but itself say that the member is dead, or out of the ring. Returns the
-   * milliseconds it took.
-   */
-  async untilDead(name: string, options: { readonly timeoutMs?: number } = {}): Promise<number> {
+  /** Waits until all other running nodes report the node as dead or removed. Returns the elapsed ms. */
+  async untilDead(name: string): Promise<number> {
     const startMs = monotonicMs();
     await waitFor(
       async () => {
         const statuses = [...(await this.statuses())].filter(([other]) => other !== name);
         return statuses.length > 0 && statuses.every(([, status]) => isGoneFor(status, name));
       },
-      { what: `all nodes to see that ${name} is dead`, timeoutMs: options.timeoutMs ?? 30_000 },
+      { what: `all nodes to see that ${name} is dead`, timeoutMs: 30_000 },
     );
     return monotonicMs() - startMs;
   }
 
-  /** The name that {@link add} gives. */
+  /** Returns the name that {@link add} will give to the next node. */
   nextName(): string {
-    return `node-${1 + Math.max(0, ...this.#demand().nodes.map((node) => numberOf(node.name)))}`;
+    return `node-${1 + Math.max(0, ...this.#readOrThrow().nodes.map((node) => numberOf(node.name)))}`;
   }
 
-  /** Starts one more node under the next free name and waits until it is ready. */
-  async add(
-    options: {
-      readonly onProgress?: (line: string) => void;
-      /** As in {@link LocalClusterOptions}. @default loopback */
-      readonly place?: NodePlace;
-      /** @default 90000; longer for more than five nodes */
-      readonly timeoutMs?: number;
-    } = {},
-  ): Promise<LocalNode> {
+  /** Starts a new node, on 127.0.0.1 unless `place` is given, and waits until it is ready. */
+  async add(options: JoinOptions & { readonly place?: NodePlace } = {}): Promise<LocalNode> {
     const entry = await this.#reserve(options.place);
     try {
       this.#spawn(entry);
       await this.#untilJoined(entry.name, options);
     } catch (error) {
-      await this.#end(entry.name, STOP_TIMEOUT_MS);
+      await this.stopNode(entry.name);
       this.#forget(entry.name);
       throw error;
     }
-    return this.#demandNode(entry.name);
+    return findNode(this.nodes(), entry.name);
   }
 
   /**
@@ -327,20 +303,22 @@ export class LocalCluster {
    * told to evict it.
    */
   async remove(name: string): Promise<void> {
-    const node = this.#demandNode(name);
+    const node = findNode(this.nodes(), name);
     if (node.state === "paused") this.resume(name);
     if (node.state === "gone") {
-      const other = this.#demandLiving(name);
+      const [other] = this.runningNodes();
+      if (other === undefined)
+        throw new LocalClusterError(`No other node is running that could evict ${name}`);
       await sendCommand(other.address, { command: "evict", member: name, secret: this.secrets() });
     } else {
-      if (livingNodes(this.#demand()).length === 1) {
+      if (livingNodes(this.#readOrThrow()).length === 1) {
         throw new LocalClusterError(
           `${name} is the last node, so no other can take its slots: use \`ringhold cluster stop\``,
         );
       }
       await sendCommand(node.address, { command: "leave", member: name, secret: this.secrets() });
       await waitFor(() => this.#stateOf(name) === "gone", {
-        what: `${name} to hand its slots over and end`,
+        what: `${name} to transfer its slots and exit`,
         timeoutMs: REMOVE_TIMEOUT_MS,
         explain: () => `its log is ${this.logFile(name)}`,
       });
@@ -348,7 +326,7 @@ export class LocalCluster {
     this.#forget(name);
   }
 
-  /** Ends the node at once, as a power cut would (SIGKILL). */
+  /** Kills the node with SIGKILL, to simulate a crash. */
   async kill(name: string): Promise<void> {
     this.#signal(name, "SIGKILL");
     await waitFor(() => this.#stateOf(name) === "gone", { what: `${name} to be gone`, intervalMs: 5 });
@@ -359,33 +337,37 @@ export class LocalCluster {
     this.#signal(name, "SIGSTOP");
   }
 
-  /** Lets a paused node go on (SIGCONT). */
+  /** Resumes a paused node (SIGCONT). */
   resume(name: string): void {
     this.#signal(name, "SIGCONT");
   }
 
-  /** Stops the node so that it can come back under the same name (SIGTERM), and waits until it has ended. */
+  /** Stops the node with SIGTERM, then SIGKILL after a timeout. The node can be restarted later. */
   async stopNode(name: string): Promise<void> {
-    await this.#end(name, STOP_TIMEOUT_MS);
+    const state = this.#read();
+    const entry = state?.nodes.find((node) => node.name === name);
+    if (entry?.process === undefined) return;
+    const timeoutMs = STOP_TIMEOUT_MS + (state?.dataDirectory === undefined ? 0 : SNAPSHOT_TIMEOUT_MS);
+    const { process: identity } = entry;
+    const isGone = () => processState(identity) === "gone";
+    // A paused process handles SIGTERM only after it is resumed.
+    if (processState(identity) === "paused") signalProcess(identity, "SIGCONT");
+    if (!signalProcess(identity, "SIGTERM")) return;
+    try {
+      await waitFor(isGone, { what: `${name} to stop`, timeoutMs, intervalMs: 10 });
+    } catch {
+      signalProcess(identity, "SIGKILL");
+      await waitFor(isGone, { what: `${name} to be gone`, intervalMs: 10 });
+    }
   }
 
   /**
-   * Stops the node if it runs, starts it under the same name and port, and waits until it is ready. The
-   * timeout is that of {@link add}, because a node that was evicted meanwhile joins again.
+   * Restarts the node with the same name and port, and waits until it is ready. `command` switches it to
+   * another release. Uses the join timeout, because a node that was evicted meanwhile must join again.
    */
-  async restart(
-    name: string,
-    options: {
-      readonly onProgress?: (line: string) => void;
-      /** As in {@link LocalClusterOptions}. @default as before */
-      readonly command?: string;
-      /** As for {@link add}. */
-      readonly timeoutMs?: number;
-    } = {},
-  ): Promise<void> {
-    await this.#end(name, STOP_TIMEOUT_MS);
-    const known = this.#demand().nodes.find((node) => node.name === name);
-    if (known === undefined) throw unknownNode(name, this.nodes());
+  async restart(name: string, options: JoinOptions & { readonly command?: string } = {}): Promise<void> {
+    await this.stopNode(name);
+    const known = findNode(this.#readOrThrow().nodes, name);
     const entry = { ...known, command: options.command ?? known.command };
     await waitFor(() => entry.place !== undefined || isPortFree(entry.port), {
       what: `port ${entry.port} to be free`,
@@ -398,18 +380,16 @@ export class LocalCluster {
     await this.#untilJoined(name, options);
   }
 
-  /**
-   * Stops all nodes, by force those that take too long, and forgets the cluster. The logs stay. Idempotent.
-   */
+  /** Stops all nodes and deletes `cluster.json`, but keeps the logs. Idempotent. */
   async stop(): Promise<void> {
-    await Promise.all(this.nodes().map((node) => this.#end(node.name, STOP_TIMEOUT_MS)));
+    await Promise.all(this.nodes().map((node) => this.stopNode(node.name)));
     if (this.#read() !== undefined) this.#directory.clear();
   }
 
-  /** As {@link stop}, and removes the logs too. */
+  /** Stops all nodes, and deletes both `cluster.json` and the logs. */
   async destroy(): Promise<void> {
     await this.stop();
-    // A state file here would belong to another cluster.
+    // If a state file exists now, another cluster has taken over the directory: leave its files alone.
     if (this.#directory.read() === undefined) this.#directory.removeAll();
   }
 
@@ -417,20 +397,18 @@ export class LocalCluster {
     return this.destroy();
   }
 
-  /** Returns this cluster's state, or `undefined` if it was stopped or replaced (rule 1). */
+  /** Returns this cluster's state, or `undefined` if it was stopped or replaced (invariant 1). */
   #read(): ClusterState | undefined {
     const state = this.#directory.read();
     return state?.id === this.#id ? state : undefined;
   }
 
-  /** Like {@link #read}. @throws {LocalClusterError} if the cluster was stopped or replaced */
-  #demand(): ClusterState {
+  /** Returns this cluster's state. @throws {LocalClusterError} if the cluster was stopped or replaced */
+  #readOrThrow(): ClusterState {
     return this.#checked(this.#directory.demand());
   }
 
-  /**
-   * Reads, changes and writes the state. @throws {LocalClusterError} if the cluster was stopped or replaced
-   */
+  /** Updates `cluster.json`. @throws {LocalClusterError} if the cluster was stopped or replaced */
   #update(change: (state: ClusterState) => ClusterState): ClusterState {
     return this.#directory.update((state) => change(this.#checked(state)));
   }
@@ -442,12 +420,10 @@ export class LocalCluster {
     );
   }
 
-  /**
-   * Reserves a name and ports for a new node. Retries if another command took them during the port search.
-   */
+  /** Reserves a name and ports for a new node. Retries if another command took them in the meantime. */
   async #reserve(place: NodePlace | undefined): Promise<NodeEntry> {
     for (;;) {
-      const state = this.#demand();
+      const state = this.#readOrThrow();
       const taken = state.nodes.flatMap(portsOf);
       const isBasePort = place !== undefined && state.basePort !== 0;
       const port = isBasePort ? state.basePort : await nextPort(state, "port", taken);
@@ -474,61 +450,39 @@ export class LocalCluster {
     readonly timeoutMs: number | undefined;
     readonly signal: AbortSignal | undefined;
   }): Promise<void> {
-    const { nodes, dataDirectory } = this.#demand();
+    const { nodes, dataDirectory } = this.#readOrThrow();
     const [founder, ...others] = nodes;
     const all = nodes.map(addressOf);
     const isTogether = dataDirectory !== undefined && others.length > 0;
-    this.#spawn(founder!, { seeds: isTogether ? all : [] });
-    for (const node of others) this.#spawn(node, { seeds: isTogether ? all : [addressOf(founder!)] });
+    this.#spawn(founder!, isTogether ? all : []);
+    for (const node of others) this.#spawn(node, isTogether ? all : [addressOf(founder!)]);
     // Wait for one node at a time: they become ready together, and polling all at once would slow them down.
     for (const node of nodes) await this.untilReady(node.name, waitOptions);
   }
 
-  #untilJoined(
-    name: string,
-    {
-      timeoutMs = this.#scaledTimeoutMs(JOIN_TIMEOUT_MS),
-      onProgress,
-    }: { readonly timeoutMs?: number; readonly onProgress?: (line: string) => void },
-  ): Promise<void> {
+  #untilJoined(name: string, options: JoinOptions): Promise<void> {
+    const { timeoutMs = this.#scaledTimeoutMs(JOIN_TIMEOUT_MS), onProgress } = options;
     return this.untilReady(name, { timeoutMs, onProgress });
   }
 
-  #scaledTimeoutMs(quickMs: number): number {
-    return quickMs * Math.max(1, this.nodes().length / NODES_QUICK);
+  #scaledTimeoutMs(baseMs: number): number {
+    return baseMs * Math.max(1, this.nodes().length / TIMEOUT_SCALE_NODES);
   }
 
-  /**
-   * Starts the node's process. Without `seeds` it joins the running nodes, or bootstraps if there are none.
-   */
-  #spawn(entry: NodeEntry, options: { readonly seeds?: readonly string[] } = {}): void {
-    const state = this.#demand();
+  /** Spawns the node. Without `givenSeeds` it joins the running nodes, or bootstraps if there are none. */
+  #spawn(entry: NodeEntry, givenSeeds?: readonly string[]): void {
+    const state = this.#readOrThrow();
     const running = livingNodes(state).filter((node) => node.name !== entry.name);
-    const seeds = options.seeds ?? running.map(addressOf);
+    const seeds = givenSeeds ?? running.map(addressOf);
     const log = openSync(this.#directory.logFile(entry.name), "a");
     try {
       const { launcher = [], environment = {} } = entry.place ?? {};
       const [program, ...words] = [...launcher, process.execPath];
-      const child = spawn(
-        program!,
-        [
-          ...words,
-          entry.command ?? commandFile(),
-          "node",
-          ...["--name", entry.name, "--listen", addressOf(entry)],
-          ...(entry.redisPort === undefined ? [] : ["--redis", redisAddressOf(entry)]),
-          ...(seeds.length === 0 ? ["--bootstrap"] : ["--join", seeds.join(",")]),
-          ...(state.secretFile === undefined ? [] : ["--secret-file", state.secretFile]),
-          ...(state.dataDirectory === undefined ? [] : ["--data", join(state.dataDirectory, entry.name)]),
-          ...(state.owner === undefined ? [] : ["--owner-pid", String(state.owner.pid)]),
-          ...state.nodeArguments,
-        ],
-        {
-          stdio: ["ignore", log, log],
-          detached: state.owner === undefined,
-          env: { ...nodeEnvironment(), ...environment },
-        },
-      );
+      const child = spawn(program!, [...words, ...nodeArguments(state, entry, seeds)], {
+        stdio: ["ignore", log, log],
+        detached: state.owner === undefined,
+        env: { ...nodeEnvironment(), ...environment },
+      });
       // A process that could not be started has no pid; the wait for readiness then finds it gone.
       child.on("error", () => {});
       child.unref();
@@ -548,13 +502,13 @@ export class LocalCluster {
     if (answer?.status === 200) return "";
     if (this.#stateOf(name) !== "gone") return answer?.body.trim() ?? "no answer";
     throw new LocalClusterError(
-      `${name} ended while it was starting: ${lastLine(this.logFile(name))} (its log is ${this.logFile(name)})`,
+      `${name} exited during start-up: ${lastLine(this.logFile(name))} (its log is ${this.logFile(name)})`,
     );
   }
 
   /** Returns a line for each running node that does not report SAFE. */
   async #unsafeNodes(): Promise<string[]> {
-    const running = this.nodes().filter((node) => node.state === "running");
+    const running = this.runningNodes();
     const answers = await Promise.allSettled(running.map((node) => askNode(node.address, "/safez")));
     return answers.flatMap((answer, index) => {
       const name = running[index]!.name;
@@ -563,28 +517,8 @@ export class LocalCluster {
     });
   }
 
-  /** Ends the node's process: SIGTERM, and SIGKILL for one that does not end in time. */
-  async #end(name: string, timeoutMs: number): Promise<void> {
-    const state = this.#read();
-    const entry = state?.nodes.find((node) => node.name === name);
-    if (entry?.process === undefined) return;
-    const snapshotMs = state?.dataDirectory === undefined ? 0 : SNAPSHOT_TIMEOUT_MS;
-    const { process: identity } = entry;
-    const isGone = () => processState(identity) === "gone";
-    // A paused process handles SIGTERM only after it is resumed.
-    if (processState(identity) === "paused") signalProcess(identity, "SIGCONT");
-    if (!signalProcess(identity, "SIGTERM")) return;
-    try {
-      await waitFor(isGone, { what: `${name} to stop`, timeoutMs: timeoutMs + snapshotMs, intervalMs: 10 });
-    } catch {
-      signalProcess(identity, "SIGKILL");
-      await waitFor(isGone, { what: `${name} to be gone`, intervalMs: 10 });
-    }
-  }
-
   #signal(name: string, signal: NodeJS.Signals): void {
-    const entry = this.#demand().nodes.find((node) => node.name === name);
-    if (entry === undefined) throw unknownNode(name, this.nodes());
+    const entry = findNode(this.#readOrThrow().nodes, name);
     if (entry.process === undefined || !signalProcess(entry.process, signal)) {
       throw new LocalClusterError(
         `${name} is not running: start it with \`ringhold cluster restart ${name}\`. Its log ends with: ${lastLine(this.logFile(name))}`,
@@ -596,23 +530,21 @@ export class LocalCluster {
     return this.nodes().find((node) => node.name === name)?.state ?? "gone";
   }
 
-  #demandNode(name: string): LocalNode {
-    const nodes = this.nodes();
-    const node = nodes.find((candidate) => candidate.name === name);
-    if (node === undefined) throw unknownNode(name, nodes);
-    return node;
-  }
-
-  #demandLiving(besides: string): LocalNode {
-    const living = this.nodes().find((node) => node.name !== besides && node.state === "running");
-    if (living === undefined)
-      throw new LocalClusterError(`No other node is running that could evict ${besides}`);
-    return living;
-  }
-
   #forget(name: string): void {
     this.#update((now) => ({ ...now, nodes: now.nodes.filter((node) => node.name !== name) }));
   }
+}
+
+function nodeArguments(state: ClusterState, entry: NodeEntry, seeds: readonly string[]): string[] {
+  return [
+    ...[entry.command ?? commandFile(), "node", "--name", entry.name, "--listen", addressOf(entry)],
+    ...(entry.redisPort === undefined ? [] : ["--redis", redisAddressOf(entry)]),
+    ...(seeds.length === 0 ? ["--bootstrap"] : ["--join", seeds.join(",")]),
+    ...(state.secretFile === undefined ? [] : ["--secret-file", state.secretFile]),
+    ...(state.dataDirectory === undefined ? [] : ["--data", join(state.dataDirectory, entry.name)]),
+    ...(state.owner === undefined ? [] : ["--owner-pid", String(state.owner.pid)]),
+    ...state.nodeArguments,
+  ];
 }
 
 /**
@@ -620,12 +552,12 @@ export class LocalCluster {
  * dropped, except the secret. npm's lifecycle variables are dropped so that a node does not exit with npx.
  */
 function nodeEnvironment(): NodeJS.ProcessEnv {
-  const isForUs = (name: string) => name.startsWith("RINGHOLD_") || name.startsWith("npm_lifecycle_");
-  const kept = Object.entries(process.env).filter(([name]) => !isForUs(name) || name === "RINGHOLD_SECRET");
+  const isDropped = (name: string) => name.startsWith("RINGHOLD_") || name.startsWith("npm_lifecycle_");
+  const kept = Object.entries(process.env).filter(([name]) => !isDropped(name) || name === "RINGHOLD_SECRET");
   return Object.fromEntries(kept);
 }
 
-/** Forgets a cluster whose processes are gone. @throws {LocalClusterError} when one of them still runs */
+/** Deletes the state file of a previous cluster. @throws {LocalClusterError} if that cluster still runs */
 function replaceStale(directory: StateDirectory, onProgress: LocalClusterOptions["onProgress"]): void {
   const state = directory.read();
   if (state === undefined) return;
@@ -640,9 +572,11 @@ function replaceStale(directory: StateDirectory, onProgress: LocalClusterOptions
   directory.clear();
 }
 
-function unknownNode(name: string, nodes: readonly LocalNode[]): LocalClusterError {
+function findNode<Node extends { readonly name: string }>(nodes: readonly Node[], name: string): Node {
+  const found = nodes.find((node) => node.name === name);
+  if (found !== undefined) return found;
   const names = nodes.map((node) => node.name).join(", ");
-  return new LocalClusterError(`There is no node ${name} in this cluster: it has ${names}`);
+  throw new LocalClusterError(`There is no node ${name} in this cluster: it has ${names}`);
 }
 
 function describeNode(entry: NodeEntry): LocalNode {
@@ -667,12 +601,7 @@ function numberOf(name: string): number {
 
 function isGoneFor(status: NodeStatus, name: string): boolean {
   const member = status.members.find((candidate) => candidate.id === name);
-  return (
-    member === undefined ||
-    member.liveness === "dead" ||
-    member.ringState === "left" ||
-    member.ringState === "evicted"
-  );
+  return member === undefined || member.liveness === "dead" || ["left", "evicted"].includes(member.ringState);
 }
 
 function lastLine(file: string): string {

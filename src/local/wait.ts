@@ -3,9 +3,8 @@
 import { monotonicMs } from "../io/clock.ts";
 import { sleep } from "../io/timers.ts";
 
-/** See {@link waitFor}. */
 export interface WaitOptions {
-  /** What is awaited, for the error: "node-3 to be ready". */
+  /** Describes the condition in the timeout error, such as "node-3 to be ready". */
   readonly what: string;
   /** @default 30000 ms */
   readonly timeoutMs?: number;
@@ -17,19 +16,19 @@ export interface WaitOptions {
 }
 
 /**
- * Polls `look` until it returns something other than `undefined` or `false`, and returns that.
+ * Polls `check` until it returns something other than `undefined` or `false`, and returns that.
  *
- * @throws {Error} on timeout, naming what was awaited; `signal.reason` when aborted; any error of `look`
+ * @throws {Error} on timeout, naming what was awaited; `signal.reason` when aborted; any error of `check`
  */
 export async function waitFor<T>(
-  look: () => Promise<T | undefined | false> | T | undefined | false,
+  check: () => Promise<T | undefined | false> | T | undefined | false,
   options: WaitOptions,
 ): Promise<T> {
   const timeoutMs = options.timeoutMs ?? 30_000;
   const endMs = monotonicMs() + timeoutMs;
   for (;;) {
     options.signal?.throwIfAborted();
-    const seen = await look();
+    const seen = await check();
     if (seen !== undefined && seen !== false) return seen;
     if (monotonicMs() >= endMs) {
       const facts = options.explain?.() ?? "";

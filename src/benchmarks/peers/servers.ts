@@ -12,20 +12,19 @@ import { LocalCluster } from "../../local/local-cluster.ts";
 import { commandFile } from "../../local/node-process.ts";
 import { waitFor } from "../../local/wait.ts";
 
-/** A set of running servers. */
 export interface Servers {
   readonly addresses: readonly string[];
   readonly pids: readonly number[];
   stop(): Promise<void>;
 }
 
-/** Servers that can be killed and restarted one by one; `pids` are those of the first start. */
+/** Servers that can be killed and restarted individually. `pids` is not updated after a restart. */
 export interface RestartableServers extends Servers {
   end(index: number, signal: NodeJS.Signals): Promise<void>;
   startAgain(index: number): Promise<void>;
 }
 
-/** The version a program reports, or `undefined` when it is not installed. */
+/** Returns the version that `program --version` prints, or `undefined` if the program is not installed. */
 export function versionOf(program: string): string | undefined {
   try {
     const text = execFileSync(program, ["--version"], { encoding: "utf8" });
@@ -35,7 +34,7 @@ export function versionOf(program: string): string | undefined {
   }
 }
 
-/** Starts a Ringhold cluster of real processes. Waits for SAFE unless it has a single node. */
+/** Starts a local Ringhold cluster. With more than one node, waits until all replicas are in sync. */
 export async function startRingholdNodes(
   nodes: number,
   nodeArguments: readonly string[],
@@ -58,7 +57,7 @@ export async function startRedisServers(count: number, config: readonly string[]
   return startEach(count, "redis-server", (port) => [...flags(port), ...config]);
 }
 
-/** A Redis Cluster of 3 masters, each with `replicasEach` replicas, without persistence. */
+/** Starts a Redis Cluster of 3 masters, each with `replicasEach` replicas, without persistence. */
 export async function startRedisCluster(
   replicasEach: number,
   config: readonly string[] = [],
@@ -67,24 +66,15 @@ export async function startRedisCluster(
   const directory = mkdtempSync(join(tmpdir(), "redis-bench-"));
   const ports = await findFreePorts(2 * count);
   const clientPorts = ports.slice(0, count);
+  const replication = ["--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0"];
   const startOne = (port: number, index: number) =>
-    spawn(
-      "redis-server",
-      [
-        ...["--port", `${port}`, "--bind", "127.0.0.1", "--dir", directory],
-        ...["--cluster-enabled", "yes", "--cluster-port", `${ports[count + index]}`],
-        ...["--cluster-config-file", `nodes-${port}.conf`, "--save", "", "--appendonly", "no"],
-        ...["--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0"],
-        ...config,
-      ],
-      { stdio: "ignore" },
-    );
+    spawnRedisClusterNode({ port, busPort: ports[count + index]!, directory }, [...replication, ...config]);
   const children = clientPorts.map(startOne);
   const addresses = clientPorts.map((port) => `127.0.0.1:${port}`);
   const servers = {
     addresses,
     pids: pidsOf(children),
-    stop: () => stopAll(children, directory),
+    stop: () => killAll(children, directory),
     async end(index: number, signal: NodeJS.Signals) {
       children[index]!.kill(signal);
       await once(children[index]!, "exit");
@@ -96,15 +86,8 @@ export async function startRedisCluster(
   };
   try {
     await Promise.all(clientPorts.map(untilListening));
-    const flags = [
-      "--cluster",
-      "create",
-      ...addresses,
-      "--cluster-replicas",
-      `${replicasEach}`,
-      "--cluster-yes",
-    ];
-    execFileSync("redis-cli", flags, { stdio: "ignore", timeout: 60_000 });
+    const flags = ["--cluster", "create", ...addresses, "--cluster-replicas", `${replicasEach}`];
+    execFileSync("redis-cli", [...flags, "--cluster-yes"], { stdio: "ignore", timeout: 60_000 });
     await waitFor(() => clientPorts.every((port) => isRedisReady(port, replicasEach)), {
       what: "the Redis Cluster to be ready",
       timeoutMs: 30_000,
@@ -117,6 +100,19 @@ export async function startRedisCluster(
   return servers;
 }
 
+/** Starts one `redis-server` in cluster mode, without persistence. */
+export function spawnRedisClusterNode(
+  { port, busPort, directory }: { port: number; busPort: number; directory: string },
+  config: readonly string[] = [],
+): ChildProcess {
+  const flags = [
+    ...["--port", `${port}`, "--bind", "127.0.0.1", "--dir", directory],
+    ...["--cluster-enabled", "yes", "--cluster-port", `${busPort}`],
+    ...["--cluster-config-file", `nodes-${port}.conf`, "--save", "", "--appendonly", "no"],
+  ];
+  return spawn("redis-server", [...flags, ...config], { stdio: "ignore" });
+}
+
 function isRedisReady(port: number, replicasEach: number): boolean {
   const ask = (...command: string[]) =>
     execFileSync("redis-cli", ["-p", `${port}`, ...command], { encoding: "utf8" });
@@ -127,7 +123,7 @@ function isRedisReady(port: number, replicasEach: number): boolean {
     : replication.includes(`connected_slaves:${replicasEach}`);
 }
 
-/** Memcached servers with one thread each: as many cores as one node of the others uses. */
+/** Starts memcached servers with one thread each, so each uses one core like a Ringhold or Redis node. */
 export async function startMemcached(count: number): Promise<Servers> {
   const flags = ["-l", "127.0.0.1", "-t", "1", "-m", "1024", "-u", "nobody"];
   return startEach(count, "memcached", (port) => ["-p", port, ...flags]);
@@ -145,7 +141,7 @@ async function startEach(
   return {
     addresses: ports.map((port) => `127.0.0.1:${port}`),
     pids: pidsOf(children),
-    stop: () => stopAll(children, undefined),
+    stop: () => killAll(children),
   };
 }
 
@@ -166,16 +162,11 @@ function pidsOf(children: readonly ChildProcess[]): number[] {
   return children.flatMap(({ pid }) => (pid === undefined ? [] : [pid]));
 }
 
-async function stopAll(children: readonly ChildProcess[], directory: string | undefined): Promise<void> {
-  await Promise.all(
-    children.map(
-      (child) =>
-        new Promise<void>((resolve) => {
-          if (child.exitCode !== null || child.signalCode !== null) return resolve();
-          child.once("exit", () => resolve());
-          child.kill("SIGKILL");
-        }),
-    ),
-  );
+/** Kills the processes with SIGKILL, waits until they have exited, and removes `directory` if given. */
+export async function killAll(children: readonly ChildProcess[], directory?: string): Promise<void> {
+  const running = children.filter((child) => child.exitCode === null && child.signalCode === null);
+  const exits = running.map((child) => new Promise((resolve) => child.once("exit", resolve)));
+  for (const child of running) child.kill("SIGKILL");
+  await Promise.all(exits);
   if (directory !== undefined) rmSync(directory, { recursive: true, force: true });
 }

@@ -1,4 +1,4 @@
-// Ringhold as the benchmark's subject: a local cluster of real processes. Actual transfers come from `copied`
+// Ringhold as the system under test: a local cluster of real processes. Actual transfers come from `copied`
 // in each node's status, and planned transfers from comparing the rings.
 
 import { mkdtempSync, rmSync } from "node:fs";
@@ -16,35 +16,26 @@ import { fetchNodeStatus } from "../../local/node-http.ts";
 import { waitFor } from "../../local/wait.ts";
 import type { Moved, Step, Subject, SubjectOptions } from "./subject.ts";
 
-/** Short, so that a killed node's data is re-replicated within the run; the default is one minute. */
+/** `--dead-grace` is cut from its one-minute default, so that re-replication happens within the run. */
 const DEAD_GRACE_MS = 5_000;
 const SAFE_TIMEOUT_MS = 180_000;
 const TIDY_TIMEOUT_MS = 20_000;
 const POLL_MS = 50;
 
-/** Starts the cluster and connects. */
 export async function startRinghold(options: SubjectOptions): Promise<Subject> {
   const stateDirectory = mkdtempSync(join(tmpdir(), "ringhold-rebalance-"));
   const nodeArguments = [
     ...["--replicas", String(options.copies), "--dead-grace", `${DEAD_GRACE_MS}ms`, "--memory", "1gb"],
     ...["--log-level", "warn"],
   ];
+  let cluster: LocalCluster | undefined;
   try {
-    const cluster = await LocalCluster.start({
-      stateDirectory,
-      nodes: options.nodes,
-      basePort: 0,
-      nodeArguments,
-    });
-    try {
-      await cluster.untilSafe();
-      const cache = await connect(cluster.url(), { timeout: options.callTimeoutMs });
-      return new RingholdSubject({ cluster, cache, options, stateDirectory });
-    } catch (error) {
-      await cluster.stop();
-      throw error;
-    }
+    cluster = await LocalCluster.start({ stateDirectory, nodes: options.nodes, basePort: 0, nodeArguments });
+    await cluster.untilSafe();
+    const cache = await connect(cluster.url(), { timeout: options.callTimeoutMs });
+    return new RingholdSubject({ cluster, cache, options, stateDirectory });
   } catch (error) {
+    await cluster?.stop();
     rmSync(stateDirectory, { recursive: true, force: true });
     throw error;
   }
@@ -80,7 +71,7 @@ class RingholdSubject implements Subject {
     const before = await this.#statuses();
     const ringBefore = await ringOf(before);
     const counts = new Map([...before].map(([name, { copied }]) => [name, copied]));
-    const { node, startMs, sinceMs } = step === "add" ? await this.#add() : await this.#lose(step);
+    const { node, startMs, sinceMs } = step === "add" ? await this.#add() : await this.#removeNewest(step);
     await this.#parts.cluster.untilSafe({ timeoutMs: SAFE_TIMEOUT_MS });
     const moveMs = performance.now() - sinceMs;
     const after = await this.#statuses();
@@ -102,18 +93,11 @@ class RingholdSubject implements Subject {
     const beginMs = performance.now();
     const added = cluster.add();
     // The move is timed from the node's first answer, which excludes process start-up.
-    const answering = waitFor(
-      async () => {
-        const node = cluster.nodes().find(({ name }) => !known.has(name));
-        return node === undefined
-          ? false
-          : fetchNodeStatus(node.address).then(
-              () => true,
-              () => false,
-            );
-      },
-      { what: "the new process to answer", intervalMs: POLL_MS },
-    );
+    const isAnswering = async (): Promise<boolean> => {
+      const node = cluster.nodes().find(({ name }) => !known.has(name));
+      return node !== undefined && fetchNodeStatus(node.address).then(Boolean, () => false);
+    };
+    const answering = waitFor(isAnswering, { what: "the new process to answer", intervalMs: POLL_MS });
     await Promise.race([answering, added]);
     const sinceMs = performance.now();
     const { name } = await added;
@@ -121,7 +105,7 @@ class RingholdSubject implements Subject {
   }
 
   /** Removes the newest node, gracefully or by SIGKILL. A kill is timed from the start of the eviction. */
-  async #lose(step: "remove" | "kill"): Promise<{ node: string; startMs: number; sinceMs: number }> {
+  async #removeNewest(step: "remove" | "kill"): Promise<{ node: string; startMs: number; sinceMs: number }> {
     const { cluster } = this.#parts;
     const { name } = cluster.nodes().findLast(({ state }) => state === "running")!;
     const beginMs = performance.now();
@@ -131,22 +115,19 @@ class RingholdSubject implements Subject {
     }
     await cluster.kill(name);
     await cluster.untilDead(name);
-    // After the grace period the other nodes evict it, pre-copy its slots and switch rings: that is the move.
-    await waitFor(
-      async () =>
-        [...(await this.#statuses()).values()].some(({ members }) =>
-          members.some(({ id, ringState }) => id === name && ringState !== "active"),
-        ),
-      { what: `${name} to be given up`, timeoutMs: SAFE_TIMEOUT_MS, intervalMs: POLL_MS },
-    );
+    // After the grace period, the other nodes evict the dead node, copy its slots and switch to the new ring.
+    const ringStates = async () =>
+      [...(await cluster.statuses()).values()].flatMap(({ members }) =>
+        members.filter(({ id }) => id === name).map(({ ringState }) => ringState),
+      );
+    const timing = { timeoutMs: SAFE_TIMEOUT_MS, intervalMs: POLL_MS };
+    const hasEvictionBegun = async () => (await ringStates()).some((state) => state !== "active");
+    await waitFor(hasEvictionBegun, { what: `${name} to start being evicted`, ...timing });
     const sinceMs = performance.now();
-    await waitFor(
-      async () =>
-        [...(await this.#statuses()).values()].every(
-          ({ members }) => !members.some(({ id, ringState }) => id === name && isInRing(ringState)),
-        ),
-      { what: `${name} to be evicted`, timeoutMs: SAFE_TIMEOUT_MS, intervalMs: POLL_MS },
-    );
+    await waitFor(async () => !(await ringStates()).some(isInRing), {
+      what: `${name} to be evicted`,
+      ...timing,
+    });
     return { node: name, startMs: sinceMs - beginMs, sinceMs };
   }
 

@@ -5,20 +5,11 @@ import { Command } from "commander";
 import { FAILOVER_USAGE, LOAD_USAGE, REBALANCE_USAGE } from "../../benchmarks/usage.ts";
 import { QuietExit } from "../failure.ts";
 
-/** Runs a benchmark with its own arguments; returns the exit code. */
-type Run = (args: readonly string[]) => Promise<number>;
-
-interface Benchmark {
-  readonly name: string;
-  readonly description: string;
-  readonly usage: string;
-  readonly load: () => Promise<Run>;
-}
-
-const BENCHMARKS: readonly Benchmark[] = [
+/** `load` imports the function that runs the benchmark with its arguments and returns the exit code. */
+const BENCHMARKS = [
   {
     name: "load",
-    description: "how many calls a fresh cluster takes, or a running one (--server), and how long they take",
+    description: "measure throughput and latency on a fresh cluster, or on a running one (--server)",
     usage: LOAD_USAGE,
     load: async () => (await import("../../benchmarks/load.ts")).runLoad,
   },
@@ -36,7 +27,6 @@ const BENCHMARKS: readonly Benchmark[] = [
   },
 ];
 
-/** Builds `ringhold bench`, with one subcommand per benchmark. */
 export function benchCommand(): Command {
   const command = new Command("bench").description("measure on a fresh local cluster");
   // Hidden subcommand: the client process that a benchmark forks.

@@ -6,7 +6,7 @@ import { Command } from "commander";
 import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { option } from "../options.ts";
 import { askAny } from "../output/cluster-view.ts";
-import { printJson, printLine, tell } from "../output/output.ts";
+import { printResult, tell } from "../output/output.ts";
 
 interface DashboardOptions extends ConnectionOptions {
   readonly print?: boolean;
@@ -18,10 +18,9 @@ const OPENERS: Partial<Record<NodeJS.Platform, readonly [program: string, ...arg
   win32: ["rundll32", "url.dll,FileProtocolHandler"],
 };
 
-/** Builds `ringhold dashboard`, which opens the dashboard in a browser. */
 export function dashboardCommand(): Command {
   return withConnectionOptions(new Command("dashboard").description("open the dashboard in a browser"))
-    .addOption(option("--print", "only print its address"))
+    .addOption(option("--print", "only print the dashboard's URL"))
     .action(open);
 }
 
@@ -29,11 +28,10 @@ async function open(options: DashboardOptions): Promise<void> {
   const http = httpOptions(options);
   const { address } = await askAny(options.server.seeds, http);
   const url = `${http.tls === undefined ? "http" : "https"}://${address}/`;
-  if (options.json) printJson({ url });
-  else printLine(url);
+  printResult(options, { url }, url);
   if (options.json || options.print) return;
   if (http.secret !== undefined)
-    tell("log in as a user of the class admin, or `default` with the cluster's secret");
+    tell("log in as a user with the admin permission, or as `default` with the cluster's secret");
   if (!(await opens(url))) tell("no browser could be opened here: open the address yourself");
 }
 

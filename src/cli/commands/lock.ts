@@ -6,7 +6,7 @@ import type { Lock } from "../../index.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
 import { QuietExit } from "../failure.ts";
-import { lifetime, option, timeout } from "../options.ts";
+import { lifetime, option, timeout, withOptions } from "../options.ts";
 import { tell } from "../output/output.ts";
 import { ProcessGroup } from "../process/process-group.ts";
 import { exitCodeOfSignal, onSignals, untilInterrupted } from "../process/signals.ts";
@@ -19,28 +19,30 @@ interface LockCommandOptions extends ConnectionOptions {
 }
 
 const LEASE_MS_DEFAULT = 10_000;
-/** A holder gives up after 0.9 leases and a waiter takes over after 1.1. The command must stop in between. */
+/**
+ * Default `--kill-after`, as a fraction of the lease. The holder considers its lock lost after 0.9 leases and
+ * a waiter takes over after 1.1, so the command must stop in between.
+ */
 const KILL_AFTER_SHARE = 0.2;
 
-/** Builds `ringhold lock`, which runs a command under a distributed lock. */
 export function lockCommand(): Command {
-  return dataCommand("lock <name> <command...>", "run a command while holding a distributed lock")
-    .usage("[options] <name> -- <command...>")
-    .addOption(
-      option("--wait <duration>", "how long to wait for the lock (default not at all)", {
-        parse: lifetime,
-      }),
-    )
-    .addOption(
+  return withOptions(
+    dataCommand("lock <name> <command...>", "run a command while holding a distributed lock"),
+    [
+      option("--wait <duration>", "how long to wait for the lock (default no waiting)", { parse: lifetime }),
       option("--lease <duration>", "how long the lock stays held after a crash (default 10s)", {
         parse: lifetime,
       }),
-    )
-    .addOption(
-      option("--kill-after <duration>", "time to stop when the lock is lost (default a fifth of the lease)", {
-        parse: timeout,
-      }),
-    )
+      option(
+        "--kill-after <duration>",
+        "time from SIGTERM to SIGKILL if the lock is lost (default a fifth of the lease)",
+        {
+          parse: timeout,
+        },
+      ),
+    ],
+  )
+    .usage("[options] <name> -- <command...>")
     .addHelpText("after", HELP_END)
     .action(runLocked);
 }
@@ -60,9 +62,9 @@ function runLocked(name: string, command: readonly string[], options: LockComman
       await using lock = await cache.lock(name, { ...given({ wait, lease }), signal: stop });
       stop.throwIfAborted();
       const env = { ...process.env, RINGHOLD_LOCK_TOKEN: String(lock.token) };
-      // Before the command starts, so that no Ctrl-Z can pause this process alone.
+      // Relay signals before the command starts, so that Ctrl-Z cannot pause only this process.
       const stopRelaying = relayTerminalSignals(lock, (signal) => group?.signal(signal));
-      // Commander guarantees at least one word.
+      // Commander guarantees that `command` has at least one word.
       group = new ProcessGroup(command[0]!, command.slice(1), { env, killAfterMs: killAfter });
       const code = await supervise(group, lock, { stop, killAfterMs: killAfter }).finally(() => {
         group = undefined;
@@ -76,7 +78,7 @@ function runLocked(name: string, command: readonly string[], options: LockComman
   );
 }
 
-/** Stops the group when asked to or when the lock is lost. Resolves to the exit code once it has ended. */
+/** Terminates the process group when `stop` aborts or the lock is lost. Resolves to the exit code. */
 async function supervise(
   group: ProcessGroup,
   lock: Lock,
@@ -94,7 +96,7 @@ async function supervise(
   lock.signal.addEventListener("abort", onLost);
   try {
     const code = await group.ended;
-    // A command that was cut short has not succeeded, whatever its own handler of SIGTERM returns.
+    // After a lost lock, report failure even if the command handled SIGTERM and exited with 0.
     return killTimer === undefined ? code : exitCodeOfSignal("SIGTERM");
   } finally {
     clearTimeout(killTimer);
@@ -103,13 +105,13 @@ async function supervise(
   }
 }
 
-/** The terminal signals this process only. Ctrl-Z stops the renewals, so it must pause the command. */
+/** Forwards Ctrl-Z and window resizes to the command. Ctrl-Z stops lock renewal, so both must pause. */
 function relayTerminalSignals(lock: Lock, relay: (name: NodeJS.Signals) => void): () => void {
   if (process.platform === "win32") return () => {};
   return onSignals(["SIGTSTP", "SIGWINCH"], (name) => {
     if (name === "SIGWINCH") return relay(name);
     relay("SIGSTOP");
-    // Returns when this process is resumed. Reading `lock.signal` then ends a lock that has run out.
+    // `kill` returns once this process is resumed. Reading `lock.signal` then detects an expired lease.
     process.kill(process.pid, "SIGSTOP");
     if (!lock.signal.aborted) relay("SIGCONT");
   });

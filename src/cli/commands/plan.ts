@@ -7,9 +7,9 @@ import { formatBytes } from "../../base/units.ts";
 import { MEMORY_BYTES_MAX } from "../../server/options.ts";
 import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { UsageError } from "../failure.ts";
-import { amount, integer, option, size } from "../options.ts";
+import { amount, integer, option, size, withOptions } from "../options.ts";
 import { collectView } from "../output/cluster-view.ts";
-import { printJson, printLine, tell } from "../output/output.ts";
+import { printJson, printLine, printResult, tell } from "../output/output.ts";
 import { type CallCosts, type Capacity, planCapacity, roomIn } from "../planning/capacity.ts";
 import { untilInterrupted } from "../process/signals.ts";
 
@@ -26,45 +26,26 @@ interface PlanOptions extends ConnectionOptions {
 }
 
 const GIB = 1024 ** 3;
-/**
- * Defaults without `--measure`: measured on two virtual cores of an AMD EPYC with values of 100 bytes and 16
- * KiB, and interpolated.
- */
+/** Default CPU cost per call, interpolated between 100-byte and 16 KiB values on two AMD EPYC vCPUs. */
 const COSTS = { readMicros: 15, writeMicros: 130, readMicrosPerKib: 1.5, writeMicrosPerKib: 2.7 } as const;
 
-/** Builds `ringhold plan`, which sizes a cluster. */
 export function planCommand(): Command {
-  const given = { parse: amount };
-  return withConnectionOptions(new Command("plan").description("how many nodes a cache needs, and how large"))
-    .addOption(option("--running", "show the free capacity of the running cluster"))
-    .addOption(option("--keys <count>", "how many keys, such as 50m", given))
-    .addOption(
-      option("--value <size>", "average size of a value", {
-        parse: size,
-        fallback: 400,
-        fallbackText: "400b",
-      }),
-    )
-    .addOption(
-      option("--key <size>", "average size of a key", { parse: size, fallback: 32, fallbackText: "32b" }),
-    )
-    .addOption(option("--reads <count>", "peak reads per second", { ...given, fallback: 0 }))
-    .addOption(option("--writes <count>", "peak writes per second", { ...given, fallback: 0 }))
-    .addOption(
-      option("--survive <count>", "nodes that may fail at once, 0 to 3", {
-        parse: integer(0, 3),
-        fallback: 1,
-      }),
-    )
-    .addOption(
-      option("--memory <size>", "largest memory budget for one node", {
-        parse: size,
-        fallback: 16 * GIB,
-        fallbackText: "16gb",
-      }),
-    )
-    .addOption(option("--measure", "measure on this machine what a call costs, for half a minute"))
-    .action((options: PlanOptions) => (options.running ? showRoom(options) : plan(options)));
+  const command = new Command("plan").description("how many nodes a cache needs, and how large");
+  return withOptions(withConnectionOptions(command), [
+    option("--running", "show the free capacity of the running cluster"),
+    option("--keys <count>", "how many keys, such as 50m", { parse: amount }),
+    option("--value <size>", "average size of a value", { parse: size, fallback: 400, fallbackText: "400b" }),
+    option("--key <size>", "average size of a key", { parse: size, fallback: 32, fallbackText: "32b" }),
+    option("--reads <count>", "peak reads per second", { parse: amount, fallback: 0 }),
+    option("--writes <count>", "peak writes per second", { parse: amount, fallback: 0 }),
+    option("--survive <count>", "nodes that may fail at once, 0 to 3", { parse: integer(0, 3), fallback: 1 }),
+    option("--memory <size>", "largest memory budget for one node", {
+      parse: size,
+      fallback: 16 * GIB,
+      fallbackText: "16gb",
+    }),
+    option("--measure", "measure on this machine what a call costs, for half a minute"),
+  ]).action((options: PlanOptions) => (options.running ? showRoom(options) : plan(options)));
 }
 
 async function showRoom(options: PlanOptions): Promise<void> {
@@ -75,7 +56,7 @@ async function showRoom(options: PlanOptions): Promise<void> {
   );
   if (options.json) printJson(room ?? null);
   else if (room === undefined)
-    printLine("Too little is stored to tell: fill it with some of your data, and ask again.");
+    printLine("The cluster holds too little data for an estimate: load some of your data and try again.");
   else {
     printLine(`${formatCount(room.keys)} keys take ${(100 * room.usedShare).toFixed(0)} % of the memory.`);
     printLine(`There is room for ${formatCount(room.moreKeys)} more like them; then entries are evicted.`);
@@ -85,9 +66,11 @@ async function showRoom(options: PlanOptions): Promise<void> {
 async function plan(options: PlanOptions): Promise<void> {
   const { keys } = options;
   if (keys === undefined)
-    throw new UsageError("Say how many keys there are to be, such as --keys 50m; or --running");
+    throw new UsageError(
+      "Give the expected number of keys, such as --keys 50m, or use --running to inspect a running cluster",
+    );
   if (options.memory > MEMORY_BYTES_MAX)
-    throw new UsageError(`--memory is at most ${formatBytes(MEMORY_BYTES_MAX)}: no node keeps more`);
+    throw new UsageError(`--memory is at most ${formatBytes(MEMORY_BYTES_MAX)}: no node can store more`);
   let costs = costsFor(options.value);
   if (options.measure) {
     const { measureCosts } = await import("../planning/measure-costs.ts");
@@ -104,8 +87,7 @@ async function plan(options: PlanOptions): Promise<void> {
     throw new UsageError(
       "This needs more nodes than a ring can have: raise --memory, or use several clusters",
     );
-  if (options.json) printJson({ ...capacity, costs });
-  else for (const line of linesOf(capacity, options, costs)) printLine(line);
+  printResult(options, { ...capacity, costs }, ...linesOf(capacity, options, costs));
 }
 
 function costsFor(valueBytes: number): CallCosts {
@@ -131,8 +113,8 @@ function linesOf(capacity: Capacity, { survive }: PlanOptions, costs: CallCosts)
   const copies = replicas === 1 ? "1 copy" : `${replicas} copies`;
   const safety =
     survive === 0
-      ? "What a node keeps is gone when it fails"
-      : `${failing} may fail, and the others still do all of it`;
+      ? "A node's data is lost when it fails"
+      : `${failing} may fail, and the others still handle all data and calls`;
   return [
     `${formatCount(nodes)} ${nodes === 1 ? "node" : `nodes, ${REASONS[because]}`}`,
     `${safety}: ${copies} of each key (--replicas ${replicas}).`,

@@ -1,6 +1,5 @@
-// `ringhold set KEY VALUE`: stores a value. VALUE is text unless `--as` says otherwise; `-` reads it from
-// stdin, where bytes that are no text are stored as bytes. When a condition does not hold, nothing is stored
-// and the exit code is 1.
+// `ringhold set KEY VALUE`: stores a value. VALUE is text unless `--as` says otherwise. `-` reads the value
+// from stdin, and stores it as bytes if it is not UTF-8. If an `--if-*` condition fails, the exit code is 1.
 
 import { isUtf8 } from "node:buffer";
 import { buffer } from "node:stream/consumers";
@@ -8,7 +7,7 @@ import type { Command } from "commander";
 import { decodeText } from "../../io/text-file.ts";
 import { withCache } from "../connection.ts";
 import { EXIT, QuietExit, UsageError } from "../failure.ts";
-import { integer, lifetime, option } from "../options.ts";
+import { integer, lifetime, option, withOptions } from "../options.ts";
 import { printJson, printLine, tell } from "../output/output.ts";
 import { parseJson, parseNumber } from "../value-text.ts";
 import { dataCommand, given, type WriteOptions, withWriteMode } from "./data.ts";
@@ -22,42 +21,37 @@ interface SetOptions extends WriteOptions {
   readonly as?: "text" | "json" | "number" | "bytes";
 }
 
-/** Builds `ringhold set`, which stores a value. */
 export function setCommand(): Command {
-  return withWriteMode(dataCommand("set <key> <value>", "store a value; VALUE - reads stdin"))
-    .addOption(
-      option("--ttl <duration>", "let it expire: 30s, 5m, 2h; a bare number is milliseconds", {
-        parse: lifetime,
-      }),
-    )
-    .addOption(option("--pinned", "never evict it"))
-    .addOption(option("--if-absent", "only when the key is absent"))
-    .addOption(option("--if-present", "only when the key is present"))
-    .addOption(
-      option("--if-version <version>", "only when this version is held", {
-        parse: integer(1, Number.MAX_SAFE_INTEGER),
-      }),
-    )
-    .addOption(
-      option("--as <type>", "what VALUE is (default text, and bytes for what is no text on stdin)", {
-        choices: ["text", "json", "number", "bytes"],
-      }),
-    )
-    .action(async (key: string, text: string, options: SetOptions) => {
-      const value = await readValue(text, options.as);
-      await withCache(options, async (cache) => {
-        const { ttl, pinned, ifAbsent, ifPresent, ifVersion, write } = options;
-        const isStored = await cache.set(
-          key,
-          value,
-          given({ ttl, pinned, ifAbsent, ifPresent, ifVersion, write }),
-        );
-        if (options.json) printJson({ key, stored: isStored });
-        else if (isStored) printLine("OK");
-        else tell("not stored: the condition does not hold");
-        if (!isStored) throw new QuietExit(EXIT.failed);
-      });
-    });
+  return withOptions(withWriteMode(dataCommand("set <key> <value>", "store a value; VALUE - reads stdin")), [
+    option("--ttl <duration>", "TTL: 30s, 5m, 2h; a bare number is milliseconds", {
+      parse: lifetime,
+    }),
+    option("--pinned", "never evict the entry"),
+    option("--if-absent", "only when the key is absent"),
+    option("--if-present", "only when the key is present"),
+    option("--if-version <version>", "only when the entry has this version", {
+      parse: integer(1, Number.MAX_SAFE_INTEGER),
+    }),
+    option("--as <type>", "what VALUE is (default text, or bytes if stdin is not UTF-8)", {
+      choices: ["text", "json", "number", "bytes"],
+    }),
+  ]).action(set);
+}
+
+async function set(key: string, text: string, options: SetOptions): Promise<void> {
+  const value = await readValue(text, options.as);
+  await withCache(options, async (cache) => {
+    const { ttl, pinned, ifAbsent, ifPresent, ifVersion, write } = options;
+    const isStored = await cache.set(
+      key,
+      value,
+      given({ ttl, pinned, ifAbsent, ifPresent, ifVersion, write }),
+    );
+    if (options.json) printJson({ key, stored: isStored });
+    else if (isStored) printLine("OK");
+    else tell("not stored: the condition does not hold");
+    if (!isStored) throw new QuietExit(EXIT.failed);
+  });
 }
 
 async function readValue(text: string, type: SetOptions["as"]): Promise<unknown> {
@@ -66,7 +60,7 @@ async function readValue(text: string, type: SetOptions["as"]): Promise<unknown>
   if (type === "bytes" || (type === undefined && !isText)) return new Uint8Array(bytes);
   if (type === undefined || type === "text") {
     if (isText) return bytes.toString("utf8");
-    throw new UsageError("VALUE is no UTF-8 text: --as bytes stores it as it is");
+    throw new UsageError("VALUE is not UTF-8 text: use --as bytes to store it unchanged");
   }
   const decoded = decodeText(bytes);
   return type === "number" ? parseNumber(decoded) : parseJson(decoded);

@@ -6,7 +6,7 @@ import { type ConnectionOptions, withCache } from "../connection.ts";
 import { EXIT } from "../failure.ts";
 import type { ImportPlan, LineOutcome } from "../import-export/entry-import.ts";
 import { ImportSource } from "../import-export/import-source.ts";
-import { integer, option } from "../options.ts";
+import { integer, option, withOptions } from "../options.ts";
 import { note, printJson, printLine, tell } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import { withCleanUp } from "../process/signals.ts";
@@ -17,18 +17,15 @@ const REMARKS_MAX = 20;
 
 type ImportOptions = ConnectionOptions & ImportPlan;
 
-/** Builds `ringhold snapshot import`, which stores entries from JSON Lines. */
 export function importCommand(): Command {
-  return dataCommand("import <file>", "store entries from lines of JSON; - is stdin")
-    .addOption(
-      option("--skip <count>", "skip this many lines, to resume an interrupted import", {
-        parse: integer(0, Number.MAX_SAFE_INTEGER),
-        fallback: 0,
-      }),
-    )
-    .addOption(option("--ttl-unit <unit>", 'the unit of a "ttl" that is a number', { choices: ["s", "ms"] }))
-    .addOption(option("--time-zone <zone>", "the zone of times without one", { choices: ["utc", "local"] }))
-    .action(importFrom);
+  return withOptions(dataCommand("import <file>", "store entries from lines of JSON; - is stdin"), [
+    option("--skip <count>", "skip this many lines, to resume an interrupted import", {
+      parse: integer(0, Number.MAX_SAFE_INTEGER),
+      fallback: 0,
+    }),
+    option("--ttl-unit <unit>", 'the unit of a "ttl" that is a number', { choices: ["s", "ms"] }),
+    option("--time-zone <zone>", "the zone of times without one", { choices: ["utc", "local"] }),
+  ]).action(importFrom);
 }
 
 async function importFrom(file: string, options: ImportOptions): Promise<void> {
@@ -48,13 +45,13 @@ async function importFrom(file: string, options: ImportOptions): Promise<void> {
   report.finish(options.json === true);
 }
 
-/** Counts and reports the outcomes of lines. */
+/** Counts the outcomes of imported lines, and prints progress, warnings and the final summary. */
 class ImportReport {
   readonly #counts = { stored: 0, expired: 0, bad: 0, lock: 0, skipped: 0 };
   readonly #notes = new Set<string>();
   readonly #progress = new Progress();
   readonly #skip: number;
-  /** Every line up to this one is done. */
+  /** Number of the last processed line. All earlier lines have been processed too. */
   #done = 0;
 
   constructor(skip: number) {
@@ -77,7 +74,7 @@ class ImportReport {
   stopped(): void {
     this.#progress.clear();
     const done = Math.max(this.#done, this.#skip);
-    if (done > 0) tell(`stopped near line ${done + 1}: go on with --skip ${done}`);
+    if (done > 0) tell(`stopped near line ${done + 1}: resume with --skip ${done}`);
   }
 
   finish(isJson: boolean): void {

@@ -18,20 +18,20 @@ import { escapeControls } from "../output/terminal-text.ts";
 import { parseJson } from "../value-text.ts";
 import { type ExpiryOptions, expiryOf, isLifetimeField, shown } from "./entry-expiry.ts";
 
-/** A value with more characters of JSON, or more bytes in format 1, is written in format 2 to fit a line. */
+/** Size limit for a value as JSON or V8 serialization. Larger values use msgpack, to fit the line limit. */
 const READABLE_MAX = 32 * 1024 * 1024;
 const CONTENT_NAMES = ["value", "bytes", "packed"] as const;
-/** `found` and `version` are what `ringhold get --json` prints beside an entry. */
+/** Fields that are imported without a warning. `found` and `version` come from `ringhold get --json`. */
 const KNOWN_NAMES: ReadonlySet<string> = new Set([
   ...CONTENT_NAMES,
   ...["key", "packedFormat", "tags", "pinned", "found", "version"],
 ]);
 
-/** The entry that a line describes. */
+/** A cache entry as read from, or written to, one line of an export file. */
 export interface LineEntry {
   readonly key: string;
   readonly value: unknown;
-  /** Milliseconds since 1970; `undefined` for never. */
+  /** Unix time in milliseconds; `undefined` if the entry never expires. */
   readonly expiresAt?: number | undefined;
   readonly tags?: readonly string[] | undefined;
   readonly pinned?: boolean | undefined;
@@ -39,7 +39,7 @@ export interface LineEntry {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** The entry as JSON, without a line end and without any character that a reader could take for one. */
+/** Formats the entry as one line of JSON, escaping every character that could be read as a line break. */
 export function lineOf({ key, value, expiresAt, tags, pinned }: LineEntry): string {
   const until = expiresAt === undefined ? undefined : new Date(expiresAt).toISOString();
   return escapeControls(JSON.stringify({ key, ...contentOf(value), expiresAt: until, tags, pinned }));
@@ -65,7 +65,7 @@ function isPlain(value: unknown): boolean {
   }
 }
 
-/** The cache's format byte, then its bytes of the value. */
+/** Encodes the value as the client does, prefixed with one byte that identifies the value format. */
 function encodedOf(value: unknown): Buffer {
   const { format, bytes } = encodeValue(value, Number.POSITIVE_INFINITY);
   return Buffer.concat([Uint8Array.of(format), bytes]);
@@ -75,19 +75,21 @@ function base64Of({ buffer, byteOffset, length }: Uint8Array): string {
   return Buffer.from(buffer, byteOffset, length).toString("base64");
 }
 
-/** The entry on the line. @throws {Error} saying what is wrong with it */
+/** Parses one line of an import into an entry. @throws {Error} describing why the line is invalid */
 export function parseLine(line: string, options: ExpiryOptions = {}): LineEntry {
   if (line.trimStart().startsWith("["))
-    throw new Error("it is no JSON object: jq -c '.[]' turns a list into one entry on each line");
-  const raw = parseJson(line, "it");
-  if (typeof raw !== "object" || raw === null) throw new Error("it is no JSON object");
+    throw new Error(
+      "the line is a JSON array, not an object: convert the file to one object per line with jq -c '.[]'",
+    );
+  const raw = parseJson(line, "the line");
+  if (typeof raw !== "object" || raw === null) throw new Error("the line is not a JSON object");
   const fields = raw as Fields;
   const { key } = fields;
   const tags = fields.tags ?? undefined;
   const pinned = fields.pinned ?? undefined;
-  if (typeof key !== "string" || key === "") throw new Error('it has no "key" that is a text');
+  if (typeof key !== "string" || key === "") throw new Error('"key" must be a non-empty string');
   if (tags !== undefined && !(Array.isArray(tags) && tags.every((tag) => typeof tag === "string")))
-    throw new Error('"tags" is no list of texts');
+    throw new Error('"tags" must be an array of strings');
   if (pinned !== undefined && typeof pinned !== "boolean")
     throw new Error('"pinned" is neither true nor false');
   const value = valueIn(fields);
@@ -101,15 +103,15 @@ export function parseLine(line: string, options: ExpiryOptions = {}): LineEntry 
 function valueIn(fields: Fields): unknown {
   const [name, second] = CONTENT_NAMES.filter((each) => each in fields);
   if (name === undefined || second !== undefined)
-    throw new Error('it needs one of "value", "bytes" and "packed"');
+    throw new Error('the line must have exactly one of "value", "bytes" and "packed"');
   const content = fields[name];
   if (name === "value") return content;
-  if (typeof content !== "string" || !isBase64(content)) throw new Error(`"${name}" is no base64`);
+  if (typeof content !== "string" || !isBase64(content)) throw new Error(`"${name}" is not valid base64`);
   const bytes = Buffer.from(content, "base64");
   return name === "bytes" ? new Uint8Array(bytes) : unpack(bytes, fields.packedFormat ?? 1);
 }
 
-/** With or without padding, in either alphabet. Node would decode whatever it can of any other text. */
+/** Validates base64 or base64url, with optional padding. `Buffer.from` would silently skip invalid input. */
 function isBase64(text: string): boolean {
   const padding = text.endsWith("==") ? 2 : Number(text.endsWith("="));
   const digits = text.slice(0, text.length - padding);
