@@ -63,10 +63,10 @@ export async function startNode(options: NodeOptions = {}): Promise<EmbeddedNode
   const { tls, secrets } = credentials;
   // Secrets and certificates are read at each connection, because the node may have reloaded its files.
   const secret = secrets.length === 0 ? undefined : () => credentials.secrets as readonly string[];
-  // The node keeps the process alive, not its own client.
   const own = { secret, tls, cluster };
   const hashes = await loadHashes();
   const openDriver = (given: NodeCacheOptions) => {
+    // The node keeps the process alive, not its own client.
     const resolved = resolveClientOptions(server.url, { unref: true, ...given, ...own });
     const clientOptions = {
       ...resolved,
@@ -76,28 +76,31 @@ export async function startNode(options: NodeOptions = {}): Promise<EmbeddedNode
     };
     return new ClientDriver(clientOptions, hashes);
   };
-  const node = new Embedded(server, openDriver);
+  const driver = openDriver({});
+  const node = new Embedded(server, driver, openDriver);
   // A node that cannot reach its own advertised address still serves others; its cache keeps retrying.
-  await node.cacheReady();
+  await driver.ready(CACHE_READY_MS_MAX);
   return node;
 }
 
 /** The node is already serving, so connecting normally takes milliseconds. */
 const CACHE_READY_MS_MAX = 2_000;
 
+type OpenDriver = (options: NodeCacheOptions) => ClientDriver;
+
 class Embedded implements EmbeddedNode {
   readonly #server: RunningServer;
-  readonly #openDriver: (options: NodeCacheOptions) => ClientDriver;
+  readonly #openDriver: OpenDriver;
   readonly #others = new Set<Cache>();
   #driver: ClientDriver;
   #cache: Cache;
   #leaving: Promise<void> | undefined;
   #isOver = false;
 
-  constructor(server: RunningServer, openDriver: (options: NodeCacheOptions) => ClientDriver) {
+  constructor(server: RunningServer, driver: ClientDriver, openDriver: OpenDriver) {
     this.#server = server;
     this.#openDriver = openDriver;
-    this.#driver = openDriver({});
+    this.#driver = driver;
     this.#cache = new Cache(this.#driver);
   }
 
@@ -129,11 +132,6 @@ class Embedded implements EmbeddedNode {
 
   status(): NodeStatus {
     return this.#server.status();
-  }
-
-  /** Resolves to whether the cache connected to the node within {@link CACHE_READY_MS_MAX}. */
-  cacheReady(): Promise<boolean> {
-    return this.#driver.ready(CACHE_READY_MS_MAX);
   }
 
   leave(): Promise<void> {

@@ -45,7 +45,8 @@ const STALL_MS_MIN = 100;
 export class ClientCore implements Machine<ClientInput, ClientEffect> {
   readonly #clientId: number;
   readonly #hashes: Hashes;
-  readonly #view: TopologyView;
+  /** The cluster topology as this client sees it. Callers must not modify it. */
+  readonly view: TopologyView;
   readonly #links: LinkTable;
   readonly #calls: Calls;
   #clusterAheadMs = 0;
@@ -62,14 +63,9 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     const router = new Router(view, links, prng.fork("router"));
     this.#clientId = clientId;
     this.#hashes = hashes;
-    this.#view = view;
+    this.view = view;
     this.#links = links;
     this.#calls = new Calls({ clientId, timing, view, links, router, prng }, now);
-  }
-
-  /** The cluster as this client sees it. Not to be changed. */
-  get view(): TopologyView {
-    return this.#view;
   }
 
   /** Converts local wall time to the cluster's, using the latest heartbeat reply. */
@@ -125,8 +121,8 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
    */
   refusalOf(request: CallRequest, deadlineMs: number, nowMs: number): CacheError | undefined {
     if (!("key" in request) || !this.mayRefuse) return undefined;
-    const owner = this.#view.preferenceList(slotOfKey(request.key))[0];
-    const address = owner === undefined ? undefined : this.#view.member(owner)?.address;
+    const owner = this.view.preferenceList(slotOfKey(request.key))[0];
+    const address = owner === undefined ? undefined : this.view.member(owner)?.address;
     const link = address === undefined ? undefined : this.#links.get(address);
     return link && this.#calls.queues.refusalOf(request, link, { deadlineMs, nowMs });
   }
@@ -180,9 +176,9 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
       this.#resolveMismatch(link, now, out);
     } else if (message.kind === "topology") {
       link.mismatch = undefined;
-      if (this.#view.apply(message)) this.#viewChanged(now, out);
+      if (this.view.apply(message)) this.#viewChanged(now, out);
     } else if (message.kind === "topologyNews") {
-      const outcome = this.#view.applyUpdate(message);
+      const outcome = this.view.applyUpdate(message);
       link.mismatch = outcome === "mismatch" ? { ringId: message.ringId, sinceMs: now.monoMs } : undefined;
       if (outcome === "taken") this.#viewChanged(now, out);
     } else if (message.kind === "overloaded") this.#calls.retryPolicy.overloaded(link, message, now, out);
@@ -195,7 +191,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
   #resolveMismatch(link: NodeLink, now: Now, out: ClientEffect[]): void {
     const { mismatch } = link;
     if (mismatch === undefined) return;
-    if (mismatch.ringId === this.#view.ringId) link.mismatch = undefined;
+    if (mismatch.ringId === this.view.ringId) link.mismatch = undefined;
     else if (now.monoMs - mismatch.sinceMs >= MISMATCH_MS) this.#links.renew(link, now, out);
   }
 
@@ -226,15 +222,12 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
    * nodes.
    */
   #viewChanged(now: Now, out: ClientEffect[]): void {
-    const scored = this.#view.members
+    const scored = this.view.members
       .filter((member) => isInRing(member.ringState))
       .map(({ id, address }) => ({ id, address, score: this.#hashes.hash32(id, this.#clientId >>> 0) }));
     scored.sort((a, b) => a.score - b.score || compareIds(a.id, b.id));
     out.push({ kind: "topology" });
-    this.#links.setMembers(
-      scored.map(({ address }) => address),
-      now,
-      out,
-    );
+    const addresses = scored.map(({ address }) => address);
+    this.#links.setMembers(addresses, now, out);
   }
 }

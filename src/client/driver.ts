@@ -1,6 +1,6 @@
 // The entry point of every call of a client: passes the call through the near cache and load shedding, and
-// starts it in the core. It builds the parts in driver/, which step the core, batch reads, deliver results,
-// make the first connection and close the client.
+// starts it in the core. Also closes the client. The parts in driver/ step the core, batch reads, deliver
+// results and make the first connection.
 
 import { randomInt } from "node:crypto";
 import type { CacheError } from "../base/errors.ts";
@@ -17,28 +17,25 @@ import type { IncrementRequest } from "./api/increments.ts";
 import type { ResolvedClientOptions } from "./api/options.ts";
 import { ClientCore } from "./client-core.ts";
 import type { CallReply, CallRequest, ClientInput, GetOptions } from "./client-machine.ts";
-import { connectError } from "./connections/connect-errors.ts";
 import { Connections, type Dial } from "./connections/connections.ts";
 import { Batches, type ClientGets } from "./driver/batches.ts";
 import { closedError } from "./driver/call-errors.ts";
-import { FirstConnection } from "./driver/first-connection.ts";
+import { connectError, FirstConnection } from "./driver/first-connection.ts";
 import { PendingCalls } from "./driver/pending-calls.ts";
-import { Shutdown } from "./driver/shutdown.ts";
 import { Stepper } from "./driver/stepper.ts";
+import type { Follower } from "./near/follower.ts";
 import type { NearCache } from "./near/near-cache.ts";
 import { startNearCache } from "./near/near-wiring.ts";
 import { SingleWaiter, type Waiter } from "./waiters.ts";
 
-/** How one call is to be made. */
-export interface CallLimits {
-  /** Monotonic. */
+export interface CallLimits extends Pick<Waiter, "isPart" | "isPatient"> {
+  /** The call's deadline on the monotonic clock. */
   readonly deadlineMs: number;
   readonly signal?: AbortSignal | undefined;
-  /** See {@link Waiter.isPart}. @default false */
-  readonly isPart?: boolean;
-  /** See {@link Waiter.isPatient}. @default false */
-  readonly isPatient?: boolean;
 }
+
+/** Represents a multi-part call among the pending calls. It never enters the core, so it gets no result. */
+const MULTI_PART_CALL: Waiter = { settle: () => {} };
 
 /** Runs a client's core in real time, and starts its calls. */
 export class ClientDriver {
@@ -49,12 +46,15 @@ export class ClientDriver {
   readonly near: NearCache | undefined;
   /** Loads and transactions; their requests are parts (`isPart`). */
   readonly inFlight = new InFlight();
+  readonly firstConnection: FirstConnection;
   readonly #connections: Connections;
-  readonly #firstConnection: FirstConnection;
   readonly #calls: PendingCalls;
   readonly #stepper: Stepper;
   readonly #batches: Batches;
-  readonly #shutdown: Shutdown;
+  readonly #scheduler: TickScheduler;
+  readonly #follower: Follower | undefined;
+  readonly #closeTasks: (() => Promise<unknown>)[] = [];
+  #closing: Promise<void> | undefined;
 
   constructor(options: ResolvedClientOptions, hashes: Hashes, dial: Dial = dialLink) {
     const connections = new Connections(options, dial, {
@@ -87,18 +87,18 @@ export class ClientDriver {
         wallMs: this.wallMs,
         call: (...call) => void this.start(...call),
       });
-    const follower = nearParts?.follower;
 
     this.options = options;
     this.hashes = hashes;
     this.core = core;
     this.near = nearParts?.near;
     this.#connections = connections;
-    this.#firstConnection = firstConnection;
+    this.firstConnection = firstConnection;
     this.#calls = calls;
     this.#stepper = stepper;
     this.#batches = batches;
-    this.#shutdown = new Shutdown({ batches, calls, stepper, follower, scheduler, connections });
+    this.#scheduler = scheduler;
+    this.#follower = nearParts?.follower;
   }
 
   /** The cluster's wall time. */
@@ -119,27 +119,7 @@ export class ClientDriver {
 
   /** Starts connecting; see {@link FirstConnection.ready}. */
   ready(timeoutMs: number): Promise<boolean> {
-    return this.#firstConnection.ready(timeoutMs);
-  }
-
-  /** Begins to connect for a lazy client. */
-  connectInBackground(): void {
-    this.#firstConnection.connectInBackground();
-  }
-
-  /** Resolves when a lazy client's first attempt to connect has ended; `undefined` from then on. */
-  get firstAttempt(): Promise<void> | undefined {
-    return this.#firstConnection.attempt;
-  }
-
-  /** ERR_UNAUTHORIZED if this client was refused from the start; see {@link FirstConnection.refusal}. */
-  refusal(): CacheError | undefined {
-    return this.#firstConnection.refusal();
-  }
-
-  /** When the first ring arrived, on the clock of {@link ClientDriver.nowMs}; minus infinity before. */
-  get firstRingMs(): number {
-    return this.#firstConnection.firstRingMs;
+    return this.firstConnection.ready(timeoutMs);
   }
 
   /** Why {@link ClientDriver.ready} was false: names each seed and what it said. */
@@ -156,19 +136,16 @@ export class ClientDriver {
       });
     }
     if (signal.aborted) return Promise.reject(signal.reason);
-    let onAbort: (() => void) | undefined;
+    let onAbort = (): void => {};
     const result = new Promise<CallReply>((resolve, reject) => {
-      const waiter = new SingleWaiter(resolve, reject, limits);
-      const callId = this.start(request, limits.deadlineMs, waiter);
+      const callId = this.start(request, limits.deadlineMs, new SingleWaiter(resolve, reject, limits));
       onAbort = () => {
         this.cancel([callId]);
-        waiter.reject(signal.reason);
+        reject(signal.reason);
       };
       shareSignal(signal).addEventListener("abort", onAbort, { once: true });
     });
-    return result.finally(() => {
-      if (onAbort !== undefined) signal.removeEventListener("abort", onAbort);
-    });
+    return result.finally(() => signal.removeEventListener("abort", onAbort));
   }
 
   /**
@@ -176,7 +153,7 @@ export class ClientDriver {
    * another call does. Its timeout starts then, so that a long task does not use it up.
    */
   batchRead(key: string, get: GetOptions, timeoutMs: number, caller: Waiter): void {
-    if (this.#shutdown.hasBegun) {
+    if (this.isClosed) {
       this.start({ kind: "get", key, ...get }, this.nowMs() + timeoutMs, caller);
       return;
     }
@@ -207,31 +184,28 @@ export class ClientDriver {
   /** As {@link ClientDriver.start} with a deadline `timeoutMs` from now. */
   startWithin(request: CallRequest, timeoutMs: number, caller: Waiter): void {
     this.#batches.flush();
-    if (this.#shutdown.hasBegun || this.#stepper.isStepping) {
+    if (this.isClosed || this.#stepper.isStepping) {
       this.start(request, this.nowMs() + timeoutMs, caller);
       return;
     }
     const waiter = this.near?.calling(request, caller) ?? caller;
     const now = readNow();
     const deadlineMs = now.monoMs + timeoutMs;
-    const refusal =
-      waiter.isPatient === true ? undefined : this.core.refusalOf(request, deadlineMs, now.monoMs);
+    const isPatient = waiter.isPatient === true;
+    const refusal = isPatient ? undefined : this.core.refusalOf(request, deadlineMs, now.monoMs);
     if (refusal !== undefined) {
       this.#calls.refuse(waiter, refusal);
       return;
     }
     const callId = this.#calls.enter(waiter);
-    this.#stepper.run(
-      { kind: "call", callId, request, deadlineMs, isPatient: waiter.isPatient === true },
-      now,
-    );
+    this.#stepper.run({ kind: "call", callId, request, deadlineMs, isPatient }, now);
   }
 
   /** Makes one call on behalf of `waiter`; returns the call's id for {@link ClientDriver.cancel}. */
   start(request: CallRequest, deadlineMs: number, caller: Waiter): number {
     this.#batches.flush();
     const waiter = this.near?.calling(request, caller) ?? caller;
-    if (this.#stepper.isOver || (this.#shutdown.hasBegun && waiter.isPart !== true)) {
+    if (this.#stepper.isOver || (this.isClosed && waiter.isPart !== true)) {
       const isRead = request.kind === "get" || request.kind === "scan" || request.kind === "count";
       this.#calls.refuse(waiter, isRead ? closedError() : closedError("no"));
       return this.#calls.skipId();
@@ -259,21 +233,37 @@ export class ClientDriver {
    * Each part has a deadline, so the wait is bounded. Returns a function to call once, when the call ends.
    */
   hold(): () => void {
-    return this.#calls.hold();
+    const callId = this.#calls.enter(MULTI_PART_CALL);
+    return () => {
+      this.#calls.cancel([callId]);
+      this.#calls.maybeIdle();
+    };
   }
 
   /** The task is run when `close` is called, which waits for it. Its calls are parts (`isPart`). */
   beforeClose(task: () => Promise<unknown>): void {
-    this.#shutdown.addTask(task);
+    this.#closeTasks.push(task);
   }
 
+  /** Becomes true only when `close` returns, so that the calls that `close` itself starts are accepted. */
   get isClosed(): boolean {
-    return this.#shutdown.hasBegun;
+    return this.#closing !== undefined;
   }
 
   /** Lets the calls in flight end, then closes the links. Idempotent: joins a close in progress. */
   close(): Promise<void> {
-    return this.#shutdown.close();
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    this.#batches.flush();
+    await Promise.all(this.#closeTasks.map((task) => task()));
+    if (!this.#calls.isIdle) await this.#calls.untilIdle();
+    this.#stepper.close();
+    this.#follower?.stop();
+    this.#scheduler.stop();
+    await this.#connections.gone();
   }
 
   /** Feeds one input to the core; see {@link Stepper.feed}. */

@@ -49,10 +49,6 @@ export class SingleWaiter implements Waiter {
     if (result instanceof Error) this.#reject(result);
     else this.#resolve(result);
   }
-
-  reject(error: unknown): void {
-    this.#reject(error);
-  }
 }
 
 /** How a client counts and decodes what it reads. */

@@ -24,14 +24,8 @@ export function checkMany(
   if (grants === undefined) return;
   const denied = keys.find((key) => !mayUseKey(grants, commandClass, key));
   if (denied === undefined) return;
-  throw new CacheError(
-    "ERR_FORBIDDEN",
-    `User ${user} may not ${commandClass} ${JSON.stringify(denied)}: nothing was done`,
-    {
-      details: { key: denied },
-      applied: "no",
-    },
-  );
+  const message = `User ${user} may not ${commandClass} ${JSON.stringify(denied)}: nothing was done`;
+  throw new CacheError("ERR_FORBIDDEN", message, { details: { key: denied }, applied: "no" });
 }
 
 /**
@@ -41,7 +35,7 @@ export function checkMany(
  * @throws {CacheError} ERR_FORBIDDEN when no key may be listed at all
  */
 export function listablePrefixes({ user, grants }: Caller, prefix: string): readonly string[] {
-  if (isWithin(grants, prefix) && mayUse(grants, "read")) return [prefix];
   if (!mayUse(grants, "read")) throw new CacheError("ERR_FORBIDDEN", `User ${user} may not list keys`);
+  if (isWithin(grants, prefix)) return [prefix];
   return grants?.prefixes.filter((granted) => granted.startsWith(prefix)) ?? [];
 }

@@ -14,6 +14,7 @@ import {
 import { hasUtf8LengthWithin } from "../../wire/fields.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
 import { READ_FROM, type ReadFrom } from "../client-machine.ts";
+import { amended } from "../driver/call-errors.ts";
 import { isWellFormed } from "../values/check.ts";
 
 /** Options that every call accepts. */
@@ -140,7 +141,8 @@ export interface KeysOptions extends CallOptions {
 
 /** A duration longer than this (8,900 years) is a mistake, and instants must stay safe integers. */
 const TTL_MS_MAX = 2 ** 48;
-const TIMEOUT_MS_MAX = 2 ** 31 - 1;
+/** The longest delay that a Node.js timer accepts. */
+export const TIMER_MS_MAX = 2 ** 31 - 1;
 
 const CALL_NAMES = ["timeout", "signal"] as const;
 const READ_NAMES = [...CALL_NAMES, "read", "readFrom", "near"] as const;
@@ -180,15 +182,10 @@ export function checkKey(key: unknown): asserts key is string {
  */
 export function checkKeys(keys: unknown): readonly string[] {
   if (typeof keys === "string" || !isIterable(keys)) throw invalidArgument("keys", "an array of keys", keys);
-  const list = [...keys];
-  for (const [index, key] of list.entries()) {
-    try {
-      checkKey(key);
-    } catch (error) {
-      throw error instanceof CacheError ? atIndex(error, "keys", index) : error;
-    }
-  }
-  return list as string[];
+  return mapItems("keys", [...keys], (key) => {
+    checkKey(key);
+    return key;
+  });
 }
 
 /**
@@ -202,39 +199,29 @@ export function checkOptions<T extends CallOptions>(options: unknown, names: rea
   }
   for (const name of Object.keys(options)) if (!names.includes(name)) throw unknownOption(name, names);
   const { timeout, signal, read, readFrom, write } = options as ReadOptions & WriteOptions;
-  if (timeout !== undefined && !(typeof timeout === "number" && timeout >= 1 && timeout <= TIMEOUT_MS_MAX)) {
-    throw invalidArgument("timeout", `milliseconds from 1 to ${TIMEOUT_MS_MAX}`, timeout);
+  if (timeout !== undefined && !(typeof timeout === "number" && timeout >= 1 && timeout <= TIMER_MS_MAX)) {
+    throw invalidArgument("timeout", `milliseconds from 1 to ${TIMER_MS_MAX}`, timeout);
   }
   if (signal !== undefined && !isSignal(signal)) throw invalidArgument("signal", "an AbortSignal", signal);
-  if (read !== undefined && !READ_MODES.includes(read)) {
-    throw invalidArgument("read", `one of ${READ_MODES.join(", ")}`, read);
-  }
-  if (readFrom !== undefined && !READ_FROM.includes(readFrom)) {
-    throw invalidArgument("readFrom", `one of ${READ_FROM.join(", ")}`, readFrom);
-  }
-  if (write !== undefined && !WRITE_MODES.includes(write)) {
-    throw invalidArgument("write", `one of ${WRITE_MODES.join(", ")}`, write);
-  }
+  checkOneOf("read", read, READ_MODES);
+  checkOneOf("readFrom", readFrom, READ_FROM);
+  checkOneOf("write", write, WRITE_MODES);
   return options as T;
+}
+
+function checkOneOf(name: string, value: string | undefined, allowed: readonly string[]): void {
+  if (value !== undefined && !allowed.includes(value))
+    throw invalidArgument(name, `one of ${allowed.join(", ")}`, value);
 }
 
 const NO_OPTIONS: CallOptions = Object.freeze({});
 
-/**
- * Returns whole milliseconds, rounded up.
- *
- * @throws {CacheError} ERR_INVALID_ARGUMENT unless `ttl` is a duration above 0
- */
-export function checkTtl(ttl: unknown): number {
-  return checkDuration("ttl", ttl);
-}
-
-/** {@link checkTtl}, with 0 (no expiry on the wire) for `Infinity`. */
+/** Returns a TTL in milliseconds, with 0 (no expiry on the wire) for `Infinity`. */
 export function checkLifetime(ttl: unknown): number {
-  return ttl === Number.POSITIVE_INFINITY ? 0 : checkTtl(ttl);
+  return ttl === Number.POSITIVE_INFINITY ? 0 : checkDuration("ttl", ttl);
 }
 
-/** {@link checkTtl} for a duration of another name. */
+/** Returns a duration in milliseconds, rounded up. Throws ERR_INVALID_ARGUMENT unless it is above 0. */
 export function checkDuration(name: string, ttl: unknown): number {
   const ms = typeof ttl === "string" ? parseDurationMs(ttl) : ttl;
   if (typeof ms === "number" && ms > 0 && ms <= TTL_MS_MAX) return Math.ceil(ms);
@@ -256,10 +243,7 @@ export function checkTtlOptions<T extends CallOptions & { readonly ttl?: Ttl | u
 }
 
 /** @throws {CacheError} ERR_INVALID_ARGUMENT when conditions have the wrong type or exclude each other */
-export function checkCondition(options: SetOptions): {
-  readonly condition: Condition;
-  readonly ifVersion: number;
-} {
+export function checkCondition(options: SetOptions): { condition: Condition; ifVersion: number } {
   const { keepTtl, ifAbsent, ifPresent, ifVersion } = options;
   for (const [name, value] of Object.entries({ keepTtl, ifAbsent, ifPresent })) {
     if (value !== undefined && typeof value !== "boolean")
@@ -273,11 +257,8 @@ export function checkCondition(options: SetOptions): {
   if (ifPresent === true) conditions.push("present");
   if (ifVersion !== undefined) conditions.push("version");
   if (conditions.length > 1) {
-    throw invalidArgument(
-      "options",
-      "at most one of ifAbsent, ifPresent and ifVersion",
-      conditions.join(" and "),
-    );
+    const received = conditions.join(" and ");
+    throw invalidArgument("options", "at most one of ifAbsent, ifPresent and ifVersion", received);
   }
   return { condition: conditions[0] ?? "none", ifVersion: ifVersion ?? 0 };
 }
@@ -312,14 +293,7 @@ export function checkEntries(entries: unknown): readonly ManyEntry[] {
   if (typeof entries !== "object" || entries === null) {
     throw invalidArgument("entries", "pairs of key and value, a Map, or an object", entries);
   }
-  const list = isIterable(entries) ? [...entries] : Object.entries(entries);
-  return list.map((entry, index) => {
-    try {
-      return checkEntry(entry);
-    } catch (error) {
-      throw error instanceof CacheError ? atIndex(error, "entries", index) : error;
-    }
-  });
+  return mapItems("entries", isIterable(entries) ? [...entries] : Object.entries(entries), checkEntry);
 }
 
 function checkEntry(entry: unknown): ManyEntry {
@@ -342,12 +316,15 @@ function checkEntry(entry: unknown): ManyEntry {
 
 const ENTRY_NAMES = ["key", "value", "ttl"];
 
-/** Adds to an error which item of a list it is about. */
-export function atIndex(error: CacheError, list: string, index: number): CacheError {
-  return new CacheError(error.code, `${error.message} (${list}[${index}])`, {
-    details: { ...error.details, index },
-    ...(error.applied === undefined ? {} : { applied: error.applied }),
-    cause: error.cause,
+/** Like `items.map`, but adds the list's name and the item's index to a `CacheError` that `map` throws. */
+export function mapItems<T, R>(name: string, items: readonly T[], map: (item: T, index: number) => R): R[] {
+  return items.map((item, index) => {
+    try {
+      return map(item, index);
+    } catch (error) {
+      if (!(error instanceof CacheError)) throw error;
+      throw amended(error, { message: `${error.message} (${name}[${index}])`, details: { index } });
+    }
   });
 }
 
@@ -361,12 +338,15 @@ export function invalidArgument(argument: string, expected: string, received: un
 }
 
 function unknownOption(name: string, names: readonly string[]): CacheError {
+  const details = { argument: name.slice(0, 100) };
+  return new CacheError("ERR_INVALID_ARGUMENT", unknownOptionText(name, names), { details, applied: "no" });
+}
+
+/** The error message for an unknown option: suggests the nearest known name, or lists all of them. */
+export function unknownOptionText(name: string, names: readonly string[]): string {
   const nearest = nearestName(name, names);
   const hint = nearest === undefined ? `known are ${names.join(", ")}` : `did you mean ${nearest}?`;
-  return new CacheError("ERR_INVALID_ARGUMENT", `Unknown option ${name.slice(0, 100)}: ${hint}`, {
-    details: { argument: name.slice(0, 100) },
-    applied: "no",
-  });
+  return `Unknown option ${name.slice(0, 100)}: ${hint}`;
 }
 
 /** Describes a value briefly: arguments may be large or sensitive. */

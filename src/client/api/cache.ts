@@ -1,8 +1,7 @@
 // The public `Cache` API. Each method validates its arguments, makes one or more calls through the driver,
 // and decodes the replies. Routing, failover and deadlines are in `client-core.ts`.
 
-import type { Applied } from "../../base/errors.ts";
-import { CacheError } from "../../base/errors.ts";
+import { type Applied, CacheError } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
 import { isInRing, type Liveness, type RingState } from "../../core/messages/members.ts";
@@ -19,7 +18,7 @@ import { clearAll, readMany, writeMany } from "../bulk/many.ts";
 import { scanKeys, sweepSlots } from "../bulk/sweep.ts";
 import type { CallReply, CallRequest, GetOptions } from "../client-machine.ts";
 import type { Dial } from "../connections/connections.ts";
-import { closedError, withApplied } from "../driver/call-errors.ts";
+import { amended, closedError } from "../driver/call-errors.ts";
 import { type CallLimits, ClientDriver } from "../driver.ts";
 import { counterMetadata, encodeKept } from "../load/encode.ts";
 import type { CacheStats } from "../load/load-stats.ts";
@@ -42,7 +41,6 @@ import {
 } from "../waiters.ts";
 import { type Caller, checkMany, listablePrefixes } from "./access.ts";
 import {
-  atIndex,
   type CallOptions,
   checkCondition,
   checkEntries,
@@ -62,6 +60,7 @@ import {
   type KeysOptions,
   type LockOptions,
   type ManyEntry,
+  mapItems,
   OPTION_NAMES,
   type ReadOptions,
   type SetManyOptions,
@@ -69,9 +68,9 @@ import {
   type Ttl,
   type WriteOptions,
 } from "./arguments.ts";
+import { CallerQueues } from "./caller-queues.ts";
 import { traceCalls } from "./diagnostics.ts";
 import { invalidate } from "./invalidate.ts";
-import { KeyQueues } from "./key-queues.ts";
 import { type CacheOptions, type ConnectTarget, resolveClientOptions } from "./options.ts";
 import { deleteOf, type ReadThenWritePorts, setKeepingTtl, take } from "./read-then-write.ts";
 
@@ -100,7 +99,7 @@ interface View {
 interface Shared {
   readonly source: ReadThrough;
   readonly locks: Locks;
-  readonly transactions: KeyQueues;
+  readonly transactions: CallerQueues;
 }
 
 /** A value with its metadata. */
@@ -180,7 +179,7 @@ export async function connect(target: string | ConnectTarget, options: CacheOpti
 export async function connectWith(target: unknown, options: unknown = {}, dial?: Dial): Promise<Cache> {
   const resolved = resolveClientOptions(target, options);
   const driver = new ClientDriver(resolved, await loadHashes(), dial);
-  if (resolved.isLazy) driver.connectInBackground();
+  if (resolved.isLazy) driver.firstConnection.connectInBackground();
   if (resolved.isLazy || (await driver.ready(resolved.connectTimeoutMs))) return new Cache(driver);
   const error = driver.connectError();
   await driver.close();
@@ -227,11 +226,10 @@ export class Cache {
     this.#driver = driver;
     this.#prefix = view?.prefix ?? "";
     this.#keep = view?.keep ?? driver.options.keep;
-
     this.#shared = view?.shared ?? {
       source: new ReadThrough(driver),
       locks: new Locks(driver),
-      transactions: new KeyQueues(),
+      transactions: new CallerQueues(),
     };
     this.#source = this.#shared.source;
     this.#plainGet = this.#getOptions("value", {});
@@ -596,7 +594,7 @@ export class Cache {
     const list = this.#namesOf(keys);
     const given = checkOptions<ReadOptions>(options, OPTION_NAMES.read);
     if (this.#driver.isClosed) await this.#refuse();
-    if (this.#driver.firstAttempt !== undefined) await this.#awaitFirstAttempt(given);
+    if (this.#driver.firstConnection.attempt !== undefined) await this.#awaitFirstAttempt(given);
     checkMany(this.#caller(), "read", list);
     if (this.#isUnconnected()) return list.map(() => undefined);
     const get = this.#getOptions("value", given);
@@ -631,15 +629,11 @@ export class Cache {
     checkMany(this.#caller(), "write", names);
     // Send only the last value of a duplicate key: two writes could be reordered.
     const requests = new Map<string, CallRequest>();
-    for (const [index, { value, ttl }] of list.entries()) {
+    mapItems("entries", list, ({ value, ttl }, index) => {
       const name = names[index]!;
-      try {
-        const change = this.#unconditional(value, resolveKeep({ ttl }, keep));
-        requests.set(name, this.#writeRequest(name, change, given));
-      } catch (error) {
-        throw error instanceof CacheError ? atIndex(error, "entries", index) : error;
-      }
-    }
+      const change = this.#unconditional(value, resolveKeep({ ttl }, keep));
+      requests.set(name, this.#writeRequest(name, change, given));
+    });
     await writeMany(this.#driver, [...requests.values()], this.#manyLimits(given));
   }
 
@@ -817,11 +811,11 @@ export class Cache {
   ): void {
     const name = this.#nameOf(key);
     const given = checkOptions<ReadOptions>(options, OPTION_NAMES.read);
-    if (this.#driver.firstAttempt !== undefined && !this.#driver.isClosed) {
+    if (this.#driver.firstConnection.attempt !== undefined && !this.#driver.isClosed) {
       const startMs = this.#driver.nowMs();
       const read = (): void => {
         const timeout = Math.max(1, this.#timeoutOf(given) - (this.#driver.nowMs() - startMs));
-        if (this.#driver.firstAttempt !== undefined) waiter.settle(NOT_FOUND);
+        if (this.#driver.firstConnection.attempt !== undefined) waiter.settle(NOT_FOUND);
         else this.#startRead(key, want, { ...given, timeout }, waiter, reject);
       };
       this.#awaitFirstAttempt(given).then(read).catch(reject);
@@ -892,8 +886,8 @@ export class Cache {
   async #awaitFirstAttempt(given: CallOptions): Promise<void> {
     const ended = new AbortController();
     const timeout = sleep(this.#timeoutOf(given), ended.signal);
-    await unlessAborted(Promise.race([this.#driver.firstAttempt, timeout]), given.signal).finally(() =>
-      ended.abort(),
+    await unlessAborted(Promise.race([this.#driver.firstConnection.attempt, timeout]), given.signal).finally(
+      () => ended.abort(),
     );
   }
 
@@ -905,13 +899,13 @@ export class Cache {
   #isUnconnected(applied?: Applied): boolean {
     const { options, core, isClosed } = this.#driver;
     if (!options.isLazy || core.view.ring !== undefined || isClosed) return false;
-    const refusal = this.#driver.refusal();
-    if (refusal !== undefined) throw withApplied(refusal, applied);
+    const refusal = this.#driver.firstConnection.refusal();
+    if (refusal !== undefined) throw amended(refusal, { applied });
     return true;
   }
 
   #writeRequest<C extends Change>(key: string, change: C, given: WriteOptions) {
-    if (this.#driver.firstAttempt === undefined && this.#isUnconnected("no")) {
+    if (this.#driver.firstConnection.attempt === undefined && this.#isUnconnected("no")) {
       const message = "No node of the cluster has been reached yet";
       throw new CacheError("ERR_UNREACHABLE", message, { applied: "no" });
     }

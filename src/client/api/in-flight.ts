@@ -1,7 +1,7 @@
 // Tracks multi-step work that `close` waits for: loads, background refreshes and transactions. This work runs
 // application code, which may hang, so the wait is bounded.
 
-import { clearTimeout, setTimeout } from "../../io/timers.ts";
+import { sleep } from "../../io/timers.ts";
 
 /** Long enough for a slow query, and well within the ten seconds that a container has to stop. */
 const DRAIN_MS_MAX = 5_000;
@@ -28,11 +28,8 @@ export class InFlight {
   /** Resolves when no work is left, or after five seconds. */
   async drain(): Promise<void> {
     if (this.#count === 0) return;
-    let timer: NodeJS.Timeout | undefined;
-    await new Promise<void>((resolve) => {
-      this.#onIdle = resolve;
-      timer = setTimeout(resolve, DRAIN_MS_MAX);
-    });
-    clearTimeout(timer);
+    const idle = new AbortController();
+    this.#onIdle = () => idle.abort();
+    await sleep(DRAIN_MS_MAX, idle.signal);
   }
 }

@@ -4,7 +4,6 @@
 import { types } from "node:util";
 import { parseSeeds, SEEDS_MAX, splitLogin } from "../../base/address.ts";
 import { CacheError, invalidOption } from "../../base/errors.ts";
-import { nearestName } from "../../base/suggest.ts";
 import { parseBytes, parseDurationMs } from "../../base/units.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../../core/messages/values.ts";
 import type { TlsOptions } from "../../io/link.ts";
@@ -15,7 +14,7 @@ import { type KeepPlan, NO_KEEP, resolveKeep } from "../load/options.ts";
 import type { NearOptions } from "../near/near-cache.ts";
 import { decodeWithBuffers } from "../values/buffers.ts";
 import { type Decode, decodeValue } from "../values/values.ts";
-import type { KeepOptions, Ttl } from "./arguments.ts";
+import { type KeepOptions, TIMER_MS_MAX, type Ttl, unknownOptionText } from "./arguments.ts";
 
 /** Options of {@link connect}. All have defaults. */
 export interface CacheOptions extends KeepOptions {
@@ -117,7 +116,6 @@ export interface ResolvedClientOptions {
 const TIMEOUT_MS_DEFAULT = 1_000;
 /** Longer than a call's: nodes that start together with their clients take a moment. */
 const CONNECT_TIMEOUT_MS_DEFAULT = 3_000;
-const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 /** Every option's name; the mapped type makes a forgotten one an error of the compiler. */
 const OPTION_NAMES = Object.keys({
@@ -157,7 +155,8 @@ export function resolveClientOptions(target: unknown, options: unknown = {}): Re
   if (login !== undefined && (given.user !== undefined || given.secret !== undefined)) {
     throw invalidOption("seeds", "without user and secret when they are options", "an address with @");
   }
-  const user = resolveUser(login?.user ?? given.user);
+  const givenUser = login?.user ?? given.user;
+  const user = givenUser === undefined ? "" : identifier("user", givenUser);
   const secrets = resolveSecret(login?.secret ?? given.secret);
   if (user !== "" && secrets === NO_SECRETS) throw invalidOption("secret", "given with user", undefined);
   const timeoutMs = milliseconds("timeout", given.timeout ?? TIMEOUT_MS_DEFAULT);
@@ -173,7 +172,7 @@ export function resolveClientOptions(target: unknown, options: unknown = {}): Re
     write: oneOf("write", given.write, WRITE_MODES),
     read: oneOf("read", given.read, READ_MODES),
     readFrom: oneOf("readFrom", given.readFrom, READ_FROM) ?? "first",
-    cluster: resolveCluster(given.cluster ?? "ringhold"),
+    cluster: identifier("cluster", given.cluster ?? "ringhold"),
     isUnref: boolean("unref", given.unref ?? false),
     isLazy: boolean("lazy", given.lazy ?? false),
     decode: boolean("buffers", given.buffers ?? false) ? decodeWithBuffers : decodeValue,
@@ -213,18 +212,16 @@ function resolveDefaults({ ttl, staleFor, tags, pinned }: Record<string, unknown
   }
 }
 
-interface Seeds {
-  readonly seeds: readonly string[];
-  readonly isTls: boolean;
-  readonly login: Login | undefined;
-}
-
 interface Login {
   readonly user: string;
   readonly secret: string;
 }
 
-function resolveSeeds(input: unknown): Seeds {
+function resolveSeeds(input: unknown): {
+  seeds: readonly string[];
+  isTls: boolean;
+  login: Login | undefined;
+} {
   const list = typeof input === "string" ? [input] : input;
   const isList = Array.isArray(list) && list.every((part) => typeof part === "string");
   if (!isList || list.length === 0) {
@@ -247,10 +244,7 @@ function resolveSeeds(input: unknown): Seeds {
  * Extracts `user:secret@` from a single URL; both parts may be percent-encoded. Any other address with an @
  * is rejected without being shown, because it may contain a secret.
  */
-function withoutLogin(texts: readonly string[]): {
-  readonly texts: readonly string[];
-  readonly login: Login | undefined;
-} {
+function withoutLogin(texts: readonly string[]): { texts: readonly string[]; login: Login | undefined } {
   if (!texts.some((text) => text.includes("@"))) return { texts, login: undefined };
   const parts = texts.length === 1 ? splitLogin(texts[0]!) : undefined;
   try {
@@ -260,12 +254,6 @@ function withoutLogin(texts: readonly string[]): {
   } catch {
     throw invalidOption("seeds", "a URL with at most one user:secret@, percent-encoded", "an address with @");
   }
-}
-
-function resolveUser(value: unknown): string {
-  if (value === undefined) return "";
-  if (typeof value === "string" && /^[A-Za-z0-9._-]{1,64}$/.test(value)) return value;
-  throw invalidOption("user", "1 to 64 characters of A-Z a-z 0-9 . _ -", value);
 }
 
 const NO_SECRETS = (): SecretRing => [];
@@ -303,25 +291,20 @@ function resolveTls(value: unknown, isTlsUrl: boolean): TlsOptions | undefined {
   }
   const { cert, key } = value as TlsOptions;
   if ((cert === undefined) !== (key === undefined)) {
-    throw new CacheError(
-      "ERR_INVALID_OPTION",
-      "Options tls.cert and tls.key go together: give both or none",
-      {
-        details: { option: "tls" },
-      },
-    );
+    const message = "Options tls.cert and tls.key go together: give both or none";
+    throw new CacheError("ERR_INVALID_OPTION", message, { details: { option: "tls" } });
   }
   return value as TlsOptions;
 }
 
-function resolveCluster(value: unknown): string {
+function identifier(name: string, value: unknown): string {
   if (typeof value === "string" && /^[A-Za-z0-9._-]{1,64}$/.test(value)) return value;
-  throw invalidOption("cluster", "1 to 64 characters of A-Z a-z 0-9 . _ -", value);
+  throw invalidOption(name, "1 to 64 characters of A-Z a-z 0-9 . _ -", value);
 }
 
 function milliseconds(name: string, value: unknown): number {
-  if (typeof value === "number" && value >= 1 && value <= TIMEOUT_MS_MAX) return value;
-  throw invalidOption(name, `milliseconds from 1 to ${TIMEOUT_MS_MAX}`, value);
+  if (typeof value === "number" && value >= 1 && value <= TIMER_MS_MAX) return value;
+  throw invalidOption(name, `milliseconds from 1 to ${TIMER_MS_MAX}`, value);
 }
 
 function boolean(name: string, value: unknown): boolean {
@@ -335,11 +318,8 @@ function oneOf<T extends string>(name: string, value: unknown, allowed: readonly
 }
 
 function unknownOption(name: string): CacheError {
-  const nearest = nearestName(name, OPTION_NAMES);
-  const hint = nearest === undefined ? `known are ${OPTION_NAMES.join(", ")}` : `did you mean ${nearest}?`;
-  return new CacheError("ERR_INVALID_OPTION", `Unknown option ${name.slice(0, 100)}: ${hint}`, {
-    details: { option: name.slice(0, 100) },
-  });
+  const details = { option: name.slice(0, 100) };
+  return new CacheError("ERR_INVALID_OPTION", unknownOptionText(name, OPTION_NAMES), { details });
 }
 
 function isRecord(value: unknown): value is Record<string, unknown> {

@@ -7,6 +7,7 @@ import type { GetReply } from "../../core/messages/replies.ts";
 import type { Change, ReadMode } from "../../core/messages/values.ts";
 import { freshUntil, hasMetadata, staleMsOf } from "../../core/metadata.ts";
 import { sleep } from "../../io/timers.ts";
+import { amended } from "../driver/call-errors.ts";
 
 /**
  * Rounds without backoff. More conflicts mean that the key is contended and other callers are retrying too.
@@ -81,7 +82,5 @@ function over(held: GetReply, { value, format }: Set): Put {
 
 /** Rethrows the error of the preliminary read with `applied: "no"`. */
 function nothingWritten(error: unknown): never {
-  if (!(error instanceof CacheError)) throw error;
-  const { code, message, details, cause } = error;
-  throw new CacheError(code, message, { details, cause, applied: "no" });
+  throw error instanceof CacheError ? amended(error, { applied: "no" }) : error;
 }

@@ -40,11 +40,8 @@ export function callMany(
     for (const [index, waiter] of waiters.entries())
       waiter.callId = driver.start(requests[from + index]!, deadlineMs, waiter);
   };
-  return runMany(
-    driver,
-    { count: requests.length, start, window, sliceMin: 1, isAllOrNothing: false },
-    limits,
-  );
+  const plan = { count: requests.length, start, window, sliceMin: 1, isAllOrNothing: false };
+  return runMany(driver, plan, limits);
 }
 
 /**
@@ -62,11 +59,8 @@ export function getMany(
     const callId = driver.startGets({ keys: slice, get, deadlineMs }, waiters);
     for (const [index, waiter] of waiters.entries()) waiter.callId = callId + index;
   };
-  return runMany(
-    driver,
-    { count: keys.length, start, window: WINDOW, sliceMin: WINDOW / 2, isAllOrNothing: true },
-    limits,
-  );
+  const plan = { count: keys.length, start, window: WINDOW, sliceMin: WINDOW / 2, isAllOrNothing: true };
+  return runMany(driver, plan, limits);
 }
 
 /** How to run the parts of a bulk call. */

@@ -1,10 +1,10 @@
 // The bulk operations of the cache, and the errors that summarise their partial failures.
 
-import { type Applied, CacheError } from "../../base/errors.ts";
+import { CacheError } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { CallReply, CallRequest, GetOptions } from "../client-machine.ts";
+import { amended } from "../driver/call-errors.ts";
 import type { ClientDriver } from "../driver.ts";
-import type { CallResult } from "../waiters.ts";
 import { callMany, getMany, type ManyLimits } from "./bulk-window.ts";
 import { allSlots } from "./slot-walk.ts";
 
@@ -27,7 +27,7 @@ export async function readMany(
   } catch (error) {
     if (!isOutOfTime(error) || keys.length === 1) throw error;
     const text = `Not all of ${keys.length} keys were read ${timeOf(limits)}; the first failure: ${error.message}`;
-    throw new CacheError(error.code, text, { details: error.details, cause: error.cause });
+    throw amended(error, { message: text });
   }
 }
 
@@ -44,13 +44,13 @@ export async function writeMany(
   const results = await callMany(driver, requests, limits);
   const errors = results.filter((result) => result instanceof CacheError);
   const [first] = errors;
-  if (first === undefined) return results.filter(isReply);
+  if (first === undefined) return results as readonly CallReply[];
   const isCertain = errors.length === results.length && errors.every(({ applied }) => applied === "no");
   const [failed, total] = [errors.length, results.length];
   const problem = isOutOfTime(first) ? `were not acknowledged ${timeOf(limits)}` : "failed";
   const message =
     total === 1 ? first.message : `${failed} of ${total} writes ${problem}; the first: ${first.message}`;
-  throw withApplied(first, isCertain ? "no" : "maybe", { failed, total }, message);
+  throw amended(first, { message, applied: isCertain ? "no" : "maybe", details: { failed, total } });
 }
 
 /**
@@ -69,30 +69,12 @@ export async function clearAll(driver: ClientDriver, limits: ManyLimits): Promis
   if (first === undefined) return;
   const slotsCleared = (results.length - errors.length) * CLEARED_TOGETHER;
   const isCertain = slotsCleared === 0 && errors.every(({ applied }) => applied === "no");
-  throw withApplied(first, isCertain ? "no" : "maybe", { slotsCleared });
-}
-
-/** The same error with the `applied` and details of the whole bulk call. */
-function withApplied(
-  error: CacheError,
-  applied: Applied,
-  details: Record<string, unknown>,
-  message = error.message,
-): CacheError {
-  return new CacheError(error.code, message, {
-    details: { ...error.details, ...details },
-    applied,
-    cause: error.cause,
-  });
+  throw amended(first, { applied: isCertain ? "no" : "maybe", details: { slotsCleared } });
 }
 
 /** Describes the timeout of the whole call, which the caller knows, not the shorter one of a late part. */
 function timeOf({ timeoutMs, isExact }: ManyLimits): string {
   return isExact ? `within ${timeoutMs} ms` : `in time: no progress for ${timeoutMs} ms`;
-}
-
-function isReply(result: CallResult): result is CallReply {
-  return !(result instanceof Error);
 }
 
 function isOutOfTime(error: unknown): error is CacheError {

@@ -51,10 +51,8 @@ export class SlotWalk {
 
   constructor(routing: SlotRouting) {
     this.#routing = routing;
-    this.#batches = planSlots(routing, allSlots(), this.#avoided).map((batch) => ({
-      ...batch,
-      isAlone: true,
-    }));
+    const batches = planSlots(routing, allSlots(), this.#avoided);
+    this.#batches = batches.map((batch) => ({ ...batch, isAlone: true }));
   }
 
   /** What is to be asked next; `undefined` at the end. */
@@ -108,12 +106,8 @@ export class SlotWalk {
   #choose(slot: Slot): string {
     const chosen = this.#chosen.get(slot) ?? new Set();
     this.#chosen.set(slot, chosen);
-    const address = chooseAddress(
-      this.#routing,
-      this.#routing.view.preferenceList(slot),
-      this.#avoided,
-      chosen,
-    );
+    const replicas = this.#routing.view.preferenceList(slot);
+    const address = chooseAddress(this.#routing, replicas, this.#avoided, chosen);
     chosen.add(address);
     return address;
   }

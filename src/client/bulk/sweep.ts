@@ -57,22 +57,14 @@ async function sweepInRounds(...[driver, limits, ask]: Parameters<typeof sweepSl
         failed.push(...batch.slots);
       }
     });
-    await allSettledOrFirstError(tries);
+    // Wait for all requests before throwing, so that none is left running.
+    for (const result of await Promise.allSettled(tries))
+      if (result.status === "rejected") throw result.reason;
     if (failed.length === 0) return;
     if (driver.nowMs() + ROUND_PAUSE_MS >= limits.deadlineMs) throw withAllAddresses(driver, problem);
     await sleep(ROUND_PAUSE_MS);
     limits.signal?.throwIfAborted();
     left = failed.sort((a, b) => a - b);
-  }
-}
-
-/**
- * Waits for all, so that nothing is left running behind a rejection, then throws the first error if there was
- * one.
- */
-async function allSettledOrFirstError(tries: readonly Promise<void>[]): Promise<void> {
-  for (const result of await Promise.allSettled(tries)) {
-    if (result.status === "rejected") throw result.reason;
   }
 }
 
@@ -87,10 +79,8 @@ function withAllAddresses({ core }: ClientDriver, error: unknown): unknown {
   const isUnreachable = error instanceof CacheError && error.code === "ERR_UNREACHABLE";
   if (!isUnreachable || core.connected.length > 0) return error;
   const { failures } = core;
-  const details = { ...error.details, failures };
-  return new CacheError("ERR_UNREACHABLE", `No node could be reached (${describeFailures(failures)})`, {
-    details,
-  });
+  const message = `No node could be reached (${describeFailures(failures)})`;
+  return new CacheError("ERR_UNREACHABLE", message, { details: { ...error.details, failures } });
 }
 
 /** How `scanKeys` asks. */
@@ -102,17 +92,15 @@ export interface ScanOptions {
 }
 
 /** All keys, a page at a time, in no particular order. A key that is there throughout is yielded once. */
-export async function* scanKeys(
-  driver: ClientDriver,
-  options: ScanOptions,
-): AsyncGenerator<readonly string[]> {
-  const firstMs = driver.nowMs() + options.timeoutMs;
-  await firstRing(driver, { deadlineMs: firstMs, signal: options.signal });
-  await allLinks(driver, { deadlineMs: firstMs, signal: options.signal });
-  let deadlineMs = driver.nowMs() + options.timeoutMs;
+export async function* scanKeys(driver: ClientDriver, options: ScanOptions): AsyncGenerator<string[]> {
+  const { timeoutMs, signal } = options;
+  const setupLimits = { deadlineMs: driver.nowMs() + timeoutMs, signal };
+  await firstRing(driver, setupLimits);
+  await allLinks(driver, setupLimits);
+  let deadlineMs = driver.nowMs() + timeoutMs;
   const walk = new SlotWalk(driver.core);
   for (let question = walk.question; question !== undefined; question = walk.question) {
-    await reachAny(driver, { deadlineMs, signal: options.signal });
+    await reachAny(driver, { deadlineMs, signal });
     try {
       checkConnected(driver, question);
       const page = await scanPage(driver, question, { deadlineMs, options });
@@ -120,7 +108,7 @@ export async function* scanKeys(
       walk.answered(page);
       if (keys.length > 0) yield keys;
       // Restart the timeout: the consumer may have been slow.
-      deadlineMs = driver.nowMs() + options.timeoutMs;
+      deadlineMs = driver.nowMs() + timeoutMs;
     } catch (error) {
       const isOutOfTime = driver.nowMs() + ROUND_PAUSE_MS >= deadlineMs;
       if (!isRetryableElsewhere(error) || isOutOfTime) throw withAllAddresses(driver, error);
@@ -160,7 +148,7 @@ async function allLinks(driver: ClientDriver, { deadlineMs, signal }: CallLimits
   const { core } = driver;
   const isMissing = core.reachAll(driver.nowMs());
   if (isMissing) driver.feed({ kind: "tick" });
-  let sinceMs = isMissing ? driver.nowMs() : driver.firstRingMs;
+  let sinceMs = isMissing ? driver.nowMs() : driver.firstConnection.firstRingMs;
   let count = core.connected.length;
   while (core.isOpening && driver.nowMs() < Math.min(deadlineMs, sinceMs + OPENING_MS_MAX)) {
     await sleep(LOOK_MS);
@@ -188,12 +176,7 @@ async function scanPage(
     { kind: "scan", target: address, slots, after, isAlone, prefix: options.prefix, limit: SCAN_KEYS_MAX },
     { deadlineMs, signal: options.signal },
   );
-  const isProgress =
-    reply.kind === "scanned" &&
-    reply.slotsDone <= slots.length &&
-    (reply.slotsDone > 0 || reply.after > after);
-  if (reply.kind !== "scanned" || !isProgress) {
-    throw new CacheError("ERR_PROTOCOL", `${address} made no progress in a scan`);
-  }
-  return reply;
+  const isPage = reply.kind === "scanned" && reply.slotsDone <= slots.length;
+  if (isPage && (reply.slotsDone > 0 || reply.after > after)) return reply;
+  throw new CacheError("ERR_PROTOCOL", `${address} made no progress in a scan`);
 }

@@ -11,7 +11,7 @@ import type { ClientReply } from "../../core/messages/replies.ts";
 import type { ClientRequest } from "../../core/messages/requests.ts";
 import { clientIdentity, type DialOptions, type Link, type LinkHandlers } from "../../io/link.ts";
 import type { SecretRing } from "../../io/proofs.ts";
-import { clearTimeout, queueMicrotask, setTimeout } from "../../io/timers.ts";
+import { queueMicrotask, sleep } from "../../io/timers.ts";
 import { resolveLinkLimits, VALUE_BYTES_MAX_DEFAULT } from "../../wire/limits.ts";
 import type { ResolvedClientOptions } from "../api/options.ts";
 import type { ClientInput } from "../client-machine.ts";
@@ -122,12 +122,9 @@ export class Connections {
   /** Waits for gracefully dropped links to close, and terminates those that take too long. */
   async gone(): Promise<void> {
     if (this.#leaving.size === 0) return;
-    let timer: NodeJS.Timeout | undefined;
-    await new Promise<void>((resolve) => {
-      this.#onGone = resolve;
-      timer = setTimeout(resolve, CLOSE_MS_MAX);
-    });
-    clearTimeout(timer);
+    const gone = new AbortController();
+    this.#onGone = () => gone.abort();
+    await sleep(CLOSE_MS_MAX, gone.signal);
     for (const link of this.#leaving) link.terminate("closed");
   }
 
@@ -195,10 +192,7 @@ export class Connections {
     if (!("id" in message) || typeof message.id !== "number") return;
     const failure = { kind: "failed", id: message.id, applied: "no", elsewhere: false } as const;
     const text = `The request is larger than a frame may be (${reason})`;
-    this.#ports.feed({
-      kind: "message",
-      address,
-      message: { ...failure, code: "ERR_TOO_LARGE", message: text },
-    });
+    const reply = { ...failure, code: "ERR_TOO_LARGE", message: text } as const;
+    this.#ports.feed({ kind: "message", address, message: reply });
   }
 }

@@ -47,51 +47,28 @@ export class ClockOffset {
   }
 }
 
-/**
- * A node's tail latency, roughly p99: rises by a quarter of the difference and falls by a hundredth. A
- * timed-out attempt counts as a sample of the time waited, so a node that has become slow gets more time.
- */
-export class SlowLatency {
-  #ms: number;
+/** An exponential moving average with separate weights for samples above and below the current value. */
+export class SkewedAverage {
+  value: number;
+  readonly #riseWeight: number;
+  readonly #fallWeight: number;
 
-  constructor(startMs: number) {
-    this.#ms = startMs;
+  constructor({ start, rise, fall }: Record<"start" | "rise" | "fall", number>) {
+    this.value = start;
+    this.#riseWeight = rise;
+    this.#fallWeight = fall;
   }
 
-  get ms(): number {
-    return this.#ms;
-  }
-
-  sample(ms: number): void {
-    this.#ms += (ms - this.#ms) * (ms > this.#ms ? 0.25 : 0.01);
+  sample(value: number): void {
+    this.value += (value - this.value) * (value > this.value ? this.#riseWeight : this.#fallWeight);
   }
 }
 
 /** A node's moving average latency. It is 0 before the first sample, so that unmeasured nodes get tried. */
 export class MeanLatency {
-  #ms = 0;
-
-  get ms(): number {
-    return this.#ms;
-  }
+  ms = 0;
 
   sample(ms: number): void {
-    this.#ms += this.#ms === 0 ? ms : (ms - this.#ms) * 0.2;
-  }
-}
-
-/**
- * The expected reply size in bytes. Starts high, so that few of the first reads are in flight at once, and
- * rises quickly.
- */
-export class AnswerBytes {
-  #bytes = 256 * 1024;
-
-  get bytes(): number {
-    return this.#bytes;
-  }
-
-  sample(bytes: number): void {
-    this.#bytes += (bytes - this.#bytes) * (bytes > this.#bytes ? 0.5 : 0.125);
+    this.ms += this.ms === 0 ? ms : (ms - this.ms) * 0.2;
   }
 }

@@ -99,11 +99,6 @@ export class LinkTable {
     return false;
   }
 
-  /** Every link, in the order of their creation. */
-  all(): Iterable<NodeLink> {
-    return this.#links.values();
-  }
-
   /** When {@link tick} is next due; may be early. */
   get deadlineMs(): number {
     return this.#deadlineMs;
@@ -178,7 +173,7 @@ export class LinkTable {
       else if (link.phase !== "unused" && link.nextMs <= now.monoMs)
         this.#giveUp(link, `no answer within ${this.#timing.dialMsMax} ms`, now, out);
     }
-    const latencies = this.#up.map((link) => link.latency.ms).sort((a, b) => a - b);
+    const latencies = this.#up.map((link) => link.latency.value).sort((a, b) => a - b);
     this.#usualLatencyMs = latencies[latencies.length >> 1] ?? Number.POSITIVE_INFINITY;
     this.reconcile(now, out);
   }
@@ -370,11 +365,8 @@ export class LinkTable {
 
   #ping(link: NodeLink, now: Now, out: ClientEffect[]): void {
     link.pingedMs = now.monoMs;
-    out.push({
-      kind: "send",
-      address: link.address,
-      message: { kind: "ping", sentMs: Math.floor(now.monoMs) },
-    });
+    const message = { kind: "ping", sentMs: Math.floor(now.monoMs) } as const;
+    out.push({ kind: "send", address: link.address, message });
   }
 
   #giveUp(link: NodeLink, reason: string, now: Now, out: ClientEffect[]): void {

@@ -10,7 +10,7 @@ import { CallQueue } from "../flow-control/call-queue.ts";
 import { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
 import { Window } from "../flow-control/window.ts";
 import type { ClientTiming } from "../requests/timing.ts";
-import { AnswerBytes, ClockOffset, MeanLatency, SlowLatency } from "./estimates.ts";
+import { ClockOffset, MeanLatency, SkewedAverage } from "./estimates.ts";
 
 /**
  * `unused` until a call needs it, `waiting` to be dialled, `dialling`, `greeting` (connected, first heartbeat
@@ -75,9 +75,11 @@ export class NodeLink {
   /** Limits the attempts in flight. */
   readonly window = new Window();
   readonly clock = new ClockOffset();
-  readonly latency: SlowLatency;
+  /** Tail latency in ms, roughly p99. Timeouts count as samples, so a node that slows down gets more time. */
+  readonly latency: SkewedAverage;
   readonly meanLatency = new MeanLatency();
-  readonly answerBytes = new AnswerBytes();
+  /** The expected reply size. Starts high, so that few of the first reads are in flight at once. */
+  readonly answerBytes = new SkewedAverage({ start: 256 * 1024, rise: 0.5, fall: 0.125 });
   /** Direct writes reported as lacking on this connection. The node uses the count to detect lost reports. */
   namedCount = 0;
 
@@ -86,7 +88,7 @@ export class NodeLink {
     this.#timing = timing;
     this.nextMs = nowMs;
     this.backoffMs = timing.redialMsMin;
-    this.latency = new SlowLatency(timing.attemptMsStart / 4);
+    this.latency = new SkewedAverage({ start: timing.attemptMsStart / 4, rise: 0.25, fall: 0.01 });
   }
 
   /** Resets the per-connection state. */
@@ -161,7 +163,7 @@ export class NodeLink {
   }
 
   answerWeight({ want }: GetOptions): number {
-    return want === "exists" ? ATTEMPT_BYTES : ATTEMPT_BYTES + Math.ceil(this.answerBytes.bytes);
+    return want === "exists" ? ATTEMPT_BYTES : ATTEMPT_BYTES + Math.ceil(this.answerBytes.value);
   }
 
   /**
@@ -171,7 +173,7 @@ export class NodeLink {
   attemptMs(bytes: number, { usualLatencyMs }: { readonly usualLatencyMs: number }): number {
     const { attemptMsMin, attemptMsMax } = this.#timing;
     const fairMs = Math.max(4 * usualLatencyMs, attemptMsMin + 2 * this.window.baseMs);
-    const usualMs = Math.min(attemptMsMax, Math.max(attemptMsMin, Math.min(4 * this.latency.ms, fairMs)));
+    const usualMs = Math.min(attemptMsMax, Math.max(attemptMsMin, Math.min(4 * this.latency.value, fairMs)));
     const loadMs = bytes * ATTEMPT_MS_PER_BYTE + this.inFlight * ATTEMPT_MS_PER_CALL_BEFORE;
     return Math.min(ATTEMPT_MS_TOTAL_MAX, usualMs + loadMs);
   }

@@ -88,11 +88,7 @@ export class Batches {
   }
 
   /** Sheds the reads that would be rejected, and returns the others. */
-  #refuseSome(
-    { get, keys, waiters }: ReadBatch,
-    deadlineMs: number,
-    now: Now,
-  ): Pick<ReadBatch, "keys" | "waiters"> {
+  #refuseSome({ get, keys, waiters }: ReadBatch, deadlineMs: number, now: Now) {
     const left = { keys: [] as string[], waiters: [] as Waiter[] };
     for (const [index, key] of keys.entries()) {
       const refusal = this.#core.refusalOf({ kind: "get", key, ...get }, deadlineMs, now.monoMs);

@@ -1,6 +1,11 @@
 // Builds and completes the errors with which a client's calls reject.
 
-import { type Applied, CacheError, cacheErrorWithoutStack } from "../../base/errors.ts";
+import {
+  type Applied,
+  CacheError,
+  type CacheErrorOptions,
+  cacheErrorWithoutStack,
+} from "../../base/errors.ts";
 import { RETRY_AFTER_MS } from "../flow-control/load-shedding.ts";
 
 /**
@@ -14,10 +19,14 @@ export function withRetryAfter(error: CacheError): CacheError {
   return cacheErrorWithoutStack(code, message, applied === undefined ? more : { ...more, applied });
 }
 
-/** Returns the same error with `applied` set. */
-export function withApplied(error: CacheError, applied: Applied | undefined): CacheError {
-  const { code, message, details } = error;
-  return applied === undefined ? error : new CacheError(code, message, { details, applied });
+/** Returns a copy of the error with another `message` or `applied`, or with additional `details`. */
+export function amended(
+  error: CacheError,
+  changes: Pick<CacheErrorOptions, "details"> & { message?: string; applied?: Applied | undefined },
+): CacheError {
+  const { message = error.message, applied = error.applied } = changes;
+  const options = { details: { ...error.details, ...changes.details }, cause: error.cause };
+  return new CacheError(error.code, message, applied === undefined ? options : { ...options, applied });
 }
 
 /** @param applied The error's `applied` field for a write; omitted for a read. */

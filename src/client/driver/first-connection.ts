@@ -1,12 +1,13 @@
 // A client's first connection to the cluster: waits until the client is ready, runs the background attempt of
 // a lazy client, and reports credentials that were refused from the start.
 
-import type { CacheError } from "../../base/errors.ts";
+import { CacheError } from "../../base/errors.ts";
 import { readNow } from "../../io/clock.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import type { ResolvedClientOptions } from "../api/options.ts";
 import type { ClientCore } from "../client-core.ts";
-import { connectError, hasFailedOnce, isRefusedByAll } from "../connections/connect-errors.ts";
+import { NO_ANSWER_YET } from "../connections/link-table.ts";
+import { describeFailures } from "../requests/call.ts";
 
 /** What the first connection needs from the stepper. */
 export interface FirstConnectionPorts {
@@ -42,14 +43,21 @@ export class FirstConnection {
       timer = setTimeout(() => resolve(false), timeoutMs);
       this.#onChange = () => {
         if (this.#core.view.ring !== undefined && this.#core.connected.length > 0) resolve(true);
-        else if (this.#ports.isOver() || isRefusedByAll(this.#core)) resolve(false);
-        else if (this.#options.isLazy && hasFailedOnce(this.#core)) resolve(false);
+        else if (this.#ports.isOver() || this.#hasFailed()) resolve(false);
       };
       this.#ports.tick();
     });
     clearTimeout(timer);
     this.#onChange = undefined;
     return isReady;
+  }
+
+  /** Whether every seed has refused the client permanently or, for a lazy client, has failed once. */
+  #hasFailed(): boolean {
+    const { connected, failures } = this.#core;
+    if (connected.length > 0 || failures.length === 0) return false;
+    if (failures.every(({ code }) => code === "ERR_UNAUTHORIZED" || code === "ERR_PROTOCOL")) return true;
+    return this.#options.isLazy && failures.every(({ reason }) => reason !== NO_ANSWER_YET);
   }
 
   /** Begins to connect for a lazy client. */
@@ -92,4 +100,19 @@ export class FirstConnection {
   check(): void {
     this.#onChange?.();
   }
+}
+
+/** Builds the error of a failed `connect`, which names each seed and why it could not be used. */
+export function connectError({ connected, failures: unreachable }: ClientCore): CacheError {
+  const reason = "connected, but it is not part of a ring yet";
+  const waiting = connected.map((address) => ({ address, code: "ERR_UNREACHABLE", reason }));
+  const failures = [...waiting, ...unreachable];
+  const codes = failures.map(({ code }) => code);
+  const isRefused = codes.includes("ERR_UNAUTHORIZED");
+  const isForeign = codes.length > 0 && codes.every((code) => code === "ERR_PROTOCOL");
+  return new CacheError(
+    isRefused ? "ERR_UNAUTHORIZED" : isForeign ? "ERR_PROTOCOL" : "ERR_UNREACHABLE",
+    `Cannot connect to the cluster (${describeFailures(failures)})`,
+    { details: { seeds: failures } },
+  );
 }

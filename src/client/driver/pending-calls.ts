@@ -6,7 +6,7 @@ import { NumberMap } from "../../base/number-map.ts";
 import type { TickScheduler } from "../../io/tick-scheduler.ts";
 import { setImmediate } from "../../io/timers.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
-import { withApplied, withRetryAfter } from "./call-errors.ts";
+import { amended, withRetryAfter } from "./call-errors.ts";
 import type { FirstConnection } from "./first-connection.ts";
 
 /** The waiters of the calls in flight, by call ID. */
@@ -20,8 +20,6 @@ export class PendingCalls {
   #enteringId = Number.POSITIVE_INFINITY;
   /** Calls that were rejected at their start, and are settled in the next turn of the event loop. */
   #refused: { readonly waiter: Waiter; readonly refusal: CacheError }[] = [];
-  /** Multi-part calls in flight: see {@link PendingCalls.hold}. */
-  #held = 0;
   #onIdle: (() => void) | undefined;
 
   /** @param isUnref An idle client lets the process exit. */
@@ -38,7 +36,7 @@ export class PendingCalls {
 
   /** Whether no call, single or multi-part, is in flight. */
   get isIdle(): boolean {
-    return this.#waiters.size === 0 && this.#held === 0;
+    return this.#waiters.size === 0;
   }
 
   /** Registers a call that is about to enter the core, and returns its ID. */
@@ -93,15 +91,6 @@ export class PendingCalls {
     });
   }
 
-  /** Counts a multi-part call as in flight until the returned function is called. */
-  hold(): () => void {
-    this.#held += 1;
-    return () => {
-      this.#held -= 1;
-      this.maybeIdle();
-    };
-  }
-
   /** Resolves when the last call in flight ends. For one caller, and only while not idle. */
   untilIdle(): Promise<void> {
     return new Promise<void>((resolve) => {
@@ -113,11 +102,11 @@ export class PendingCalls {
   maybeIdle(): void {
     if (this.#waiters.size > 0) return;
     if (this.#isUnref) this.#scheduler.keepAlive(false);
-    if (this.#held === 0) this.#onIdle?.();
+    this.#onIdle?.();
   }
 
   #explained(error: CacheError): CacheError {
     const refusal = error.code === "ERR_UNREACHABLE" ? this.#firstConnection.refusal() : undefined;
-    return refusal === undefined ? withRetryAfter(error) : withApplied(refusal, error.applied);
+    return refusal === undefined ? withRetryAfter(error) : amended(refusal, { applied: error.applied });
   }
 }

@@ -32,10 +32,7 @@ export interface StepperPorts {
 /** Runs the core until {@link Stepper.close}. */
 export class Stepper {
   readonly #core: ClientCore;
-  readonly #connections: Connections;
-  readonly #scheduler: TickScheduler;
-  readonly #calls: PendingCalls;
-  readonly #firstConnection: FirstConnection;
+  readonly #ports: StepperPorts;
   readonly #inputs: ClientInput[] = [];
   #isStepping = false;
   /** Set just before the core's last step. */
@@ -44,10 +41,7 @@ export class Stepper {
 
   constructor(core: ClientCore, ports: StepperPorts) {
     this.#core = core;
-    this.#connections = ports.connections;
-    this.#scheduler = ports.scheduler;
-    this.#calls = ports.calls;
-    this.#firstConnection = ports.firstConnection;
+    this.#ports = ports;
   }
 
   /** Whether a step or its effects are running. */
@@ -72,9 +66,9 @@ export class Stepper {
 
   /** As {@link Stepper.feed}, for a caller that knows that the stepper is neither stepping nor over. */
   run(first: ClientInput, firstNow: Now): void {
-    this.#scheduler.enterTurn(firstNow.monoMs);
+    this.#ports.scheduler.enterTurn(firstNow.monoMs);
     this.#isStepping = true;
-    this.#calls.beginStep("callId" in first ? first.callId : Number.POSITIVE_INFINITY);
+    this.#ports.calls.beginStep("callId" in first ? first.callId : Number.POSITIVE_INFINITY);
     let now = firstNow;
     try {
       let input: ClientInput | undefined = first;
@@ -86,20 +80,20 @@ export class Stepper {
     } finally {
       this.#isStepping = false;
     }
-    this.#firstConnection.check();
-    this.#scheduler.arm(now.monoMs);
+    this.#ports.firstConnection.check();
+    this.#ports.scheduler.arm(now.monoMs);
   }
 
   /** Feeds the replies of one frame. */
   receive(address: string, replies: readonly ClientReply[]): void {
-    const ownMs = this.#scheduler.ownMs(readNow().monoMs);
+    const ownMs = this.#ports.scheduler.ownMs(readNow().monoMs);
     if (replies.length === 1) this.feed({ kind: "message", address, message: replies[0]!, ownMs });
     else this.feed({ kind: "messages", address, messages: replies, ownMs });
   }
 
   /** Feeds a tick, or defers it after a stall (invariant 2). */
   tick(lateMs: number): void {
-    if (lateMs > LATE_MS_MAX) this.#scheduler.hold();
+    if (lateMs > LATE_MS_MAX) this.#ports.scheduler.hold();
     else this.feed({ kind: "tick" });
   }
 
@@ -108,26 +102,26 @@ export class Stepper {
     this.#isLeaving = true;
     this.feed({ kind: "close" });
     this.#isOver = true;
-    this.#firstConnection.check();
+    this.#ports.firstConnection.check();
   }
 
   #carryOut(effect: ClientEffect): void {
     switch (effect.kind) {
       case "send":
-        this.#connections.send(effect.address, effect.message);
+        this.#ports.connections.send(effect.address, effect.message);
         break;
       case "settle":
-        this.#calls.settle(effect.callId, effect.result, effect.address);
+        this.#ports.calls.settle(effect.callId, effect.result, effect.address);
         break;
       case "dial":
-        this.#connections.open(effect.address);
+        this.#ports.connections.open(effect.address);
         break;
       case "drop":
-        this.#connections.drop(effect.address, this.#isLeaving);
+        this.#ports.connections.drop(effect.address, this.#isLeaving);
         break;
       case "topology":
-        this.#firstConnection.noteRing();
-        this.#connections.adoptLimits(this.#core.view.valueBytesMax);
+        this.#ports.firstConnection.noteRing();
+        this.#ports.connections.adoptLimits(this.#core.view.valueBytesMax);
         break;
       default:
         assertNever(effect);

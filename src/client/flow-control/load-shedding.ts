@@ -57,10 +57,7 @@ export class LoadShedding {
       return undefined;
     const details = { retryAfterMs: RETRY_AFTER_MS, attempts: 0, addresses: [link.address] };
     const message = `More calls wait for ${link.address} than it can answer in time; try again after ${RETRY_AFTER_MS} ms`;
-    return cacheErrorWithoutStack(
-      "ERR_OVERLOADED",
-      message,
-      request.kind === "write" ? { details, applied: "no" } : { details },
-    );
+    const options = request.kind === "write" ? ({ details, applied: "no" } as const) : { details };
+    return cacheErrorWithoutStack("ERR_OVERLOADED", message, options);
   }
 }

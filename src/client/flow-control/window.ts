@@ -98,19 +98,15 @@ export class Window {
       this.#baseMs = ms;
     }
     const excessMs = ms - this.baseMs;
-    // The client's own delay is no congestion signal, but no reason to grow the window either.
-    if (excessMs - ownMs > DELAY_MS)
-      this.#cut(
-        sentMs,
-        Math.max(AFTER_DELAY_MIN, Math.min(AFTER_DELAY_MAX, DELAY_MS / (excessMs - ownMs))),
-        nowMs,
-      );
-    else if (excessMs < GROWTH_MS) this.#grow(inFlight, nowMs);
+    const nodeDelayMs = excessMs - ownMs;
+    // The client's own delay is not a congestion signal, but it is no reason to grow the window either.
+    if (nodeDelayMs > DELAY_MS) {
+      this.#cut(sentMs, Math.max(AFTER_DELAY_MIN, Math.min(AFTER_DELAY_MAX, DELAY_MS / nodeDelayMs)), nowMs);
+    } else if (excessMs < GROWTH_MS) this.#grow(inFlight, nowMs);
   }
 
   /** The node rejected a call as overloaded. */
   refused(sentMs: number, nowMs: number): void {
-    this.#signMs = nowMs;
     this.#cut(sentMs, AFTER_REFUSAL, nowMs);
   }
 
@@ -125,10 +121,8 @@ export class Window {
     // An underused window is no evidence that a larger one would work.
     if (!isUsed) return;
     this.#grownMs = nowMs;
-    this.#size = Math.min(
-      WINDOW_MAX,
-      this.#size + (this.#size < this.#threshold ? 1 : INCREASE / this.#size),
-    );
+    const increase = this.#size < this.#threshold ? 1 : INCREASE / this.#size;
+    this.#size = Math.min(WINDOW_MAX, this.#size + increase);
   }
 
   #cut(sentMs: number, factor: number, nowMs: number): void {

@@ -33,7 +33,7 @@ export function encodeKept(
   checkTagCount(tags);
   const encoded = encodeValue(origin.isNothing === true ? null : value, bytesMax);
   const isPlain = origin === NOT_LOADED && !isPinned && tags.length === 0 && (ttlMs === 0 || staleMs === 0);
-  if (isPlain && origin.isNothing !== true) return { format: encoded.format, bytes: encoded.bytes, ttlMs };
+  if (isPlain) return { format: encoded.format, bytes: encoded.bytes, ttlMs };
   const metadata: Metadata = {
     staleMs: ttlMs === 0 ? 0 : staleMs,
     loadMs: Math.round(origin.loadMs),

@@ -98,10 +98,8 @@ export class ReadThrough {
       this.stats.read(isFound);
       if (!isFound) {
         const isCacheSilent = reply instanceof CacheError && SILENCE.includes(reply.code);
-        return await this.#loader.fetch(
-          { ...plan, isCacheSilent, ...(isQuorum && { confirm: read }) },
-          signal,
-        );
+        const missed = { ...plan, isCacheSilent, ...(isQuorum && { confirm: read }) };
+        return await this.#loader.fetch(missed, signal);
       }
       if (this.#isDueToRenew(reply)) this.#loader.renewals.start(plan);
       return this.decode(reply.format, reply.value);
@@ -131,10 +129,8 @@ export class ReadThrough {
       const copy = isNothing ? NOTHING : () => this.decode(format, bytes);
       const isTooLarge = bytes.length > core.view.valueBytesMax;
       if (isTooLarge && loaded.isStorable) this.stats.lostTotal++;
-      return {
-        copy,
-        storable: loaded.isStorable && !isTooLarge ? { value: bytes, format, ttlMs } : undefined,
-      };
+      const storable = loaded.isStorable && !isTooLarge ? { value: bytes, format, ttlMs } : undefined;
+      return { copy, storable };
     } catch (error) {
       if (!(error instanceof CacheError) || error.code !== "ERR_TOO_LARGE") throw error;
       // Too many objects to encode, so there is no cached form that the copy has to match.
@@ -155,11 +151,8 @@ export class ReadThrough {
 
   /** Returns the error when the cache does not answer; the caller then loads the value. */
   async #read(key: string, timeoutMs: number): Promise<GetReply | CacheError> {
-    const get = {
-      want: "entry",
-      read: this.#driver.options.read,
-      readFrom: this.#driver.options.readFrom,
-    } as const;
+    const { read, readFrom } = this.#driver.options;
+    const get = { want: "entry", read, readFrom } as const;
     try {
       const reply = await new Promise<CallReply>((resolve, reject) => {
         this.#driver.batchRead(key, get, timeoutMs, new SingleWaiter(resolve, reject, PART));

@@ -6,15 +6,14 @@ import { CacheError } from "../../base/errors.ts";
 import { preciseWallMs } from "../../io/clock.ts";
 import { shareSignal } from "../../io/shared-signal.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
-import { KeyQueues } from "../api/key-queues.ts";
+import { TIMER_MS_MAX } from "../api/arguments.ts";
+import { CallerQueues } from "../api/caller-queues.ts";
 import { closedError } from "../driver/call-errors.ts";
 import type { ClientDriver } from "../driver.ts";
 import { type AskOfLock, Lock, LockCall } from "./lock.ts";
 import type { LockMachine, LockParameters } from "./lock-machine.ts";
 import { askOfLock } from "./ports.ts";
 
-/** The longest delay of a timer. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 /** Waiters are ordered by the finer local clock while it is within this of the cluster's time. */
 const CLOCK_ERROR_MS_MAX = 50;
 
@@ -29,7 +28,7 @@ export interface LockPlan extends Pick<LockParameters, "leaseMs" | "waitMs" | "a
 
 export class Locks {
   readonly #driver: ClientDriver;
-  readonly #queues = new KeyQueues();
+  readonly #queues = new CallerQueues();
   /** Those that wait for a lock, hold one, or are releasing it. */
   readonly #calls = new Set<LockCall>();
 

@@ -10,10 +10,7 @@ const LEASE_MS_MIN = 1_000;
 const NAME_CHARACTERS_MAX = 255;
 
 /** @throws {CacheError} ERR_INVALID_ARGUMENT */
-export function resolveLock({ wait, lease }: Pick<LockOptions, "wait" | "lease">): {
-  readonly waitMs: number;
-  readonly leaseMs: number;
-} {
+export function resolveLock({ wait, lease }: LockOptions): { waitMs: number; leaseMs: number } {
   const leaseMs = lease === undefined ? LEASE_MS : checkDuration("lease", lease);
   if (leaseMs < LEASE_MS_MIN) throw invalidArgument("lease", "at least a second", lease);
   if (wait === undefined || wait === 0) return { waitMs: 0, leaseMs };

@@ -107,14 +107,11 @@ function changeTo(state: LockState, ifVersion: number, hashes: Hashes | undefine
   const ttlMs = Math.ceil(state.leaseMs + KEPT_MS);
   if (hashes === undefined) return { type: "set", value: bytes, format, ttlMs, condition, ifVersion };
   // An older client that is handed the lock waits for this tag.
-  const tags = state.beat === 0 ? [tagOf(state.holder, hashes)] : [];
+  const { holder } = state;
+  const tags = state.beat === 0 ? [{ hash: hashes.hash32(holder), text: encoder.encode(holder) }] : [];
   const value = withMetadata(bytes, format, { staleMs: 0, loadMs: 0, tags, isBound: true });
   const { msgpack } = VALUE_FORMAT;
   return { type: "set", value, format: msgpack, ttlMs, condition, ifVersion, wantsVersion: true };
-}
-
-function tagOf(id: string, hashes: Hashes) {
-  return { hash: hashes.hash32(id), text: encoder.encode(id) };
 }
 
 const encoder = new TextEncoder();

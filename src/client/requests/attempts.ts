@@ -157,16 +157,8 @@ export class Attempts {
     const attemptEndsMs = sentMs + link.attemptMs(0, links);
     const hedgeAtMs = this.#hedgeAtMs(read, sentMs);
     const bytes = link.answerWeight(get);
-    const group = new ReadGroup({
-      link,
-      get,
-      isPatient,
-      sentMs,
-      deadlineMs,
-      attemptEndsMs,
-      hedgeAtMs,
-      bytes,
-    });
+    const plan = { link, get, isPatient, sentMs, deadlineMs, attemptEndsMs, hedgeAtMs, bytes };
+    const group = new ReadGroup(plan);
     alarms.set(group, Math.min(deadlineMs, attemptEndsMs, hedgeAtMs));
     return group;
   }
@@ -234,10 +226,8 @@ export class Attempts {
     call.isPatient = isPatient;
     call.attemptCount = 1;
     const attempt: Attempt = { id, call, number: 1, link, sentMs, bytes };
-    const ownEndMs = Math.min(
-      sentMs + ATTEMPT_MS_TOTAL_MAX,
-      attemptEndsMs + index * ATTEMPT_MS_PER_CALL_BEFORE,
-    );
+    const extraMs = index * ATTEMPT_MS_PER_CALL_BEFORE;
+    const ownEndMs = Math.min(sentMs + ATTEMPT_MS_TOTAL_MAX, attemptEndsMs + extraMs);
     call.addAttempt(attempt);
     this.#table.replace(id, attempt);
     this.#waitFor(attempt, ownEndMs, hedgeAtMs);

@@ -59,10 +59,9 @@ export class Calls {
     const budget = new RetryBudget(RETRIES, now.monoMs);
     const hedges = new RetryBudget(HEDGES, now.monoMs);
     const queues = new LoadShedding(links, this);
-    const makeCall = (callId: number, request: CallRequest, times: ReadTimes) =>
-      this.#make(callId, request, times);
+    const makeCall = this.#make.bind(this);
     const table = new IdTable<Attempt | ReadGroup | DirectSet>();
-    const sendToAll = (call: Call, at: Now, out: ClientEffect[]) => this.#sendToAll(call, at, out);
+    const sendToAll = this.#sendToAll.bind(this);
     const attempts = new Attempts({ clientId, view, links, router, alarms, table, makeCall, sendToAll });
     const direct = new DirectSets({
       ...{ clientId, view, links, table, bytesMax: timing.directBytesMax },
@@ -109,7 +108,8 @@ export class Calls {
       return;
     }
     this.#open.set(callId, call);
-    this.#deposit(this.#scopeOf(call));
+    const { request } = input;
+    this.#deposit(request.kind === "get" ? scopeOf(request, this.#view.defaultRead) : undefined);
     this.retryPolicy.begin(call, now, out);
   }
 
@@ -240,11 +240,6 @@ export class Calls {
       this.#alarms.clear(call);
       this.retryPolicy.wake(call, now, out);
     }
-  }
-
-  /** Which replicas the call may be answered by; `undefined` unless it is a read. */
-  #scopeOf({ request }: Call): ReadScope | undefined {
-    return request.kind === "get" ? scopeOf(request, this.#view.defaultRead) : undefined;
   }
 
   #deposit(read: ReadScope | undefined): void {

@@ -5,7 +5,12 @@
 // happen until its `notAfter`.
 
 import type { Alarmed } from "../../base/alarms.ts";
-import { type Applied, CacheError, cacheErrorWithoutStack } from "../../base/errors.ts";
+import {
+  type Applied,
+  CacheError,
+  type CacheErrorOptions,
+  cacheErrorWithoutStack,
+} from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { FOLLOW, INVALIDATE_UP_TO, LOADS, LOCK_QUEUES, PURGES } from "../../core/capabilities.ts";
@@ -91,21 +96,22 @@ export class Call implements Alarmed, QueuedCall {
   /** The retry budget has already been charged for the next round. */
   isPaid = false;
   lastFailure: Failure | undefined;
-  #trail: { readonly address: string; readonly outcome: string }[] | undefined;
+  #trail: AddressFailure[] | undefined;
   #mayBeApplied = false;
 
   constructor(
     id: number,
     request: CallRequest,
     opSeq: number,
-    times: { startMs: number; deadlineMs: number },
+    times: Record<"startMs" | "deadlineMs", number>,
   ) {
     this.id = id;
     this.request = request;
     this.opSeq = opSeq;
     this.startMs = times.startMs;
     this.deadlineMs = times.deadlineMs;
-    this.slot = "key" in request ? slotOfKey(request.key) : ((firstSlot(request) ?? 0) as Slot);
+    const firstSlot = "slots" in request ? request.slots[0] : undefined;
+    this.slot = "key" in request ? slotOfKey(request.key) : ((firstSlot ?? 0) as Slot);
     this.target = "target" in request ? request.target : "";
     this.isWrite = WRITES.has(request.kind);
   }
@@ -184,7 +190,7 @@ export class Call implements Alarmed, QueuedCall {
   note(address: string, outcome: string, applied: Applied): void {
     if (applied === "maybe") this.#mayBeApplied = true;
     this.#trail ??= [];
-    if (this.#trail.length < TRAIL_MAX) this.#trail.push({ address, outcome });
+    if (this.#trail.length < TRAIL_MAX) this.#trail.push({ address, reason: outcome });
   }
 
   /** The error for a node's final failure reply. */
@@ -197,9 +203,7 @@ export class Call implements Alarmed, QueuedCall {
     const failure = this.lastFailure;
     const isCertain = this.applied !== "maybe";
     if (failure?.code === "ERR_NO_QUORUM" && isCertain) return this.refused(failure);
-    const tried = (this.#trail ?? []).map(({ address, outcome }) => `${address}: ${outcome}`);
-    const unanswered = this.attempts.map(({ link }) => `${link.address}: no answer`);
-    const outcomes = [...tried, ...unanswered].slice(0, TRAIL_MAX).join("; ");
+    const outcomes = describeFailures(this.#outcomes().slice(0, TRAIL_MAX));
     return cacheErrorWithoutStack(
       "ERR_TIMEOUT",
       `No success within ${Math.round(this.allowedMs)} ms (${outcomes === "" ? "never sent" : outcomes})`,
@@ -225,12 +229,14 @@ export class Call implements Alarmed, QueuedCall {
     );
   }
 
-  #facts(more: Record<string, unknown>): {
-    readonly details: Record<string, unknown>;
-    readonly applied?: Applied;
-  } {
-    const unanswered = this.attempts.map(({ link }) => link.address);
-    const addresses = [...new Set([...(this.#trail ?? []).map(({ address }) => address), ...unanswered])];
+  /** The recorded failures, followed by the attempts that are still unanswered. */
+  #outcomes(): readonly AddressFailure[] {
+    const unanswered = this.attempts.map(({ link }) => ({ address: link.address, reason: "no answer" }));
+    return [...(this.#trail ?? []), ...unanswered];
+  }
+
+  #facts(more: Record<string, unknown>): CacheErrorOptions {
+    const addresses = [...new Set(this.#outcomes().map(({ address }) => address))];
     const details = { slot: this.slot, attempts: this.attemptCount, addresses, ...more };
     return this.applied === undefined ? { details } : { details, applied: this.applied };
   }
@@ -292,47 +298,23 @@ export function buildRequest(
     readonly isDecidedThere: boolean;
   },
 ): ClientRequest {
-  const request = call.request;
-  const { notAfter } = context;
+  const { request, opSeq, attemptCount: attempt } = call;
+  const { notAfter, begunAt, clientId: opClient, isDecidedThere: isDecidedHere } = context;
   switch (request.kind) {
-    case "get":
-      return {
-        kind: "get",
-        id,
-        key: request.key,
-        read: scopeOf(request, context.read),
-        want: request.want,
-        notAfter,
-      };
-    case "write":
-      return {
-        kind: "write",
-        id,
-        key: request.key,
-        change: request.change,
-        write: request.write ?? context.write,
-        opClient: context.clientId,
-        opSeq: call.opSeq,
-        attempt: call.attemptCount,
-        isDecidedHere: context.isDecidedThere,
-        notAfter,
-        begunAt: context.begunAt,
-      };
+    case "get": {
+      const { key, want } = request;
+      return { kind: "get", id, key, read: scopeOf(request, context.read), want, notAfter };
+    }
+    case "write": {
+      const { kind, key, change, write = context.write } = request;
+      return { kind, id, key, change, write, opClient, opSeq, attempt, isDecidedHere, notAfter, begunAt };
+    }
     case "scan": {
       const { slots, after, prefix, limit, isAlone } = request;
       return { kind: "scan", id, slots, after, prefix, limit, isAlone };
     }
     case "clear":
-      return {
-        kind: "clear",
-        id,
-        slots: request.slots,
-        opClient: context.clientId,
-        opSeq: call.opSeq,
-        attempt: call.attemptCount,
-        notAfter,
-        begunAt: context.begunAt,
-      };
+      return { kind: "clear", id, slots: request.slots, opClient, opSeq, attempt, notAfter, begunAt };
     case "count":
       return { kind: "count", id, slots: request.slots };
     case "command":
@@ -385,8 +367,4 @@ export interface AddressFailure {
 /** What happened with each address, for a message. */
 export function describeFailures(failures: readonly AddressFailure[]): string {
   return failures.map(({ address, reason }) => `${address}: ${reason}`).join("; ");
-}
-
-function firstSlot(request: CallRequest): Slot | undefined {
-  return "slots" in request ? request.slots[0] : undefined;
 }

@@ -107,11 +107,8 @@ export class RetryPolicy {
     }
     // Releasing a load lease skips the queue, because other clients wait for it.
     if (call.request.kind !== "release" && !link.hasRoom(link.weightOf(call.request))) {
-      if (
-        call.phase === "waiting" &&
-        !call.isPatient &&
-        this.#parts.queues.isBacklogged(link, call.deadlineMs, now.monoMs)
-      ) {
+      const mayBeShed = call.phase === "waiting" && !call.isPatient;
+      if (mayBeShed && this.#parts.queues.isBacklogged(link, call.deadlineMs, now.monoMs)) {
         this.#settle(call, call.overloaded(link.address, RETRY_AFTER_MS), now, out);
         return;
       }
@@ -284,7 +281,6 @@ export class RetryPolicy {
     if (attempt === undefined) return;
     const { call } = attempt;
     if (message.kind === "failed") {
-      this.#parts.attempts.end(attempt, now, out);
       this.#failed(attempt, message, now, out);
     } else if (isOvertakenRefusal(attempt, message)) {
       this.#parts.attempts.end(attempt, now, out);
@@ -304,13 +300,13 @@ export class RetryPolicy {
         applied: "maybe",
         elsewhere: false,
       };
-      this.#parts.attempts.end(attempt, now, out);
       this.#failed(attempt, failure, now, out);
     }
   }
 
   #failed(attempt: Attempt, failure: Failure, now: Now, out: ClientEffect[]): void {
     const { call, link } = attempt;
+    this.#parts.attempts.end(attempt, now, out);
     if (call.isSettled) return;
     call.note(link.address, `${failure.code} ${failure.message}`, failure.applied);
     if (!failure.elsewhere || call.target !== "") {

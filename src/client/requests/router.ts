@@ -56,11 +56,8 @@ export class Router {
       else if (!this.#view.isWell(id) || this.#links.isEjected(link, nowMs)) degraded ??= link;
       else return link;
     }
-    return (
-      degraded ??
-      this.#pickOther(call, list, nowMs) ??
-      (silent && isAwaiting(call, silent) ? undefined : silent)
-    );
+    const fallback = degraded ?? this.#pickOther(call, list, nowMs);
+    return fallback ?? (silent && isAwaiting(call, silent) ? undefined : silent);
   }
 
   /**

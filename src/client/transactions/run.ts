@@ -11,7 +11,7 @@ import { changeBytes } from "../../core/replica/decide.ts";
 import { recordKeyOf } from "../../core/replica/prepared.ts";
 import { unlessAborted } from "../../io/shared-signal.ts";
 import { clearTimeout, setTimeout, sleep } from "../../io/timers.ts";
-import type { KeyQueues, Ticket } from "../api/key-queues.ts";
+import type { CallerQueues, Ticket } from "../api/caller-queues.ts";
 import { Transaction, type TransactionPorts } from "./transaction.ts";
 
 /** The most attempts. With backoff they take about three seconds. */
@@ -28,7 +28,7 @@ export interface RunPorts extends TransactionPorts {
   /** The size limit for all values of a transaction together. */
   bytesMax(): number;
   /** The client's transactions that wait for each other, by key. */
-  readonly queues: KeyQueues;
+  readonly queues: CallerQueues;
 }
 
 /**
@@ -65,7 +65,7 @@ function conflictError(runs: number): CacheError {
 }
 
 async function takeTurn(
-  queues: KeyQueues,
+  queues: CallerQueues,
   items: readonly TransactionItem[],
   signal?: AbortSignal,
 ): Promise<Ticket> {

@@ -33,24 +33,16 @@ const ALL_REQUIRED = 2 ** 30;
 /** Parts of an object with their names; an array has no names. */
 type Parts = readonly [parts: readonly unknown[], names?: readonly string[]];
 
-/** One object on the way down, and how far its parts have been looked at. */
-class Frame {
+/** One level of the walk's stack: an object, and the position reached among its parts. */
+interface Frame {
   readonly container: object;
   readonly parts: readonly unknown[];
   readonly names: readonly string[] | undefined;
-  /** How many of its leading parts must be storable; an error's other parts may be omitted. */
+  /** How many of the leading parts must be storable; an error's other parts may be omitted. */
   readonly required: number;
-  /** How many objects came before it. */
+  /** The count of containers visited when this frame was pushed. */
   readonly before: number;
-  next = 0;
-
-  constructor(container: object, [parts, names]: Parts, required: number, before: number) {
-    this.container = container;
-    this.parts = parts;
-    this.names = names;
-    this.required = required;
-    this.before = before;
-  }
+  next: number;
 }
 
 /** What the packer has to know of a value that it needs help with. */
@@ -121,7 +113,8 @@ class ValueCheck implements ValueNeeds {
     if (frames.length === VALUE_DEPTH_MAX) throw invalid(frames, `nested more than ${VALUE_DEPTH_MAX} deep`);
     if (++this.#containers > VALUE_CONTAINERS_MAX) throw tooMany();
     const required = kind === "error" ? ERROR_PARTS_REQUIRED : ALL_REQUIRED;
-    frames.push(new Frame(subject, partsOf(subject, kind, frames), required, this.#containers));
+    const [parts, names] = partsOf(subject, kind, frames);
+    frames.push({ container: subject, parts, names, required, before: this.#containers, next: 0 });
   }
 
   /**

@@ -15,12 +15,8 @@ export interface ErrorParts {
   readonly className: string;
 }
 
-const CLASSES: ReadonlyMap<unknown, new (message?: string, options?: ErrorOptions) => Error> = new Map(
-  [Error, EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError].map((one) => [
-    one.name,
-    one,
-  ]),
-);
+const BUILT_IN = [Error, EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError];
+const CLASSES = new Map<unknown, (typeof BUILT_IN)[number]>(BUILT_IN.map((each) => [each.name, each]));
 const AGGREGATE = "AggregateError";
 
 /** Properties that travel in their own way, or not at all. */

@@ -18,51 +18,6 @@ const CONTAINERS_EACH_MAX = 3;
 const DEPTH_MAX = CONTAINERS_EACH_MAX * VALUE_DEPTH_MAX + 2;
 
 /**
- * What follows a first byte. `length`: bytes of a length field. `count`: values that follow per unit of
- * length.
- */
-type Shape =
-  | { readonly kind: "scalar"; readonly bytes: number }
-  | { readonly kind: "bytes"; readonly length: 1 | 2 | 4 }
-  | { readonly kind: "container"; readonly length: 2 | 4; readonly count: 1 | 2 }
-  | { readonly kind: "extension"; readonly length: 1 | 2 | 4 }
-  | { readonly kind: "fixedExtension"; readonly bytes: 1 | 2 | 4 | 8 | 16 };
-
-const SHAPES: ReadonlyMap<number, Shape> = new Map<number, Shape>([
-  [0xc0, { kind: "scalar", bytes: 0 }],
-  [0xc2, { kind: "scalar", bytes: 0 }],
-  [0xc3, { kind: "scalar", bytes: 0 }],
-  [0xc4, { kind: "bytes", length: 1 }],
-  [0xc5, { kind: "bytes", length: 2 }],
-  [0xc6, { kind: "bytes", length: 4 }],
-  [0xc7, { kind: "extension", length: 1 }],
-  [0xc8, { kind: "extension", length: 2 }],
-  [0xc9, { kind: "extension", length: 4 }],
-  [0xca, { kind: "scalar", bytes: 4 }],
-  [0xcb, { kind: "scalar", bytes: 8 }],
-  [0xcc, { kind: "scalar", bytes: 1 }],
-  [0xcd, { kind: "scalar", bytes: 2 }],
-  [0xce, { kind: "scalar", bytes: 4 }],
-  [0xcf, { kind: "scalar", bytes: 8 }],
-  [0xd0, { kind: "scalar", bytes: 1 }],
-  [0xd1, { kind: "scalar", bytes: 2 }],
-  [0xd2, { kind: "scalar", bytes: 4 }],
-  [0xd3, { kind: "scalar", bytes: 8 }],
-  [0xd4, { kind: "fixedExtension", bytes: 1 }],
-  [0xd5, { kind: "fixedExtension", bytes: 2 }],
-  [0xd6, { kind: "fixedExtension", bytes: 4 }],
-  [0xd7, { kind: "fixedExtension", bytes: 8 }],
-  [0xd8, { kind: "fixedExtension", bytes: 16 }],
-  [0xd9, { kind: "bytes", length: 1 }],
-  [0xda, { kind: "bytes", length: 2 }],
-  [0xdb, { kind: "bytes", length: 4 }],
-  [0xdc, { kind: "container", length: 2, count: 1 }],
-  [0xdd, { kind: "container", length: 4, count: 1 }],
-  [0xde, { kind: "container", length: 2, count: 2 }],
-  [0xdf, { kind: "container", length: 4, count: 2 }],
-]);
-
-/**
  * Whether `bytes` are exactly one packed value of the kinds that a client writes: `undefined` if so,
  * otherwise why not.
  */
@@ -95,25 +50,22 @@ class Scan {
   }
 
   #value(first: number): string | undefined {
-    if (first < 0x80 || first >= 0xe0) return undefined;
-    if (first < 0x90) return this.#open(2 * (first & 0x0f));
-    if (first < 0xa0) return this.#open(first & 0x0f);
-    if (first < 0xc0) return this.#skip(first & 0x1f);
-    const shape = SHAPES.get(first);
-    switch (shape?.kind) {
-      case undefined:
-        return "an unknown type";
-      case "scalar":
-        return this.#skip(shape.bytes);
-      case "bytes":
-        return this.#skip(this.#length(shape.length));
-      case "container":
-        return this.#open(shape.count * this.#length(shape.length));
-      case "extension":
-        return this.#extension(this.#length(shape.length), false);
-      case "fixedExtension":
-        return this.#extension(shape.bytes, shape.bytes === 1);
-    }
+    if (first < 0x80 || first >= 0xe0) return undefined; // fixint
+    if (first < 0x90) return this.#open(2 * (first & 0x0f)); // fixmap
+    if (first < 0xa0) return this.#open(first & 0x0f); // fixarray
+    if (first < 0xc0) return this.#skip(first & 0x1f); // fixstr
+    if (first === 0xc1) return "an unknown type";
+    if (first < 0xc4) return undefined; // nil, false, true
+    // Within each remaining msgpack family, the next type byte doubles the size of the field that follows.
+    if (first < 0xc7) return this.#skip(this.#length(1 << (first - 0xc4))); // bin 8 to 32
+    if (first < 0xca) return this.#extension(this.#length(1 << (first - 0xc7)), false); // ext 8 to 32
+    if (first < 0xcc) return this.#skip(4 << (first - 0xca)); // float 32, 64
+    if (first < 0xd0) return this.#skip(1 << (first - 0xcc)); // uint 8 to 64
+    if (first < 0xd4) return this.#skip(1 << (first - 0xd0)); // int 8 to 64
+    if (first < 0xd9) return this.#extension(1 << (first - 0xd4), first === 0xd4); // fixext 1 to 16
+    if (first < 0xdc) return this.#skip(this.#length(1 << (first - 0xd9))); // str 8 to 32
+    if (first < 0xde) return this.#open(this.#length(2 << (first - 0xdc))); // array 16, 32
+    return this.#open(2 * this.#length(2 << (first - 0xde))); // map 16, 32
   }
 
   #extension(bytes: number, mayPrecedeValue: boolean): string | undefined {

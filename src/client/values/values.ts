@@ -39,6 +39,8 @@ class PackedNegativeZero extends StandIn<number> {}
 class PackedError extends StandIn<readonly unknown[]> {}
 class PackedView extends StandIn<ArrayBufferView | ArrayBuffer> {}
 
+const subjectOf = <T>({ subject }: StandIn<T>): T => subject;
+
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -46,18 +48,8 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 // packs the classes, and other decoders of this project refuse all extensions. Errors and typed arrays have
 // the packer's own numbers, and are read as it reads them: an application that uses the packer as well
 // notices nothing.
-addExtension({
-  Class: PackedMap,
-  type: 0x6d,
-  write: ({ subject }: PackedMap) => subject,
-  read: unpackMap,
-});
-addExtension({
-  Class: PackedError,
-  type: 0x65,
-  write: ({ subject }: PackedError) => subject,
-  read: unpackError,
-});
+addExtension({ Class: PackedMap, type: 0x6d, write: subjectOf, read: unpackMap });
+addExtension({ Class: PackedError, type: 0x65, write: subjectOf, read: unpackError });
 addExtension({
   Class: PackedView,
   type: 0x74,

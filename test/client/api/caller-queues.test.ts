@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { KeyQueues } from "../../../src/client/api/key-queues.ts";
+import { CallerQueues } from "../../../src/client/api/caller-queues.ts";
 
-test("KeyQueues gives a turn to just those callers that no earlier one shares a key with", async () => {
+test("CallerQueues gives a turn to just those callers that no earlier one shares a key with", async () => {
   const step = fc.oneof(fc.subarray(["a", "b", "c"]), fc.nat());
   const property = fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
-    const queues = new KeyQueues();
+    const queues = new CallerQueues();
     const callers: { keys: string[]; hasTurn: boolean; leave: () => void }[] = [];
     for (const each of steps) {
       if (typeof each === "number") callers.splice(each % callers.length, 1)[0]?.leave();
