@@ -122,7 +122,7 @@ class Embedded implements EmbeddedNode {
       this.#others.add(other);
       return other;
     }
-    // An `await using` elsewhere in the program must not take the cache away from the rest of it.
+    // The application may have closed the shared cache with `await using`, so open a new one.
     if (this.#driver.isClosed && !this.#isOver) {
       this.#driver = this.#openDriver({});
       this.#cache = new Cache(this.#driver);

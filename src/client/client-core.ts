@@ -15,14 +15,13 @@ import type { Machine, Now } from "../core/machine.ts";
 import { isInRing } from "../core/messages/members.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
 import type { CallRequest, ClientEffect, ClientInput } from "./client-machine.ts";
-import { type AwayAddress, LinkTable } from "./connections/link-table.ts";
+import { LinkTable, type UnreachableAddress } from "./connections/link-table.ts";
 import type { NodeLink } from "./connections/node-link.ts";
 import { TopologyView } from "./connections/topology-view.ts";
 import { Calls } from "./requests/call-table.ts";
 import { Router } from "./requests/router.ts";
 import { CLIENT_TIMING, type ClientTiming } from "./requests/timing.ts";
 
-/** The fixed parameters of a client's core. */
 export interface ClientCoreOptions {
   /** `host:port` of at least one node. */
   readonly seeds: readonly string[];
@@ -36,7 +35,7 @@ export interface ClientCorePorts {
   readonly prng: Prng;
 }
 
-/** Within this time a ring change reaches all nodes and their clients. */
+/** How long to wait before reconnecting for a full topology. A ring change reaches all nodes by then. */
 const MISMATCH_MS = 3_000;
 /** A tick later than this means that this process was paused. */
 const STALL_MS_MIN = 100;
@@ -73,7 +72,6 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     return wallMs + this.#clusterAheadMs;
   }
 
-  /** Calls in flight. */
   get pending(): number {
     return this.#calls.pending;
   }
@@ -87,10 +85,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     return this.#links.get(address)?.phase === "up";
   }
 
-  /**
-   * Connects to all members, not only those with persistent links. Returns whether any was not connected; the
-   * next tick dials.
-   */
+  /** Schedules a dial to every member whose on-demand link is closed. Returns whether there was any. */
   reachAll(nowMs: number): boolean {
     return this.#links.reachAll(nowMs);
   }
@@ -100,8 +95,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     return this.#links.isOpening;
   }
 
-  /** The known reasons why addresses are not connected; at most 16. */
-  get failures(): readonly AwayAddress[] {
+  get failures(): readonly UnreachableAddress[] {
     return this.#links.failures;
   }
 
@@ -186,7 +180,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
   }
 
   /**
-   * After a topology update that did not fit: reconnects for a full one, unless other nodes filled the gap.
+   * If a topology delta could not be applied and no other node filled the gap, reconnects for a full copy.
    */
   #resolveMismatch(link: NodeLink, now: Now, out: ClientEffect[]): void {
     const { mismatch } = link;
@@ -217,10 +211,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     this.#calls.tick(now, out);
   }
 
-  /**
-   * Links to the ring's members. Each client orders them differently, which spreads persistent links over the
-   * nodes.
-   */
+  /** Updates the links to the members. A per-client order spreads persistent links evenly over the nodes. */
   #viewChanged(now: Now, out: ClientEffect[]): void {
     const scored = this.view.members
       .filter((member) => isInRing(member.ringState))

@@ -41,10 +41,7 @@ export interface GetOptions {
   readonly readFrom?: ReadFrom | undefined;
 }
 
-/**
- * What a caller wants. A mode left out is the cluster's default. `target` is the address of the node to ask:
- * no other is tried.
- */
+/** The request of a call. An omitted mode is the cluster's default. `target` is the only node to ask. */
 export type CallRequest =
   | ({ readonly kind: "get"; readonly key: string } & GetOptions)
   | {
@@ -64,7 +61,7 @@ export type CallRequest =
       readonly isAlone: boolean;
     }
   | { readonly kind: "clear"; readonly slots: readonly Slot[] }
-  /** As in `core/messages/requests.ts`; the node must have the matching capability. */
+  /** The next requests mirror `core/messages/requests.ts`. The node needs the matching capability. */
   | ({ readonly kind: "claim" } & Pick<ClaimRequest, "key" | "isEarly" | "waitMs">)
   | Omit<QueueRequest, "id" | "notAfter">
   | Omit<InvalidateUpToRequest, "id" | "notAfter">
@@ -80,7 +77,6 @@ export type CallRequest =
       readonly member: string;
     };
 
-/** The result of a successful call. */
 export type CallReply =
   | GetReply
   | WriteReply
@@ -99,10 +95,7 @@ export interface Claimed extends ClaimReply {
 }
 
 export type ClientInput =
-  /**
-   * `callId` is the caller's, above 0, unique among those in flight. It is settled at `deadlineMs`
-   * (monotonic) at the latest.
-   */
+  /** Starts a call. `callId` is above 0 and unique in flight; `deadlineMs` is on the monotonic clock. */
   | {
       readonly kind: "call";
       readonly callId: number;
@@ -118,14 +111,14 @@ export type ClientInput =
       readonly keys: readonly string[];
       readonly get: GetOptions;
       readonly deadlineMs: number;
-      /** As for `call`. @default false */
+      /** Exempts the reads from load shedding. @default false */
       readonly isPatient?: boolean;
     }
   /** The caller cancelled these calls: no `settle` follows for them. */
   | { readonly kind: "cancel"; readonly callIds: readonly number[] }
   /** Moves the deadline of these calls. Does nothing for those that have ended. */
   | { readonly kind: "extend"; readonly callIds: readonly number[]; readonly deadlineMs: number }
-  /** `ownMs`: how much of a round trip that ends now may be this process's own delay. @default 0 */
+  /** A reply from a node. `ownMs`: the part of the round trip that may be local delay. @default 0 */
   | {
       readonly kind: "message";
       readonly address: string;
@@ -139,7 +132,7 @@ export type ClientInput =
       readonly messages: readonly ClientReply[];
       readonly ownMs?: number;
     }
-  /** A dial came up, failed, or a connection ended. */
+  /** A connection attempt succeeded or failed, or a connection closed. */
   | {
       readonly kind: "link";
       readonly address: string;
@@ -155,19 +148,15 @@ export type ClientInput =
 
 export type ClientEffect =
   | { readonly kind: "send"; readonly address: string; readonly message: ClientRequest }
-  /** To be answered with one `link` input, up or not. */
+  /** Open a connection. The driver must report success or failure with exactly one `link` input. */
   | { readonly kind: "dial"; readonly address: string }
-  /**
-   * Close the connection, or stop dialling, at once; nothing more may be reported of it, because it may be
-   * dialled again.
-   */
+  /** Close the connection or abort the dial, and report nothing more: the address may be dialled again. */
   | { readonly kind: "drop"; readonly address: string }
   | {
       readonly kind: "settle";
       readonly callId: number;
       readonly result: CallReply | CacheError;
-      /** Which node has answered a read. */
+      /** For a read: the address of the node that answered. */
       readonly address?: string;
     }
-  /** The topology view has changed. */
   | { readonly kind: "topology" };

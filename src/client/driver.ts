@@ -44,7 +44,7 @@ export class ClientDriver {
   readonly core: ClientCore;
   /** The near cache; `undefined` unless enabled. */
   readonly near: NearCache | undefined;
-  /** Loads and transactions; their requests are parts (`isPart`). */
+  /** Counts the loads and transactions that `close` waits for, for five seconds at most. */
   readonly inFlight = new InFlight();
   readonly firstConnection: FirstConnection;
   readonly #connections: Connections;
@@ -104,15 +104,11 @@ export class ClientDriver {
   /** The cluster's wall time. */
   readonly wallMs = (): number => this.core.clusterWallMs(wallMs());
 
-  /**
-   * The user's grants, as reported by the last node connected; `undefined` for unrestricted access, and
-   * before the first connection.
-   */
+  /** The user's ACL grants; `undefined` for unrestricted access, and before the first connection. */
   get grants(): Grants | undefined {
     return this.#connections.grants;
   }
 
-  /** Monotonic milliseconds. */
   nowMs(): number {
     return readNow().monoMs;
   }
@@ -122,7 +118,7 @@ export class ClientDriver {
     return this.firstConnection.ready(timeoutMs);
   }
 
-  /** Why {@link ClientDriver.ready} was false: names each seed and what it said. */
+  /** Builds the error to throw when {@link ClientDriver.ready} resolved to false. */
   connectError(): CacheError {
     return connectError(this.core);
   }
@@ -160,10 +156,7 @@ export class ClientDriver {
     this.#batches.addRead(key, get, timeoutMs, this.near?.reading(key, get.want, caller) ?? caller);
   }
 
-  /**
-   * Starts one read per waiter, exempt from load shedding. Returns the first of their consecutive call IDs,
-   * or 0 if the client is closed.
-   */
+  /** Starts one read per waiter, without load shedding. Returns the first call ID, or 0 when closed. */
   startGets(gets: Pick<ClientGets, "keys" | "get" | "deadlineMs">, callers: readonly Waiter[]): number {
     this.#batches.flush();
     const { near } = this;
@@ -176,7 +169,6 @@ export class ClientDriver {
     return 0;
   }
 
-  /** Starts an increment, coalesced with those of the same key in the same task. */
   batchIncrement(request: IncrementRequest, timeoutMs: number, caller: Waiter): void {
     this.#batches.addIncrement(request, timeoutMs, caller);
   }
@@ -201,7 +193,7 @@ export class ClientDriver {
     this.#stepper.run({ kind: "call", callId, request, deadlineMs, isPatient }, now);
   }
 
-  /** Makes one call on behalf of `waiter`; returns the call's id for {@link ClientDriver.cancel}. */
+  /** Starts a call whose result goes to `caller`. Returns its ID, for {@link ClientDriver.cancel}. */
   start(request: CallRequest, deadlineMs: number, caller: Waiter): number {
     this.#batches.flush();
     const waiter = this.near?.calling(request, caller) ?? caller;
@@ -215,7 +207,7 @@ export class ClientDriver {
     return callId;
   }
 
-  /** Cancels calls. Does nothing for those that have ended. */
+  /** Cancels calls. Ignores calls that have ended. */
   cancel(callIds: readonly number[]): void {
     const open = this.#calls.cancel(callIds);
     if (open.length === 0) return;
@@ -223,7 +215,7 @@ export class ClientDriver {
     this.#calls.maybeIdle();
   }
 
-  /** Gives calls more time. Does nothing for those that have ended. */
+  /** Moves the deadline of calls. Ignores calls that have ended. */
   extend(callIds: readonly number[], deadlineMs: number): void {
     this.#stepper.feed({ kind: "extend", callIds, deadlineMs });
   }
@@ -240,7 +232,7 @@ export class ClientDriver {
     };
   }
 
-  /** The task is run when `close` is called, which waits for it. Its calls are parts (`isPart`). */
+  /** Registers a task that `close` runs and awaits. The task must mark its calls with `isPart`. */
   beforeClose(task: () => Promise<unknown>): void {
     this.#closeTasks.push(task);
   }
@@ -266,7 +258,6 @@ export class ClientDriver {
     await this.#connections.gone();
   }
 
-  /** Feeds one input to the core; see {@link Stepper.feed}. */
   feed(input: ClientInput, now?: Now): void {
     this.#stepper.feed(input, now);
   }

@@ -6,22 +6,15 @@ import type { CallReply } from "./client-machine.ts";
 import type { LoadStats } from "./load/load-stats.ts";
 import type { Decode } from "./values/values.ts";
 
-/** How a call ended. */
 export type CallResult = CallReply | CacheError;
 
 /** Receives the result of a call once, unless the call was cancelled. */
 export interface Waiter {
-  /**
-   * Exempt from load shedding: waits until its deadline. For callers that limit their own concurrency.
-   * @default false
-   */
+  /** Exempts the call from load shedding, for callers that limit their own concurrency. @default false */
   readonly isPatient?: boolean;
-  /**
-   * Part of a call that holds the driver open (`ClientDriver.hold`): may start while it closes.
-   * @default false
-   */
+  /** The call is one step of a multi-step operation, so it may start while the client closes. */
   readonly isPart?: boolean;
-  /** @param address which node has answered a read */
+  /** @param address For a read: the node that answered. */
   settle(result: CallResult, address?: string): void;
   /** Called instead of `settle` when the call is cancelled. */
   cancelled?(): void;
@@ -51,7 +44,6 @@ export class SingleWaiter implements Waiter {
   }
 }
 
-/** How a client counts and decodes what it reads. */
 export interface Reader {
   readonly stats: LoadStats;
   readonly decode: Decode;
@@ -99,7 +91,7 @@ export class OutcomeWaiter implements Waiter {
   }
 }
 
-/** The value that a reply to a `get` holds. @throws {CacheError} ERR_PROTOCOL when its bytes are no value */
+/** Decodes the value in a `get` reply. @throws {CacheError} ERR_PROTOCOL for undecodable bytes */
 export function decodedValue(reply: CallReply, decode: Decode): unknown {
   return reply.kind === "got" && reply.found ? decode(reply.format, reply.value) : undefined;
 }

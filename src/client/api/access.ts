@@ -4,18 +4,13 @@
 import { CacheError } from "../../base/errors.ts";
 import { type CommandClass, type Grants, isWithin, mayUse, mayUseKey } from "../../base/grants.ts";
 
-/** The user that makes a call. */
 export interface Caller {
   readonly user: string;
   /** `undefined` for unrestricted access. */
   readonly grants: Grants | undefined;
 }
 
-/**
- * Does nothing when all keys are granted.
- *
- * @throws {CacheError} ERR_FORBIDDEN naming the first key that is not; nothing was sent
- */
+/** @throws {CacheError} ERR_FORBIDDEN naming the first key that the user has no grant for */
 export function checkMany(
   { user, grants }: Caller,
   commandClass: CommandClass,

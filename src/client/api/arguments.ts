@@ -50,7 +50,7 @@ export interface WriteOptions extends CallOptions {
   readonly write?: WriteMode | undefined;
 }
 
-/** See `Cache.delete`. */
+/** Options of `Cache.delete`. */
 export interface DeleteOptions extends WriteOptions {
   /** Deletes only the entry of this version, as `getEntry` returned it. */
   readonly ifVersion?: number | undefined;
@@ -105,10 +105,10 @@ export interface IncrementOptions extends WriteOptions {
   readonly ttl?: Ttl | undefined;
 }
 
-/** `ttl` is for entries without one of their own. */
+/** Options of `Cache.setMany`. `ttl` applies to the entries that have no `ttl` of their own. */
 export interface SetManyOptions extends WriteOptions, KeepOptions {}
 
-/** See `Cache.lock`. */
+/** Options of `Cache.lock`. */
 export interface LockOptions extends CallOptions {
   /**
    * How long to wait for the current holder. `Infinity`: until `signal` aborts. A call that finds the lock of
@@ -126,11 +126,11 @@ export interface LockOptions extends CallOptions {
   readonly lease?: Ttl | undefined;
 }
 
-/** See `Cache.election`. */
+/** Options of `Cache.election`. */
 export interface ElectionOptions {
   /** The leader's name as other clients see it. @default the host name and the process ID */
   readonly as?: string | undefined;
-  /** As for {@link LockOptions}. */
+  /** The lease of the leader's lock; see {@link LockOptions.lease}. */
   readonly lease?: Ttl | undefined;
 }
 
@@ -139,7 +139,7 @@ export interface KeysOptions extends CallOptions {
   readonly prefix?: string | undefined;
 }
 
-/** A duration longer than this (8,900 years) is a mistake, and instants must stay safe integers. */
+/** About 8,900 years. A longer duration is a mistake, and expiry times must stay safe integers. */
 const TTL_MS_MAX = 2 ** 48;
 /** The longest delay that a Node.js timer accepts. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -148,7 +148,6 @@ const CALL_NAMES = ["timeout", "signal"] as const;
 const READ_NAMES = [...CALL_NAMES, "read", "readFrom", "near"] as const;
 const WRITE_NAMES = [...CALL_NAMES, "write"] as const;
 export const KEEP_NAMES = ["ttl", "staleFor", "tags", "pinned"] as const;
-/** Option names by call. */
 export const OPTION_NAMES = {
   call: CALL_NAMES,
   read: READ_NAMES,
@@ -175,11 +174,7 @@ export function checkKey(key: unknown): asserts key is string {
   if (!isWellFormed(key)) throw invalidArgument("key", "valid Unicode, without half a surrogate pair", key);
 }
 
-/**
- * Checks all keys of an iterable and returns them as an array.
- *
- * @throws {CacheError} ERR_INVALID_ARGUMENT naming the index
- */
+/** Returns the keys as an array. @throws {CacheError} ERR_INVALID_ARGUMENT naming a bad key's index */
 export function checkKeys(keys: unknown): readonly string[] {
   if (typeof keys === "string" || !isIterable(keys)) throw invalidArgument("keys", "an array of keys", keys);
   return mapItems("keys", [...keys], (key) => {
@@ -188,10 +183,7 @@ export function checkKeys(keys: unknown): readonly string[] {
   });
 }
 
-/**
- * Checks the names of a call's options, its timeout, its signal and its modes. `undefined` is an empty
- * object.
- */
+/** Checks a call's option names, timeout, signal and modes. Treats `undefined` as an empty object. */
 export function checkOptions<T extends CallOptions>(options: unknown, names: readonly string[]): T {
   if (options === undefined) return NO_OPTIONS as T;
   if (typeof options !== "object" || options === null || Array.isArray(options)) {
@@ -263,13 +255,13 @@ export function checkCondition(options: SetOptions): { condition: Condition; ifV
   return { condition: conditions[0] ?? "none", ifVersion: ifVersion ?? 0 };
 }
 
-/** @throws {CacheError} ERR_INVALID_ARGUMENT unless it is a finite number */
+/** @throws {CacheError} ERR_INVALID_ARGUMENT unless the amount is a finite number */
 export function checkIncrement(by: unknown): number {
   if (typeof by !== "number" || !Number.isFinite(by)) throw invalidArgument("by", "a finite number", by);
   return by + 0;
 }
 
-/** @throws {CacheError} ERR_INVALID_ARGUMENT unless it is a string that a key could begin with */
+/** @throws {CacheError} ERR_INVALID_ARGUMENT unless `prefix` is a string that a key could begin with */
 export function checkPrefix(prefix: unknown): string {
   if (prefix === undefined) return "";
   const isGood =
@@ -285,10 +277,7 @@ export interface ManyEntry {
   readonly ttl?: Ttl | undefined;
 }
 
-/**
- * Pairs, objects `{ key, value, ttl? }`, a Map, or an object of values by key. Keys are checked, values are
- * not.
- */
+/** Normalises the argument of `setMany` (see `ManyEntries`) to a list. Checks the keys, not the values. */
 export function checkEntries(entries: unknown): readonly ManyEntry[] {
   if (typeof entries !== "object" || entries === null) {
     throw invalidArgument("entries", "pairs of key and value, a Map, or an object", entries);
@@ -328,7 +317,6 @@ export function mapItems<T, R>(name: string, items: readonly T[], map: (item: T,
   });
 }
 
-/** The error for a bad argument: names it, what it must be, and what it was. */
 export function invalidArgument(argument: string, expected: string, received: unknown): CacheError {
   return new CacheError(
     "ERR_INVALID_ARGUMENT",

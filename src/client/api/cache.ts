@@ -13,7 +13,7 @@ import { loadHashes } from "../../io/hashes.ts";
 import { unlessAborted } from "../../io/shared-signal.ts";
 import { nextTurn, sleep } from "../../io/timers.ts";
 import { RULES_MAX } from "../../wire/limits.ts";
-import type { ManyLimits } from "../bulk/bulk-window.ts";
+import type { BulkLimits } from "../bulk/bulk-window.ts";
 import { clearAll, readMany, writeMany } from "../bulk/many.ts";
 import { scanKeys, sweepSlots } from "../bulk/sweep.ts";
 import type { CallReply, CallRequest, GetOptions } from "../client-machine.ts";
@@ -88,14 +88,13 @@ const NOT_FOUND: GetReply = Object.freeze({
   expiresAt: 0,
 });
 
-/** What makes a cache a view of another one. */
+/** The settings of a namespace created by `Cache.view`. */
 interface View {
   readonly prefix: string;
   readonly keep: KeepPlan;
   readonly shared: Shared;
 }
 
-/** State that a cache shares with its views, besides the driver. */
 interface Shared {
   readonly source: ReadThrough;
   readonly locks: Locks;
@@ -112,33 +111,33 @@ export interface CacheEntry<T = unknown> {
   readonly version: number;
   /** Until when the value is fresh, in milliseconds since 1970; left out when it does not expire. */
   readonly expiresAt?: number;
-  /** Left out when there are none. */
+  /** The entry's tags; omitted when it has none. */
   readonly tags?: readonly string[];
   /** Left out when the entry is not pinned. */
   readonly pinned?: true;
 }
 
-/** Where a key lives. */
+/** The slot and the replicas of a key. */
 export interface KeyLocation {
-  /** 0 to 16,383. */
+  /** The key's hash slot, 0 to 16,383. */
   readonly slot: number;
-  /** Ids of the nodes that keep it, its owner first. */
+  /** IDs of the nodes that store the key, the slot's owner first. */
   readonly replicas: readonly string[];
 }
 
 /** A cluster member, as last reported to this client. */
 export interface ClusterMember {
   readonly id: string;
-  /** `host:port`. */
+  /** The member's `host:port`. */
   readonly address: string;
   readonly zone: string;
   readonly weight: number;
-  /** Its state in the ring. */
+  /** The member's state in the ring. */
   readonly state: RingState;
   readonly liveness: Liveness;
-  /** The fraction of all slots that it owns, 0 to 1. */
+  /** The fraction of all slots that the member owns, 0 to 1. */
   readonly share: number;
-  /** Whether this client can send it calls now. */
+  /** Whether this client has a usable connection to the member. */
   readonly isConnected: boolean;
 }
 
@@ -216,9 +215,9 @@ export class Cache {
   /** The key prefix of a view; "" for the root cache. */
   readonly #prefix: string;
   readonly #keep: KeepPlan;
-  readonly #source: ReadThrough;
+  readonly #readThrough: ReadThrough;
   readonly #shared: Shared;
-  /** The tags of the counters that it creates. Encoded at the first increment, so that views stay cheap. */
+  /** The encoded tags for new counters. Computed at the first increment, so that views stay cheap. */
   #counterMetadata: Uint8Array | undefined;
 
   /** Use {@link connect}, or {@link Cache.view}. */
@@ -231,7 +230,7 @@ export class Cache {
       locks: new Locks(driver),
       transactions: new CallerQueues(),
     };
-    this.#source = this.#shared.source;
+    this.#readThrough = this.#shared.source;
     this.#plainGet = this.#getOptions("value", {});
   }
 
@@ -251,7 +250,7 @@ export class Cache {
     }
     // Not an async function: that would cost a second promise and two microtasks per call.
     return new Promise<T | undefined>((resolve, reject) => {
-      const waiter = new ValueWaiter(resolve as (value: unknown) => void, reject, this.#source);
+      const waiter = new ValueWaiter(resolve as (value: unknown) => void, reject, this.#readThrough);
       this.#startRead(key, "value", options, waiter, reject);
     });
   }
@@ -268,7 +267,7 @@ export class Cache {
   async getEntry<T = unknown>(key: string, options?: ReadOptions): Promise<CacheEntry<T> | undefined> {
     const reply = await this.#read(key, "entry", options);
     if (!reply.found) return undefined;
-    const value = this.#source.decode(reply.format, reply.value) as T;
+    const value = this.#readThrough.decode(reply.format, reply.value) as T;
     const expiresAt = freshUntil(reply);
     const tags = tagsIn(reply);
     return {
@@ -312,7 +311,7 @@ export class Cache {
    */
   set(key: string, value: unknown, options?: SetOptions | Ttl): Promise<boolean> {
     return new Promise<boolean>((resolve, reject) => {
-      const name = this.#nameOf(key);
+      const name = this.#fullKey(key);
       const given =
         options === undefined ? NO_OPTIONS : checkTtlOptions<SetOptions>(options, OPTION_NAMES.set);
       const change = this.#setChange(value, given);
@@ -352,21 +351,21 @@ export class Cache {
     load: (context: LoadContext<T>) => T | Promise<T>,
     options?: LoadOptions | Ttl,
   ): Promise<T> {
-    const name = this.#nameOf(key);
+    const name = this.#fullKey(key);
     if (typeof load !== "function") throw invalidArgument("load", "a function that returns the value", load);
     const given = checkTtlOptions<LoadOptions>(options, OPTION_NAMES.getOrSet);
     const plan = resolveLoad(given, this.#keep);
-    if (this.#driver.isClosed) await this.#refuse();
+    if (this.#driver.isClosed) await this.#rejectClosed();
     const run = async (context: LoadContext<unknown>) =>
       plan.complete(await load({ ...context, key } as LoadContext<T>));
     const { loadTimeoutMs } = plan;
     const onError = (error: unknown): void => {
-      // There is no caller left to tell when the handler fails.
+      // Ignore errors of the `onError` handler itself: there is no caller to report them to.
       new Promise((resolve) => resolve(given.onError?.(error, { key }))).catch(() => undefined);
     };
     const asked = { key: name, timeoutMs: this.#timeoutOf(given), loadTimeoutMs, load: run, onError };
     const limits = { signal: given.signal, isNear: given.near !== false };
-    return (await this.#source.get(asked, limits)) as T;
+    return (await this.#readThrough.get(asked, limits)) as T;
   }
 
   /**
@@ -381,7 +380,7 @@ export class Cache {
   async invalidateTags(tags: string | readonly string[], options?: CallOptions): Promise<void> {
     const list = checkTags(tags);
     const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
-    if (this.#driver.isClosed) await this.#refuse("no");
+    if (this.#driver.isClosed) await this.#rejectClosed("no");
     const hashes = list.map((tag) => this.#driver.hashes.hash32(tag));
     const limits = this.#limits(given);
     for (let at = 0; at < hashes.length; at += RULES_MAX)
@@ -414,7 +413,7 @@ export class Cache {
    * ```
    */
   stats(): CacheStats {
-    return this.#source.stats.snapshot(this.#driver.near?.stats);
+    return this.#readThrough.stats.snapshot(this.#driver.near?.stats);
   }
 
   /**
@@ -426,7 +425,7 @@ export class Cache {
    * ```
    */
   async delete(key: string, options?: DeleteOptions): Promise<boolean> {
-    const name = this.#nameOf(key);
+    const name = this.#fullKey(key);
     const given = checkOptions<DeleteOptions>(options, OPTION_NAMES.delete);
     const { ifVersion } = checkCondition(given);
     return (await this.#write(name, ifVersion === 0 ? DELETE : deleteOf(ifVersion), given)) === true;
@@ -442,10 +441,10 @@ export class Cache {
    * ```
    */
   async take<T = unknown>(key: string, options?: WriteOptions): Promise<T | undefined> {
-    const name = this.#nameOf(key);
+    const name = this.#fullKey(key);
     const given = checkOptions<WriteOptions>(options, OPTION_NAMES.write);
     const taken = await take(this.#readThenWrite(name, given));
-    return taken && (decodedValue(taken, this.#source.decode) as T);
+    return taken && (decodedValue(taken, this.#readThrough.decode) as T);
   }
 
   /**
@@ -457,7 +456,7 @@ export class Cache {
    * ```
    */
   async touch(key: string, ttl: Ttl, options?: WriteOptions): Promise<boolean> {
-    const name = this.#nameOf(key);
+    const name = this.#fullKey(key);
     const ttlMs = checkLifetime(ttl);
     const given = checkOptions<WriteOptions>(options, OPTION_NAMES.write);
     return (await this.#write(name, { type: "touch", ttlMs }, given)) === true;
@@ -477,7 +476,7 @@ export class Cache {
    */
   increment(key: string, by = 1, options?: IncrementOptions | Ttl): Promise<number> {
     return new Promise<number>((resolve, reject) => {
-      const name = this.#nameOf(key);
+      const name = this.#fullKey(key);
       const amount = checkIncrement(by);
       const given = checkTtlOptions<IncrementOptions>(options, OPTION_NAMES.increment);
       const change = this.#incrementChange(amount, given);
@@ -513,7 +512,7 @@ export class Cache {
   async lock(name: string, options?: LockOptions): Promise<Lock> {
     const given = checkOptions<LockOptions>(options, OPTION_NAMES.lock);
     const plan = { ...resolveLock(given), name, key: this.#lockKey(name), as: "", signal: given.signal };
-    if (this.#driver.isClosed) await this.#refuse("no");
+    if (this.#driver.isClosed) await this.#rejectClosed("no");
     return this.#shared.locks.take({ ...plan, timeoutMs: this.#timeoutOf(given) });
   }
 
@@ -560,14 +559,14 @@ export class Cache {
   async transaction<T>(run: (tx: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T> {
     if (typeof run !== "function") throw invalidArgument("run", "a function that gets the transaction", run);
     const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
-    if (this.#driver.isClosed) await this.#refuse("no");
+    if (this.#driver.isClosed) await this.#rejectClosed("no");
     const read = { want: "entry", read: "quorum", readFrom: "first" } as const;
     const call = (request: CallRequest) =>
       this.#driver.call(request, { ...this.#limits(given), isPart: true });
     const ports: RunPorts = {
-      nameOf: (key) => this.#nameOf(key),
+      nameOf: (key) => this.#fullKey(key),
       read: (key) => call({ kind: "get", key, ...read }) as Promise<GetReply>,
-      decode: this.#source.decode,
+      decode: this.#readThrough.decode,
       setChange: (value, keep) => this.#unconditional(value, resolveKeep(keep, this.#keep)),
       incrementChange: (by, keep) => this.#incrementChange(by, keep),
       wallMs: this.#driver.wallMs,
@@ -591,9 +590,9 @@ export class Cache {
    * ```
    */
   async getMany<T = unknown>(keys: Iterable<string>, options?: ReadOptions): Promise<(T | undefined)[]> {
-    const list = this.#namesOf(keys);
+    const list = this.#fullKeys(keys);
     const given = checkOptions<ReadOptions>(options, OPTION_NAMES.read);
-    if (this.#driver.isClosed) await this.#refuse();
+    if (this.#driver.isClosed) await this.#rejectClosed();
     if (this.#driver.firstConnection.attempt !== undefined) await this.#awaitFirstAttempt(given);
     checkMany(this.#caller(), "read", list);
     if (this.#isUnconnected()) return list.map(() => undefined);
@@ -601,12 +600,12 @@ export class Cache {
     const near = this.#isNear(get, given) ? this.#driver.near : undefined;
     const found = list.map((key) => near?.get(key));
     const left = near === undefined ? list : list.filter((_, index) => found[index] === undefined);
-    const read = left.length === 0 ? [] : await readMany(this.#driver, left, get, this.#manyLimits(given));
+    const read = left.length === 0 ? [] : await readMany(this.#driver, left, get, this.#bulkLimits(given));
     let next = 0;
     const replies = found.map((reply) => reply ?? read[next++]!);
-    const { stats } = this.#source;
+    const { stats } = this.#readThrough;
     for (const { found } of replies) stats.read(found);
-    return replies.map((reply) => decodedValue(reply, this.#source.decode) as T | undefined);
+    return replies.map((reply) => decodedValue(reply, this.#readThrough.decode) as T | undefined);
   }
 
   /**
@@ -624,8 +623,8 @@ export class Cache {
     const list = checkEntries(entries);
     const given = checkTtlOptions<SetManyOptions>(options, OPTION_NAMES.setMany);
     const keep = resolveKeep(given, this.#keep);
-    if (this.#driver.isClosed) await this.#refuse("no");
-    const names = this.#namesOf(list.map(({ key }) => key));
+    if (this.#driver.isClosed) await this.#rejectClosed("no");
+    const names = this.#fullKeys(list.map(({ key }) => key));
     checkMany(this.#caller(), "write", names);
     // Send only the last value of a duplicate key: two writes could be reordered.
     const requests = new Map<string, CallRequest>();
@@ -634,7 +633,7 @@ export class Cache {
       const change = this.#unconditional(value, resolveKeep({ ttl }, keep));
       requests.set(name, this.#writeRequest(name, change, given));
     });
-    await writeMany(this.#driver, [...requests.values()], this.#manyLimits(given));
+    await writeMany(this.#driver, [...requests.values()], this.#bulkLimits(given));
   }
 
   /**
@@ -647,12 +646,12 @@ export class Cache {
    * ```
    */
   async deleteMany(keys: Iterable<string>, options?: WriteOptions): Promise<number> {
-    const list = this.#namesOf(keys);
+    const list = this.#fullKeys(keys);
     const given = checkOptions<WriteOptions>(options, OPTION_NAMES.write);
-    if (this.#driver.isClosed) await this.#refuse("no");
+    if (this.#driver.isClosed) await this.#rejectClosed("no");
     checkMany(this.#caller(), "delete", list);
     const requests = list.map((key) => this.#writeRequest(key, DELETE, given));
-    const replies = await writeMany(this.#driver, requests, this.#manyLimits(given));
+    const replies = await writeMany(this.#driver, requests, this.#bulkLimits(given));
     return replies.filter((reply) => reply.kind === "written" && reply.outcome === true).length;
   }
 
@@ -670,7 +669,7 @@ export class Cache {
     const prefix = this.#prefix + checkPrefix(given.prefix);
     const { signal } = given;
     signal?.throwIfAborted();
-    if (this.#driver.isClosed) await this.#refuse();
+    if (this.#driver.isClosed) await this.#rejectClosed();
     const timeoutMs = this.#timeoutOf(given);
     for (const part of listablePrefixes(this.#caller(), prefix)) {
       for await (const page of scanKeys(this.#driver, { prefix: part, timeoutMs, signal })) {
@@ -694,9 +693,9 @@ export class Cache {
   async clear(options?: CallOptions): Promise<void> {
     const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
     given.signal?.throwIfAborted();
-    if (this.#driver.isClosed) await this.#refuse("no");
+    if (this.#driver.isClosed) await this.#rejectClosed("no");
     if (this.#prefix === "") {
-      await clearAll(this.#driver, this.#manyLimits(given));
+      await clearAll(this.#driver, this.#bulkLimits(given));
     } else {
       await invalidate(this.#driver, { tags: [], prefixes: [this.#prefix] }, this.#limits(given));
     }
@@ -713,7 +712,7 @@ export class Cache {
   async size(options?: CallOptions): Promise<number> {
     const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
     given.signal?.throwIfAborted();
-    if (this.#driver.isClosed) await this.#refuse();
+    if (this.#driver.isClosed) await this.#rejectClosed();
     const limits = { ...this.#limits(given), isPart: true };
     let size = 0;
     if (this.#prefix !== "") {
@@ -738,7 +737,7 @@ export class Cache {
    * ```
    */
   locate(key: string): KeyLocation {
-    const name = this.#nameOf(key);
+    const name = this.#fullKey(key);
     this.#checkOpen();
     const slot = slotOfKey(name);
     return { slot, replicas: [...this.#driver.core.view.preferenceList(slot)] };
@@ -789,19 +788,13 @@ export class Cache {
     await this.close();
   }
 
-  // ---- calls
-
   #read(key: unknown, want: Want, options: unknown): Promise<GetReply> {
     return new Promise<CallReply>((resolve, reject) => {
       this.#startRead(key, want, options, new SingleWaiter(resolve, reject), reject);
     }) as Promise<GetReply>;
   }
 
-  /**
-   * Batches the read with the others of its task, in call order. A read with a signal is sent alone.
-   *
-   * @throws {CacheError} ERR_INVALID_ARGUMENT
-   */
+  /** Validates a read and batches it with the others of its task. A read with a signal is sent alone. */
   #startRead(
     key: unknown,
     want: Want,
@@ -809,7 +802,7 @@ export class Cache {
     waiter: Waiter,
     reject: (error: unknown) => void,
   ): void {
-    const name = this.#nameOf(key);
+    const name = this.#fullKey(key);
     const given = checkOptions<ReadOptions>(options, OPTION_NAMES.read);
     if (this.#driver.firstConnection.attempt !== undefined && !this.#driver.isClosed) {
       const startMs = this.#driver.nowMs();
@@ -855,15 +848,15 @@ export class Cache {
 
   #lockKey(name: unknown): string {
     checkKey(name);
-    return this.#nameOf(`lock:${name}`);
+    return this.#fullKey(`lock:${name}`);
   }
 
   /** Returns the value from the near cache; `undefined` on a miss. */
   #near(key: string): Promise<unknown> | undefined {
     try {
-      const value = this.#driver.near?.value(this.#prefix + key, this.#source.decode);
+      const value = this.#driver.near?.value(this.#prefix + key, this.#readThrough.decode);
       if (value === undefined) return undefined;
-      this.#source.stats.read(true);
+      this.#readThrough.stats.read(true);
       return Promise.resolve(value);
     } catch (error) {
       return Promise.reject(error);
@@ -891,11 +884,7 @@ export class Cache {
     );
   }
 
-  /**
-   * Whether a lazy client has not found its cluster yet.
-   *
-   * @throws {CacheError} ERR_UNAUTHORIZED when the nodes refuse it
-   */
+  /** Whether a lazy client has yet to reach its cluster. Throws ERR_UNAUTHORIZED if the nodes refuse it. */
   #isUnconnected(applied?: Applied): boolean {
     const { options, core, isClosed } = this.#driver;
     if (!options.isLazy || core.view.ring !== undefined || isClosed) return false;
@@ -933,7 +922,7 @@ export class Cache {
   }
 
   /** The full key, with the view's prefix. @throws {CacheError} ERR_INVALID_ARGUMENT */
-  #nameOf(key: unknown): string {
+  #fullKey(key: unknown): string {
     checkKey(key);
     if (this.#prefix === "") return key;
     const name = this.#prefix + key;
@@ -941,7 +930,7 @@ export class Cache {
     return name;
   }
 
-  #namesOf(keys: unknown): readonly string[] {
+  #fullKeys(keys: unknown): readonly string[] {
     const list = checkKeys(keys);
     return this.#prefix === "" ? list : checkKeys(list.map((key) => this.#prefix + key));
   }
@@ -950,9 +939,13 @@ export class Cache {
     return { deadlineMs: this.#driver.nowMs() + this.#timeoutOf(given), signal: given.signal };
   }
 
-  #manyLimits({ timeout, signal }: CallOptions): ManyLimits {
+  #bulkLimits({ timeout, signal }: CallOptions): BulkLimits {
     const { timeoutMs, isTimeoutGiven } = this.#driver.options;
-    return { timeoutMs: timeout ?? timeoutMs, isExact: timeout !== undefined || isTimeoutGiven, signal };
+    return {
+      timeoutMs: timeout ?? timeoutMs,
+      isTotalTimeout: timeout !== undefined || isTimeoutGiven,
+      signal,
+    };
   }
 
   #timeoutOf({ timeout }: CallOptions): number {
@@ -967,13 +960,8 @@ export class Cache {
     if (this.#driver.isClosed) throw closedError();
   }
 
-  /**
-   * Rejects with ERR_CLOSED in the next turn of the event loop, so that a caller's retry loop cannot starve
-   * the event loop.
-   *
-   * @param applied The error's `applied` field, for a write.
-   */
-  async #refuse(applied?: Applied): Promise<void> {
+  /** Rejects with ERR_CLOSED in the next event loop turn, so that a retry loop cannot starve the loop. */
+  async #rejectClosed(applied?: Applied): Promise<void> {
     await nextTurn();
     throw closedError(applied);
   }

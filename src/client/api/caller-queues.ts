@@ -3,9 +3,9 @@
 
 /** A caller's place in the queues of its keys. */
 export interface Ticket {
-  /** Resolves when it is first in all of them. */
+  /** Resolves when the caller is first in the queues of all its keys. */
   readonly turn: Promise<void>;
-  /** Gives up the place, or ends the turn. Idempotent. */
+  /** Removes the caller from its queues, whether or not its turn has come. Idempotent. */
   leave(): void;
 }
 
@@ -25,7 +25,7 @@ export class CallerQueues {
     return this.#last.has(key);
   }
 
-  /** @param keys Without repeats. */
+  /** Appends a caller to the queue of each key. `keys` must not contain duplicates. */
   join(keys: readonly string[]): Ticket {
     const places: Place[] = [];
     const turn = new Promise<void>((resolve) => {

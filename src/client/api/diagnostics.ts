@@ -5,22 +5,18 @@ import { tracingChannel } from "node:diagnostics_channel";
 
 /** The context that subscribers receive, one object per call. Node adds `result` or `error` to it. */
 export interface CallEvent {
-  /** The method: `get`. */
+  /** The name of the `Cache` method, such as `get`. */
   readonly operation: string;
   /** The full key, for single-key calls. */
   readonly key: string | undefined;
 }
 
-/** Its channels are `tracing:ringhold:call:start`, `end`, `asyncStart`, `asyncEnd` and `error`. */
+/** Publishes on `tracing:ringhold:call:start`, `end`, `asyncStart`, `asyncEnd` and `error`. */
 const channel = tracingChannel<unknown, CallEvent>("ringhold:call");
 
 type Method = (this: object, ...args: unknown[]) => Promise<unknown>;
 
-/**
- * Wraps the named methods of a class so that their calls are traced.
- *
- * @param keyOf Returns the full key for a call's first argument.
- */
+/** Wraps methods of a class to trace their calls. `keyOf` maps a call's first argument to its full key. */
 export function traceCalls<Client extends object>(
   prototype: Client,
   names: readonly (keyof Client & string)[],

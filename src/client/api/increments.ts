@@ -9,15 +9,12 @@ import type { CallResult, Waiter } from "../waiters.ts";
 
 type WriteRequest = Extract<CallRequest, { kind: "write" }>;
 
-/** An increment that can be coalesced. */
 export interface IncrementRequest extends WriteRequest {
   readonly change: Extract<WriteRequest["change"], { type: "increment" }>;
 }
 
-/** Starts a call with the given timeout. */
 export type StartCall = (request: WriteRequest, timeoutMs: number, waiter: Waiter) => void;
 
-/** Collects increments and sends one write per key. */
 export class Increments {
   readonly #start: StartCall;
   /** The increments since the last {@link flush}, by key. */
@@ -27,11 +24,7 @@ export class Increments {
     this.#start = start;
   }
 
-  /**
-   * Queues an increment for the next {@link flush}, at the end of this task at the latest.
-   *
-   * @param waiter Receives the result as if the increment had been sent alone.
-   */
+  /** Queues an increment until the end of this task. `waiter` gets the result as if it was sent alone. */
   add(request: IncrementRequest, timeoutMs: number, waiter: Waiter): void {
     if (this.#groups.size === 0) queueMicrotask(() => this.flush());
     const group = this.#groups.get(request.key);
@@ -45,7 +38,7 @@ export class Increments {
     this.#groups.set(request.key, next);
   }
 
-  /** Must be called before any other call starts, to preserve call order. */
+  /** Sends the queued increments. Must be called before any other call starts, to preserve call order. */
   flush(): void {
     if (this.#groups.size === 0) return;
     const groups = this.#groups;

@@ -89,16 +89,16 @@ export interface ConnectTarget extends CacheOptions {
   readonly seeds: string | readonly string[];
 }
 
-/** {@link CacheOptions} with nothing left out. */
+/** {@link CacheOptions} after validation, with all defaults filled in. */
 export interface ResolvedClientOptions {
   readonly seeds: readonly string[];
   readonly timeoutMs: number;
   /** Whether the application set `timeout` explicitly. */
   readonly isTimeoutGiven: boolean;
   readonly connectTimeoutMs: number;
-  /** Read at each connection. Neither `inspect` nor `JSON.stringify` shows what it returns. */
+  /** Called for each new connection. A function, so that `inspect` and `JSON.stringify` show no secret. */
   readonly secrets: () => SecretRing;
-  /** "" for none. */
+  /** The user to authenticate as; "" to use the cluster's shared secret. */
   readonly user: string;
   readonly tls: TlsOptions | undefined;
   readonly write: WriteMode | undefined;
@@ -114,10 +114,10 @@ export interface ResolvedClientOptions {
 }
 
 const TIMEOUT_MS_DEFAULT = 1_000;
-/** Longer than a call's: nodes that start together with their clients take a moment. */
+/** Longer than a call's timeout, because nodes may still be starting when their clients connect. */
 const CONNECT_TIMEOUT_MS_DEFAULT = 3_000;
 
-/** Every option's name; the mapped type makes a forgotten one an error of the compiler. */
+/** The names of all options. `satisfies` makes the compiler report a missing name. */
 const OPTION_NAMES = Object.keys({
   seeds: 0,
   timeout: 0,
@@ -269,7 +269,7 @@ function checkSecrets(value: unknown): SecretRing {
   const list: readonly unknown[] = Array.isArray(value) ? value : [value];
   const isRing = list.every((text) => typeof text === "string" && text !== "");
   if (isRing && list.length >= 1 && list.length <= SECRETS_MAX) return list as readonly string[];
-  // What was given instead may be the secret in another form: only its type is shown.
+  // The invalid value may still contain the secret, so the error shows only its type.
   const expected = `a text that is not empty, or a list of 1 to ${SECRETS_MAX} of them`;
   throw invalidOption("secret", expected, typeof value);
 }
@@ -326,7 +326,7 @@ function isRecord(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** Options that are `undefined` count as not given. */
+/** Drops the options whose value is `undefined`, so that they count as not given. */
 function defined(options: Record<string, unknown>): Record<string, unknown> {
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
 }

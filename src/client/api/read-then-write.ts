@@ -9,10 +9,8 @@ import { freshUntil, hasMetadata, staleMsOf } from "../../core/metadata.ts";
 import { sleep } from "../../io/timers.ts";
 import { amended } from "../driver/call-errors.ts";
 
-/**
- * Rounds without backoff. More conflicts mean that the key is contended and other callers are retrying too.
- */
-const ROUNDS_AT_ONCE = 3;
+/** Compare-and-set attempts made without backoff. More conflicts than this mean a contended key. */
+const ROUNDS_WITHOUT_BACKOFF = 3;
 const PAUSE_MS_MAX = 50;
 
 type Put = Extract<Change, { type: "put" }>;
@@ -20,32 +18,29 @@ type Set = Extract<Change, { type: "set" }>;
 
 const DELETE_IF_ABSENT: Put = Object.freeze({ ...deleteOf(0), condition: "absent" });
 
-/** The two calls that these operations use. Their deadline ends the retry loop. */
+/** The read and the conditional write of one key. The call's deadline ends the retry loop. */
 export interface ReadThenWritePorts {
-  /** Reads the entry under the key. */
   read(mode: ReadMode | undefined): Promise<GetReply>;
-  /** Returns whether the condition held. */
+  /** Sends a conditional write, and returns whether its condition held. */
   write(change: Set | Put): Promise<boolean>;
 }
 
 /**
- * Stores a value with the freshness deadline of the existing entry. `change.ttlMs` applies if the key is
- * absent.
- *
- * @returns `false` when the condition of `change` did not hold
+ * Stores a value but keeps the existing entry's expiry; `change.ttlMs` applies only if the key is absent.
+ * Returns `false` when the condition of `change` did not hold.
  */
 export async function setKeepingTtl(change: Set, { read, write }: ReadThenWritePorts): Promise<boolean> {
   const { condition, ifVersion } = change;
   for (let round = 0; ; round++) {
     // The first replica is fast but may lag, so only a quorum read may conclude that the condition fails.
-    const isSure = round > 0;
-    const held = await read(isSure ? "quorum" : undefined).catch(nothingWritten);
+    const isQuorumRead = round > 0;
+    const held = await read(isQuorumRead ? "quorum" : undefined).catch(nothingWritten);
     const isMet = condition === "version" ? held.found && held.version === ifVersion : held.found;
     if (isMet) {
       if (await write(over(held, change))) return true;
     } else if (condition === "none") {
       if (await write({ ...change, condition: "absent" })) return true;
-    } else if (isSure) {
+    } else if (isQuorumRead) {
       return false;
     }
     await pauseAfter(round);
@@ -56,23 +51,23 @@ export async function setKeepingTtl(change: Set, { read, write }: ReadThenWriteP
 export async function take({ read, write }: ReadThenWritePorts): Promise<GetReply | undefined> {
   for (let round = 0; ; round++) {
     const held = await read(round === 0 ? undefined : "quorum").catch(nothingWritten);
-    // Deleting nothing cancels a running load of the key, and removes a stale value.
+    // On a miss, still send a delete: it cancels a running load of the key and removes a stale value.
     if (await write(held.found ? deleteOf(held.version) : DELETE_IF_ABSENT))
       return held.found ? held : undefined;
     await pauseAfter(round);
   }
 }
 
-/** The write that deletes just that version. */
+/** Builds a write that deletes the entry only if it still has this version. */
 export function deleteOf(ifVersion: number): Put {
   return { type: "put", value: undefined, format: 0, expiresAt: 0, condition: "version", ifVersion };
 }
 
 async function pauseAfter(round: number): Promise<void> {
-  if (round >= ROUNDS_AT_ONCE) await sleep(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** round));
+  if (round >= ROUNDS_WITHOUT_BACKOFF) await sleep(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** round));
 }
 
-/** The write that replaces just what was read. */
+/** Builds a compare-and-set that replaces the entry that was read, and keeps its expiry. */
 function over(held: GetReply, { value, format }: Set): Put {
   const freshMs = freshUntil(held);
   const staleMs = hasMetadata(format, value) ? staleMsOf(value) : 0;

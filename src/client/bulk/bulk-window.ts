@@ -12,31 +12,27 @@ import type { CallRequest, GetOptions } from "../client-machine.ts";
 import type { ClientDriver } from "../driver.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
 
-/**
- * Calls in flight for one bulk call: enough to fill the frames of some ten nodes, few enough that each is
- * answered soon.
- */
+/** Requests in flight per bulk call: enough to fill frames to ten nodes, few enough for fast replies. */
 const WINDOW = 256;
-/** With an idle timeout, the overall limit grows by this much per key, up to the maximum. */
+/** With an idle timeout, a bulk call's total time limit grows by this much per key, up to `TOTAL_MS_MAX`. */
 const KEY_MS = 100;
 const TOTAL_MS_MAX = 600_000;
 
-/** The time limits of a bulk call. */
-export interface ManyLimits {
+export interface BulkLimits {
   readonly timeoutMs: number;
   /** Whether `timeoutMs` covers the whole call. Otherwise it is an idle timeout. */
-  readonly isExact: boolean;
+  readonly isTotalTimeout: boolean;
   readonly signal: AbortSignal | undefined;
 }
 
-/** Makes all calls and resolves to their results, in order; errors are results. */
+/** Makes all calls and resolves to their results in order. A failed call yields its error as the result. */
 export function callMany(
   driver: ClientDriver,
   requests: readonly CallRequest[],
-  limits: ManyLimits,
+  limits: BulkLimits,
   window = WINDOW,
 ): Promise<readonly CallResult[]> {
-  const start = (from: number, waiters: readonly ManyWaiter[], deadlineMs: number): void => {
+  const start = (from: number, waiters: readonly BulkWaiter[], deadlineMs: number): void => {
     for (const [index, waiter] of waiters.entries())
       waiter.callId = driver.start(requests[from + index]!, deadlineMs, waiter);
   };
@@ -44,17 +40,14 @@ export function callMany(
   return runMany(driver, plan, limits);
 }
 
-/**
- * Reads all keys and resolves to the replies, in order. The first error ends it: the promise rejects and the
- * other reads are given up.
- */
+/** Reads all keys and resolves to the replies in order. The first error cancels the rest and rejects. */
 export function getMany(
   driver: ClientDriver,
   keys: readonly string[],
   get: GetOptions,
-  limits: ManyLimits,
+  limits: BulkLimits,
 ): Promise<readonly CallResult[]> {
-  const start = (from: number, waiters: readonly ManyWaiter[], deadlineMs: number): void => {
+  const start = (from: number, waiters: readonly BulkWaiter[], deadlineMs: number): void => {
     const slice = keys.slice(from, from + waiters.length);
     const callId = driver.startGets({ keys: slice, get, deadlineMs }, waiters);
     for (const [index, waiter] of waiters.entries()) waiter.callId = callId + index;
@@ -63,26 +56,28 @@ export function getMany(
   return runMany(driver, plan, limits);
 }
 
-/** How to run the parts of a bulk call. */
-interface ManyPlan {
+interface BulkPlan {
   readonly count: number;
   readonly isAllOrNothing: boolean;
-  /** Calls in flight at a time. */
+  /** The maximum number of calls in flight. */
   readonly window: number;
-  /** The smallest slice, except for the last. */
+  /** The minimum number of calls that are started together, except at the end. */
   readonly sliceMin: number;
-  /** Begins a slice of the calls, each on behalf of its waiter, and tells the waiters their calls' ids. */
-  readonly start: (from: number, waiters: readonly ManyWaiter[], deadlineMs: number) => void;
+  /** Starts one call per waiter, beginning at index `from`, and sets each waiter's `callId`. */
+  readonly start: (from: number, waiters: readonly BulkWaiter[], deadlineMs: number) => void;
 }
 
-function runMany(driver: ClientDriver, plan: ManyPlan, limits: ManyLimits): Promise<readonly CallResult[]> {
+function runMany(driver: ClientDriver, plan: BulkPlan, limits: BulkLimits): Promise<readonly CallResult[]> {
   const { signal } = limits;
   if (signal?.aborted === true) return Promise.reject(signal.reason);
   const release = driver.hold();
-  let many: ManyCalls | undefined;
+  let many: BulkCall | undefined;
   const onAbort = (): void => many?.fail(signal?.reason);
   const result = new Promise<readonly CallResult[]>((resolve, reject) => {
-    many = new ManyCalls(driver, plan, new ManyTime(limits, plan.count, driver.nowMs()), { resolve, reject });
+    many = new BulkCall(driver, plan, new BulkDeadline(limits, plan.count, driver.nowMs()), {
+      resolve,
+      reject,
+    });
     if (signal !== undefined) shareSignal(signal).addEventListener("abort", onAbort, { once: true });
     many.launch();
   });
@@ -92,58 +87,54 @@ function runMany(driver: ClientDriver, plan: ManyPlan, limits: ManyLimits): Prom
   });
 }
 
-interface ManyEnd {
+interface BulkResolvers {
   resolve(results: readonly CallResult[]): void;
   reject(error: unknown): void;
 }
 
-/** How long the calls in flight may take. */
-class ManyTime {
-  readonly #limits: ManyLimits;
+class BulkDeadline {
+  readonly #limits: BulkLimits;
   readonly #endMs: number;
-  /** When a call last succeeded, or the first began. */
+  /** When a call last succeeded; initially, when the bulk call started. */
   #successMs: number;
   /** The deadline last given to the calls in flight. */
-  #toldMs: number;
+  #announcedMs: number;
 
-  constructor(limits: ManyLimits, count: number, nowMs: number) {
-    const { timeoutMs, isExact } = limits;
+  constructor(limits: BulkLimits, count: number, nowMs: number) {
+    const { timeoutMs, isTotalTimeout } = limits;
     this.#limits = limits;
-    this.#endMs = nowMs + (isExact ? timeoutMs : Math.min(TOTAL_MS_MAX, timeoutMs + count * KEY_MS));
+    this.#endMs = nowMs + (isTotalTimeout ? timeoutMs : Math.min(TOTAL_MS_MAX, timeoutMs + count * KEY_MS));
     this.#successMs = nowMs;
-    this.#toldMs = this.deadlineMs;
+    this.#announcedMs = this.deadlineMs;
   }
 
   get deadlineMs(): number {
     return Math.min(this.#endMs, this.#successMs + this.#limits.timeoutMs);
   }
 
-  /**
-   * Records a success. Returns whether to extend the calls in flight, which happens at most four times per
-   * timeout.
-   */
+  /** Records a success. Returns true, at most four times per timeout, when deadlines should be extended. */
   succeeded(nowMs: number): boolean {
     this.#successMs = nowMs;
-    if (this.deadlineMs - this.#toldMs < this.#limits.timeoutMs / 4) return false;
-    this.#toldMs = this.deadlineMs;
+    if (this.deadlineMs - this.#announcedMs < this.#limits.timeoutMs / 4) return false;
+    this.#announcedMs = this.deadlineMs;
     return true;
   }
 }
 
-class ManyCalls {
+class BulkCall {
   readonly #driver: ClientDriver;
-  readonly #plan: ManyPlan;
-  readonly #time: ManyTime;
-  readonly #end: ManyEnd;
+  readonly #plan: BulkPlan;
+  readonly #time: BulkDeadline;
+  readonly #end: BulkResolvers;
   readonly #results: CallResult[];
   /** The waiters of the calls in flight, and of some finished ones, which are pruned in batches. */
-  #begun: ManyWaiter[] = [];
+  #waiters: BulkWaiter[] = [];
   #next = 0;
   #settled = 0;
   #isLaunching = false;
   #isOver = false;
 
-  constructor(driver: ClientDriver, plan: ManyPlan, time: ManyTime, end: ManyEnd) {
+  constructor(driver: ClientDriver, plan: BulkPlan, time: BulkDeadline, end: BulkResolvers) {
     this.#driver = driver;
     this.#plan = plan;
     this.#time = time;
@@ -152,17 +143,17 @@ class ManyCalls {
   }
 
   launch(): void {
-    // A call that ends at once, within `start`, must not recurse into the next.
+    // Guard against recursion: a call may fail synchronously inside `start`, which calls `launch` again.
     if (this.#isLaunching) return;
     this.#isLaunching = true;
     const { count, start } = this.#plan;
     while (!this.#isOver && this.#next < count && this.#hasRoom()) {
       const from = this.#next;
       this.#next = Math.min(count, from + this.#plan.window - this.#inFlight());
-      const waiters: ManyWaiter[] = [];
-      for (let index = from; index < this.#next; index++) waiters.push(new ManyWaiter(this, index));
-      if (this.#begun.length > 2 * this.#plan.window) this.#begun = this.#open();
-      this.#begun.push(...waiters);
+      const waiters: BulkWaiter[] = [];
+      for (let index = from; index < this.#next; index++) waiters.push(new BulkWaiter(this, index));
+      if (this.#waiters.length > 2 * this.#plan.window) this.#waiters = this.#open();
+      this.#waiters.push(...waiters);
       start(from, waiters, this.#time.deadlineMs);
       // A call that failed synchronously could not cancel the rest of its slice.
       if (this.#isOver) this.#cancel();
@@ -178,15 +169,15 @@ class ManyCalls {
     return this.#next - this.#settled;
   }
 
-  #open(): ManyWaiter[] {
-    return this.#begun.filter(({ isSettled }) => !isSettled);
+  #open(): BulkWaiter[] {
+    return this.#waiters.filter(({ isSettled }) => !isSettled);
   }
 
   #hasRoom(): boolean {
     return this.#inFlight() + this.#plan.sliceMin <= this.#plan.window;
   }
 
-  settle(waiter: ManyWaiter, result: CallResult): void {
+  settle(waiter: BulkWaiter, result: CallResult): void {
     this.#results[waiter.index] = result;
     this.#settled += 1;
     if (!(result instanceof Error) && this.#time.succeeded(this.#driver.nowMs()))
@@ -195,7 +186,7 @@ class ManyCalls {
     else if (this.#hasRoom()) this.launch();
   }
 
-  /** Gives up what is in flight. */
+  /** Cancels the calls in flight and rejects the bulk call. */
   fail(error: unknown): void {
     if (this.#isOver) return;
     this.#isOver = true;
@@ -212,16 +203,16 @@ class ManyCalls {
   }
 }
 
-class ManyWaiter implements Waiter {
+class BulkWaiter implements Waiter {
   readonly isPatient = true;
   readonly isPart = true;
-  readonly #many: ManyCalls;
+  readonly #many: BulkCall;
   readonly index: number;
-  /** 0 until it has begun. */
+  /** 0 until the call has started. */
   callId = 0;
   isSettled = false;
 
-  constructor(many: ManyCalls, index: number) {
+  constructor(many: BulkCall, index: number) {
     this.#many = many;
     this.index = index;
   }

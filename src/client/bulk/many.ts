@@ -5,7 +5,7 @@ import type { GetReply } from "../../core/messages/replies.ts";
 import type { CallReply, CallRequest, GetOptions } from "../client-machine.ts";
 import { amended } from "../driver/call-errors.ts";
 import type { ClientDriver } from "../driver.ts";
-import { callMany, getMany, type ManyLimits } from "./bulk-window.ts";
+import { type BulkLimits, callMany, getMany } from "./bulk-window.ts";
 import { allSlots } from "./slot-walk.ts";
 
 /**
@@ -15,12 +15,12 @@ import { allSlots } from "./slot-walk.ts";
 const CLEARED_TOGETHER = 256;
 const CLEARS = 8;
 
-/** The replies in the order of the keys. @throws the first error, whatever becomes of the others */
+/** Returns the replies in key order. Throws the first error without waiting for the other reads. */
 export async function readMany(
   driver: ClientDriver,
   keys: readonly string[],
   get: GetOptions,
-  limits: ManyLimits,
+  limits: BulkLimits,
 ): Promise<readonly GetReply[]> {
   try {
     return (await getMany(driver, keys, get, limits)) as readonly GetReply[];
@@ -31,15 +31,11 @@ export async function readMany(
   }
 }
 
-/**
- * Returns the replies in request order.
- *
- * @throws the first error once all have ended, with the number of failures
- */
+/** Returns the replies in order. After all writes end, throws the first error with the failure count. */
 export async function writeMany(
   driver: ClientDriver,
   requests: readonly CallRequest[],
-  limits: ManyLimits,
+  limits: BulkLimits,
 ): Promise<readonly CallReply[]> {
   const results = await callMany(driver, requests, limits);
   const errors = results.filter((result) => result instanceof CacheError);
@@ -53,12 +49,8 @@ export async function writeMany(
   throw amended(first, { message, applied: isCertain ? "no" : "maybe", details: { failed, total } });
 }
 
-/**
- * Removes everything.
- *
- * @throws the first error once all parts have ended, with how many slots are empty for certain
- */
-export async function clearAll(driver: ClientDriver, limits: ManyLimits): Promise<void> {
+/** Clears all slots. After all requests end, throws the first error with the count of cleared slots. */
+export async function clearAll(driver: ClientDriver, limits: BulkLimits): Promise<void> {
   const slots = allSlots();
   const requests: CallRequest[] = [];
   for (let from = 0; from < slots.length; from += CLEARED_TOGETHER)
@@ -72,9 +64,9 @@ export async function clearAll(driver: ClientDriver, limits: ManyLimits): Promis
   throw amended(first, { applied: isCertain ? "no" : "maybe", details: { slotsCleared } });
 }
 
-/** Describes the timeout of the whole call, which the caller knows, not the shorter one of a late part. */
-function timeOf({ timeoutMs, isExact }: ManyLimits): string {
-  return isExact ? `within ${timeoutMs} ms` : `in time: no progress for ${timeoutMs} ms`;
+/** Describes the timeout of the whole bulk call, because a late request's own timeout would confuse users. */
+function timeOf({ timeoutMs, isTotalTimeout }: BulkLimits): string {
+  return isTotalTimeout ? `within ${timeoutMs} ms` : `in time: no progress for ${timeoutMs} ms`;
 }
 
 function isOutOfTime(error: unknown): error is CacheError {

@@ -13,27 +13,25 @@ import { sourcesNeeded } from "../../core/cluster/cluster-view.ts";
 import { SLOTS_MAX } from "../../wire/limits.ts";
 import type { ClientCore } from "../client-core.ts";
 
-/** Keys that are remembered while their slots are asked of several nodes. Past it a key may come twice. */
+/** The most keys remembered to drop duplicates between replicas. Beyond it, a scan may repeat a key. */
 const SEEN_MAX = 1_000_000;
 
-/** Slots to be asked of one node. */
+/** Slots to request from one node. */
 export interface SlotBatch {
   readonly address: string;
-  /** Ascending, at most 1,024. */
+  /** In ascending order; at most 1,024 slots. */
   readonly slots: readonly Slot[];
 }
 
 /** The next request of a scan: a batch whose first slot resumes after the key `after` ("" for its start). */
-export interface SlotQuestion extends SlotBatch {
+export interface ScanRequest extends SlotBatch {
   readonly after: string;
   /** Whether this node is the only one asked about these slots. */
   readonly isAlone: boolean;
 }
 
-/** What planning needs to know of a client's core. */
 export type SlotRouting = Pick<ClientCore, "view" | "isConnected" | "connected">;
 
-/** Every slot, ascending. */
 export function allSlots(): Slot[] {
   return Array.from({ length: SLOT_COUNT }, (_, slot) => slot as Slot);
 }
@@ -45,7 +43,7 @@ export class SlotWalk {
   #batches: (SlotBatch & { readonly isAlone: boolean })[];
   /** For slots that are scanned on several replicas: the addresses chosen so far. */
   readonly #chosen = new Map<Slot, Set<string>>();
-  /** Keys of the slots that may be asked about again. */
+  /** The keys already returned from slots that another replica may be asked about. */
   readonly #seen = new Set<string>();
   #after = "";
 
@@ -55,13 +53,13 @@ export class SlotWalk {
     this.#batches = batches.map((batch) => ({ ...batch, isAlone: true }));
   }
 
-  /** What is to be asked next; `undefined` at the end. */
-  get question(): SlotQuestion | undefined {
+  /** The next scan request; `undefined` when the scan is complete. */
+  get question(): ScanRequest | undefined {
     const batch = this.#batches[0];
     return batch === undefined ? undefined : { ...batch, after: this.#after };
   }
 
-  /** The keys of an answer that have not come before. To be called before {@link SlotWalk.answered}. */
+  /** Returns the keys of a reply that were not returned before. Call it before {@link SlotWalk.answered}. */
   unseen({ keys, slotsDone }: { readonly keys: readonly string[]; readonly slotsDone: number }): string[] {
     const unseen = keys.filter((key) => !this.#seen.has(key));
     // The slots of earlier answers are done, and no other node is asked about them.
@@ -70,7 +68,7 @@ export class SlotWalk {
     return unseen;
   }
 
-  /** The first `slotsDone` slots of the question are done, and the next one up to the key `after`. */
+  /** Advances the cursor past `slotsDone` slots, and to the key `after` within the next slot. */
   answered({ slotsDone, after }: { readonly slotsDone: number; readonly after: string }): void {
     const batch = this.#batches.shift();
     if (batch === undefined) return;
@@ -79,10 +77,7 @@ export class SlotWalk {
       this.#batches.unshift({ ...batch, slots: batch.slots.slice(slotsDone) });
   }
 
-  /**
-   * The node failed or may not answer alone: plans requests to enough other replicas. A partly scanned slot
-   * starts again.
-   */
+  /** Reassigns the current request's slots to enough other replicas. A partly scanned slot restarts. */
   failed(): void {
     const batch = this.#batches.shift();
     if (batch === undefined) return;
@@ -97,7 +92,7 @@ export class SlotWalk {
     }
   }
 
-  /** At least one, so that a slot with no known replica yields an error. */
+  /** How many replicas to scan for the slot. At least 1, so that a slot without replicas yields an error. */
   #needed(slot: Slot): number {
     return Math.max(1, sourcesNeeded(this.#routing.view.preferenceList(slot).length));
   }
@@ -122,7 +117,7 @@ export function planSlots(
   slots: readonly Slot[],
   avoided: ReadonlySet<string>,
 ): readonly SlotBatch[] {
-  // Equal preference lists are one array, so there are few to choose for.
+  // Equal preference lists share one array, so the choice can be memoised by identity.
   const chosen = new Map<readonly string[], string>();
   return slotBatches(slots, (slot) => {
     const list = routing.view.preferenceList(slot);

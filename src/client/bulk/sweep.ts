@@ -7,7 +7,7 @@ import { sleep } from "../../io/timers.ts";
 import { SCAN_KEYS_MAX } from "../../wire/limits.ts";
 import type { CallLimits, ClientDriver } from "../driver.ts";
 import { describeFailures } from "../requests/call.ts";
-import { allSlots, planSlots, type SlotBatch, type SlotQuestion, SlotWalk } from "./slot-walk.ts";
+import { allSlots, planSlots, type ScanRequest, type SlotBatch, SlotWalk } from "./slot-walk.ts";
 
 /** The pause between retry rounds: long enough to notice a broken link or to reconnect. */
 const ROUND_PAUSE_MS = 20;
@@ -15,14 +15,13 @@ const ROUND_PAUSE_MS = 20;
 const OPENING_MS_MAX = 500;
 const FIRST_SLOT = 0 as Slot;
 /** The polling interval while waiting for links or a ring. */
-const LOOK_MS = 2;
+const POLL_MS = 2;
 
 /**
- * Asks about all slots, the nodes in parallel, and repeats what failed elsewhere until the deadline. Holds
- * the driver open meanwhile.
+ * Calls `ask` for batches that cover all slots, in parallel per node, and retries failed batches on other
+ * replicas. `close` waits for the sweep, so `ask` must mark its call with `isPart`.
  *
- * @param ask Makes one call about one batch, as a part (`isPart`), and keeps its result.
- * @throws the last error when the deadline has passed, or the first that no other node can cure
+ * @throws the last error at the deadline, or the first error that another replica would also return
  */
 export async function sweepSlots(
   driver: ClientDriver,
@@ -38,12 +37,12 @@ export async function sweepSlots(
 }
 
 async function sweepInRounds(...[driver, limits, ask]: Parameters<typeof sweepSlots>): Promise<void> {
-  await firstRing(driver, limits);
+  await awaitRing(driver, limits);
   const avoided = new Set<string>();
   let left: readonly Slot[] = allSlots();
   for (;;) {
-    await reachAny(driver, limits);
-    await allLinks(driver, limits);
+    await awaitAnyLink(driver, limits);
+    await awaitAllLinks(driver, limits);
     const failed: Slot[] = [];
     let problem: unknown;
     const tries = planSlots(driver.core, left, avoided).map(async (batch) => {
@@ -68,13 +67,13 @@ async function sweepInRounds(...[driver, limits, ask]: Parameters<typeof sweepSl
   }
 }
 
-/** Whether the other replicas of the slots may do better. */
+/** Whether a request that failed with this error may succeed on another replica. */
 function isRetryableElsewhere(error: unknown): boolean {
   if (!(error instanceof CacheError)) return false;
   return error.code === "ERR_UNREACHABLE" || error.details.elsewhere === true;
 }
 
-/** Each request was for one node. If no node is reachable, the error names all addresses. */
+/** If no node is reachable, replaces a single node's error with one that lists all addresses. */
 function withAllAddresses({ core }: ClientDriver, error: unknown): unknown {
   const isUnreachable = error instanceof CacheError && error.code === "ERR_UNREACHABLE";
   if (!isUnreachable || core.connected.length > 0) return error;
@@ -83,24 +82,23 @@ function withAllAddresses({ core }: ClientDriver, error: unknown): unknown {
   return new CacheError("ERR_UNREACHABLE", message, { details: { ...error.details, failures } });
 }
 
-/** How `scanKeys` asks. */
 export interface ScanOptions {
   readonly prefix: string;
-  /** For each page of keys. */
+  /** The timeout for each page of keys. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
 }
 
-/** All keys, a page at a time, in no particular order. A key that is there throughout is yielded once. */
+/** Yields all keys a page at a time, unordered. A key that exists throughout the scan is yielded once. */
 export async function* scanKeys(driver: ClientDriver, options: ScanOptions): AsyncGenerator<string[]> {
   const { timeoutMs, signal } = options;
   const setupLimits = { deadlineMs: driver.nowMs() + timeoutMs, signal };
-  await firstRing(driver, setupLimits);
-  await allLinks(driver, setupLimits);
+  await awaitRing(driver, setupLimits);
+  await awaitAllLinks(driver, setupLimits);
   let deadlineMs = driver.nowMs() + timeoutMs;
   const walk = new SlotWalk(driver.core);
   for (let question = walk.question; question !== undefined; question = walk.question) {
-    await reachAny(driver, { deadlineMs, signal });
+    await awaitAnyLink(driver, { deadlineMs, signal });
     try {
       checkConnected(driver, question);
       const page = await scanPage(driver, question, { deadlineMs, options });
@@ -118,11 +116,8 @@ export async function* scanKeys(driver: ClientDriver, options: ScanOptions): Asy
   }
 }
 
-/**
- * While no node is connected, waits for one as other calls do (outage.ts), with a request that any node can
- * answer.
- */
-async function reachAny(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
+/** If no node is connected, waits for one by sending a trivial request, so that outage.ts applies. */
+async function awaitAnyLink(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
   if (driver.core.connected.length > 0) return;
   const request = { kind: "count", target: "", slots: [FIRST_SLOT] } as const;
   await driver.call(request, { deadlineMs, signal, isPart: true });
@@ -132,44 +127,40 @@ async function reachAny(driver: ClientDriver, { deadlineMs, signal }: CallLimits
  * Waits for the ring. An embedded node's reopened cache does not know it yet, and a node that lacks a slot
  * would count it as empty.
  */
-async function firstRing(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
+async function awaitRing(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
   if (driver.core.view.ring !== undefined) return;
-  // Nothing may have made it dial yet.
+  // A tick makes the core dial, in case no call has done so yet.
   driver.feed({ kind: "tick" });
   const isWaiting = () => driver.core.view.ring === undefined && driver.nowMs() < deadlineMs;
-  while (isWaiting() && signal?.aborted !== true) await sleep(LOOK_MS);
+  while (isWaiting() && signal?.aborted !== true) await sleep(POLL_MS);
 }
 
 /**
  * Waits briefly for links to all members. Only a slot's first replica can list it alone, and only a replica
  * can count it, but a new client, or one in a large cluster, is connected to only some nodes.
  */
-async function allLinks(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
+async function awaitAllLinks(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
   const { core } = driver;
   const isMissing = core.reachAll(driver.nowMs());
   if (isMissing) driver.feed({ kind: "tick" });
   let sinceMs = isMissing ? driver.nowMs() : driver.firstConnection.firstRingMs;
   let count = core.connected.length;
   while (core.isOpening && driver.nowMs() < Math.min(deadlineMs, sinceMs + OPENING_MS_MAX)) {
-    await sleep(LOOK_MS);
+    await sleep(POLL_MS);
     if (signal?.aborted === true) return;
     if (core.connected.length > count) sinceMs = driver.nowMs();
     count = core.connected.length;
   }
 }
 
-/**
- * Fails fast, because a request to a disconnected node would wait until the deadline instead of failing over.
- *
- * @throws {CacheError} ERR_UNREACHABLE
- */
+/** Throws ERR_UNREACHABLE, because a request to a disconnected node would wait instead of failing over. */
 function checkConnected({ core }: ClientDriver, { address }: SlotBatch): void {
   if (!core.isConnected(address)) throw new CacheError("ERR_UNREACHABLE", `${address} is not connected`);
 }
 
 async function scanPage(
   driver: ClientDriver,
-  { address, slots, after, isAlone }: SlotQuestion,
+  { address, slots, after, isAlone }: ScanRequest,
   { deadlineMs, options }: { readonly deadlineMs: number; readonly options: ScanOptions },
 ): Promise<{ readonly keys: readonly string[]; readonly slotsDone: number; readonly after: string }> {
   const reply = await driver.call(

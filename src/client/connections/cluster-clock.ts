@@ -11,13 +11,11 @@ interface Sample {
   readonly atMs: number;
 }
 
-/** Keeps the best clock sample of each node. Times are monotonic milliseconds. */
 export class ClusterClock {
   readonly #samples = new Map<string, Sample>();
-  /** The median sample. */
-  #middle: Sample | undefined;
+  #median: Sample | undefined;
 
-  /** A heartbeat was answered. */
+  /** Records a clock sample from a heartbeat reply, unless the previous sample is more precise. */
   heard(
     address: string,
     { sentMs, wallMs }: { readonly sentMs: number; readonly wallMs: number },
@@ -31,28 +29,28 @@ export class ClusterClock {
       Math.abs(sample.offsetMs - known.offsetMs) <= errorOf(known, nowMs) + sample.errorMs;
     if (isClose && errorOf(known, nowMs) < sample.errorMs) return;
     this.#samples.set(address, sample);
-    this.#decide();
+    this.#updateMedian();
   }
 
-  /** The node is not connected any more. */
+  /** Drops the clock sample of a node that has disconnected. */
   forget(address: string): void {
-    if (this.#samples.delete(address)) this.#decide();
+    if (this.#samples.delete(address)) this.#updateMedian();
   }
 
-  /** In whole milliseconds; `undefined` before the first sample. */
+  /** The cluster's wall time in whole milliseconds; `undefined` before the first sample. */
   wallMs(nowMs: number): number | undefined {
-    return this.#middle === undefined ? undefined : Math.floor(nowMs + this.#middle.offsetMs);
+    return this.#median === undefined ? undefined : Math.floor(nowMs + this.#median.offsetMs);
   }
 
   /** The error bound of {@link wallMs}: a round trip does not show which direction was slow. */
   errorMs(nowMs: number): number {
-    return this.#middle === undefined ? Number.POSITIVE_INFINITY : errorOf(this.#middle, nowMs);
+    return this.#median === undefined ? Number.POSITIVE_INFINITY : errorOf(this.#median, nowMs);
   }
 
   /** Takes the lower median, so that no node rejects this client's versions as being in the future. */
-  #decide(): void {
+  #updateMedian(): void {
     const samples = [...this.#samples.values()].sort((a, b) => a.offsetMs - b.offsetMs);
-    this.#middle = samples[(samples.length - 1) >> 1];
+    this.#median = samples[(samples.length - 1) >> 1];
   }
 }
 

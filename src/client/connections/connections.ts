@@ -17,24 +17,23 @@ import type { ResolvedClientOptions } from "../api/options.ts";
 import type { ClientInput } from "../client-machine.ts";
 import { CLIENT_TIMING } from "../requests/timing.ts";
 
-/** Opens links; tests put another in its place. */
+/** Opens a connection to a node. Tests replace it with a fake. */
 export type Dial = (options: DialOptions) => Promise<Link>;
 
-/** Receives connection events and messages. */
 export interface ConnectionsPorts {
   feed(input: Extract<ClientInput, { kind: "link" | "message" }>): void;
-  /** The replies of one frame. */
+  /** Delivers the replies of one frame. */
   receive(address: string, replies: readonly ClientReply[]): void;
 }
 
-/** A connection, or the attempt at one. */
+/** An open connection, or a dial in progress. */
 interface Connection {
   readonly abort: AbortController;
   link: Link | undefined;
   isDropped: boolean;
 }
 
-/** A dial times out this long before the core would give it up. */
+/** A dial times out this much earlier than the core's own limit for it (`dialMsMax`). */
 const DIAL_MARGIN_MS = 50;
 /** How long links may take to close; they terminate themselves after a second. */
 const CLOSE_MS_MAX = 1_500;
@@ -47,8 +46,8 @@ export class Connections {
   readonly #dial: Dial;
   readonly #ports: ConnectionsPorts;
   readonly #connections = new Map<string, Connection>();
-  /** Closed, but not gone yet. */
-  readonly #leaving = new Set<Link>();
+  /** Links that are closing gracefully and still flushing their buffers. */
+  readonly #closing = new Set<Link>();
   #onGone: (() => void) | undefined;
   /** The value size limit with which links are opened. */
   #valueBytesMax = VALUE_BYTES_MAX_DEFAULT;
@@ -60,9 +59,7 @@ export class Connections {
     this.#ports = ports;
   }
 
-  /**
-   * As reported by the last node connected; `undefined` for unrestricted access, and before any connection.
-   */
+  /** The user's ACL grants from the latest handshake; `undefined` if unrestricted or not yet connected. */
   get grants(): Grants | undefined {
     return this.#grants;
   }
@@ -75,7 +72,7 @@ export class Connections {
     try {
       secret = this.#options.secrets();
     } catch (error) {
-      // An application's function may throw. It is asked again at the next attempt.
+      // The application's `secret` function may throw. The next dial calls it again.
       queueMicrotask(() => this.#failed(address, connection, error));
       return;
     }
@@ -99,33 +96,33 @@ export class Connections {
     dialled.catch((error: unknown) => this.#failed(address, connection, error));
   }
 
-  /** Does nothing where no connection is up. */
+  /** Drops the message if there is no open connection to the address. */
   send(address: string, message: ClientRequest): void {
     this.#connections.get(address)?.link?.send(message);
   }
 
-  /** @param isPolite Whether to flush buffered messages first; see {@link Connections.gone} */
-  drop(address: string, isPolite: boolean): void {
+  /** Closes a connection or aborts its dial. With `isGraceful`, buffered messages are flushed first. */
+  drop(address: string, isGraceful: boolean): void {
     const connection = this.#connections.get(address);
     if (connection === undefined) return;
     connection.isDropped = true;
     this.#connections.delete(address);
     const { link } = connection;
     if (link === undefined) connection.abort.abort();
-    else if (!isPolite || link.bufferedBytes === 0) link.terminate("dropped");
+    else if (!isGraceful || link.bufferedBytes === 0) link.terminate("dropped");
     else {
-      this.#leaving.add(link);
+      this.#closing.add(link);
       link.close();
     }
   }
 
   /** Waits for gracefully dropped links to close, and terminates those that take too long. */
   async gone(): Promise<void> {
-    if (this.#leaving.size === 0) return;
+    if (this.#closing.size === 0) return;
     const gone = new AbortController();
     this.#onGone = () => gone.abort();
     await sleep(CLOSE_MS_MAX, gone.signal);
-    for (const link of this.#leaving) link.terminate("closed");
+    for (const link of this.#closing) link.terminate("closed");
   }
 
   /** Reopens all links when the cluster turns out to allow larger values than they were opened for. */
@@ -154,13 +151,13 @@ export class Connections {
     else this.#ports.feed({ kind: "link", address, isUp: true, capabilities: link.remote.capabilities });
     return {
       onMessages: (messages) => {
-        // The wire lets only replies pass in this direction.
+        // The cast is safe: the wire layer accepts only replies from a node.
         if (!connection.isDropped) this.#ports.receive(address, messages as readonly ClientReply[]);
       },
       onClose: (reason) => {
         this.#lost(address, connection, { reason });
-        this.#leaving.delete(link);
-        if (this.#leaving.size === 0) this.#onGone?.();
+        this.#closing.delete(link);
+        if (this.#closing.size === 0) this.#onGone?.();
       },
       onOversized: (message, reason) => this.#oversized(address, message, reason),
     };

@@ -1,15 +1,12 @@
 // Per-node estimators, fed by replies: clock offset, latency and reply size. All are deterministic.
 
-/**
- * Samples kept: four seconds of heartbeats. More would let clock drift into the maximum, fewer would lose the
- * fast ones.
- */
+/** Four seconds of heartbeats. More samples would include clock drift; fewer may lack a fast reply. */
 const OFFSET_SAMPLES_MAX = 16;
-/** Covers the drift of two clocks (at most 250 ppm) over the window above. */
+/** Covers the drift between two clocks (at most 250 ppm) over the four seconds of samples. */
 const DRIFT_MARGIN_MS = 1;
 
 /**
- * Translates our monotonic clock into a node's, never late.
+ * Estimates a node's monotonic clock from the client's. The estimate is never ahead of the node's clock.
  *
  * A pong carries the node's clock at the time of its reply. That reading ages on the way back, so (reading -
  * receipt) is at most the true offset, and the largest sample, from the fastest reply, is the best lower
@@ -24,7 +21,7 @@ export class ClockOffset {
     return this.#samples.length > 0;
   }
 
-  /** @param sentMs When the node was asked */
+  /** Records the node's clock reading from a heartbeat that was sent at `sentMs`. */
   sample(remoteMs: number, { sentMs, receivedMs }: { sentMs: number; receivedMs: number }): void {
     // The true offset is at most this. A higher estimate means that the node was paused along with its clock.
     if (this.#offsetMs > remoteMs - sentMs + DRIFT_MARGIN_MS) this.reset();
@@ -33,13 +30,13 @@ export class ClockOffset {
     this.#offsetMs = Math.max(...this.#samples);
   }
 
-  /** The node's clock at `localMs` of ours, as a whole number of milliseconds above 0; 0 while unknown. */
+  /** Converts a local monotonic time to the node's clock, in whole ms above 0; 0 before the first sample. */
   toRemoteMs(localMs: number): number {
     if (!this.isKnown) return 0;
     return Math.max(1, Math.floor(localMs + this.#offsetMs - DRIFT_MARGIN_MS));
   }
 
-  /** Forgets everything: another process may answer at the address. */
+  /** Drops all samples, because another process may now answer at the address. */
   reset(): void {
     this.#samples.length = 0;
     this.#next = 0;

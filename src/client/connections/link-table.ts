@@ -24,17 +24,17 @@ import type { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
 import type { ClientTiming } from "../requests/timing.ts";
 import { type LinkFailure, NodeLink } from "./node-link.ts";
 
-/** Told when a link begins or ceases to carry calls. */
+/** Is notified when a link becomes usable for calls, and when it is lost. */
 export interface LinkObserver {
   linkUp(link: NodeLink, now: Now, out: ClientEffect[]): void;
   linkDown(link: NodeLink, now: Now, out: ClientEffect[]): void;
 }
 
-/** Addresses named in an error. */
+/** The most addresses that an error lists. */
 const FAILURES_MAX = 16;
 /** The reason given for an address whose first dial has not ended. */
 export const NO_ANSWER_YET = "not answered yet";
-/** Seeds that are dialled at a time. */
+/** The most seeds that are dialled; further seeds are ignored. */
 const SEEDS_MAX = 64;
 /**
  * If the first heartbeat takes longer than this, a second one is sent before the link carries calls. A
@@ -43,8 +43,8 @@ const SEEDS_MAX = 64;
  */
 const FIRST_ANSWER_MS_MAX = 60;
 
-/** An address that no call can be sent to, and why. */
-export interface AwayAddress extends LinkFailure {
+/** An address that is not connected, with the reason. */
+export interface UnreachableAddress extends LinkFailure {
   readonly address: string;
 }
 
@@ -56,10 +56,10 @@ export class LinkTable {
   readonly #links = new Map<string, NodeLink>();
   readonly #up: NodeLink[] = [];
   #members: ReadonlySet<string> = new Set();
-  #standing: readonly string[] = [];
+  #persistent: readonly string[] = [];
   #deadlineMs = Number.NEGATIVE_INFINITY;
   #usualLatencyMs = Number.POSITIVE_INFINITY;
-  #awaySinceMs = Number.POSITIVE_INFINITY;
+  #outageSinceMs = Number.POSITIVE_INFINITY;
 
   constructor(seeds: readonly string[], timing: ClientTiming, prng: Prng, observer: LinkObserver) {
     this.#seeds = seeds.slice(0, SEEDS_MAX).map(interned);
@@ -68,7 +68,6 @@ export class LinkTable {
     this.#observer = observer;
   }
 
-  /** Links that carry calls, by address. */
   get up(): readonly NodeLink[] {
     return this.#up;
   }
@@ -77,7 +76,7 @@ export class LinkTable {
     return this.#links.get(address);
   }
 
-  /** Returns the link to an address. An unused link is opened for later calls. */
+  /** Returns the link to an address, and schedules a dial if it is a closed on-demand link. */
   reach(address: string, nowMs: number): NodeLink | undefined {
     const link = this.#links.get(address);
     if (link?.phase === "unused") this.#open(link, nowMs);
@@ -104,17 +103,17 @@ export class LinkTable {
     return this.#deadlineMs;
   }
 
-  /** The median tail latency of the links that are up (the upper of two), as of the last tick. */
+  /** The median of the connected nodes' tail latencies, as of the last tick. */
   get usualLatencyMs(): number {
     return this.#usualLatencyMs;
   }
 
-  /** Since when no link is up; `Infinity` while one is, and before the first dial. */
-  get awaySinceMs(): number {
-    return this.#awaySinceMs;
+  /** When the current outage (no link up) began; `Infinity` while a link is up and before the first dial. */
+  get outageSinceMs(): number {
+    return this.#outageSinceMs;
   }
 
-  /** When the latest of the dials in flight began; minus infinity for none. */
+  /** When the most recent unfinished dial began; `-Infinity` if there is none. */
   get lastDialMs(): number {
     let latestMs = Number.NEGATIVE_INFINITY;
     for (const { phase, dialledMs } of this.#links.values())
@@ -123,7 +122,7 @@ export class LinkTable {
   }
 
   /** The known reasons why addresses are not connected; at most 16. */
-  get failures(): readonly AwayAddress[] {
+  get failures(): readonly UnreachableAddress[] {
     const failures = [];
     for (const link of this.#links.values()) {
       if (link.phase === "up" || (link.phase === "unused" && link.failure === undefined)) continue;
@@ -134,7 +133,7 @@ export class LinkTable {
     return failures;
   }
 
-  /** When the next address is to be dialled; `Infinity` while all are. */
+  /** When the next dial is due; `Infinity` if no link is waiting to be dialled. */
   get nextDialMs(): number {
     let soonestMs = Number.POSITIVE_INFINITY;
     for (const { phase, nextMs } of this.#links.values())
@@ -158,7 +157,7 @@ export class LinkTable {
   /** Replaces the members' addresses. The first `standingLinksMax` get persistent links. */
   setMembers(addresses: readonly string[], now: Now, out: ClientEffect[]): void {
     this.#members = new Set(addresses);
-    this.#standing = addresses.slice(0, this.#timing.standingLinksMax);
+    this.#persistent = addresses.slice(0, this.#timing.standingLinksMax);
     this.reconcile(now, out);
   }
 
@@ -169,7 +168,7 @@ export class LinkTable {
       // Handling an earlier link may have removed this one.
       if (this.#links.get(link.address) !== link) continue;
       if (link.phase === "waiting") this.#maybeDial(link, now, out);
-      else if (link.phase === "up") this.#beat(link, now, out);
+      else if (link.phase === "up") this.#checkHeartbeat(link, now, out);
       else if (link.phase !== "unused" && link.nextMs <= now.monoMs)
         this.#giveUp(link, `no answer within ${this.#timing.dialMsMax} ms`, now, out);
     }
@@ -178,7 +177,7 @@ export class LinkTable {
     this.reconcile(now, out);
   }
 
-  /** A dial succeeded. The first heartbeat leaves at once; its answer makes the link carry calls. */
+  /** Handles a successful dial by sending a first heartbeat. The link carries calls once that is answered. */
   opened(address: string, capabilities: NodeLink["capabilities"], now: Now, out: ClientEffect[]): void {
     const link = this.#links.get(address);
     if (link?.phase !== "dialling") {
@@ -188,17 +187,17 @@ export class LinkTable {
     }
     link.phase = "greeting";
     link.capabilities = capabilities;
-    this.#greet(link, now, out);
+    this.#sendFirstPing(link, now, out);
   }
 
-  #greet(link: NodeLink, now: Now, out: ClientEffect[]): void {
+  #sendFirstPing(link: NodeLink, now: Now, out: ClientEffect[]): void {
     link.nextMs = now.monoMs + this.#timing.silenceMsMax;
     link.lastHeardMs = now.monoMs;
     this.#ping(link, now, out);
     this.#dueAt(link.nextMs);
   }
 
-  /** A dial failed, or a connection ended. Does nothing for one that was given up already. */
+  /** Handles a failed dial or a closed connection. Does nothing if the link was already dropped. */
   closed(address: string, failure: LinkFailure, now: Now, out: ClientEffect[]): void {
     const link = this.#links.get(address);
     if (link !== undefined && isConnecting(link)) this.#lost(link, failure, now, out);
@@ -210,11 +209,11 @@ export class LinkTable {
   }
 
   pong(link: NodeLink, message: Pong, now: Now, out: ClientEffect[]): void {
-    const isRough = !link.clock.isKnown && now.monoMs - message.sentMs > FIRST_ANSWER_MS_MAX;
+    const isImprecise = !link.clock.isKnown && now.monoMs - message.sentMs > FIRST_ANSWER_MS_MAX;
     link.clock.sample(message.monoMs, { sentMs: message.sentMs, receivedMs: now.monoMs });
     if (link.phase !== "greeting") return;
-    if (isRough) {
-      this.#greet(link, now, out);
+    if (isImprecise) {
+      this.#sendFirstPing(link, now, out);
       return;
     }
     link.phase = "up";
@@ -228,9 +227,7 @@ export class LinkTable {
     if (link.phase === "up") this.#observer.linkUp(link, now, out);
   }
 
-  /**
-   * Reconnects, which makes the node send its full topology again. Does nothing while calls are on the link.
-   */
+  /** Reconnects an idle link, which makes the node send its full topology again. */
   renew(link: NodeLink, now: Now, out: ClientEffect[]): void {
     if (link.phase !== "up" || !isFree(link)) return;
     this.#hangUp(link, "waiting", out);
@@ -239,10 +236,7 @@ export class LinkTable {
     this.reconcile(now, out);
   }
 
-  /**
-   * A call needs a link and none is up: dials everything now, though no address more often than every
-   * `redialMsMin`.
-   */
+  /** Dials all disconnected addresses for a waiting call, each at most once per `redialMsMin`. */
   dialSoon(now: Now, out: ClientEffect[]): void {
     for (const link of this.#links.values()) {
       if (link.phase !== "waiting") continue;
@@ -251,15 +245,12 @@ export class LinkTable {
     }
   }
 
-  /**
-   * This process was paused for `ms`. Messages may be unread in the sockets, so that time does not count as
-   * silence.
-   */
+  /** Excludes a pause of this process from each link's silence: replies may be unread in the sockets. */
   forgive(ms: number, now: Now): void {
     for (const link of this.#up) link.lastHeardMs = Math.min(now.monoMs, link.lastHeardMs + ms);
   }
 
-  /** Drops everything for good. */
+  /** Drops all links permanently. */
   close(out: ClientEffect[]): void {
     for (const link of this.#links.values()) {
       if (isConnecting(link)) out.push({ kind: "drop", address: link.address });
@@ -271,19 +262,19 @@ export class LinkTable {
 
   /** Adds and removes links to match the members and seeds. */
   reconcile(now: Now, out: ClientEffect[]): void {
-    this.#awaySinceMs =
-      this.#up.length > 0 ? Number.POSITIVE_INFINITY : Math.min(this.#awaySinceMs, now.monoMs);
+    this.#outageSinceMs =
+      this.#up.length > 0 ? Number.POSITIVE_INFINITY : Math.min(this.#outageSinceMs, now.monoMs);
     const isMemberUp = this.#up.some(({ address }) => this.#members.has(address));
-    const standing = new Set(isMemberUp ? this.#standing : [...this.#standing, ...this.#seeds]);
+    const standing = new Set(isMemberUp ? this.#persistent : [...this.#persistent, ...this.#seeds]);
     for (const address of [...standing, ...this.#members])
       if (!this.#links.has(address))
         this.#links.set(address, new NodeLink(address, this.#timing, now.monoMs));
     for (const link of [...this.#links.values()]) {
-      link.isStanding = standing.has(link.address);
-      const isWanted = link.isStanding || this.#members.has(link.address);
+      link.isPersistent = standing.has(link.address);
+      const isWanted = link.isPersistent || this.#members.has(link.address);
       // An unwanted link is removed only after its calls have ended.
       if (!isWanted && isFree(link)) this.#remove(link, out);
-      else if (link.isStanding && link.phase === "unused") {
+      else if (link.isPersistent && link.phase === "unused") {
         link.phase = "waiting";
         this.#maybeDial(link, now, out);
       }
@@ -291,7 +282,7 @@ export class LinkTable {
     this.#recomputeDeadline();
   }
 
-  /** Does nothing while the pause after a failure lasts. Returns whether it did something. */
+  /** Schedules a dial, unless the link is in backoff after a failure. Returns whether it did. */
   #open(link: NodeLink, nowMs: number): boolean {
     if (link.nextMs > nowMs) return false;
     link.phase = "waiting";
@@ -311,12 +302,12 @@ export class LinkTable {
     this.#dueAt(link.nextMs);
   }
 
-  #beat(link: NodeLink, now: Now, out: ClientEffect[]): void {
+  #checkHeartbeat(link: NodeLink, now: Now, out: ClientEffect[]): void {
     if (link.nextMs <= now.monoMs && this.#mayRest(link, now.monoMs)) {
       const isIdle = now.monoMs - link.usedMs >= this.#timing.linkIdleMsMax;
       link.isResting = true;
-      link.nextMs = this.#nextLookMs(now.monoMs);
-      if (isIdle && !link.isStanding) this.#hangUp(link, "unused", out);
+      link.nextMs = this.#nextCheckMs(now.monoMs);
+      if (isIdle && !link.isPersistent) this.#hangUp(link, "unused", out);
       return;
     }
     if (link.isResting) {
@@ -329,7 +320,7 @@ export class LinkTable {
     if (now.monoMs >= link.lastHeardMs + this.#timing.silenceMsMax) {
       this.#giveUp(link, `no answer to heartbeats for ${this.#timing.silenceMsMax} ms`, now, out);
     } else if (link.nextMs <= now.monoMs) {
-      link.nextMs = this.#nextLookMs(now.monoMs);
+      link.nextMs = this.#nextCheckMs(now.monoMs);
       this.#ping(link, now, out);
     }
   }
@@ -339,14 +330,14 @@ export class LinkTable {
   }
 
   /** When to check a link next. In a large cluster all checks are aligned, since most links need nothing. */
-  #nextLookMs(nowMs: number): number {
+  #nextCheckMs(nowMs: number): number {
     const { pingIntervalMs } = this.#timing;
     if (!this.#isLarge()) return nowMs + pingIntervalMs;
     return (Math.floor(nowMs / pingIntervalMs) + 1) * pingIntervalMs;
   }
 
   /**
-   * Whether heartbeats may be skipped. Not after a recent load lease: nodes revoke those of silent clients.
+   * Whether an idle link may skip heartbeats. Not after a load lease: nodes revoke silent clients' leases.
    */
   #mayRest(link: NodeLink, nowMs: number): boolean {
     const { linkIdleMsMax, restMsMax } = this.#timing;
@@ -355,7 +346,7 @@ export class LinkTable {
     return link.lastHeardMs > link.pingedMs && nowMs < link.pingedMs + restMsMax;
   }
 
-  /** Ends the connection of a link that is up, and on which nothing is in flight. */
+  /** Closes the connection of an idle link without counting it as a failure. */
   #hangUp(link: NodeLink, phase: "unused" | "waiting", out: ClientEffect[]): void {
     out.push({ kind: "drop", address: link.address });
     this.#up.splice(this.#up.indexOf(link), 1);
@@ -377,7 +368,7 @@ export class LinkTable {
   #lost(link: NodeLink, failure: LinkFailure, now: Now, out: ClientEffect[]): void {
     const wasUp = link.phase === "up";
     if (wasUp) this.#up.splice(this.#up.indexOf(link), 1);
-    link.phase = link.isStanding ? "waiting" : "unused";
+    link.phase = link.isPersistent ? "waiting" : "unused";
     link.failure = failure;
     link.failedMs = now.monoMs;
     link.isResponsive = true;
@@ -410,7 +401,7 @@ export class LinkTable {
   }
 }
 
-/** Whether there is a connection, or an attempt at one. */
+/** Whether the link is connected or being dialled. */
 function isConnecting({ phase }: NodeLink): boolean {
   return phase !== "unused" && phase !== "waiting";
 }

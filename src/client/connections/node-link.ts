@@ -19,7 +19,7 @@ import { ClockOffset, MeanLatency, SkewedAverage } from "./estimates.ts";
  */
 export type LinkPhase = "unused" | "waiting" | "dialling" | "greeting" | "up";
 
-/** Why an address could not be reached the last time. */
+/** Why the last connection to an address failed. */
 export interface LinkFailure {
   readonly code: ErrorCode;
   readonly reason: string;
@@ -37,11 +37,8 @@ export class NodeLink {
   readonly #timing: ClientTiming;
   phase: LinkPhase = "unused";
   /** Persistent: kept open even when no call needs it. */
-  isStanding = false;
-  /**
-   * Unused, waiting: when to dial, at the earliest. Dialling, greeting: when to give up. Up: when to look
-   * after it.
-   */
+  isPersistent = false;
+  /** When to dial (unused, waiting), to give up (dialling, greeting), or to check heartbeats (up). */
   nextMs: number;
   /** Upper bound of the next pause before dialling. */
   backoffMs: number;
@@ -49,12 +46,11 @@ export class NodeLink {
   failedMs = Number.NEGATIVE_INFINITY;
   failure: LinkFailure | undefined;
   lastHeardMs = 0;
-  /** When the last heartbeat was sent. */
   pingedMs = Number.NEGATIVE_INFINITY;
   /** When the last call was sent, and when the node last granted this client a load lease. */
   usedMs = Number.NEGATIVE_INFINITY;
   leaseGrantedMs = Number.NEGATIVE_INFINITY;
-  /** Nothing is in flight and no heartbeat is due, so silence is not a failure. */
+  /** The link is idle and skips heartbeats, so the node's silence is not a failure. */
   isResting = false;
   /** The capabilities that the node announced when the connection opened. */
   capabilities: readonly string[] | "all" = [];
@@ -66,13 +62,12 @@ export class NodeLink {
   isResponsive = true;
   /** Kept across reconnections, because a bad network path outlives a connection. */
   readonly circuitBreaker = new CircuitBreaker();
-  /** Unanswered attempts. */
+  /** The number of unanswered attempts on this link. */
   inFlight = 0;
-  /** The bytes of those attempts and their expected replies, plus those of {@link sentAside}. */
+  /** The bytes of all unanswered requests and their expected replies, including {@link sentAside} ones. */
   bytesInFlight = 0;
-  /** Calls that wait here for room. */
+  /** Calls that wait for room in the congestion window. */
   readonly queue = new CallQueue();
-  /** Limits the attempts in flight. */
   readonly window = new Window();
   readonly clock = new ClockOffset();
   /** Tail latency in ms, roughly p99. Timeouts count as samples, so a node that slows down gets more time. */
@@ -80,7 +75,7 @@ export class NodeLink {
   readonly meanLatency = new MeanLatency();
   /** The expected reply size. Starts high, so that few of the first reads are in flight at once. */
   readonly answerBytes = new SkewedAverage({ start: 256 * 1024, rise: 0.5, fall: 0.125 });
-  /** Direct writes reported as lacking on this connection. The node uses the count to detect lost reports. */
+  /** How many under-replicated direct writes were reported to the node, which uses it to detect gaps. */
   namedCount = 0;
 
   constructor(address: string, timing: ClientTiming, nowMs: number) {
@@ -98,18 +93,15 @@ export class NodeLink {
     this.clock.reset();
   }
 
-  /** Whether the node has the capability. */
   can(capability: string | undefined): boolean {
     return capability === undefined || this.capabilities === "all" || this.capabilities.includes(capability);
   }
 
-  /** Records the latency of an attempt that was answered or timed out. */
   took(ms: number): void {
     this.latency.sample(ms);
     this.meanLatency.sample(ms);
   }
 
-  /** Records that an attempt of this size was sent. */
   sent(bytes: number, nowMs: number): void {
     this.usedMs = nowMs;
     this.inFlight += 1;
@@ -117,7 +109,7 @@ export class NodeLink {
     this.circuitBreaker.sent(nowMs);
   }
 
-  /** Frees the share of the window of an attempt that has ended. */
+  /** Frees an ended attempt's share of the congestion window. */
   release(bytes: number): void {
     this.inFlight -= 1;
     this.bytesInFlight -= bytes;
@@ -136,11 +128,7 @@ export class NodeLink {
     this.bytesInFlight -= bytes;
   }
 
-  /**
-   * Records a reply. The attempt still counts as in flight until {@link release}.
-   *
-   * @param ownMs how much of the round trip may be this process's own delay
-   */
+  /** Records a reply's latency. `ownMs` is the part of the round trip that may be this process's delay. */
   answered(sentMs: number, { monoMs }: Now, ownMs: number): void {
     this.took(monoMs - sentMs);
     this.circuitBreaker.answered(sentMs, monoMs);
@@ -179,7 +167,7 @@ export class NodeLink {
   }
 }
 
-/** The bytes a request puts on the wire, near enough for limits. */
+/** Returns the approximate size of a request on the wire, for flow control. */
 export function requestBytes(request: CallRequest): number {
   if (request.kind === "write") return changeBytes(request.change);
   return "slots" in request ? request.slots.length * 2 : 0;

@@ -20,7 +20,7 @@ import type { ReadMode, WriteMode } from "../../core/messages/values.ts";
 import { computeRingId, RING_MEMBERS_MAX, Ring, ringParameters } from "../../core/ring/ring.ts";
 import { withUpdate } from "../../core/topology-updates.ts";
 
-/** Rings kept: while the nodes change from one to the next, their pushes alternate between the two. */
+/** How many recent rings are cached. During a ring change, nodes alternately push the old and the new. */
 const RECENT_MAX = 3;
 
 /** The outcome of a topology update: `known` when another node had already sent the same. */
@@ -39,13 +39,13 @@ export class TopologyView {
   #members: ReadonlyMap<MemberId, TopologyMember> = new Map();
   #topology: Topology | undefined;
   /** Members that are not alive, according to a node that sees a majority. */
-  #unwell: ReadonlySet<MemberId> = new Set();
+  #unhealthy: ReadonlySet<MemberId> = new Set();
 
   constructor(hashes: Hashes) {
     this.#hashes = hashes;
   }
 
-  /** `undefined` until the first push that has one. */
+  /** `undefined` until a node has sent a topology with a ring. */
   get ring(): Ring | undefined {
     return this.#ring;
   }
@@ -67,7 +67,7 @@ export class TopologyView {
     return this.#topology?.defaultRead ?? "one";
   }
 
-  /** Largest value the nodes take; `Infinity` until they have said so. */
+  /** The largest value size that the nodes accept; `Infinity` until the first topology arrives. */
   get valueBytesMax(): number {
     return this.#topology?.valueBytesMax ?? Number.POSITIVE_INFINITY;
   }
@@ -84,7 +84,7 @@ export class TopologyView {
   /** Whether the member is alive and has finished warming. False for unknown members. */
   isWell(id: MemberId): boolean {
     const member = this.#members.get(id);
-    return member !== undefined && member.ringState !== "warming" && !this.#unwell.has(id);
+    return member !== undefined && member.ringState !== "warming" && !this.#unhealthy.has(id);
   }
 
   /**
@@ -104,8 +104,8 @@ export class TopologyView {
     this.#topology = topology;
     const known = this.#recent.find(({ ring }) => ring === this.#ring);
     if (known !== undefined) known.members = topology.members;
-    const unwell = inRing.filter(({ liveness }) => liveness !== "alive").map(({ id }) => id);
-    if (2 * unwell.length < inRing.length) this.#unwell = new Set(unwell);
+    const unhealthy = inRing.filter(({ liveness }) => liveness !== "alive").map(({ id }) => id);
+    if (2 * unhealthy.length < inRing.length) this.#unhealthy = new Set(unhealthy);
     return true;
   }
 

@@ -20,10 +20,8 @@ interface ReadBatch {
   readonly waiters: Waiter[];
 }
 
-/** The input that starts several reads. */
 export type ClientGets = Extract<ClientInput, { kind: "gets" }>;
 
-/** Where flushed batches go. */
 export interface BatchesPorts {
   readonly stepper: Stepper;
   readonly calls: PendingCalls;
@@ -31,7 +29,6 @@ export interface BatchesPorts {
   readonly startWrite: StartCall;
 }
 
-/** Collects the reads and increments of the current task. */
 export class Batches {
   readonly #core: ClientCore;
   readonly #stepper: Stepper;
@@ -66,7 +63,6 @@ export class Batches {
     this.#increments.add(request, timeoutMs, caller);
   }
 
-  /** Starts all collected calls. */
   readonly flush = (): void => {
     this.#increments.flush();
     const batch = this.#readBatch;

@@ -9,7 +9,6 @@ import type { ClientCore } from "../client-core.ts";
 import { NO_ANSWER_YET } from "../connections/link-table.ts";
 import { describeFailures } from "../requests/call.ts";
 
-/** What the first connection needs from the stepper. */
 export interface FirstConnectionPorts {
   /** Feeds a tick to the core, which makes it dial. */
   tick(): void;
@@ -17,7 +16,6 @@ export interface FirstConnectionPorts {
   isOver(): boolean;
 }
 
-/** Tracks whether a client has connected yet, and why not. */
 export class FirstConnection {
   readonly #core: ClientCore;
   readonly #options: ResolvedClientOptions;
@@ -60,7 +58,6 @@ export class FirstConnection {
     return this.#options.isLazy && failures.every(({ reason }) => reason !== NO_ANSWER_YET);
   }
 
-  /** Begins to connect for a lazy client. */
   connectInBackground(): void {
     this.#attempt = this.ready(this.#options.connectTimeoutMs).then(() => {
       this.#attempt = undefined;
@@ -86,12 +83,12 @@ export class FirstConnection {
     return error;
   }
 
-  /** When the first ring arrived, on the monotonic clock; minus infinity before. */
+  /** When the first ring arrived, on the monotonic clock; `-Infinity` until then. */
   get firstRingMs(): number {
     return this.#firstRingMs;
   }
 
-  /** To be called whenever a ring arrives. */
+  /** Records when the first ring arrived. Called on every topology change. */
   noteRing(): void {
     if (this.#firstRingMs < 0) this.#firstRingMs = readNow().monoMs;
   }

@@ -9,14 +9,13 @@ import type { CallResult, Waiter } from "../waiters.ts";
 import { amended, withRetryAfter } from "./call-errors.ts";
 import type { FirstConnection } from "./first-connection.ts";
 
-/** The waiters of the calls in flight, by call ID. */
 export class PendingCalls {
   readonly #scheduler: TickScheduler;
   readonly #firstConnection: FirstConnection;
   readonly #isUnref: boolean;
   readonly #waiters = new NumberMap<Waiter>();
   #lastCallId = 0;
-  /** The first of the calls that enter the core in this step. */
+  /** The ID of the first call that starts in the current step. Errors of such calls are deferred. */
   #enteringId = Number.POSITIVE_INFINITY;
   /** Calls that were rejected at their start, and are settled in the next turn of the event loop. */
   #refused: { readonly waiter: Waiter; readonly refusal: CacheError }[] = [];
@@ -29,12 +28,10 @@ export class PendingCalls {
     this.#isUnref = isUnref;
   }
 
-  /** The ID that the next call gets. IDs are consecutive. */
   get nextId(): number {
     return this.#lastCallId + 1;
   }
 
-  /** Whether no call, single or multi-part, is in flight. */
   get isIdle(): boolean {
     return this.#waiters.size === 0;
   }
@@ -52,7 +49,7 @@ export class PendingCalls {
     return ++this.#lastCallId;
   }
 
-  /** @param enteringId The first call that enters the core in this step; infinity if none does. */
+  /** @param enteringId The ID of the first call that starts in this step; `Infinity` if none does. */
   beginStep(enteringId: number): void {
     this.#enteringId = enteringId;
   }
@@ -91,14 +88,14 @@ export class PendingCalls {
     });
   }
 
-  /** Resolves when the last call in flight ends. For one caller, and only while not idle. */
+  /** Resolves when the last call in flight ends. Supports one caller, and must not be called while idle. */
   untilIdle(): Promise<void> {
     return new Promise<void>((resolve) => {
       this.#onIdle = resolve;
     });
   }
 
-  /** To be called after calls have ended. */
+  /** If no call is left, lets an `unref` client's process exit and resolves `untilIdle`. */
   maybeIdle(): void {
     if (this.#waiters.size > 0) return;
     if (this.#isUnref) this.#scheduler.keepAlive(false);

@@ -1,9 +1,10 @@
 // Steps a client's core in real time: feeds it one input at a time, executes the effects, and arms the timer
 // for its deadline. connections.ts owns the sockets.
 //
-// Invariants: 1. Effects of a step are carried out before the next step, also when an effect causes an input.
-// 2. After a stall of this process, waiting input goes in before overdue ticks: answers may lie unread while
-// their timeouts are overdue, and Node runs expired timers before it polls.
+// Invariants:
+// 1. A step's effects are executed before the next step, even when an effect causes an input.
+// 2. After a process stall, pending I/O is read before overdue timers are handled, so that unread replies do
+//    not count as timeouts. Node runs expired timers before it polls.
 
 import { assertNever } from "../../base/assert.ts";
 import type { Now } from "../../core/machine.ts";
@@ -16,12 +17,11 @@ import type { Connections } from "../connections/connections.ts";
 import type { FirstConnection } from "./first-connection.ts";
 import type { PendingCalls } from "./pending-calls.ts";
 
-/** Inputs that effects of one step may cause: at most one per call and link. More is a loop, hence a bug. */
+/** Bounds the inputs that one step's effects may queue. Exceeding it indicates an infinite loop. */
 const PENDING_MAX = 1_000_000;
 /** A timer this late means that the process was paused. */
 const LATE_MS_MAX = 50;
 
-/** The receivers of the core's effects. */
 export interface StepperPorts {
   readonly connections: Connections;
   readonly scheduler: TickScheduler;
@@ -29,13 +29,12 @@ export interface StepperPorts {
   readonly firstConnection: FirstConnection;
 }
 
-/** Runs the core until {@link Stepper.close}. */
 export class Stepper {
   readonly #core: ClientCore;
   readonly #ports: StepperPorts;
   readonly #inputs: ClientInput[] = [];
   #isStepping = false;
-  /** Set just before the core's last step. */
+  /** Set just before the core's last step, so that connections are flushed before they close. */
   #isLeaving = false;
   #isOver = false;
 
@@ -44,12 +43,11 @@ export class Stepper {
     this.#ports = ports;
   }
 
-  /** Whether a step or its effects are running. */
   get isStepping(): boolean {
     return this.#isStepping;
   }
 
-  /** Whether the core has made its last step. */
+  /** Whether the core has been closed and accepts no more inputs. */
   get isOver(): boolean {
     return this.#isOver;
   }
@@ -64,7 +62,7 @@ export class Stepper {
     else if (this.#inputs.push(input) > PENDING_MAX) throw new Error("Inputs cause inputs without end");
   }
 
-  /** As {@link Stepper.feed}, for a caller that knows that the stepper is neither stepping nor over. */
+  /** Like {@link Stepper.feed}, without its checks: the stepper must be neither stepping nor closed. */
   run(first: ClientInput, firstNow: Now): void {
     this.#ports.scheduler.enterTurn(firstNow.monoMs);
     this.#isStepping = true;
@@ -84,14 +82,13 @@ export class Stepper {
     this.#ports.scheduler.arm(now.monoMs);
   }
 
-  /** Feeds the replies of one frame. */
   receive(address: string, replies: readonly ClientReply[]): void {
     const ownMs = this.#ports.scheduler.ownMs(readNow().monoMs);
     if (replies.length === 1) this.feed({ kind: "message", address, message: replies[0]!, ownMs });
     else this.feed({ kind: "messages", address, messages: replies, ownMs });
   }
 
-  /** Feeds a tick, or defers it after a stall (invariant 2). */
+  /** Feeds a tick to the core. After a process stall, defers it until pending I/O is read (invariant 2). */
   tick(lateMs: number): void {
     if (lateMs > LATE_MS_MAX) this.#ports.scheduler.hold();
     else this.feed({ kind: "tick" });

@@ -28,23 +28,20 @@ export class CallQueue {
     return this.#repeated.first ?? this.#fresh.first;
   }
 
-  /** Which of the calls that were never sent has waited longest; `undefined` for none. */
+  /** The longest-waiting call that is not a retry; `undefined` if there is none. */
   get oldest(): QueuedCall | undefined {
     return this.#fresh.first;
   }
 
-  /** Does nothing for a call that is in it. */
   add(call: QueuedCall): void {
     (call.attemptCount > 0 ? this.#repeated : this.#fresh).add(call);
   }
 
-  /** Does nothing for a call that is not in it. */
   delete(call: QueuedCall): void {
     if (call.queueList === this.#fresh) this.#fresh.delete(call);
     else if (call.queueList === this.#repeated) this.#repeated.delete(call);
   }
 
-  /** Empties it and returns what was in it. */
   takeAll(): readonly QueuedCall[] {
     const calls: QueuedCall[] = [];
     for (let call = this.next; call !== undefined; call = this.next) {

@@ -11,7 +11,7 @@ const EJECTED_MS_MIN = 2_000;
 const EJECTED_MS_MAX = 8_000;
 /** After this long without a timeout, the ejection period resets to its minimum. */
 const RESET_MS = 10_000;
-/** The time allowed for the probe. If the probe is cancelled, another follows after it. */
+/** How long the half-open breaker waits for its probe call before it allows another probe. */
 const PROBE_MS = 1_000;
 
 /** The breaker state of one node. Times are monotonic milliseconds. */
@@ -19,15 +19,15 @@ export class CircuitBreaker {
   #needsProbe = false;
   #markedMs = Number.NEGATIVE_INFINITY;
   #ejectedMs = EJECTED_MS_MIN;
-  /** The breaker is open until then. */
+  /** The circuit breaker is open until this time. */
   #untilMs = Number.NEGATIVE_INFINITY;
 
-  /** Whether other nodes are to be asked first, unless too many are marked. */
+  /** Whether the breaker is open. The router then prefers other nodes, unless too many breakers are open. */
   isMarked(nowMs: number): boolean {
     return nowMs < this.#untilMs;
   }
 
-  /** Whether this one was marked more often lately, or as often and before the other. */
+  /** Whether this breaker has opened more often recently than the other, or as often but earlier. */
   isWorseThan(other: CircuitBreaker): boolean {
     const more = this.#ejectedMs - other.#ejectedMs;
     return more > 0 || (more === 0 && this.#markedMs < other.#markedMs);
@@ -43,12 +43,12 @@ export class CircuitBreaker {
     this.#untilMs = nowMs + this.#ejectedMs;
   }
 
-  /** An attempt is sent. If the ejection period is over, this attempt is the probe. */
+  /** Records a sent attempt. The first attempt after the ejection period is the half-open probe. */
   sent(nowMs: number): void {
     if (this.#needsProbe && nowMs >= this.#untilMs) this.#untilMs = nowMs + PROBE_MS;
   }
 
-  /** An attempt was answered in its time. */
+  /** Records a timely reply, which closes the breaker if the attempt was sent after it opened. */
   answered(sentMs: number, nowMs: number): void {
     if (!this.#needsProbe || sentMs <= this.#markedMs) return;
     this.#needsProbe = false;

@@ -16,11 +16,10 @@ const QUEUE_MS_MAX = 25;
 /** The retry delay that is suggested to callers when no node gave one. */
 export const RETRY_AFTER_MS = 100;
 
-/** Decides whether to reject a new call, from the state of its link's queue. */
 export class LoadShedding {
   readonly #links: LinkTable;
   readonly #calls: { readonly pending: number };
-  /** Frames received so far. */
+  /** Counts the frames received from all nodes, to tell whether any reply arrived since a call was queued. */
   frames = 0;
 
   constructor(links: LinkTable, calls: { readonly pending: number }) {
@@ -28,7 +27,7 @@ export class LoadShedding {
     this.#calls = calls;
   }
 
-  /** Whether so many calls wait that one more may be refused. */
+  /** Whether the links' queues together are long enough for load shedding to start. */
   get areLong(): boolean {
     if (this.#calls.pending < QUEUED_MAX) return false;
     let queued = 0;

@@ -4,7 +4,7 @@
 // Failing over from a broken link, or from a node that redirected the call, is free: it adds no load to a
 // slow node.
 
-/** How a bucket fills, in tokens; an attempt costs one. */
+/** The parameters of a token bucket. Each retry or hedged read costs one token. */
 export interface BudgetLimits {
   /** Tokens added per call. */
   readonly perCall: number;
@@ -18,10 +18,9 @@ export const RETRIES: BudgetLimits = Object.freeze({
   perCall: 0.2,
   // A floor for clients with few calls, which must be able to fail over as well.
   perSecond: 20,
-  // What a busy client may need at once when a node falls silent: a fifth of 60,000 calls a second for one
-  // attempt of 150 ms.
+  // Covers a busy client's burst when a node falls silent: a fifth of 60,000 calls/s for 150 ms.
   max: 2_000,
-  // One for each caller of a closed loop of 512 that meets an overloaded node.
+  // Enough for each of 512 closed-loop callers to retry once at an overloaded node.
   start: 600,
 });
 
@@ -42,7 +41,7 @@ export class RetryBudget {
     this.#filledMs = nowMs;
   }
 
-  /** A new call has been made. */
+  /** Adds the tokens that a new call earns. */
   deposit(): void {
     this.#tokens = Math.min(this.#limits.max, this.#tokens + this.#limits.perCall);
   }

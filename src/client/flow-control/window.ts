@@ -15,12 +15,10 @@ const START = 1_024;
  * answers hundreds of concurrent calls too late, and their retries keep it from catching up. The window
  * itself starts higher, or one decrease would throttle a distant node for a long time.
  */
-const UNPROVEN = 32;
-/**
- * The floor: enough to make a frame worth sending on the slowest machine. The node's own limits do the rest.
- */
+const SLOW_START_SIZE = 32;
+/** The smallest window: enough calls to make a frame worth sending. The node's own limits apply below it. */
 const SIZE_MIN = 16;
-/** The ceiling; half of what a node allows one connection. */
+/** The largest window: half of the requests that a node allows in flight on one connection. */
 export const WINDOW_MAX = 8_192;
 /** Decrease factors: after a rejection or timeout, and the range for a decrease because of delay. */
 const AFTER_REFUSAL = 0.7;
@@ -30,7 +28,7 @@ const AFTER_DELAY_MIN = 0.3;
 const DELAY_MS = 80;
 /** Delay above the baseline at which the window stops growing. */
 const GROWTH_MS = 40;
-/** Once it has been cut, the window grows by this per round trip. */
+/** Additive increase: after its first decrease, the window grows by this many calls per round trip. */
 const INCREASE = 8;
 /** The baseline is the lowest latency in the current period of this length and the previous one. */
 const BASE_LIFE_MS = 30_000;
@@ -44,12 +42,12 @@ const OVERLOAD_MS = 500;
 /** The congestion window of one link. Times are monotonic milliseconds. */
 export class Window {
   #size = START;
-  #proven = UNPROVEN;
-  /** Below it the window grows by one per answer, above it by {@link INCREASE} per round trip. */
+  #slowStartSize = SLOW_START_SIZE;
+  /** Slow-start threshold: the window grows by 1 per reply below it, by `INCREASE` per round trip above. */
   #threshold = WINDOW_MAX;
   #grownMs = Number.NEGATIVE_INFINITY;
   #cutMs = Number.NEGATIVE_INFINITY;
-  #signMs = Number.NEGATIVE_INFINITY;
+  #congestedMs = Number.NEGATIVE_INFINITY;
   #baseMs = Number.POSITIVE_INFINITY;
   #olderBaseMs = Number.POSITIVE_INFINITY;
   #baseSinceMs = Number.NEGATIVE_INFINITY;
@@ -61,7 +59,7 @@ export class Window {
   }
 
   #room(): number {
-    return Math.min(this.#size, this.#proven);
+    return Math.min(this.#size, this.#slowStartSize);
   }
 
   /** The baseline (unloaded) latency, at most 200 ms. */
@@ -71,7 +69,7 @@ export class Window {
 
   /** Whether there was a recent congestion signal. */
   isOverloaded(nowMs: number): boolean {
-    return nowMs - this.#signMs < OVERLOAD_MS;
+    return nowMs - this.#congestedMs < OVERLOAD_MS;
   }
 
   /** Estimates the milliseconds needed to answer this many calls at the current rate. */
@@ -81,12 +79,7 @@ export class Window {
     return this.#answerMs * (isDoubling ? Math.log2(1 + windows) : windows);
   }
 
-  /**
-   * Records a reply that arrived with `inFlight` calls in flight.
-   *
-   * @param ownMs how much of the latency may be this process's own delay: a busy client must not mistake its
-   * node for a slow one
-   */
+  /** Adjusts the window for a reply. `ownMs` is the latency that a busy client may have caused itself. */
   answered(sentMs: number, inFlight: number, nowMs: number, ownMs = 0): void {
     const ms = nowMs - sentMs;
     this.#answerMs += (ms - this.#answerMs) / ANSWERS_REMEMBERED;
@@ -105,19 +98,19 @@ export class Window {
     } else if (excessMs < GROWTH_MS) this.#grow(inFlight, nowMs);
   }
 
-  /** The node rejected a call as overloaded. */
+  /** Shrinks the window after the node rejected a call as overloaded. */
   refused(sentMs: number, nowMs: number): void {
     this.#cut(sentMs, AFTER_REFUSAL, nowMs);
   }
 
-  /** An attempt was not answered in its time. */
+  /** Shrinks the window after an attempt timed out. */
   timedOut(sentMs: number, nowMs: number): void {
     this.#cut(sentMs, AFTER_REFUSAL, nowMs);
   }
 
   #grow(inFlight: number, nowMs: number): void {
     const isUsed = 2 * inFlight >= this.#room();
-    this.#proven = Math.min(WINDOW_MAX, this.#proven + 1);
+    this.#slowStartSize = Math.min(WINDOW_MAX, this.#slowStartSize + 1);
     // An underused window is no evidence that a larger one would work.
     if (!isUsed) return;
     this.#grownMs = nowMs;
@@ -126,7 +119,7 @@ export class Window {
   }
 
   #cut(sentMs: number, factor: number, nowMs: number): void {
-    this.#signMs = nowMs;
+    this.#congestedMs = nowMs;
     if (sentMs <= this.#cutMs) return;
     this.#cutMs = nowMs;
     this.#size = Math.max(SIZE_MIN, this.#size * factor);

@@ -6,7 +6,7 @@ import type { Claimed } from "../client-machine.ts";
 import type { LoaderPorts, LoadPlan } from "./ports.ts";
 
 /** How long other callers wait for a load when no `loadTimeout` is set. */
-const PATIENCE_MS = 30_000;
+const WAIT_LIMIT_MS = 30_000;
 /**
  * The first and the longest long poll for another client's load. The wait doubles each time, so that a slow
  * cluster gets fewer requests.
@@ -20,12 +20,12 @@ const WAIT_MS_MAX = 400;
 const REFUSAL_PAUSES_MS = [10, 30, 90];
 const LATE_MS = 1_000;
 
-/** For how long the plan's caller waits for a load that is not its own. */
-export function patienceOf({ loadTimeoutMs }: LoadPlan): number {
-  return loadTimeoutMs === 0 ? PATIENCE_MS : loadTimeoutMs;
+/** How long a caller waits for another caller's load before it loads the value itself. */
+export function waitLimitOf({ loadTimeoutMs }: LoadPlan): number {
+  return loadTimeoutMs === 0 ? WAIT_LIMIT_MS : loadTimeoutMs;
 }
 
-/** One claim. The cache's errors are returned. */
+/** Asks a node for the value or its load lease. Returns a `CacheError` instead of throwing it. */
 export async function claimOnce(
   ports: LoaderPorts,
   { key, timeoutMs }: LoadPlan,
@@ -40,10 +40,9 @@ export async function claimOnce(
   }
 }
 
-/** The caller on whose behalf claims are made. */
 export interface Claimant {
   readonly signal: AbortSignal;
-  /** From then on it asks for a lease even though another client holds one. */
+  /** After this time the caller asks for the load lease even if another client holds it. */
   readonly untilMs: number;
   /** Called before each claim. */
   onAsking(): void;

@@ -7,11 +7,10 @@ import { checkTagCount, type KeepPlan, NO_KEEP } from "./options.ts";
 
 const encoder = new TextEncoder();
 
-/** Metadata about the load that produced a value. */
 export interface Origin {
-  /** What it took to load; 0 for unknown. */
+  /** How long the load took; 0 if unknown. */
   readonly loadMs: number;
-  /** The version that it is to replace; 0 for any. */
+  /** The version that the loaded value replaces; 0 for any. */
   readonly since: number;
   /** Negative caching: the entry records that the source has no value. */
   readonly isNothing?: boolean;

@@ -10,19 +10,19 @@ interface Caller {
 }
 
 export class Flight {
-  /** Of the caller that began it, whose function is run. */
+  /** The request of the caller that started the fetch. Only this caller's `load` function runs. */
   readonly plan: LoadPlan;
-  /** Aborts when the last caller has left. */
+  /** Aborts when all callers have stopped waiting. */
   readonly abort = new AbortController();
   /** When the cache, or the source, was last asked for the value. */
   askedMs = 0;
-  /** Whether the value was in the cache, and fresh. */
+  /** Whether the cache had a fresh value, so that no load was needed. */
   isHit = false;
-  /** Whether the value was still current when it arrived. */
+  /** Whether no newer write happened during the load, so that late joiners may use the value. */
   isCurrent: Promise<boolean> | boolean = false;
   /** What the flight waits for. A load is `claimed` when this client holds the load lease. */
   phase: "cache" | "claimed load" | "lone load" = "cache";
-  /** From then on the other callers stop waiting for the load; `undefined` while there are none. */
+  /** When the callers that joined later stop waiting for the load; `undefined` if none has joined. */
   sharedUntilMs: number | undefined;
   readonly #callers = new Set<Caller>();
   #onDetached: (() => void) | undefined;
@@ -37,7 +37,7 @@ export class Flight {
     return this.#onDetached === undefined;
   }
 
-  /** Resolves to the value, or to `undefined` when the caller is to begin again. */
+  /** Adds a caller. Resolves to the value, or to `undefined` when the caller must retry. */
   join(plan: LoadPlan, signal: AbortSignal | undefined): Promise<Copy | undefined> {
     let onAbort = (): void => {};
     const joined = new Promise<Copy | undefined>((resolve, reject) => {

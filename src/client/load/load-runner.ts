@@ -17,7 +17,7 @@ const REST_MS = 500;
 export interface ClaimedLoad {
   /** Resolves when the function has returned. Callers need not wait until the value is stored. */
   readonly result: Promise<{ readonly copy: Copy; readonly isStored: Promise<boolean> }>;
-  /** Releases the lease. This load continues, and is stored unless another one finishes first. */
+  /** Releases the load lease. The load continues, and its value is stored unless another load wins. */
   abandon(): void;
 }
 
@@ -64,7 +64,7 @@ export class LoadRunner {
     return { result, abandon: () => release(ABANDONED_REST_MS) };
   }
 
-  /** See `ReleaseRequest`. */
+  /** Releases a load lease. For `restMs`, the node lets no client reload a stale value. */
   release({ key, version, address }: Claimed, restMs: number): void {
     this.#ports.release({ kind: "release", target: address, key, version, restMs });
   }
@@ -76,7 +76,7 @@ export class LoadRunner {
     return encode(loaded, { loadMs: nowMs() - startMs, since: claimed.version });
   }
 
-  /** Never rejects. */
+  /** Stores the loaded value by compare-and-set, and frees the load lease. Never rejects. */
   async #replace(
     claimed: Claimed,
     storable: Storable | undefined,

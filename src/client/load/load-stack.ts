@@ -20,7 +20,6 @@ export class LoadStack {
     return false;
   }
 
-  /** Runs the load of a key. */
   async run<T>(key: string, load: () => Promise<T>): Promise<T> {
     const outer = this.#storage.getStore();
     const frame = { key, outer: outer?.isRunning === true ? outer : undefined, isRunning: true };
@@ -34,7 +33,7 @@ export class LoadStack {
     }
   }
 
-  /** Runs work that no load waits for. */
+  /** Runs background work outside the enclosing loads, so that it is not mistaken for recursion. */
   detached<T>(work: () => T): T {
     const frame = { key: "", outer: undefined, isRunning: false };
     return this.#running === 0 ? work() : this.#storage.run(frame, work);

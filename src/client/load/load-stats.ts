@@ -2,11 +2,11 @@
 
 /** Counters of one client since it connected, and its hit ratio. */
 export interface CacheStats {
-  /** Keys that a read found, fresh. */
+  /** Reads that found a fresh value, counted per key. */
   readonly hits: number;
   /** Keys that a read did not find. */
   readonly misses: number;
-  /** Hits among all reads, from 0 to 1; 0 before the first. */
+  /** Hits divided by all reads, from 0 to 1; 0 before the first read. */
   readonly hitRatio: number;
   /** Stale values that `getOrSet` returned (stale-while-revalidate). */
   readonly stale: number;
@@ -16,9 +16,7 @@ export interface CacheStats {
   readonly loadMs: number;
   /** Loads without a load lease: the cache did not answer, or another client's load took too long. */
   readonly loadsAlone: number;
-  /**
-   * Loaded values that were not stored: a newer write won, they were too large, or the cache did not answer.
-   */
+  /** Loaded values that were not stored: a newer write won, they were too large, or the write failed. */
   readonly notKept: number;
   /** The near cache's size and hits (option `near` of `connect`). */
   readonly near: NearStats;
@@ -32,7 +30,6 @@ export interface NearStats {
 
 const NO_NEAR: NearStats = Object.freeze({ hits: 0, entries: 0, bytes: 0 });
 
-/** Counts for {@link CacheStats}. */
 export class LoadStats {
   #hits = 0;
   #misses = 0;

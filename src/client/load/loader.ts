@@ -17,7 +17,7 @@
 import { CacheError } from "../../base/errors.ts";
 import { ABANDONED_REST_MS } from "../../core/messages/requests.ts";
 import type { Claimed } from "../client-machine.ts";
-import { claimOnce, claimUntilDecided, patienceOf } from "./claim.ts";
+import { claimOnce, claimUntilDecided, waitLimitOf } from "./claim.ts";
 import { Flight } from "./flight.ts";
 import { LoadRunner } from "./load-runner.ts";
 import type { Copy, LoaderPorts, LoadPlan } from "./ports.ts";
@@ -29,7 +29,7 @@ const CHECK_MS = 400;
 export class Loader {
   readonly #ports: LoaderPorts;
   readonly #runner: LoadRunner;
-  /** The flights that a caller may still join. */
+  /** The fetches in progress that further callers may join, by key. */
   readonly #flights = new Map<string, Flight>();
   readonly renewals: Renewals;
 
@@ -39,7 +39,6 @@ export class Loader {
     this.renewals = new Renewals(ports, this.#runner);
   }
 
-  /** Whether the value is being fetched already. */
   isFetching(key: string): boolean {
     return this.#flights.has(key);
   }
@@ -58,7 +57,7 @@ export class Loader {
       const shared = this.#flights.get(plan.key);
       const flight = shared ?? this.#newFlight(plan);
       const joined = flight.join(plan, signal);
-      if (shared === undefined) this.#start(flight, sinceMs + patienceOf(plan));
+      if (shared === undefined) this.#start(flight, sinceMs + waitLimitOf(plan));
       else this.#share(flight, plan);
       const copy = await joined;
       if (copy === undefined || !(flight.askedMs >= sinceMs || (await flight.isCurrent))) continue;
@@ -131,7 +130,7 @@ export class Loader {
     return copy;
   }
 
-  /** @throws the reason of the last caller, when all have left */
+  /** @throws the abort reason of the last caller, if all callers have stopped waiting */
   #beginLoad(flight: Flight, phase: Flight["phase"]): void {
     flight.abort.signal.throwIfAborted();
     flight.phase = phase;
@@ -140,12 +139,12 @@ export class Loader {
     flight.isCurrent = phase === "lone load";
   }
 
-  /** Rule 3, for a caller that joins another one's flight. */
+  /** Bounds how long a caller waits for the load of another caller whose fetch it has joined (rule 3). */
   #share(flight: Flight, plan: LoadPlan): void {
     if (flight.sharedUntilMs === undefined) this.#checkLater(flight);
     // Callers with the same limit share the timeout of the load.
     const isLimited = plan.loadTimeoutMs > 0 && plan.loadTimeoutMs === flight.plan.loadTimeoutMs;
-    const untilMs = isLimited ? Number.POSITIVE_INFINITY : this.#ports.nowMs() + patienceOf(plan);
+    const untilMs = isLimited ? Number.POSITIVE_INFINITY : this.#ports.nowMs() + waitLimitOf(plan);
     flight.sharedUntilMs = Math.min(flight.sharedUntilMs ?? untilMs, untilMs);
   }
 

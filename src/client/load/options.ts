@@ -29,7 +29,7 @@ export interface LoadOptions extends KeepOptions, CallOptions {
   readonly loadTimeout?: Ttl | undefined;
   /** Negative caching: how long to remember that `load` returned `undefined`. @default not at all */
   readonly emptyFor?: Ttl | undefined;
-  /** As for `get`. @default true */
+  /** Whether the near cache may answer. @default true */
   readonly near?: boolean | undefined;
   /**
    * Called when a background refresh fails, which no caller would otherwise see. Its own errors are ignored.
@@ -38,7 +38,6 @@ export interface LoadOptions extends KeepOptions, CallOptions {
   readonly onError?: ((error: unknown, context: { readonly key: string }) => unknown) | undefined;
 }
 
-/** Resolved {@link KeepOptions}. */
 export interface KeepPlan {
   /** 0 for no expiry. */
   readonly ttlMs: number;
@@ -79,7 +78,7 @@ export function resolveLoad(given: LoadOptions, defaults: KeepPlan) {
   };
 }
 
-/** One tag or several. @throws {CacheError} ERR_INVALID_ARGUMENT naming the index */
+/** Validates one tag or a list of tags. @throws {CacheError} ERR_INVALID_ARGUMENT naming the index */
 export function checkTags(tags: unknown): readonly string[] {
   const list: readonly unknown[] =
     typeof tags === "string" ? [tags] : Array.isArray(tags) ? tags : [undefined];
@@ -92,7 +91,7 @@ export function checkTags(tags: unknown): readonly string[] {
   return list as readonly string[];
 }
 
-/** The tags of one value. @throws {CacheError} ERR_INVALID_ARGUMENT when they are too many */
+/** @throws {CacheError} ERR_INVALID_ARGUMENT when a value has more than `TAGS_MAX` tags */
 export function checkTagCount(tags: readonly string[]): void {
   if (tags.length > TAGS_MAX) throw invalidArgument("tags", `at most ${TAGS_MAX} tags`, tags.length);
 }
@@ -128,7 +127,6 @@ export function loaded<T>(value: T, options: KeepOptions & Pick<LoadOptions, "em
   return new Loaded(value, options) as T;
 }
 
-/** Merges the result of `load` with the call's options and defaults. */
 function completeLoaded(result: unknown, keep: KeepPlan, emptyMs: number): LoadedValue {
   if (!(result instanceof Loaded)) return { ...keep, emptyMs, value: result, isStorable: true };
   const { emptyFor, ttl } = result.options;

@@ -15,13 +15,13 @@ export interface LoadContext<T> {
   readonly stale: T | undefined;
 }
 
-/** Makes a new copy of a value with each call, as a hit returns it. */
+/** Returns a new copy of a value on each call, in the form that a cache hit would have. */
 export type Copy = () => unknown;
 
 /** A loaded value, and how it is to be stored. */
 export interface LoadedValue {
   readonly value: unknown;
-  /** False for a value that is only returned. */
+  /** False if the value is returned to callers but not cached. */
   readonly isStorable: boolean;
   /** 0 for no expiry. */
   readonly ttlMs: number;
@@ -32,26 +32,24 @@ export interface LoadedValue {
   readonly emptyMs: number;
 }
 
-/** What one caller wants. */
 export interface LoadPlan {
   readonly key: string;
   /** How long the cache may take to answer a request; then the value is loaded without it. */
   readonly timeoutMs: number;
-  /** 0 for no limit. */
+  /** The time limit of the `load` function; 0 for no limit. */
   readonly loadTimeoutMs: number;
   /** This caller's read has just timed out, so the cache is not asked again. */
   readonly isCacheSilent?: boolean;
-  /** Runs the caller's function, and completes what it returned by the options of the call. */
+  /** Runs the application's `load` function, and adds the call's storage options to its result. */
   load(context: LoadContext<unknown>): Promise<LoadedValue>;
   /** Called when a background refresh fails. Never throws. */
   onError(error: unknown): void;
-  /** Reads the value, for users who may not load. Left out where a read has just missed, and was counted. */
+  /** A plain read, used if the load lease is forbidden or unsupported. Omitted after a read has missed. */
   read?(): Promise<Copy | undefined>;
-  /** Reads with a quorum, for clients that do: a claim is answered by one replica, which may be cut off. */
+  /** Rereads the value with a quorum, because a claim is answered by one replica, which may be stale. */
   confirm?(): Promise<Copy | undefined>;
 }
 
-/** A value as it is stored. */
 export interface Storable {
   readonly value: Uint8Array;
   readonly format: ValueFormat;
@@ -59,34 +57,29 @@ export interface Storable {
   readonly ttlMs: number;
 }
 
-/** The encoded result of a load. */
 export interface Encoded {
   readonly copy: Copy;
-  /** `undefined` for what is not stored: nothing, a ttl of 0, or more than a value may be. */
+  /** `undefined` if the value is not to be stored: it is absent, has a TTL of 0, or is too large. */
   readonly storable: Storable | undefined;
 }
 
-/** The client as the loader sees it. */
 export interface LoaderPorts {
-  /** @param timeoutMs the client's unless given */
+  /** Sends a request. `timeoutMs` defaults to the client's timeout. */
   call(request: CallRequest, timeoutMs?: number): Promise<CallReply>;
   /** Releases a load lease, even under overload, without waiting for the reply. */
   release(request: Extract<CallRequest, { kind: "release" }>): void;
-  /** Whether the node is a replica of the key: then it sees by itself that a value was stored. */
+  /** Whether the node is a replica of the key. A replica ends the load lease when the value is stored. */
   isReplica(address: string, key: string): boolean;
-  /** The value in a reply; `undefined` for none. */
+  /** Returns a function that decodes the reply's value; `undefined` if the reply has no value. */
   copyOf(reply: Pick<ClaimReply, "found" | "format" | "value">): Copy | undefined;
-  /**
-   * @param origin `loadMs`: the load's duration. `since`: the version that it replaces.
-   * @throws {CacheError} ERR_INVALID_ARGUMENT for what is no value
-   */
+  /** Encodes a load's result with its `Origin`. Throws ERR_INVALID_ARGUMENT for an unstorable value. */
   encode(loaded: LoadedValue, origin: { readonly loadMs: number; readonly since: number }): Encoded;
   nowMs(): number;
   /** The cluster's wall time. */
   wallMs(): number;
   /** Sets a timer that keeps the process alive. Returns a function that cancels it. */
   after(ms: number, run: () => void): () => void;
-  /** As `after`, but the process may end before. */
+  /** Like `after`, but the timer does not keep the process alive. */
   later(ms: number, run: () => void): () => void;
   readonly stats: LoadStats;
   readonly inFlight: InFlight;

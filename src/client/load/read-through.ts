@@ -29,20 +29,20 @@ interface ReadLimits {
   readonly isNear: boolean;
 }
 
-/** The size of the table, indexed by slot, that holds the expiry of the value last read there. */
-const ENDS = 4_096;
+/** The size of the table that remembers, per slot, the expiry of the value last read. */
+const EXPIRY_TABLE_SIZE = 4_096;
 
 const PATIENT: Waiter = { isPatient: true, isPart: true, settle: () => {} };
 const PART = Object.freeze({ isPart: true });
-/** Errors of a read that has used up the caller's time. */
-const SILENCE: readonly string[] = ["ERR_TIMEOUT", "ERR_UNREACHABLE"];
+/** Error codes that mean the cache did not answer within the caller's timeout. */
+const NO_ANSWER_CODES: readonly string[] = ["ERR_TIMEOUT", "ERR_UNREACHABLE"];
 const NOTHING: Copy = () => undefined;
 
 export class ReadThrough {
   readonly #driver: ClientDriver;
   readonly #loader: Loader;
-  /** In cluster wall time; `undefined` before the first call. Only a hint for choosing a read or a claim. */
-  #endsMs: Float64Array | undefined;
+  /** Per slot, the expiry (cluster time) of the value last read. Predicts misses, which skip the read. */
+  #expiriesMs: Float64Array | undefined;
   readonly stats = new LoadStats();
   readonly decode: Decode;
 
@@ -59,7 +59,7 @@ export class ReadThrough {
     this.#loader = new Loader({
       call: async (request, timeoutMs) => {
         const reply = await driver.call(request, limits(timeoutMs));
-        if (reply.kind === "claimed" && reply.status === "fresh") this.#noteEnd(reply.key, reply);
+        if (reply.kind === "claimed" && reply.status === "fresh") this.#recordExpiry(reply.key, reply);
         return reply;
       },
       release: (request) => void driver.start(request, limits().deadlineMs, PATIENT),
@@ -91,13 +91,13 @@ export class ReadThrough {
     const read = () => this.#readValue(plan);
     inFlight.begin();
     try {
-      if (near === undefined && !isQuorum && this.#hasEnded(key) && !this.#loader.isFetching(key))
+      if (near === undefined && !isQuorum && this.#expectsMiss(key) && !this.#loader.isFetching(key))
         return await this.#loader.fetch({ read, ...plan }, signal);
       const reply = near ?? (await unlessAborted(this.#read(key, timeoutMs), signal));
       const isFound = !(reply instanceof CacheError) && reply.found;
       this.stats.read(isFound);
       if (!isFound) {
-        const isCacheSilent = reply instanceof CacheError && SILENCE.includes(reply.code);
+        const isCacheSilent = reply instanceof CacheError && NO_ANSWER_CODES.includes(reply.code);
         const missed = { ...plan, isCacheSilent, ...(isQuorum && { confirm: read }) };
         return await this.#loader.fetch(missed, signal);
       }
@@ -139,14 +139,16 @@ export class ReadThrough {
     }
   }
 
-  #hasEnded(key: string): boolean {
-    const endsMs = this.#endsMs?.[slotOfKey(key) % ENDS] ?? 0;
+  #expectsMiss(key: string): boolean {
+    const endsMs = this.#expiriesMs?.[slotOfKey(key) % EXPIRY_TABLE_SIZE] ?? 0;
     return endsMs <= this.#driver.wallMs();
   }
 
-  #noteEnd(key: string, held: Pick<GetReply, "found" | "expiresAt" | "format" | "value">): void {
-    this.#endsMs ??= new Float64Array(ENDS);
-    this.#endsMs[slotOfKey(key) % ENDS] = held.found ? freshUntil(held) || Number.POSITIVE_INFINITY : 0;
+  #recordExpiry(key: string, held: Pick<GetReply, "found" | "expiresAt" | "format" | "value">): void {
+    this.#expiriesMs ??= new Float64Array(EXPIRY_TABLE_SIZE);
+    this.#expiriesMs[slotOfKey(key) % EXPIRY_TABLE_SIZE] = held.found
+      ? freshUntil(held) || Number.POSITIVE_INFINITY
+      : 0;
   }
 
   /** Returns the error when the cache does not answer; the caller then loads the value. */
@@ -157,7 +159,7 @@ export class ReadThrough {
       const reply = await new Promise<CallReply>((resolve, reject) => {
         this.#driver.batchRead(key, get, timeoutMs, new SingleWaiter(resolve, reject, PART));
       });
-      this.#noteEnd(key, reply as GetReply);
+      this.#recordExpiry(key, reply as GetReply);
       return reply as GetReply;
     } catch (error) {
       if (error instanceof CacheError && error.code !== "ERR_FORBIDDEN") return error;

@@ -2,17 +2,17 @@
 
 import { CacheError } from "../../base/errors.ts";
 import type { Claimed } from "../client-machine.ts";
-import { claimOnce, patienceOf } from "./claim.ts";
+import { claimOnce, waitLimitOf } from "./claim.ts";
 import type { LoadRunner } from "./load-runner.ts";
 import type { LoaderPorts, LoadPlan } from "./ports.ts";
 
-/** A client that served a stale value checks it once more after so long: the next caller may come late. */
+/** After serving a stale value, the client checks this much later whether it still needs a refresh. */
 const RECHECK_MS = 600;
 
 export class Renewals {
   readonly #ports: LoaderPorts;
   readonly #runner: LoadRunner;
-  /** Keys that are being claimed or renewed by {@link Renewals.start}, and keys that will be checked. */
+  /** The keys with a background refresh in progress, and the keys with a recheck scheduled. */
   readonly #started = new Set<string>();
   readonly #rechecked = new Set<string>();
   readonly #running = new Set<AbortController>();
@@ -22,12 +22,12 @@ export class Renewals {
     this.#runner = runner;
   }
 
-  /** Renews a value that is still fresh. Does nothing while that is in flight. */
+  /** Refreshes a still fresh value early. Does nothing if a refresh of the key is in progress. */
   start(plan: LoadPlan): void {
     this.#claimAndRenew(plan, { isEarly: true });
   }
 
-  /** A claim was answered with a stale value. */
+  /** After serving a stale value: refreshes it if this client got the load lease, or else rechecks later. */
   served(plan: LoadPlan, claimed: Claimed): void {
     if (claimed.status !== "yours") this.#recheck(plan);
     else
@@ -59,7 +59,7 @@ export class Renewals {
       try {
         const claimed = await claimOnce(this.#ports, plan, { isEarly, waitMs: 0 });
         if (claimed instanceof CacheError || claimed.status !== "yours") return;
-        // A value that has gone meanwhile is loaded when a caller wants it.
+        // If the value is gone by now, do not load it: the next caller will.
         if (claimed.found) await this.#renew(plan, claimed);
         else this.#runner.release(claimed, 0);
       } finally {
@@ -72,13 +72,13 @@ export class Renewals {
     this.#ports.inFlight.track(this.#runner.stack.detached(work)).catch(plan.onError);
   }
 
-  /** Resolves to whether the load succeeded. One that takes too long goes on, and lets others renew. */
+  /** Resolves to whether the refresh succeeded. An overdue load continues, but gives up its lease. */
   #renew(plan: LoadPlan, claimed: Claimed): Promise<boolean> {
     const abort = new AbortController();
     this.#running.add(abort);
     const renewal = new Promise<boolean>((resolve) => {
       const load = this.#runner.claimed(plan, abort, claimed);
-      const cancel = this.#ports.later(patienceOf(plan), () => {
+      const cancel = this.#ports.later(waitLimitOf(plan), () => {
         load.abandon();
         resolve(false);
       });

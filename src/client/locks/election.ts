@@ -6,8 +6,8 @@ import type { AskOfLock, Lock } from "./lock.ts";
 import type { LockAnswer } from "./lock-machine.ts";
 import { goneAfterMs } from "./lock-state.ts";
 
-/** The polling interval of observers. */
-const LOOK_MS = 250;
+/** How often an observer of an election polls for the current leader. */
+const POLL_MS = 250;
 
 interface ElectionPorts {
   readonly ask: AskOfLock;
@@ -65,7 +65,7 @@ export class Election implements AsyncIterable<Leader | undefined> {
         if (answer.error instanceof CacheError && answer.error.code === "ERR_CLOSED") return;
         throw answer.error;
       }
-      await sleep(LOOK_MS);
+      await sleep(POLL_MS);
     }
   }
 }

@@ -17,7 +17,7 @@
 import { FOREIGN, goneAfterMs, HOLD_SHARE, type LockState, released, seemsAbandoned } from "./lock-state.ts";
 
 /** Renewals per lease: two may fail before the lock is at risk. */
-const BEATS = 3;
+const RENEWALS_PER_LEASE = 3;
 /** After a failed renewal, the renewal interval is divided by this. */
 const RETRY_SHARE = 4;
 /**
@@ -26,13 +26,12 @@ const RETRY_SHARE = 4;
  */
 const FIRST_WAIT_MS = 500;
 const BEHIND_WAIT_MS = 1_000;
-/** Backoff after a conflict, or when the node keeps no queue: its step and its maximum. */
-const LOOK_MS = 10;
-const LOOK_MS_MAX = 500;
+/** The step and the maximum of the linear backoff after a conflict, or when the node has no lock queue. */
+const BACKOFF_MS = 10;
+const BACKOFF_MS_MAX = 500;
 /** Attempts to release a lock whose state other clients keep changing. */
 const LEAVE_ROUNDS_MAX = 100;
 
-/** A state with the version of its entry. */
 export interface HeldState {
   readonly state: LockState;
   readonly version: number;
@@ -43,28 +42,27 @@ export type LockRequest =
   | { readonly kind: "read"; readonly from: "quorum" | "first" }
   /** Compare-and-set on `version`, 0 for absent. An `undefined` state deletes the entry. */
   | { readonly kind: "write"; readonly state: LockState | undefined; readonly version: number }
-  /** Waits in the node's queue until the lock is free, or for so long. 0 leaves the queue. */
+  /** Waits in the node's queue until the lock is free, for at most `waitMs`. 0 leaves the queue. */
   | { readonly kind: "queue"; readonly id: string; readonly arrivedAt: number; readonly waitMs: number };
 
 export type LockAnswer =
   | { readonly kind: "read"; readonly held: HeldState | undefined }
-  /** `none`: the node keeps no queue. */
+  /** `status` is `none` when the node keeps no queue for the lock. */
   | { readonly kind: "queued"; readonly status: "free" | "first" | "behind" | "none" }
   /** `isStored`: whether the compare-and-set succeeded. `version`: the new version; 0 if unknown. */
   | { readonly kind: "written"; readonly isStored: boolean; readonly version: number }
   /** `isPassing`: the error is transient, so a retry may help. */
   | { readonly kind: "failed"; readonly error: unknown; readonly isPassing: boolean };
 
-/** The parameters of one lock call. */
 export interface LockParameters {
   /** Uniquely identifies this call. */
   readonly id: string;
   readonly leaseMs: number;
-  /** Infinity: until it leaves. */
+  /** How long to wait for the lock; `Infinity` to wait until the call is cancelled. */
   readonly waitMs: number;
   /** When the call was made, in the cluster's wall time: its place among the waiters. */
   readonly arrivedAt: number;
-  /** What an election calls its candidate; "" for plain locks. */
+  /** The candidate's name in an election; "" for plain locks. */
   readonly as: string;
   /** The cluster's time. A wrong value can only delay the call. */
   wallMs(): number;
@@ -72,11 +70,11 @@ export interface LockParameters {
 
 export type LockPhase = "asking" | "held" | "lost" | "leaving" | "over";
 
-/** The beat that was seen last, and since when. */
+/** The holder's latest renewal that this call has seen, and when the call first saw it. */
 interface Watched {
   readonly beat: string;
   readonly sinceMs: number;
-  /** Whether it is the first beat that the call saw, and already looked abandoned then. */
+  /** Whether the lease already looked expired when this call first read the lock. */
   readonly isAbandoned: boolean;
   readonly isForeign: boolean;
 }
@@ -86,23 +84,20 @@ type Then = (answer: LockAnswer, nowMs: number) => LockRequest | undefined;
 /** Acquires, renews and releases one lock. All instants are of one monotonic clock. */
 export class LockMachine {
   readonly #parameters: LockParameters;
-  /** From 0 to 1. */
+  /** Returns a random number from 0 to 1, for jitter. */
   readonly #random: () => number;
   #phase: LockPhase = "asking";
   #request: LockRequest | undefined;
   #then: Then | undefined;
-  /** Asking: when to poll again. Held: when to renew. */
+  /** When to poll again (while acquiring), or when to renew the lease (while holding). */
   #wakeMs = Number.POSITIVE_INFINITY;
-  /** Asking: when the wait ends. Held: when the lease ends by this clock. */
+  /** When the wait ends (while acquiring), or when the lease ends by the local clock (while holding). */
   #untilMs: number;
   #watched: Watched | undefined;
-  /** What is stored, as far as this call knows. */
+  /** The lock's stored state, as far as this call knows. */
   #stored: HeldState | undefined;
   #token = 0;
-  /**
-   * Acquisition attempts so far. Each writes a new beat; otherwise a watcher of an earlier attempt would
-   * count the lease from that one.
-   */
+  /** Acquisition attempts so far. Each writes a new `beat`, so that waiters restart their lease timers. */
   #takes = 0;
   #pauses = 0;
   /** The node may hold a place in the queue for this call. */
@@ -137,7 +132,7 @@ export class LockMachine {
     return this.#isLeaving;
   }
 
-  /** Whether the lock's key held a value that is no lock, when it was read last. */
+  /** Whether the lock's key held a value other than a lock state at the last read. */
   get isForeign(): boolean {
     return this.#watched?.isForeign === true;
   }
@@ -153,13 +148,11 @@ export class LockMachine {
     return this.#phase === "asking" ? this.#wakeMs : Number.POSITIVE_INFINITY;
   }
 
-  // ---- inputs. Each returns what to ask next, if anything.
-
   start(nowMs: number): LockRequest | undefined {
     if (this.#phase !== "asking") return undefined;
     // The lock is usually free, but a caller that can wait must not overtake queued ones.
     if (this.#parameters.waitMs === 0) return this.#take(undefined, 0, nowMs);
-    return nowMs < this.#untilMs ? this.#queue(nowMs) : this.#look();
+    return nowMs < this.#untilMs ? this.#queue(nowMs) : this.#readState();
   }
 
   answered(request: LockRequest, answer: LockAnswer, nowMs: number): LockRequest | undefined {
@@ -171,7 +164,7 @@ export class LockMachine {
     if (this.#isLeaving) return this.#leave(undefined);
     if (answer.kind !== "failed") return then(answer, nowMs);
     // A caller that waits for the lock also waits out transient errors.
-    if (answer.isPassing && nowMs < this.#untilMs) return this.#restFor(LOOK_MS_MAX, nowMs);
+    if (answer.isPassing && nowMs < this.#untilMs) return this.#sleepFor(BACKOFF_MS_MAX, nowMs);
     return this.#leave(undefined);
   }
 
@@ -183,7 +176,7 @@ export class LockMachine {
     if (this.#request !== undefined || nowMs < this.#wakeMs) return undefined;
     this.#wakeMs = Number.POSITIVE_INFINITY;
     if (this.#phase === "held") return this.#renew(nowMs);
-    return this.#phase === "asking" ? this.#look() : undefined;
+    return this.#phase === "asking" ? this.#readState() : undefined;
   }
 
   /** Releases the lock or stops waiting. Never fails: at worst the lease expires. */
@@ -196,9 +189,7 @@ export class LockMachine {
     return this.#phase === "over" ? undefined : this.#leave(this.#stored);
   }
 
-  // ---- asking
-
-  /** @param before The state that it replaces. */
+  /** Tries to acquire the lock by compare-and-set. `before` is the state being replaced. */
   #take(before: LockState | undefined, version: number, sinceMs: number): LockRequest {
     const { id, leaseMs, as } = this.#parameters;
     const beat = ++this.#takes;
@@ -206,47 +197,47 @@ export class LockMachine {
     const state = { holder: id, leaseMs, beat, beatAt, token: 0, as, waiting: before?.waiting ?? [] };
     return this.#write(state, version, ({ isStored, version: storedAs }, nowMs) => {
       // Usually the lock is held. Back off after a repeated conflict, since more tries only delay the others.
-      if (!isStored) return beat === 1 ? this.#look() : this.#backOff(nowMs);
+      if (!isStored) return beat === 1 ? this.#readState() : this.#backOff(nowMs);
       if (storedAs > 0) return this.#hold({ state, version: storedAs }, sinceMs, nowMs);
       // Only this call writes this holder ID, so any replica that shows it has the right version.
       return this.#read("first", (told, at) => {
         if (told?.state.holder === id) return this.#hold(told, sinceMs, at);
         return this.#read("quorum", (held, later) =>
-          held?.state.holder === id ? this.#hold(held, sinceMs, later) : this.#looked(held, later),
+          held?.state.holder === id ? this.#hold(held, sinceMs, later) : this.#stateRead(held, later),
         );
       });
     });
   }
 
-  /** @param sinceMs When the write was sent that took it. */
+  /** Enters the `held` phase. The lease counts from `sinceMs`, when the acquiring write was sent. */
   #hold(held: HeldState, sinceMs: number, nowMs: number): LockRequest | undefined {
     const { leaseMs } = this.#parameters;
     const untilMs = sinceMs + leaseMs * HOLD_SHARE;
     // The write took too long: another caller may hold the lock by now.
-    if (nowMs >= untilMs) return this.#look();
+    if (nowMs >= untilMs) return this.#readState();
     this.#phase = "held";
-    // The version is above that of every holder before.
+    // The entry's version exceeds that of every earlier holder, so it serves as the fencing token.
     this.#token = held.version;
     this.#stored = held;
     this.#untilMs = untilMs;
-    this.#wakeMs = sinceMs + leaseMs / BEATS;
+    this.#wakeMs = sinceMs + leaseMs / RENEWALS_PER_LEASE;
     return undefined;
   }
 
-  #look(): LockRequest {
-    return this.#read("quorum", (held, nowMs) => this.#looked(held, nowMs));
+  #readState(): LockRequest {
+    return this.#read("quorum", (held, nowMs) => this.#stateRead(held, nowMs));
   }
 
-  #looked(held: HeldState | undefined, nowMs: number): LockRequest | undefined {
+  #stateRead(held: HeldState | undefined, nowMs: number): LockRequest | undefined {
     const { id } = this.#parameters;
     const { sinceMs, isAbandoned } = this.#watch(held?.state, nowMs);
     if (held === undefined) return this.#take(undefined, 0, nowMs);
     const { state, version } = held;
     const goneMs = sinceMs + goneAfterMs(state);
     if (isAbandoned) {
-      // The waiters listed in it are gone too, or they would have taken it long ago.
+      // The waiters listed in an abandoned lock are dead too, or they would have acquired it long ago.
       if (nowMs >= goneMs) return this.#take(undefined, version, nowMs);
-      this.#wakeMs = Math.min(goneMs, nowMs + LOOK_MS_MAX);
+      this.#wakeMs = Math.min(goneMs, nowMs + BACKOFF_MS_MAX);
       return undefined;
     }
     // An earlier try of this call may have been stored after all.
@@ -255,7 +246,7 @@ export class LockMachine {
   }
 
   #backOff(nowMs: number): undefined {
-    return this.#restFor(LOOK_MS * ++this.#pauses * (0.5 + this.#random() / 2), nowMs);
+    return this.#sleepFor(BACKOFF_MS * ++this.#pauses * (0.5 + this.#random() / 2), nowMs);
   }
 
   #watch(state: LockState | undefined, nowMs: number): Watched {
@@ -268,7 +259,7 @@ export class LockMachine {
     return this.#watched;
   }
 
-  /** Waits until the lock is free, or for a while. */
+  /** Waits in the node's queue until the lock is free or the polling interval ends. */
   #queue(nowMs: number): LockRequest {
     const waitMs = Math.min(this.#isFirst ? FIRST_WAIT_MS : BEHIND_WAIT_MS, this.#untilMs - nowMs);
     this.#isQueued = true;
@@ -277,9 +268,9 @@ export class LockMachine {
       this.#isQueued = status === "first" || status === "behind";
       this.#isFirst = status !== "behind";
       if (status === "free") return this.#take(undefined, 0, at);
-      if (at >= this.#untilMs) return this.#look();
+      if (at >= this.#untilMs) return this.#readState();
       if (at - nowMs < waitMs / 2) return this.#backOff(at);
-      return this.#isFirst ? this.#look() : this.#queue(at);
+      return this.#isFirst ? this.#readState() : this.#queue(at);
     });
   }
 
@@ -288,11 +279,9 @@ export class LockMachine {
     return { kind: "queue", id, arrivedAt, waitMs };
   }
 
-  #restFor(ms: number, nowMs: number): undefined {
-    this.#wakeMs = Math.min(nowMs + Math.min(ms, LOOK_MS_MAX), Math.max(nowMs, this.#untilMs));
+  #sleepFor(ms: number, nowMs: number): undefined {
+    this.#wakeMs = Math.min(nowMs + Math.min(ms, BACKOFF_MS_MAX), Math.max(nowMs, this.#untilMs));
   }
-
-  // ---- held
 
   #renew(nowMs: number): LockRequest {
     const known = this.#stored;
@@ -308,7 +297,7 @@ export class LockMachine {
     });
   }
 
-  /** @param sinceMs When the renewal began. */
+  /** Writes the next `beat`. The renewed lease counts from `sinceMs`, when the renewal began. */
   #writeRenewal(
     { state, version }: HeldState,
     sinceMs: number,
@@ -321,18 +310,16 @@ export class LockMachine {
       if (!answer.isStored) return outdated(at);
       if (answer.version > 0) this.#stored = { state: next, version: answer.version };
       this.#untilMs = sinceMs + leaseMs * HOLD_SHARE;
-      this.#wakeMs = sinceMs + leaseMs / BEATS;
+      this.#wakeMs = sinceMs + leaseMs / RENEWALS_PER_LEASE;
       return undefined;
     });
   }
 
   #renewSoon(nowMs: number): undefined {
-    this.#wakeMs = nowMs + this.#parameters.leaseMs / BEATS / RETRY_SHARE;
+    this.#wakeMs = nowMs + this.#parameters.leaseMs / RENEWALS_PER_LEASE / RETRY_SHARE;
   }
 
-  // ---- leaving
-
-  /** @param known The probable stored state, which saves a read. */
+  /** Leaves the queue and releases the lock. `known` is the probable stored state, which saves a read. */
   #leave(known: HeldState | undefined): LockRequest | undefined {
     this.#phase = "leaving";
     if (this.#isQueued) {
@@ -361,15 +348,13 @@ export class LockMachine {
     this.#request = undefined;
   }
 
-  // ---- requests
-
   #ask(request: LockRequest, then: Then): LockRequest {
     this.#request = request;
     this.#then = then;
     return request;
   }
 
-  /** Only while asking: `then` is not called for failures. */
+  /** Reads the lock state during acquisition. `then` is not called for failures. */
   #read(
     from: "quorum" | "first",
     then: (held: HeldState | undefined, nowMs: number) => LockRequest | undefined,

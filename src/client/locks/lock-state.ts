@@ -9,18 +9,17 @@
 // By then the holder has given up the lock by its own clock (`HOLD_SHARE`), unless it was paused; fencing
 // tokens cover that case. Cluster time only decides whether watching is worthwhile (`seemsAbandoned`).
 
-/** The state that is stored. */
 export interface LockState {
   /** The ID of the call that holds the lock, or to which it was handed over. */
   readonly holder: string;
   readonly leaseMs: number;
   /** The renewal counter; 0 after a handover that the new holder has not yet accepted. */
   readonly beat: number;
-  /** The cluster's time at that beat, as far as its writer knew. */
+  /** The cluster's wall time at the last renewal, as estimated by the holder. */
   readonly beatAt: number;
   /** The fencing token. 0 until the first renewal; until then the token is the entry's version. */
   readonly token: number;
-  /** What an election calls its candidate; "" for plain locks. */
+  /** The candidate's name in an election; "" for plain locks. */
   readonly as: string;
   readonly waiting: readonly string[];
 }
@@ -28,7 +27,7 @@ export interface LockState {
 /** How long a waiter has to accept a handover. */
 const TURN_MS = 1_000;
 
-/** Stands for a value under the lock's key that is no lock state: held until the value is gone. */
+/** Represents a value under a lock's key that is not a lock state. It counts as held until it is deleted. */
 export const FOREIGN: LockState = Object.freeze({
   holder: "",
   leaseMs: Number.POSITIVE_INFINITY,
@@ -39,13 +38,13 @@ export const FOREIGN: LockState = Object.freeze({
   waiting: [],
 });
 
-/** The holder ends the lock after this share of the lease. */
+/** The holder treats the lock as lost after this fraction of the lease without a renewal. */
 export const HOLD_SHARE = 0.9;
 /** Waiters watch for the lease times this factor plus {@link WATCH_MS}, to allow for clock drift. */
 const WATCH_FACTOR = 1.1;
 const WATCH_MS = 100;
 
-/** How long the same beat must have been seen before its holder counts as gone. */
+/** How long a waiter must see no renewal before it considers the holder dead. */
 export function goneAfterMs({ leaseMs }: LockState): number {
   return leaseMs * WATCH_FACTOR + WATCH_MS;
 }
@@ -66,7 +65,7 @@ export function isLockState(value: unknown): value is LockState {
   );
 }
 
-/** The state once its holder has released it; `undefined` when no waiter is named in it. */
+/** Returns the state that hands the lock to the first listed waiter; `undefined` if none is listed. */
 export function released({ waiting }: LockState, wallMs: number): LockState | undefined {
   const [next, ...others] = waiting;
   if (next === undefined) return undefined;

@@ -29,19 +29,18 @@ export class LockCall {
     this.machine = new LockMachine(parameters, Math.random, monotonicMs());
   }
 
-  /** Tells the listener of every new phase. */
   onPhase(listener: (phase: LockPhase) => void): void {
     this.#listeners.push(listener);
   }
 
-  /** Does nothing the second time. */
+  /** Starts acquiring the lock. Idempotent. */
   start(): void {
     if (this.#isStarted) return;
     this.#isStarted = true;
     this.#go(this.machine.start(monotonicMs()));
   }
 
-  /** Resolves when it neither has the lock nor waits for it. */
+  /** Releases the lock or stops waiting for it, and resolves when that is done. */
   leave(): Promise<void> {
     return new Promise((resolve) => {
       this.#go(this.machine.leave());
@@ -106,7 +105,7 @@ export class Lock {
    */
   get signal(): AbortSignal {
     this.#ended ??= new AbortController();
-    // After a pause, this may run before the overdue timers.
+    // After a process pause, this getter may run before the overdue lease timer, so check the clock.
     if (!this.#call.machine.isHeld(monotonicMs())) this.#end();
     return this.#ended.signal;
   }

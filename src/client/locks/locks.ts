@@ -17,11 +17,10 @@ import { askOfLock } from "./ports.ts";
 /** Waiters are ordered by the finer local clock while it is within this of the cluster's time. */
 const CLOCK_ERROR_MS_MAX = 50;
 
-/** The resolved arguments of a lock call. */
 export interface LockPlan extends Pick<LockParameters, "leaseMs" | "waitMs" | "as"> {
   readonly name: string;
   readonly key: string;
-  /** For each request. */
+  /** The timeout of each request to the cluster. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
 }
@@ -29,7 +28,7 @@ export interface LockPlan extends Pick<LockParameters, "leaseMs" | "waitMs" | "a
 export class Locks {
   readonly #driver: ClientDriver;
   readonly #queues = new CallerQueues();
-  /** Those that wait for a lock, hold one, or are releasing it. */
+  /** The calls that are waiting for, holding or releasing a lock. */
   readonly #calls = new Set<LockCall>();
 
   constructor(driver: ClientDriver) {
@@ -37,7 +36,6 @@ export class Locks {
     driver.beforeClose(() => Promise.all([...this.#calls].map((call) => call.leave())));
   }
 
-  /** Returns the function that reads and writes the lock state under a key. */
   askOf({ key, timeoutMs }: Pick<LockPlan, "key" | "timeoutMs">): AskOfLock {
     const driver = this.#driver;
     return askOfLock(key, driver.hashes, (request) => {
@@ -46,7 +44,7 @@ export class Locks {
     });
   }
 
-  /** @throws {CacheError} ERR_LOCKED when another caller keeps it for longer than the plan waits */
+  /** Acquires a lock. @throws {CacheError} ERR_LOCKED when it stays held for longer than `plan.waitMs` */
   take(plan: LockPlan): Promise<Lock> {
     return new Promise((resolve, reject) => {
       const { name, signal, leaseMs, waitMs, as } = plan;
@@ -69,7 +67,7 @@ export class Locks {
     });
   }
 
-  /** A caller whose wait ends before its turn reads the lock once, to learn why it does not get it. */
+  /** Starts the call when it is first in the local queue, or when its wait ends, to read the lock once. */
   #startInTurn(call: LockCall, { key, waitMs }: LockPlan): void {
     const ticket = this.#queues.join([key]);
     const timer = waitMs < TIMER_MS_MAX ? setTimeout(() => call.start(), waitMs) : undefined;

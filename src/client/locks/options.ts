@@ -4,9 +4,8 @@ import { hostname } from "node:os";
 import { checkDuration, type ElectionOptions, invalidArgument, type LockOptions } from "../api/arguments.ts";
 
 const LEASE_MS = 10_000;
-/** A shorter lease is lost to any pause of a process. */
+/** A shorter lease would expire during ordinary process pauses. */
 const LEASE_MS_MIN = 1_000;
-/** Of a candidate's name. */
 const NAME_CHARACTERS_MAX = 255;
 
 /** @throws {CacheError} ERR_INVALID_ARGUMENT */

@@ -22,7 +22,7 @@ const KEPT_MS = 3_600_000;
 /** Far above the size of a state with its longest list of waiters. */
 const STATE_BYTES_MAX = 1_000_000;
 
-/** @param call Sends a request and resolves to its reply. */
+/** Returns a function that sends a lock's requests through `call`, and reports errors as answers. */
 export function askOfLock(
   key: string,
   hashes: Hashes,
@@ -32,9 +32,9 @@ export function askOfLock(
     try {
       return answerIn(await call(lockRequest(key, request, hashes)));
     } catch (error) {
-      // Without a queue, the machine polls.
+      // If the queue request fails, the lock's state machine falls back to polling.
       if (request.kind === "queue") return NO_QUEUE;
-      if (request.kind !== "write" || !isOfEarlierBuild(error)) return failure(error);
+      if (request.kind !== "write" || !isUnsupported(error)) return failure(error);
     }
     try {
       return answerIn(await call(lockRequest(key, request, undefined)));
@@ -65,7 +65,6 @@ export function lockRequest(key: string, request: LockRequest, hashes: Hashes | 
   }
 }
 
-/** Converts a reply to the machine's input. */
 export function answerIn(reply: CallReply): LockAnswer {
   if (reply.kind === "written") {
     const { outcome } = reply;
@@ -92,7 +91,7 @@ function failure(error: unknown): LockAnswer {
   return { kind: "failed", error, isPassing: isPassing(error) };
 }
 
-function isOfEarlierBuild(error: unknown): boolean {
+function isUnsupported(error: unknown): boolean {
   return error instanceof CacheError && error.code === "ERR_UNSUPPORTED";
 }
 
@@ -106,7 +105,7 @@ function changeTo(state: LockState, ifVersion: number, hashes: Hashes | undefine
   const condition = ifVersion === 0 ? ("absent" as const) : ("version" as const);
   const ttlMs = Math.ceil(state.leaseMs + KEPT_MS);
   if (hashes === undefined) return { type: "set", value: bytes, format, ttlMs, condition, ifVersion };
-  // An older client that is handed the lock waits for this tag.
+  // A waiter of an older release watches for this tag to learn that the lock was handed to it.
   const { holder } = state;
   const tags = state.beat === 0 ? [{ hash: hashes.hash32(holder), text: encoder.encode(holder) }] : [];
   const value = withMetadata(bytes, format, { staleMs: 0, loadMs: 0, tags, isBound: true });

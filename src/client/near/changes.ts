@@ -7,7 +7,7 @@ import type { FollowReply } from "../../core/messages/replies.ts";
 export interface Source {
   /** Values read from this node and not reported as changed were current at this moment. */
   currentMs: number;
-  /** When its last reply arrived. */
+  /** When the node's last change log reply arrived. */
   readonly heardMs: number;
 }
 
@@ -18,7 +18,6 @@ interface Followed {
   isAsked: boolean;
 }
 
-/** One poll of a node's change log. */
 export interface Question {
   readonly address: string;
   readonly term: number;
@@ -45,7 +44,7 @@ export class Changes {
     return node.source.heardMs < begunMs ? node.source : undefined;
   }
 
-  /** The polls to send now. Each must end in {@link told} or {@link failed}. */
+  /** Returns the polls to send now. The caller must report each result to {@link told} or {@link failed}. */
   questions(): readonly Question[] {
     const questions: Question[] = [];
     for (const [address, node] of this.#nodes) {

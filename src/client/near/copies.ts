@@ -1,7 +1,7 @@
 // Deep copy of plain trees of objects, arrays and primitives. Several times faster than decoding the bytes
 // again.
 
-/** Deeper trees are decoded. */
+/** Deeper values are not copied; the near cache decodes them again for each read. */
 const DEPTH_MAX = 16;
 
 /** Whether {@link copyOf} can copy the value. */

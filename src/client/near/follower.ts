@@ -15,28 +15,23 @@ const PAUSE_MS_MIN = 20;
 /** Polling stops after this long without a read. */
 const IDLE_MS_MAX = 30_000;
 
-/** A report that fails is not repeated: the keys are reported again when they are next served. */
+/** Ignores the result of a key usage report. If it fails, the keys are reported when next served. */
 const BEST_EFFORT: Waiter = { isPatient: true, settle: () => {} };
 
 export interface FollowerPorts {
-  /** Monotonic. */
   nowMs(): number;
-  /** The ring as this client knows it. */
   ringId(): RingId | "";
   call(request: CallRequest, deadlineMs: number, waiter: Waiter): void;
-  /** Whether any value was read or kept since this was called before. */
+  /** Whether the near cache served or stored a value since the previous call. */
   wasUsed(): boolean;
-  /** See `NearCache.takeUsed`. */
   takeUsed(): ReadonlyMap<string, PackedKeys>;
   /** Invalidates the keys with these hashes. */
   changed(hashes: readonly number[]): void;
 }
 
-/** Runs the near cache's polling timer. */
 export class Follower {
   readonly changes = new Changes();
   readonly #ports: FollowerPorts;
-  /** The polling interval. */
   readonly pauseMs: number;
   #timer: NodeJS.Timeout | undefined;
   #ringId: RingId | "" = "";
@@ -59,7 +54,7 @@ export class Follower {
     clearInterval(this.#timer);
   }
 
-  /** To be called each {@link pauseMs}; {@link start} does. */
+  /** Sends usage reports and polls the change logs. The timer calls it every {@link pauseMs}. */
   ask(): void {
     const { changes } = this;
     const ringId = this.#ports.ringId();

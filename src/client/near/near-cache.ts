@@ -24,15 +24,15 @@ import type { CallResult, Waiter } from "../waiters.ts";
 import type { Changes, Source } from "./changes.ts";
 import { copyOf, isPlainTree } from "./copies.ts";
 
-/** What an entry takes beside its key and value. */
+/** The memory overhead of a near cache entry, in addition to its key and value. */
 const ENTRY_BYTES = 280;
-/** Larger values are kept as bytes. */
+/** Values up to this size are kept as Latin-1 strings, larger ones as byte arrays. */
 const TEXT_BYTES_MAX = 4_096;
 /** The minimum interval between LRU updates of an entry: one costs more than the rest of a hit. */
 const USED_MS = 100;
-/** A key that is served is reported to the cluster so often, which keeps the nodes from evicting it. */
+/** How often a key served from the near cache is reported to its node, which protects it from eviction. */
 const REPORT_MS = 1_000;
-/** Keys that are reported as used at a time. A further one is reported when it is served again. */
+/** The most keys in one usage report. Further keys are reported when they are next served. */
 const USED_KEYS_MAX = 16_384;
 /** The size of the admission filter, a table of hashes of keys read once. A collision overwrites. */
 const SEEN_MAX = 65_536;
@@ -40,18 +40,16 @@ const SEEN_MAX = 65_536;
 const CALLED_MAX = 10_000;
 
 export interface NearOptions {
-  /** Of keys and values, roughly. */
+  /** The approximate memory limit for keys and values. */
   readonly bytesMax: number;
-  /** The maximum staleness. */
   readonly staleMs: number;
 }
 
-/** What is needed to follow changes. */
 export interface Following {
   readonly changes: Changes;
   /** The address of the first replica of the key. */
   firstOf(key: string): string | undefined;
-  /** When an instant of the cluster's wall time is over, in monotonic time. */
+  /** Converts a time on the cluster's wall clock to the local monotonic clock. */
   untilMs(wallMs: number): number;
 }
 
@@ -63,19 +61,18 @@ interface NearEntry {
   readonly content: string | Uint8Array;
   /** The node whose change log covers this entry. */
   readonly source: Source | undefined;
-  /** When it expires; `undefined` for never. */
+  /** When the entry expires, on the monotonic clock; `undefined` for never. */
   readonly endsMs: number | undefined;
-  // Whole milliseconds, rounded down: numbers with a fraction take more memory.
-  /** When the read began that found it. */
+  /** When the read that fetched the value began. Rounded down, because V8 boxes fractional numbers. */
   readonly begunMs: number;
-  /** The value, if it can be copied: others are decoded anew for each caller. */
+  /** The decoded value if it is a plain tree that can be copied. Other values are decoded for each read. */
   value: unknown;
-  /** When its LRU position was last updated. */
+  /** When the entry's LRU position was last updated; rounded down like `begunMs`. */
   usedMs: number;
 }
 
 interface Called {
-  /** Writes in flight. */
+  /** The number of this client's writes to the key that are in flight. */
   writes: number;
   /** When the last read or write of the key ended. */
   endedMs: number;
@@ -86,16 +83,16 @@ export class NearCache {
   readonly #entries: LRUCache<string, NearEntry>;
   readonly #hashOf: (key: string) => number;
   readonly #following: Following | undefined;
-  /** Keys of the entries by their hash: of two with the same one only the latest is kept. */
+  /** Maps the hashes in change logs to cached keys. On a collision only the latest key stays cached. */
   readonly #byHash = new NumberMap<string>();
   readonly #options: NearOptions;
   readonly #nowMs: () => number;
-  /** Ordered by `endedMs`. */
+  /** The recent calls of each key, ordered by `endedMs`. */
   readonly #called = new Map<string, Called>();
-  /** For keys that are not remembered: nothing is kept of a read that began before this moment. */
+  /** The result of a read that began before this time is not cached. Covers keys dropped from `#called`. */
   #floorMs = Number.NEGATIVE_INFINITY;
   /** Clears and invalidations in flight: nothing is cached meanwhile. */
-  #sweeping = 0;
+  #clearsInFlight = 0;
   readonly #seen = new Uint32Array(SEEN_MAX);
   /** Keys that were served since {@link takeUsed}. */
   readonly #used = new Set<string>();
@@ -129,17 +126,14 @@ export class NearCache {
     return { hits: this.#hits, entries: size, bytes: calculatedSize };
   }
 
-  /** Whether any value was read or kept since this was called before. */
+  /** Whether the near cache served or stored a value since the previous call. */
   wasUsed(): boolean {
     const wasUsed = this.#wasUsed;
     this.#wasUsed = false;
     return wasUsed;
   }
 
-  /**
-   * The keys that were served since the last call, packed, by the address of their first replica: it counts
-   * them as read.
-   */
+  /** Returns the keys served since the last call, grouped by first replica, for usage reports. */
   takeUsed(): ReadonlyMap<string, PackedKeys> {
     const byAddress = new Map<string, PackedKeys>();
     for (const key of this.#used) {
@@ -161,17 +155,13 @@ export class NearCache {
     return { kind: "got", id: 0, found: true, format, value: bytesOf(entry), version, expiresAt };
   }
 
-  /**
-   * Returns only the value; `undefined` on a miss.
-   *
-   * @throws {CacheError} ERR_PROTOCOL when the bytes are no value
-   */
+  /** Returns the decoded value, or `undefined` on a miss. Throws ERR_PROTOCOL for undecodable bytes. */
   value(key: string, decode: Decode = decodeValue): unknown {
     const entry = this.#find(key);
     if (entry === undefined) return undefined;
     if (entry.value !== undefined) return copyOf(entry.value);
     const value = decode(entry.format, bytesOf(entry));
-    // The same text is not kept twice.
+    // If the decoded string equals the stored content, share it instead of keeping two copies.
     if (isPlainTree(value)) entry.value = value === entry.content ? entry.content : copyOf(value);
     return value;
   }
@@ -189,7 +179,7 @@ export class NearCache {
       return undefined;
     }
     if (nowMs - entry.usedMs > USED_MS) {
-      // A value that is not followed is read from the cluster again soon.
+      // Only entries with a source need a usage report: the others are soon read from the cluster again.
       const isNewPeriod = Math.floor(nowMs / REPORT_MS) !== Math.floor(entry.usedMs / REPORT_MS);
       if (isNewPeriod && source !== undefined && this.#used.size < USED_KEYS_MAX) this.#used.add(key);
       entry.usedMs = Math.floor(nowMs);
@@ -243,7 +233,7 @@ export class NearCache {
     const before = this.#entries.peek(key);
     const called = this.#called.get(key);
     const isAlone = begunMs > Math.max(this.#floorMs, called?.endedMs ?? Number.NEGATIVE_INFINITY);
-    const isWriting = this.#sweeping > 0 || (called !== undefined && called.writes > 0);
+    const isWriting = this.#clearsInFlight > 0 || (called !== undefined && called.writes > 0);
     this.#ended(key, 0);
     if (!reply.found) this.#entries.delete(key);
     if (!reply.found || isWriting) return;
@@ -299,7 +289,7 @@ export class NearCache {
     return follow(waiter, () => this.#ended(key, -1));
   }
 
-  /** A call of the key ended, or a write of it begins. */
+  /** Records that a call on the key ended or that a write began. `writes` adjusts the writes in flight. */
   #ended(key: string, writes: -1 | 0 | 1): void {
     const called = this.#called.get(key) ?? { writes: 0, endedMs: 0 };
     called.writes += writes;
@@ -318,15 +308,15 @@ export class NearCache {
 
   #clearing(waiter: Waiter): Waiter {
     this.#entries.clear();
-    this.#sweeping++;
+    this.#clearsInFlight++;
     return follow(waiter, () => {
-      this.#sweeping--;
+      this.#clearsInFlight--;
       this.#floorMs = this.#nowMs();
     });
   }
 }
 
-/** A copy: the bytes may be a view of a whole frame. */
+/** Copies a value for storage, because the bytes may be a view that keeps a whole frame alive. */
 function contentOf(bytes: Uint8Array): NearEntry["content"] {
   if (bytes.length > TEXT_BYTES_MAX) return bytes.slice();
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");

@@ -6,7 +6,6 @@ import type { ClientCore } from "../client-core.ts";
 import { Follower, type FollowerPorts } from "./follower.ts";
 import { NearCache, type NearOptions } from "./near-cache.ts";
 
-/** What a near cache needs from the driver. */
 export interface NearWiring {
   readonly core: ClientCore;
   readonly hashes: Hashes;

@@ -38,12 +38,11 @@ import type { Router } from "./router.ts";
 const HEDGE_MS_MIN = 2;
 const HEDGE_MS_MAX = 50;
 
-/** The longest time that a busy node takes to write a load placeholder. */
+/** Extra timeout for a claim: the longest time that a busy node takes to record a load lease. */
 const PLACEHOLDER_MS = 300;
 /** A node aborts a transaction by itself after this time. An earlier retry would abort it. */
 const COMMIT_MS = 2_000;
 
-/** The dependencies of {@link Attempts}. */
 export interface AttemptsParts {
   readonly clientId: number;
   readonly view: TopologyView;
@@ -54,13 +53,10 @@ export interface AttemptsParts {
   readonly table: IdTable<Attempt | ReadGroup | DirectSet>;
   /** Creates a separate call for a read that was sent in a group. */
   makeCall(callId: number, request: CallRequest, times: ReadTimes): Call;
-  /**
-   * Sends a queued call on the fast path if it qualifies, which ends it as a `Call`. Returns whether it did.
-   */
-  sendToAll(call: Call, now: Now, out: ClientEffect[]): boolean;
+  /** Sends a queued call as a direct write (the fast path) if it qualifies. Returns whether it did. */
+  sendDirect(call: Call, now: Now, out: ClientEffect[]): boolean;
 }
 
-/** A call's start and deadline. */
 export interface ReadTimes {
   readonly startMs: number;
   readonly deadlineMs: number;
@@ -69,7 +65,7 @@ export interface ReadTimes {
 /** The parameters that all reads of one batch share, whichever nodes they go to. */
 export interface ReadsInCommon {
   readonly get: GetOptions;
-  /** Which replicas may answer, as `get` and the cluster say. */
+  /** Which replicas may answer, resolved from `get` and the cluster's default. */
   readonly read: ReadScope;
   readonly isPatient: boolean;
   readonly sentMs: number;
@@ -80,7 +76,6 @@ export interface ReadsInCommon {
 export class Attempts {
   readonly #parts: AttemptsParts;
   readonly #table: AttemptsParts["table"];
-  /** Reads that are open in groups. */
   #grouped = 0;
   /** Each link's group that is still being filled; empty between steps. */
   readonly #filling = new Map<NodeLink, ReadGroup>();
@@ -95,11 +90,7 @@ export class Attempts {
     return this.#grouped;
   }
 
-  // ---- sending
-
-  /**
-   * @param isHedge Whether this is a hedged read, which leaves the current attempt and its timer unchanged
-   */
+  /** Sends one attempt. A hedged read (`isHedge`) leaves the current attempt and its timer unchanged. */
   send(call: Call, link: NodeLink, now: Now, out: ClientEffect[], isHedge = false): void {
     const { clientId, links, view } = this.#parts;
     const { request } = call;
@@ -111,7 +102,7 @@ export class Attempts {
     const attempt: Attempt = { id, call, number: call.attemptCount, link, sentMs: now.monoMs, bytes };
     call.addAttempt(attempt);
     this.#table.add(id, attempt);
-    if (waitsForOthers(request)) link.sentAside(bytes, now.monoMs);
+    if (isLongPoll(request)) link.sentAside(bytes, now.monoMs);
     else link.sent(bytes, now.monoMs);
     // A read may still be answered late; a write must not start when the client has moved on.
     const notAfter = link.clock.toRemoteMs(request.kind === "get" ? call.deadlineMs : untilMs);
@@ -163,7 +154,7 @@ export class Attempts {
     return group;
   }
 
-  /** Reads that are sent from now on make other groups. */
+  /** Closes the open read groups, so that later reads start new ones. */
   endGroups(): void {
     if (this.#filling.size > 0) this.#filling.clear();
   }
@@ -188,12 +179,10 @@ export class Attempts {
    * the client is deliberately bypassing that replica, the receiving node must decide the write itself.
    */
   #isDecidedThere(call: Call, link: NodeLink): boolean {
-    return isDependent(call.request) && this.#parts.router.isPassingOver(call, link);
+    return isConditionalWrite(call.request) && this.#parts.router.bypassesReplica(call, link);
   }
 
-  // ---- attempts in flight
-
-  /** The unanswered attempt with the number, if it is on the link. */
+  /** Returns the unanswered attempt with this request ID, if it was sent on the link. */
   on(link: NodeLink, id: number): Attempt | undefined {
     const found = this.#table.get(id);
     if (found instanceof DirectSet) return undefined;
@@ -201,7 +190,7 @@ export class Attempts {
     return found.plan.link === link ? this.single(found, id) : undefined;
   }
 
-  /** All that are on the link. */
+  /** Returns all unanswered attempts on the link. */
   allOn(link: NodeLink): readonly Attempt[] {
     return this.#table.ids().flatMap((id) => this.on(link, id) ?? []);
   }
@@ -242,13 +231,7 @@ export class Attempts {
     return callId;
   }
 
-  // ---- ends
-
-  /**
-   * Takes the answer to an open read of a group. Returns whether the message was one.
-   *
-   * @param ownMs how much of the round trip may be this process's own delay
-   */
+  /** Settles a grouped read with its reply. Returns false if the reply is not for a grouped read. */
   readAnswered(
     link: NodeLink,
     message: GetReply,
@@ -274,12 +257,12 @@ export class Attempts {
     }
   }
 
-  /** The attempt needs no answer any more. */
+  /** Stops waiting for an attempt's reply, and frees its room on the link. */
   end(attempt: Attempt, now: Now, out: ClientEffect[]): void {
     const { id, call, link, bytes } = attempt;
     call.removeAttempt(attempt);
     this.#table.delete(id);
-    if (waitsForOthers(call.request)) link.releaseAside(bytes);
+    if (isLongPoll(call.request)) link.releaseAside(bytes);
     else link.release(bytes);
     this.roomOn(link, now, out);
   }
@@ -298,7 +281,7 @@ export class Attempts {
       const call = link.queue.next as Call;
       if (!link.hasRoom(link.weightOf(call.request))) return;
       link.queue.delete(call);
-      if (!this.#parts.sendToAll(call, now, out)) this.send(call, link, now, out);
+      if (!this.#parts.sendDirect(call, now, out)) this.send(call, link, now, out);
     }
   }
 
@@ -308,11 +291,11 @@ export class Attempts {
 }
 
 /** Whether the call is a conditional write, which depends on the current value. */
-export function isDependent(request: CallRequest): boolean {
+export function isConditionalWrite(request: CallRequest): boolean {
   return request.kind === "write" && needsCurrent(request.change);
 }
 
-function waitsForOthers(request: CallRequest): boolean {
+function isLongPoll(request: CallRequest): boolean {
   return (request.kind === "queue" || request.kind === "claim") && request.waitMs > 0;
 }
 

@@ -22,7 +22,6 @@ import { RetryPolicy } from "./retry-policy.ts";
 import type { Router } from "./router.ts";
 import type { ClientTiming } from "./timing.ts";
 
-/** The dependencies of {@link Calls}. */
 export interface CallsParts {
   readonly clientId: number;
   readonly timing: ClientTiming;
@@ -32,11 +31,8 @@ export interface CallsParts {
   readonly prng: Prng;
 }
 
-/** Owns the open calls and their timers. */
 export class Calls {
-  /** Retries and failover. */
   readonly retryPolicy: RetryPolicy;
-  /** Load shedding of new calls. */
   readonly queues: LoadShedding;
   /** Fast-path writes. They become a `Call` only when they fall back to a coordinator. */
   readonly direct: DirectSets;
@@ -61,12 +57,13 @@ export class Calls {
     const queues = new LoadShedding(links, this);
     const makeCall = this.#make.bind(this);
     const table = new IdTable<Attempt | ReadGroup | DirectSet>();
-    const sendToAll = this.#sendToAll.bind(this);
-    const attempts = new Attempts({ clientId, view, links, router, alarms, table, makeCall, sendToAll });
+    const sendDirect = this.#sendDirect.bind(this);
+    const attempts = new Attempts({ clientId, view, links, router, alarms, table, makeCall, sendDirect });
     const direct = new DirectSets({
       ...{ clientId, view, links, table, bytesMax: timing.directBytesMax },
       roomOn: (link, at, out) => attempts.roomOn(link, at, out),
-      missed: (link, sentMs, at, out) => this.retryPolicy.missed(link, { sentMs, isItsFault: true }, at, out),
+      missed: (link, sentMs, at, out) =>
+        this.retryPolicy.missed(link, { sentMs, isNodeAtFault: true }, at, out),
       handOver: (set, reason, at, out) => this.#fallBack(set, reason, at, out),
     });
     const over = (call: Call) => this.#open.delete(call.id);
@@ -79,7 +76,6 @@ export class Calls {
     this.retryPolicy = new RetryPolicy(parts, now);
   }
 
-  /** Calls in flight. */
   get pending(): number {
     return this.#open.size + this.#attempts.grouped + this.direct.pending;
   }
@@ -120,11 +116,11 @@ export class Calls {
   }
 
   /** A call that waited in a link's queue may still take the fast path. */
-  #sendToAll(call: Call, now: Now, out: ClientEffect[]): boolean {
+  #sendDirect(call: Call, now: Now, out: ClientEffect[]): boolean {
     if (call.attemptCount > 0) return false;
     const { id: callId, request, deadlineMs, isPatient } = call;
     const input = { kind: "call", callId, request, deadlineMs, isPatient } as const;
-    // Use a new sequence number: later ones were issued meanwhile, and those of direct writes must increase.
+    // Direct writes need increasing sequence numbers, and this call's own is outdated, so use a new one.
     if (!this.direct.send(input, this.#opSeq + 1, now, out)) return false;
     this.#opSeq++;
     this.retryPolicy.finish(call, now, out);
@@ -151,9 +147,7 @@ export class Calls {
     return ["ERR_OVERLOADED", `More than ${this.#timing.pendingMax} calls are in flight in this client`];
   }
 
-  /**
-   * Starts a batch of reads, grouped by node. A read with no healthy link or no room becomes a separate call.
-   */
+  /** Starts a batch of reads, grouped by node. A read without a usable link becomes a separate call. */
   startReads(input: Extract<ClientInput, { kind: "gets" }>, now: Now, out: ClientEffect[]): void {
     const { keys, get, deadlineMs, isPatient = false } = input;
     const read = scopeOf(get, this.#view.defaultRead);
@@ -190,7 +184,7 @@ export class Calls {
     this.direct.cancel(grouped);
   }
 
-  /** Existing timers are kept: they fire early and find the new deadline. */
+  /** Moves the deadline of calls. Existing timers are kept: they fire early and find the new deadline. */
   extend(callIds: readonly number[], deadlineMs: number): void {
     const open = new Set(callIds);
     this.#attempts.ungroup(open);

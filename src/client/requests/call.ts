@@ -28,7 +28,7 @@ export interface Attempt {
   /** The request's id on the wire: unique among all unanswered ones of this client. */
   readonly id: number;
   readonly call: Call;
-  /** Which attempt of its call it is, from 1. */
+  /** The attempt's position within its call, from 1. */
   readonly number: number;
   readonly link: NodeLink;
   readonly sentMs: number;
@@ -41,16 +41,16 @@ export interface Attempt {
  */
 export type CallPhase = "waiting" | "queued" | "sent" | "backoff";
 
-/** Attempts remembered for the message of an error; more are only counted. */
+/** The most failed attempts that an error message lists. Further attempts are only counted. */
 const TRAIL_MAX = 8;
 
 export class Call implements Alarmed, QueuedCall {
   readonly id: number;
   readonly request: CallRequest;
   readonly startMs: number;
-  /** Changes only when the caller extends it. */
+  /** Changes only when the caller extends the deadline. */
   deadlineMs: number;
-  /** The key's slot, or the first one asked about. */
+  /** The key's slot or, for a request about slots, the first of them. */
   readonly slot: Slot;
   /** The only address to ask; "" for any. */
   readonly target: string;
@@ -64,34 +64,34 @@ export class Call implements Alarmed, QueuedCall {
   alarmPrevious: Alarmed | undefined;
   alarmNext: Alarmed | undefined;
   alarmOrder = 0;
-  /** The latest attempt, while it is unanswered and nothing else has become of the call. */
+  /** The latest attempt, while the call is waiting for its reply. */
   current: Attempt | undefined;
-  /** When that attempt times out. */
+  /** When the current attempt times out. */
   attemptEndsMs = 0;
-  /** The first of the unanswered attempts, and the later ones: most calls make one, and need no list. */
+  /** The unanswered attempts. The first has its own field, so that most calls allocate no array. */
   #first: Attempt | undefined;
   #others: Attempt[] | undefined;
-  /** The link whose queue it is in. */
+  /** The link in whose queue the call waits. */
   queuedOn: NodeLink | undefined;
-  /** Its place there; kept by call-queue.ts. */
+  /** The intrusive list pointers of that queue, maintained by call-queue.ts. */
   queueList: List | undefined;
   queueBefore: QueuedCall | undefined;
   queueAfter: QueuedCall | undefined;
-  /** When it was queued. `queuedMs` is when its wait was last checked. */
+  /** When the call was queued. `queuedMs` is when its wait was last checked. */
   queuedSinceMs = 0;
-  /** The number of frames that had been received when it was queued. */
+  /** The number of frames that the client had received when the call was queued. */
   queuedAfter = 0;
   queuedMs = 0;
   attemptCount = 0;
-  /** Attempts in earlier rounds. */
+  /** The number of attempts made in earlier retry rounds. */
   attemptsBefore = 0;
-  /** Links tried in this round (the first apart, as above), and rounds finished. */
+  /** The links tried in this retry round. The first has its own field, to avoid allocating an array. */
   #roundFirst: NodeLink | undefined;
   #roundOthers: NodeLink[] | undefined;
   rounds = 0;
   /** Exempt from load shedding: its caller limits its own concurrency. */
   isPatient = false;
-  /** The last address that rejected it as overloaded; "" for none. */
+  /** The last address that rejected the call as overloaded; "" for none. */
   refusedBy = "";
   /** The retry budget has already been charged for the next round. */
   isPaid = false;
@@ -126,7 +126,7 @@ export class Call implements Alarmed, QueuedCall {
     return this.#first !== undefined || (this.#others?.length ?? 0) > 0;
   }
 
-  /** An attempt has been sent: its link counts as tried. */
+  /** Records a sent attempt, and counts its link as tried in this round. */
   addAttempt(attempt: Attempt): void {
     this.tried(attempt.link);
     if (!this.isUnanswered) {
@@ -137,13 +137,11 @@ export class Call implements Alarmed, QueuedCall {
     }
   }
 
-  /** An attempt needs no answer any more. */
   removeAttempt(attempt: Attempt): void {
     if (this.#first === attempt) this.#first = undefined;
     else this.#others?.splice(this.#others.indexOf(attempt), 1);
   }
 
-  /** Any unanswered attempt. */
   anyAttempt(): Attempt | undefined {
     return this.#first ?? this.#others?.[0];
   }
@@ -154,12 +152,10 @@ export class Call implements Alarmed, QueuedCall {
     return this.#roundOthers === undefined ? first : [...first, ...this.#roundOthers];
   }
 
-  /** Whether the link has been tried in this round. */
   hasTried(link: NodeLink): boolean {
     return this.#roundFirst === link || this.#roundOthers?.includes(link) === true;
   }
 
-  /** Counts the link as tried in this round. */
   tried(link: NodeLink): void {
     if (this.#roundFirst === undefined) {
       this.#roundFirst = link;
@@ -169,7 +165,6 @@ export class Call implements Alarmed, QueuedCall {
     }
   }
 
-  /** Begins a round in which nothing has been tried. */
   beginRound(): void {
     this.#roundFirst = undefined;
     this.#roundOthers = undefined;
@@ -180,13 +175,13 @@ export class Call implements Alarmed, QueuedCall {
     return Math.max(0, this.deadlineMs - this.startMs);
   }
 
-  /** `undefined` for reads. */
+  /** Whether a write may have taken effect; `undefined` for reads. */
   get applied(): Applied | undefined {
     if (!this.isWrite) return undefined;
     return this.#mayBeApplied || this.isUnanswered ? "maybe" : "no";
   }
 
-  /** An attempt ended without success. `applied` "maybe" sticks. */
+  /** Records a failed attempt. Once any attempt reports `applied: "maybe"`, so does the whole call. */
   note(address: string, outcome: string, applied: Applied): void {
     if (applied === "maybe") this.#mayBeApplied = true;
     this.#trail ??= [];
@@ -195,7 +190,11 @@ export class Call implements Alarmed, QueuedCall {
 
   /** The error for a node's final failure reply. */
   refused(failure: Failure): CacheError {
-    return new CacheError(failure.code, failure.message, this.#facts({ elsewhere: failure.elsewhere }));
+    return new CacheError(
+      failure.code,
+      failure.message,
+      this.#errorOptions({ elsewhere: failure.elsewhere }),
+    );
   }
 
   /** The error at the deadline, when nodes are connected. */
@@ -207,16 +206,15 @@ export class Call implements Alarmed, QueuedCall {
     return cacheErrorWithoutStack(
       "ERR_TIMEOUT",
       `No success within ${Math.round(this.allowedMs)} ms (${outcomes === "" ? "never sent" : outcomes})`,
-      this.#facts({}),
+      this.#errorOptions({}),
     );
   }
 
-  /** The error for an overloaded node. */
   overloaded(address: string, retryAfterMs: number): CacheError {
     return cacheErrorWithoutStack(
       "ERR_OVERLOADED",
       `${address} is overloaded; try again after ${retryAfterMs} ms`,
-      this.#facts({ retryAfterMs }),
+      this.#errorOptions({ retryAfterMs }),
     );
   }
 
@@ -225,7 +223,7 @@ export class Call implements Alarmed, QueuedCall {
     return new CacheError(
       "ERR_UNREACHABLE",
       `No node could be reached within ${Math.round(this.allowedMs)} ms (${describeFailures(failures)})`,
-      this.#facts({ failures }),
+      this.#errorOptions({ failures }),
     );
   }
 
@@ -235,7 +233,7 @@ export class Call implements Alarmed, QueuedCall {
     return [...(this.#trail ?? []), ...unanswered];
   }
 
-  #facts(more: Record<string, unknown>): CacheErrorOptions {
+  #errorOptions(more: Record<string, unknown>): CacheErrorOptions {
     const addresses = [...new Set(this.#outcomes().map(({ address }) => address))];
     const details = { slot: this.slot, attempts: this.attemptCount, addresses, ...more };
     return this.applied === undefined ? { details } : { details, applied: this.applied };
@@ -278,13 +276,13 @@ export function capabilityOf(request: CallRequest): string | undefined {
   }
 }
 
-/** Which replicas a read is to be answered by. */
+/** Resolves a read's options to the replicas that may answer it. */
 export function scopeOf({ read, readFrom }: GetOptions, defaultRead: ReadMode): ReadScope {
   const mode = read ?? defaultRead;
   return mode === "one" && readFrom === "any" ? "any" : mode;
 }
 
-/** What goes on the wire for one attempt. */
+/** Builds the wire message for one attempt of a call. */
 export function buildRequest(
   call: Call,
   id: number,
@@ -358,13 +356,12 @@ export function isReplyTo(request: CallRequest, message: ClientReply): boolean {
   return message.kind === REPLY_KINDS[request.kind];
 }
 
-/** Why an address could not be reached. */
 export interface AddressFailure {
   readonly address: string;
   readonly reason: string;
 }
 
-/** What happened with each address, for a message. */
+/** Formats the failures as `address: reason` pairs for an error message. */
 export function describeFailures(failures: readonly AddressFailure[]): string {
   return failures.map(({ address, reason }) => `${address}: ${reason}`).join("; ");
 }

@@ -40,19 +40,15 @@ import { ATTEMPT_BYTES, type NodeLink } from "../connections/node-link.ts";
 import type { TopologyView } from "../connections/topology-view.ts";
 import { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
 
-/** With more replicas a coordinator is cheaper, because it is closer to them. */
+/** The most replicas for a direct write. With more, a coordinator is cheaper, being closer to them. */
 const COPIES_MAX = 3;
 const ANSWERED_MS_MAX = 500;
-/**
- * Writes with a TTL go to a coordinator while the client's estimate of cluster time is less exact than this.
- */
+/** A write with a TTL takes the fast path only while the cluster time estimate is at least this precise. */
 const CLOCK_ERROR_MS_MAX = 20;
 /** Interval for confirming completed direct writes, so replicas can drop their records; sooner after many. */
 const CONFIRM_MS = 250;
 const CONFIRM_SETS_MAX = 1_024;
-/**
- * The most writes that one message may list, a wire limit. The simulator lowers it to reach it more often.
- */
+/** The most writes that one confirmation may list: a wire limit, which the simulator lowers. */
 const LACKING_MAX = 1_024;
 /** How long the writes to a contended key go through a coordinator, which orders them. */
 const CONTESTED_MS = 1_000;
@@ -71,22 +67,21 @@ export class DirectSet {
   /** When the client stops waiting for acks. */
   readonly endMs: number;
   readonly input: SetInput;
-  /** Changes only when the caller extends it. */
+  /** Changes only when the caller extends the deadline. */
   deadlineMs: number;
   /** The links to the replicas, in ring order, and the bytes that the write counts for on each. */
   readonly links: readonly NodeLink[];
   readonly bytes: number;
-  // One bit for each link.
-  /** Replicas that have not answered. */
+  /** Bit mask, by index in `links`, of the replicas that have not answered. */
   waiting: number;
-  /** Replicas that stored it, and those of them that are in sync. */
+  /** Bit masks of the replicas that stored the write, and of the in-sync replicas among them. */
   stored = 0;
   counted = 0;
-  /** Replicas that rejected it. */
+  /** Bit mask of the replicas that rejected the write. */
   refused = 0;
   /** The caller has its result, or the write was handed to a coordinator. */
   isSettled = false;
-  /** A replica rejected it with an error that every other node would return too. */
+  /** A replica rejected the write with an error that every other node would return too. */
   isDenied = false;
 
   constructor(
@@ -112,7 +107,6 @@ export class DirectSet {
     return (1 << this.links.length) - 1;
   }
 
-  /** What each replica has said so far. */
   outcomes(): readonly (readonly [NodeLink, "stored" | "refused" | "no answer"])[] {
     return this.links.map((link, index) => {
       const bit = 1 << index;
@@ -121,7 +115,7 @@ export class DirectSet {
     });
   }
 
-  /** Whether it is settled and awaits no more replies. */
+  /** Whether the write is settled and awaits no more replies. */
   get isOver(): boolean {
     return this.isSettled && this.waiting === 0;
   }
@@ -136,13 +130,13 @@ export interface DirectSetsParts {
   readonly clientId: number;
   readonly view: TopologyView;
   readonly links: LinkTable;
-  /** Shared with all other attempts, so that no two have one number. */
+  /** The table of request IDs, shared with all other attempts so that IDs are unique. */
   readonly table: IdTable<DirectSet | object>;
   /** The largest value for the fast path; 0 disables it. */
   readonly bytesMax: number;
-  /** There may be room on the link again. */
+  /** Called when a link has room again, to send its queued calls. */
   roomOn(link: NodeLink, now: Now, out: ClientEffect[]): void;
-  /** A node has not answered in its time. */
+  /** Called when the first replica has not answered before the attempt's timeout. */
   missed(link: NodeLink, sentMs: number, now: Now, out: ClientEffect[]): void;
   /** Retries the write through a coordinator, as its second attempt. */
   handOver(set: DirectSet, reason: FallbackReason, now: Now, out: ClientEffect[]): void;
@@ -154,26 +148,22 @@ export class DirectSets {
   readonly #origin: number;
   readonly #clock = new HybridClock(REPLICATION_DEFAULTS.clockSkewMsMax);
   readonly #time = new ClusterClock();
-  /**
-   * Circuit breaker for the whole fast path: a rejection disables it for seconds, then one write probes it.
-   */
+  /** Disables the whole fast path for seconds after a rejection; then one write probes it. */
   readonly #circuitBreaker = new CircuitBreaker();
-  /** Keys that others write as well, and until when. */
+  /** Keys that other clients also write, each with the time until which it avoids the fast path. */
   readonly #contested = new Map<string, number>();
-  /** In order of sequence number; includes some that have finished. */
+  /** The direct writes in order of sequence number. Finished writes are removed in batches. */
   #sets: DirectSet[] = [];
-  #overCount = 0;
-  /** Calls that wait for an answer. */
+  #finishedCount = 0;
+  /** The number of direct writes whose callers are still waiting. */
   #pending = 0;
   /** No later than the earliest timeout of any write. */
   #endsMs = Number.POSITIVE_INFINITY;
-  // What the replicas remember of this client.
+  // When the next confirmation is due, the writes since the last one, and the latest sequence number.
   #confirmMs = Number.POSITIVE_INFINITY;
   #unconfirmed = 0;
   #lastSeq = 0;
-  /**
-   * The replicas that are due a confirmation, each with the writes that it has and another replica may lack.
-   */
+  /** For each replica due a confirmation, the writes that it has and that another replica may lack. */
   readonly #lacking = new Map<NodeLink, number[]>();
 
   constructor(parts: DirectSetsParts) {
@@ -189,9 +179,7 @@ export class DirectSets {
     return Math.min(this.#endsMs, this.#confirmMs);
   }
 
-  // ---- sending
-
-  /** Sends a set to all replicas. False when it is to go to a coordinator: then nothing has been done. */
+  /** Sends a set to all replicas. Returns false, having sent nothing, if it must go to a coordinator. */
   send(input: SetInput, opSeq: number, now: Now, out: ClientEffect[]): boolean {
     const { bytesMax } = this.#parts;
     const change = bytesMax > 0 ? plainSetOf(input.request, this.#parts.view.defaultWrite) : undefined;
@@ -264,18 +252,12 @@ export class DirectSets {
     return links;
   }
 
-  // ---- answers
-
-  /** A heartbeat was answered. */
+  /** Updates the estimate of the cluster's time from a heartbeat reply. */
   beat(address: string, pong: Pong, now: Now): void {
     this.#time.heard(address, pong, now.monoMs);
   }
 
-  /**
-   * Takes the answer of one replica. Returns whether the message was one.
-   *
-   * @param ownMs how much of the round trip may be this process's own delay
-   */
+  /** Handles one replica's reply. Returns false if the reply is not for a direct write. */
   replied(
     link: NodeLink,
     message: ReplicateReply | Failure,
@@ -318,13 +300,13 @@ export class DirectSets {
     return true;
   }
 
-  /** The set with that number, if the link's node still has to answer. */
+  /** Returns the direct write with this request ID, if it still awaits a reply on the link. */
   #on(link: NodeLink, id: number): DirectSet | undefined {
     const found = this.#parts.table.get(id);
     return found instanceof DirectSet && (found.waiting & bitOf(found, link)) !== 0 ? found : undefined;
   }
 
-  /** Writes in flight on the link may have been stored. */
+  /** Stops waiting for acks on a lost link. The replica may or may not have stored those writes. */
   linkDown(link: NodeLink, now: Now, out: ClientEffect[]): void {
     this.#time.forget(link.address);
     this.#lacking.delete(link);
@@ -350,13 +332,13 @@ export class DirectSets {
 
   #progress(set: DirectSet, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
     const possible = set.counted | set.waiting;
-    if (this.#hasEnough(set)) {
+    if (this.#hasQuorum(set)) {
       this.#settle(set);
       this.#circuitBreaker.answered(set.sentMs, now.monoMs);
       const result = { kind: "written", id: set.id, outcome: true } as const;
       out.push({ kind: "settle", callId: set.input.callId, result, address: set.links[0]!.address });
     } else if ((possible & FIRST) === 0 || countOf(possible) < majorityOf(set.links.length)) {
-      // Every replica will deny it too. Wait for the last, so that the write is certainly not applied.
+      // All replicas will deny the write. Wait for the last, so that the error can say `applied: "no"`.
       if (set.isDenied && set.waiting !== 0) return;
       this.#settle(set);
       this.#parts.handOver(set, reason, now, out);
@@ -368,13 +350,13 @@ export class DirectSets {
     this.#pending--;
   }
 
-  /** Every replica has answered or timed out. */
+  /** Finishes a direct write once every replica has answered or timed out. */
   #end(set: DirectSet): void {
     this.#parts.table.delete(set.id);
-    if (2 * ++this.#overCount > this.#sets.length) this.#dropOver();
+    if (2 * ++this.#finishedCount > this.#sets.length) this.#dropFinished();
     if (set.stored === set.all) return;
-    const isDone = this.#hasEnough(set);
-    // Report it to the replicas that may have it, or to just one when it is certainly stored there.
+    const isDone = this.#hasQuorum(set);
+    // Report the partial write to the replicas that may have it, or to just one if a quorum stored it.
     const holding = isDone ? set.stored : set.all & ~set.refused;
     for (const link of set.links) {
       const lacking = (holding & bitOf(set, link)) === 0 ? undefined : this.#lacking.get(link);
@@ -383,18 +365,16 @@ export class DirectSets {
     }
   }
 
-  /** Done early: when objects survive young-generation GCs, V8 starts allocating their kind as old. */
-  #dropOver(): void {
+  /** Drops finished writes early: V8 starts pretenuring objects of a kind that survives minor GCs. */
+  #dropFinished(): void {
     this.#sets = this.#sets.filter((set) => !set.isOver);
-    this.#overCount = 0;
+    this.#finishedCount = 0;
   }
 
-  /** Invariant 1. */
-  #hasEnough({ counted, links }: DirectSet): boolean {
+  /** Whether a majority of in-sync replicas, including the first replica, stored the write (invariant 1). */
+  #hasQuorum({ counted, links }: DirectSet): boolean {
     return (counted & FIRST) !== 0 && countOf(counted) >= majorityOf(links.length);
   }
-
-  // ---- time
 
   tick(now: Now, out: ClientEffect[]): void {
     if (now.monoMs >= this.#endsMs) {
@@ -420,13 +400,14 @@ export class DirectSets {
     for (const link of silent) this.#parts.roomOn(link, now, out);
   }
 
-  /** Invariant 3. */
+  /** Tells replicas which writes have finished, and which of those need repair (invariant 3). */
   #confirm(now: Now, out: ClientEffect[]): void {
-    this.#dropOver();
+    this.#dropFinished();
     const upTo = (this.#sets[0]?.opSeq ?? this.#lastSeq + 1) - 1;
     for (const [link, lacking] of this.#lacking) {
-      while (lacking.length > LACKING_MAX) this.#tell(link, 0, lacking.splice(0, LACKING_MAX), out);
-      this.#tell(link, upTo, lacking.splice(0), out);
+      while (lacking.length > LACKING_MAX)
+        this.#sendConfirmation(link, 0, lacking.splice(0, LACKING_MAX), out);
+      this.#sendConfirmation(link, upTo, lacking.splice(0), out);
     }
     this.#unconfirmed = 0;
     const isDone = this.#sets.length === 0;
@@ -434,13 +415,11 @@ export class DirectSets {
     this.#confirmMs = isDone ? Number.POSITIVE_INFINITY : now.monoMs + CONFIRM_MS;
   }
 
-  #tell(link: NodeLink, upTo: number, lacking: readonly number[], out: ClientEffect[]): void {
+  #sendConfirmation(link: NodeLink, upTo: number, lacking: readonly number[], out: ClientEffect[]): void {
     const message = { kind: "confirm", id: 0, upTo, lacking, namedBefore: link.namedCount } as const;
     link.namedCount += lacking.length;
     out.push({ kind: "send", address: link.address, message });
   }
-
-  // ---- contested keys
 
   /**
    * The replica has a newer version: another client writes the key, or has a clock ahead of this one. The
@@ -459,8 +438,6 @@ export class DirectSets {
   #isContested(key: string, nowMs: number): boolean {
     return this.#contested.size > 0 && (this.#contested.get(key) ?? 0) > nowMs;
   }
-
-  // ---- callers
 
   /** Cancels the direct writes of these calls. They may still take effect. */
   cancel(callIds: ReadonlySet<number>): void {
@@ -497,13 +474,13 @@ function plainSetOf(request: CallRequest, defaultWrite: WriteMode): PlainSet | u
 
 const REFUSED: FallbackReason = Object.freeze({ kind: "refused" });
 
-/** 0 for a link that it was not sent on. */
+/** Returns the link's bit in the write's masks; 0 if the write was not sent on the link. */
 function bitOf({ links }: DirectSet, link: NodeLink): number {
   for (let index = 0; index < links.length; index++) if (links[index] === link) return 1 << index;
   return 0;
 }
 
-/** Bits that are set, of {@link COPIES_MAX}. */
+/** Counts the set bits in a mask of at most {@link COPIES_MAX} replicas. */
 function countOf(bits: number): number {
   return (bits & 1) + ((bits >> 1) & 1) + ((bits >> 2) & 1);
 }

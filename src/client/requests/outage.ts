@@ -22,7 +22,7 @@ export class Outage {
   readonly #nextDials: RetryBudget;
   /** The start of the last outage in which a call used up its full timeout. */
   #provenMs = Number.NaN;
-  /** The next dial that is waited for. */
+  /** The time of the next dial, which calls wait for before they fail fast. */
   #nextDialMs = Number.NEGATIVE_INFINITY;
 
   constructor(links: LinkTable, nowMs: number) {
@@ -32,12 +32,12 @@ export class Outage {
 
   /** Records that a call used up its full timeout. Returns whether it is the first of this outage. */
   prove(): boolean {
-    const isFirst = this.#provenMs !== this.#links.awaySinceMs;
-    this.#provenMs = this.#links.awaySinceMs;
+    const isFirst = this.#provenMs !== this.#links.outageSinceMs;
+    this.#provenMs = this.#links.outageSinceMs;
     return isFirst;
   }
 
-  /** A call with this time limit starts waiting. The caller has already dialled what it could. */
+  /** Registers a call that starts waiting for a link. It may be allowed to wait for the next dial. */
   enter(allowedMs: number, nowMs: number): void {
     const { nextDialMs } = this.#links;
     const isDoomed = nowMs >= this.endsMs(allowedMs) && nextDialMs < Number.POSITIVE_INFINITY;
@@ -46,8 +46,8 @@ export class Outage {
 
   /** When calls with this time limit give up; `Infinity` if they wait until their deadlines. */
   endsMs(allowedMs: number): number {
-    const { awaySinceMs, lastDialMs } = this.#links;
-    if (awaySinceMs !== this.#provenMs) return Number.POSITIVE_INFINITY;
-    return Math.max(awaySinceMs + allowedMs, lastDialMs + DIAL_MS_MAX, this.#nextDialMs);
+    const { outageSinceMs, lastDialMs } = this.#links;
+    if (outageSinceMs !== this.#provenMs) return Number.POSITIVE_INFINITY;
+    return Math.max(outageSinceMs + allowedMs, lastDialMs + DIAL_MS_MAX, this.#nextDialMs);
   }
 }

@@ -14,14 +14,13 @@ import type { NodeLink } from "../connections/node-link.ts";
 /** Reads per group; more start a new group. Bounds the calls that one timer has to create. */
 export const GROUP_READS_MAX = 256;
 
-/** What all reads of a group have in common. */
 export interface GroupPlan {
   readonly link: NodeLink;
   readonly get: GetOptions;
   readonly isPatient: boolean;
   readonly sentMs: number;
   readonly deadlineMs: number;
-  /** When the attempt of the first read is over. */
+  /** When the attempt of the group's first read times out. */
   readonly attemptEndsMs: number;
   /** When to hedge; `Infinity` for never. */
   readonly hedgeAtMs: number;
@@ -31,15 +30,15 @@ export interface GroupPlan {
 
 export class ReadGroup implements Alarmed {
   readonly plan: GroupPlan;
-  /** Reads that are open. */
+  /** The number of reads in the group that are still unanswered. */
   size = 0;
-  /** When the first of its reads is to be looked at. */
+  /** When the group's timer fires: the earliest hedge, attempt timeout or deadline. */
   alarmMs = Number.POSITIVE_INFINITY;
   alarmPrevious: Alarmed | undefined;
   alarmNext: Alarmed | undefined;
   alarmOrder = 0;
   /**
-   * Of each read, in order: the number of its attempt, its key, and its call; 0 when it is no longer open.
+   * Parallel arrays with each read's request ID, key and call ID. The call ID is 0 once the read has left.
    */
   readonly #ids: number[] = [];
   readonly #keys: string[] = [];
@@ -55,7 +54,7 @@ export class ReadGroup implements Alarmed {
     return this.#ids.length >= GROUP_READS_MAX;
   }
 
-  /** @param callId above 0 */
+  /** Adds a read. `callId` must be above 0. */
   add(id: number, key: string, callId: number): void {
     this.#ids.push(id);
     this.#keys.push(key);
@@ -63,7 +62,6 @@ export class ReadGroup implements Alarmed {
     this.size++;
   }
 
-  /** The index of the read with this request ID. */
   indexOf(id: number): number {
     const index = this.#ids[this.#cursor] === id ? this.#cursor : this.#ids.indexOf(id);
     this.#cursor = index + 1;

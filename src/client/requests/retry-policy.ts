@@ -7,9 +7,8 @@
 //
 // Invariants:
 // 1. Every call is settled exactly once, at its deadline at the latest, unless it was cancelled.
-// 2. `applied` "no" is only said when every attempt ended in "no" (call.ts).
-// 3. Only an unanswered attempt, a refused one, and a round after the first, costs a token of the retry
-//    budget.
+// 2. An error says `applied: "no"` only if every attempt certainly was not applied (call.ts).
+// 3. The retry budget is charged only after a timeout or an overload rejection, and for each new round.
 // 4. Hedging sends a read to a second replica before its attempt times out, and does not affect that attempt.
 
 import type { Alarms } from "../../base/alarms.ts";
@@ -22,7 +21,7 @@ import type { LinkTable } from "../connections/link-table.ts";
 import { type NodeLink, requestBytes } from "../connections/node-link.ts";
 import { type LoadShedding, RETRY_AFTER_MS } from "../flow-control/load-shedding.ts";
 import type { RetryBudget } from "../flow-control/retry-budget.ts";
-import { type Attempts, isDependent } from "./attempts.ts";
+import { type Attempts, isConditionalWrite } from "./attempts.ts";
 import { type Attempt, type Call, capabilityOf, isReplyTo } from "./call.ts";
 import type { DirectSets, FallbackReason } from "./direct-sets.ts";
 import { Outage } from "./outage.ts";
@@ -30,12 +29,11 @@ import type { ReadGroup } from "./read-group.ts";
 import type { Router } from "./router.ts";
 import type { ClientTiming } from "./timing.ts";
 
-/** A waiting call is looked at this often. */
+/** The longest interval between checks of a call that waits for a link or for one specific node. */
 const WAKE_MS_MAX = 500;
-/** Without a token for another attempt, the call waits for the ones it has and asks again. */
+/** When the retry budget is empty, a call waits this long before it asks for a token again. */
 const BUDGET_RETRY_MS = 50;
 
-/** The dependencies of {@link RetryPolicy}. */
 export interface RetryPolicyParts {
   readonly timing: ClientTiming;
   readonly links: LinkTable;
@@ -47,7 +45,7 @@ export interface RetryPolicyParts {
   readonly queues: LoadShedding;
   readonly budget: RetryBudget;
   readonly hedges: RetryBudget;
-  /** The call is over, and its caller has been told. */
+  /** Removes a settled or cancelled call from the table of open calls. */
   over(call: Call): void;
 }
 
@@ -56,11 +54,11 @@ export class RetryPolicy {
   readonly #parts: RetryPolicyParts;
   readonly #links: LinkTable;
   readonly #outage: Outage;
-  /** Calls whose phase is `waiting` for any link; those for one address are woken by its link. */
+  /** The calls that wait for a link to come up. */
   readonly #waiting = new Set<Call>();
   /** How much of the round trips that end in this step may be this process's own delay. */
   #ownMs = 0;
-  /** When this process last ended a stall. */
+  /** When this process last resumed from a stall. */
   #stalledMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: RetryPolicyParts, now: Now) {
@@ -90,7 +88,7 @@ export class RetryPolicy {
     }
   }
 
-  /** Sends the next attempt, or finds out what the call has to wait for. */
+  /** Sends the call's next attempt, or makes it wait for a link, for room on one, or for a backoff. */
   #attempt(call: Call, now: Now, out: ClientEffect[]): void {
     this.#waiting.delete(call);
     call.current = undefined;
@@ -145,8 +143,6 @@ export class RetryPolicy {
     for (const call of this.#waiting)
       this.#arm(call, Math.min(call.alarmMs, this.#outage.endsMs(call.allowedMs)));
   }
-
-  // ---- time
 
   /** Handles a call's timer: its deadline, an attempt timeout, the end of a backoff, or a periodic check. */
   wake(call: Call, now: Now, out: ClientEffect[]): void {
@@ -209,7 +205,7 @@ export class RetryPolicy {
       this.#arm(call, now.monoMs + WAKE_MS_MAX);
       return;
     }
-    this.missed(link, { sentMs, isItsFault: isFaultOfNode(attempt) }, now, out);
+    this.missed(link, { sentMs, isNodeAtFault: isFaultOfNode(attempt) }, now, out);
     if (this.#parts.budget.take(now.monoMs)) this.#attempt(call, now, out);
     else this.#arm(call, now.monoMs + BUDGET_RETRY_MS);
   }
@@ -217,7 +213,7 @@ export class RetryPolicy {
   /** Records that an attempt on this link timed out. */
   missed(
     link: NodeLink,
-    { sentMs, isItsFault }: { readonly sentMs: number; readonly isItsFault: boolean },
+    { sentMs, isNodeAtFault }: { readonly sentMs: number; readonly isNodeAtFault: boolean },
     now: Now,
     out: ClientEffect[],
   ): void {
@@ -225,7 +221,7 @@ export class RetryPolicy {
     if (link.lastHeardMs <= sentMs) link.isResponsive = false;
     link.took(now.monoMs - sentMs);
     // If this process was paused, the reply may be unread in the socket.
-    if (sentMs > this.#stalledMs && isItsFault) link.circuitBreaker.missed(sentMs, now.monoMs);
+    if (sentMs > this.#stalledMs && isNodeAtFault) link.circuitBreaker.missed(sentMs, now.monoMs);
     if (link.queue.size > 0 && this.#links.isEjected(link, now.monoMs)) {
       for (const waiting of link.queue.takeAll() as readonly Call[]) this.#attempt(waiting, now, out);
     }
@@ -247,13 +243,7 @@ export class RetryPolicy {
     this.#attempt(call, now, out);
   }
 
-  // ---- replies
-
-  /**
-   * A frame was received.
-   *
-   * @param ownMs how much of the round trips that end with it may be this process's own delay
-   */
+  /** Counts a received frame. `ownMs` is the part of its round trips that may be this process's own delay. */
   received(ownMs: number): void {
     this.#ownMs = ownMs;
     this.#parts.queues.frames++;
@@ -275,7 +265,7 @@ export class RetryPolicy {
       if (this.#parts.direct.replied(link, message, trip, out) || message.kind === "replicated") return;
     }
     if (message.kind === "got" && this.#parts.attempts.readAnswered(link, message, trip, out)) return;
-    // None: the answer to an attempt of a call that is settled, or of a connection before this one.
+    // No attempt is found for a late reply to a settled call, or a reply from an earlier connection.
     const attempt = this.#parts.attempts.on(link, message.id);
     if (attempt === undefined || attempt.call.isSettled) releaseLateLease(link, message, out);
     if (attempt === undefined) return;
@@ -380,8 +370,6 @@ export class RetryPolicy {
     else if (call.current === attempt) this.#attempt(call, now, out);
   }
 
-  // ---- ends
-
   #expire(call: Call, now: Now, out: ClientEffect[]): void {
     const isCutOff =
       call.target === "" ? this.#links.up.length === 0 : this.#links.get(call.target)?.phase !== "up";
@@ -413,7 +401,6 @@ export class RetryPolicy {
     }
   }
 
-  /** Gives up its place in the queue for a link, if it has one. */
   unqueue(call: Call): void {
     call.queuedOn?.queue.delete(call);
   }
@@ -436,7 +423,7 @@ function isOvertakenRefusal({ call, number }: Attempt, message: ClientReply): bo
  * conditional write may be waiting for earlier ones.
  */
 function isFaultOfNode({ call, number }: Attempt): boolean {
-  return number === 1 && !isDependent(call.request);
+  return number === 1 && !isConditionalWrite(call.request);
 }
 
 /** Releases a load lease that arrived too late: no caller will use it, and other clients wait for it. */

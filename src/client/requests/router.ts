@@ -32,10 +32,7 @@ export class Router {
     this.#prng = prng;
   }
 
-  /**
-   * The best candidate that this round has not tried; see the top for the order. Allocates nothing in the
-   * common case.
-   */
+  /** Returns the preferred node that the call has not tried in this round. Usually allocates nothing. */
   pick(call: Call, nowMs: number): NodeLink | undefined {
     if (call.target !== "") {
       const link = this.#links.reach(call.target, nowMs);
@@ -83,7 +80,7 @@ export class Router {
    * Whether the chosen link bypasses a connected replica that is earlier in the preference list, because that
    * one is slow, silent or reported unhealthy.
    */
-  isPassingOver(call: Call, chosen: NodeLink): boolean {
+  bypassesReplica(call: Call, chosen: NodeLink): boolean {
     for (const id of this.#view.preferenceList(call.slot)) {
       const member = this.#view.member(id);
       const link = member && this.#links.get(member.address);

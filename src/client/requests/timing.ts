@@ -1,7 +1,6 @@
 // A client's internal timeouts and limits. Users see only `timeout`; these are constants in production and
 // adjustable in tests and simulations.
 
-/** Milliseconds, counts and bytes that govern a {@link ClientCore}. */
 export interface ClientTiming {
   /**
    * An attempt times out at four times the node's tail latency, within these bounds. Lower values fail over
@@ -9,7 +8,7 @@ export interface ClientTiming {
    */
   readonly attemptMsMin: number;
   readonly attemptMsMax: number;
-  /** The first attempts, before the node's latency is known. */
+  /** The attempt timeout until a node's latency has been measured. */
   readonly attemptMsStart: number;
   /** Pause after every reachable candidate has been tried; doubles per round up to the maximum. */
   readonly roundBackoffMsMin: number;
@@ -20,7 +19,7 @@ export interface ClientTiming {
   /** Pause before a link is dialled again; doubles per failure up to the maximum. */
   readonly redialMsMin: number;
   readonly redialMsMax: number;
-  /** A dial that has neither come up nor failed by then is given up. */
+  /** The timeout of a connection attempt. */
   readonly dialMsMax: number;
   /**
    * The number of persistent links. In a larger cluster each client keeps its own subset, and opens other
@@ -31,7 +30,7 @@ export interface ClientTiming {
   readonly linkIdleMsMax: number;
   /** In a larger cluster, the pause between heartbeats on links where nothing is in flight. */
   readonly restMsMax: number;
-  /** Calls in flight; one more fails with ERR_OVERLOADED. */
+  /** The most calls in flight in one client. Further calls fail with ERR_OVERLOADED. */
   readonly pendingMax: number;
   /** Bytes in flight per link (values sent plus expected reply sizes); further calls queue in the client. */
   readonly linkBytesMax: number;

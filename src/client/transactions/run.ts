@@ -14,16 +14,16 @@ import { clearTimeout, setTimeout, sleep } from "../../io/timers.ts";
 import type { CallerQueues, Ticket } from "../api/caller-queues.ts";
 import { Transaction, type TransactionPorts } from "./transaction.ts";
 
-/** The most attempts. With backoff they take about three seconds. */
+/** The most times that a transaction runs. With backoff, that many attempts take about three seconds. */
 const RUNS_MAX = 40;
-/** The longest pause before the next run: it doubles each time. */
+/** The base and the maximum of the exponential backoff between the attempts of a transaction. */
 const PAUSE_MS = 2;
 const PAUSE_MS_MAX = 200;
 /** The longest that a transaction may block the queue: its function may hang. */
 const TURN_MS_MAX = 1_000;
 
 export interface RunPorts extends TransactionPorts {
-  /** Makes all changes, or none of them. Returns whether they were made. */
+  /** Commits all changes atomically. Returns false on a conflict. */
   commit(record: string, items: readonly TransactionItem[]): Promise<boolean>;
   /** The size limit for all values of a transaction together. */
   bytesMax(): number;
@@ -31,10 +31,7 @@ export interface RunPorts extends TransactionPorts {
   readonly queues: CallerQueues;
 }
 
-/**
- * @returns what `run` has returned the last time
- * @throws {CacheError} ERR_CONFLICT when every attempt conflicted; and whatever `run` throws
- */
+/** Returns the result of the run that commits. Throws ERR_CONFLICT if none does, or what `run` throws. */
 export async function runTransaction<T>(
   ports: RunPorts,
   run: (transaction: Transaction) => T | Promise<T>,

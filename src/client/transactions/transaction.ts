@@ -20,21 +20,19 @@ import {
 } from "../api/arguments.ts";
 import type { Decode } from "../values/values.ts";
 
-/** The cache as a transaction sees it. */
 export interface TransactionPorts {
   /** The full key, with the view's prefix. @throws {CacheError} ERR_INVALID_ARGUMENT */
   nameOf(key: string): string;
   /** A quorum read of the key, with its version. */
   read(name: string): Promise<GetReply>;
   readonly decode: Decode;
-  /** The change that stores a value. */
   setChange(value: unknown, options: KeepOptions): Change;
   incrementChange(by: number, options: IncrementOptions): Change;
   /** The cluster's wall time. */
   wallMs(): number;
 }
 
-/** One key in the transaction. */
+/** The transaction's state for one key. */
 interface Used {
   /** `undefined` until a call needs the key's value. */
   reading: Promise<GetReply> | undefined;
@@ -48,7 +46,6 @@ interface Used {
 export class Transaction {
   readonly #ports: TransactionPorts;
   readonly #used = new Map<string, Used>();
-  /** Calls in flight. */
   readonly #calls = new Set<Promise<unknown>>();
   #isOver = false;
 
@@ -138,7 +135,7 @@ export class Transaction {
     return this.abandon();
   }
 
-  /** As {@link end}, without waiting for anything. */
+  /** Like {@link end}, but does not wait for calls in flight. */
   abandon(): readonly TransactionItem[] {
     this.#isOver = true;
     return [...this.#used].map(([key, used]) => itemOf(key, used));

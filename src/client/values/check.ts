@@ -10,12 +10,10 @@ import { viewNumber } from "./views.ts";
 
 /** The maximum nesting depth. Deeper values are a mistake, or a linked list that should be an array. */
 export const VALUE_DEPTH_MAX = 128;
-/**
- * Objects, arrays, maps and sets in one value, shared ones counted each time: a decoder builds one of each.
- */
+/** The most objects, arrays, maps and sets in one value. A shared one counts each time it occurs. */
 export const VALUE_CONTAINERS_MAX = 1_000_000;
 
-/** Objects that would come back as something else, of whichever realm, and the reason. */
+/** Object types that would not survive a round trip, each with its description for the error message. */
 const REFUSED: readonly (readonly [isOne: (value: object) => boolean, what: string])[] = [
   [types.isPromise, "a promise (is an await missing?)"],
   [types.isWeakMap, "a WeakMap"],
@@ -26,7 +24,7 @@ const REFUSED: readonly (readonly [isOne: (value: object) => boolean, what: stri
   [types.isBooleanObject, "a Boolean object (store true or false itself)"],
 ];
 
-/** Message and cause of an error must be fit to be stored; the rest may be left out. */
+/** An error's first two parts, message and cause, must be storable. Its other properties may be omitted. */
 const ERROR_PARTS_REQUIRED = 2;
 const ALL_REQUIRED = 2 ** 30;
 
@@ -45,31 +43,28 @@ interface Frame {
   next: number;
 }
 
-/** What the packer has to know of a value that it needs help with. */
+/** The result of validating a value that must be rebuilt before msgpackr can encode it. */
 export interface ValueNeeds {
   /** Whether this property of an error is to be left out. */
   isLeftOut(error: object, name: string): boolean;
 }
 
 /**
- * Checks that a value can be stored and comes back as it was. Returns what the packer needs to know when the
- * value holds something that it needs help with (a Map, an error, a negative zero, a text with a byte order
- * mark, an object with `toJSON` or of another realm); otherwise `undefined`.
+ * Checks that a value survives encoding and decoding. Returns `undefined` if msgpackr can encode it as it is,
+ * and `ValueNeeds` if it must be rebuilt first (it contains a Map, an error, -0, a string with a byte order
+ * mark, an object with `toJSON`, or one from another realm). Unstorable properties of errors, such as the
+ * sockets that libraries attach, are omitted.
  *
- * An error is stored with its own properties. Libraries hang requests, sockets and the like on their errors:
- * such properties are left out.
- *
- * @throws {CacheError} ERR_INVALID_ARGUMENT naming the place within the value; ERR_TOO_LARGE for too many
- * parts
+ * @throws {CacheError} ERR_INVALID_ARGUMENT naming the path in the value; ERR_TOO_LARGE for too many objects
  */
 export function checkValue(value: unknown): ValueNeeds | undefined {
   const check = new ValueCheck();
   check.run(value);
-  return check.needsHelp ? check : undefined;
+  return check.needsRebuild ? check : undefined;
 }
 
 class ValueCheck implements ValueNeeds {
-  needsHelp = false;
+  needsRebuild = false;
   readonly #frames: Frame[] = [];
   #containers = 0;
   readonly #leftOut = new Map<object, Set<string>>();
@@ -79,7 +74,7 @@ class ValueCheck implements ValueNeeds {
   }
 
   run(value: unknown): void {
-    this.#look(value);
+    this.#visit(value);
     for (let frame = this.#frames.at(-1); frame !== undefined; frame = this.#frames.at(-1)) {
       if (frame.next === frame.parts.length) {
         this.#frames.pop();
@@ -87,25 +82,25 @@ class ValueCheck implements ValueNeeds {
       }
       const part = frame.parts[frame.next++];
       try {
-        this.#look(part);
+        this.#visit(part);
       } catch (error) {
         if (!this.#leaveOut()) throw error;
       }
     }
   }
 
-  #look(part: unknown): void {
+  #visit(part: unknown): void {
     const frames = this.#frames;
     const subject = jsonOf(part);
     const isNothing = subject === undefined && part !== undefined && frames.length === 0;
     const problem = isNothing ? "an object whose toJSON returns undefined" : problemOf(subject);
     if (problem !== undefined) throw invalid(frames, problem);
     if (typeof subject !== "object" || subject === null) {
-      this.needsHelp ||= subject !== part || isAwkward(subject);
+      this.needsRebuild ||= subject !== part || needsExtension(subject);
       return;
     }
     const kind = kindOf(subject);
-    this.needsHelp ||= subject !== part || needsStandIn(subject, kind);
+    this.needsRebuild ||= subject !== part || needsStandIn(subject, kind);
     if (LEAVES.has(kind)) return;
     if (frames.some(({ container }) => container === subject)) {
       throw invalid(frames, "a reference back to an object that contains it");
@@ -117,10 +112,7 @@ class ValueCheck implements ValueNeeds {
     frames.push({ container: subject, parts, names, required, before: this.#containers, next: 0 });
   }
 
-  /**
-   * If the unstorable value is inside an optional property of an error, skips that property. Returns whether
-   * it did.
-   */
+  /** Skips the optional error property that contains an unstorable value. Returns whether there was one. */
   #leaveOut(): boolean {
     const index = this.#frames.findLastIndex(({ next, required }) => next > required);
     const frame = this.#frames[index];
@@ -133,10 +125,7 @@ class ValueCheck implements ValueNeeds {
   }
 }
 
-/**
- * What `toJSON` makes of an object that has one; the value itself otherwise. Dates and byte arrays have their
- * own encodings.
- */
+/** Applies an object's `toJSON`, if any. Dates and typed arrays are exempt: they have their own encodings. */
 export function jsonOf(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   const { toJSON } = value as { toJSON?: unknown };
@@ -144,23 +133,18 @@ export function jsonOf(value: unknown): unknown {
   return ArrayBuffer.isView(value) ? value : toJSON.call(value);
 }
 
-/** Whether UTF-8 can carry the text. */
+/** Whether the string has no lone surrogates, so that UTF-8 can encode it. */
 export function isWellFormed(text: string): boolean {
   // Node 20 has it; the compiler's library for ES2023 does not.
   return (text as string & { isWellFormed(): boolean }).isWellFormed();
 }
 
-/**
- * Whether it is a negative zero, which would lose its sign, or a text with a byte order mark, which might be
- * dropped.
- */
-export function isAwkward(value: unknown): boolean {
+/** Whether msgpackr would alter the primitive: it loses the sign of -0, and may drop a byte order mark. */
+export function needsExtension(value: unknown): boolean {
   return typeof value === "string" ? value.charCodeAt(0) === 0xfeff : Object.is(value, -0);
 }
 
-/**
- * Whether msgpackr would encode the object wrongly. It dispatches on classes, and knows only this realm's.
- */
+/** Whether msgpackr would encode the object wrongly: it dispatches on the classes of this realm only. */
 function needsStandIn(value: object, kind: ObjectKind): boolean {
   switch (kind) {
     case "object":
@@ -179,7 +163,7 @@ function needsStandIn(value: object, kind: ObjectKind): boolean {
   }
 }
 
-/** Objects without parts to look at. */
+/** Kinds of object that contain no further values to check. */
 const LEAVES: ReadonlySet<ObjectKind> = new Set(["date", "pattern", "buffer", "view"]);
 
 function partsOf(container: object, kind: ObjectKind, frames: readonly Frame[]): Parts {
@@ -214,7 +198,7 @@ function propertiesOf(container: object, frames: readonly Frame[]): Parts {
   return [names.map((name) => (container as Record<string, unknown>)[name]), names];
 }
 
-/** Why this one value cannot be stored; `undefined` when it can, its parts aside. */
+/** Describes why a value cannot be stored, ignoring its children; `undefined` if it can be stored. */
 function problemOf(value: unknown): string | undefined {
   switch (typeof value) {
     case "function":
@@ -233,7 +217,7 @@ function problemOf(value: unknown): string | undefined {
 }
 
 function objectProblem(value: object): string | undefined {
-  // The usual cases first: they need no look at any class.
+  // Fast path for plain objects and arrays.
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype === Object.prototype || prototype === Array.prototype || prototype === null) return undefined;
   const name = Object.prototype.toString.call(value).slice(8, -1);
@@ -241,8 +225,7 @@ function objectProblem(value: object): string | undefined {
   if (ArrayBuffer.isView(value)) return viewNumber(value) === undefined ? `a ${name}` : undefined;
   const refused = REFUSED.find(([isOne]) => isOne(value));
   if (refused !== undefined) return refused[1];
-  // Built-in objects that keep what they hold where no encoder sees it, such as URLSearchParams, a Blob or an
-  // iterator.
+  // Built-ins such as URLSearchParams, Blob or iterators keep their content in internal slots.
   const isEmpty =
     Symbol.toStringTag in value && Object.keys(value).length === 0 && kindOf(value) === "object";
   return isEmpty ? `a ${name}, which would come back empty` : undefined;
@@ -256,7 +239,7 @@ function invalid(frames: readonly Frame[], problem: string): CacheError {
   });
 }
 
-/** The place of the part that was looked at last. */
+/** Formats one segment of the error's path: the index or property that the frame visited last. */
 function placeIn({ names, next }: Frame): string {
   const index = next - 1;
   const name = names?.[index];

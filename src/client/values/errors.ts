@@ -2,12 +2,11 @@
 // as `code` and `status`, and the errors of an AggregateError. The stack is not: it names files on the
 // machine that stored the error.
 
-/** What an error is made of, by the names of its properties. */
 export interface ErrorParts {
   readonly name: string;
   readonly message: unknown;
   readonly cause: unknown;
-  /** Of an AggregateError; `undefined` for others. */
+  /** The errors of an AggregateError; `undefined` for other classes. */
   readonly errors: unknown;
   /** The enumerable own properties, such as `code`. */
   readonly fields: Readonly<Record<string, unknown>>;
@@ -19,7 +18,7 @@ const BUILT_IN = [Error, EvalError, RangeError, ReferenceError, SyntaxError, Typ
 const CLASSES = new Map<unknown, (typeof BUILT_IN)[number]>(BUILT_IN.map((each) => [each.name, each]));
 const AGGREGATE = "AggregateError";
 
-/** Properties that travel in their own way, or not at all. */
+/** Error properties that are stored separately from `fields`, or not at all. */
 const NO_FIELDS: ReadonlySet<string> = new Set(["message", "cause", "errors", "stack", "__proto__"]);
 
 export function partsOfError(error: Error): ErrorParts {
@@ -37,10 +36,8 @@ export function partsOfError(error: Error): ErrorParts {
 }
 
 /**
- * The parts in the order in which they are stored. Clients of the first release read the first three and pass
- * over the others, which are left out where they say nothing.
- *
- * @param isLeftOut Whether a part cannot be stored.
+ * Converts an error to the array that is stored. Clients of the first release read only the first three
+ * items, and the others are omitted when not needed. `isLeftOut` tells which properties cannot be stored.
  */
 export function packError(error: Error, isLeftOut: (part: string) => boolean): unknown[] {
   const { name, message, cause, errors, fields, className } = partsOfError(error);
@@ -50,7 +47,7 @@ export function packError(error: Error, isLeftOut: (part: string) => boolean): u
   return [name, message, cause, className, Object.fromEntries(kept), isLeftOut("errors") ? [] : errors];
 }
 
-/** The error of {@link packError}. @throws {TypeError} when it is none */
+/** The inverse of {@link packError}. @throws {TypeError} when `packed` is not an array */
 export function unpackError(packed: unknown): Error {
   if (!Array.isArray(packed)) throw new TypeError("An error needs a name and a message");
   const [name, message, cause, className = name, fields = {}, errors = []] = packed;
@@ -68,7 +65,7 @@ export function unpackError(packed: unknown): Error {
   return error;
 }
 
-/** Compares by name, because another realm has its own classes. */
+/** Returns the name of the error's built-in class. Compares names, since other realms have other classes. */
 function classNameOf(error: Error): string {
   let prototype: { readonly constructor?: { readonly name?: unknown } } | null = Object.getPrototypeOf(error);
   for (; prototype !== null; prototype = Object.getPrototypeOf(prototype)) {

@@ -1,10 +1,9 @@
-// What kind of object a value is, whichever realm made it. `vm`, Jest and `structuredClone` hand out objects
-// whose classes are not those of this module: going by `instanceof` alone, a Date of theirs would be stored
-// as an empty object.
+// Classifies objects from any realm. `vm`, Jest and `structuredClone` create objects with other classes than
+// this module's, so with `instanceof` alone their Dates would be stored as empty objects.
 
 import { types } from "node:util";
 
-/** `view`: a typed array or a DataView. `object`: whatever has no kind of its own. */
+/** `view` is a typed array or DataView, `pattern` a RegExp, and `object` anything not listed. */
 export type ObjectKind =
   | "array"
   | "buffer"
@@ -16,7 +15,6 @@ export type ObjectKind =
   | "set"
   | "view";
 
-/** The kind of an object. One of a subclass is of the kind of the class. */
 export function kindOf(value: object): ObjectKind {
   if (Object.getPrototypeOf(value) === Object.prototype) return "object";
   if (Array.isArray(value)) return "array";

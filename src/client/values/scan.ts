@@ -6,21 +6,15 @@
 
 import { VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./check.ts";
 
-/**
- * Extensions that carry their bytes: undefined, big integer, typed array, date, negative zero, text with a
- * byte order mark.
- */
+/** msgpack extensions with inline data: undefined, BigInt, typed array, Date, -0, string with a BOM. */
 const EXTENSIONS_WITH_BYTES = new Set([0x00, 0x42, 0x74, 0xff, 0x6e, 0x6f]);
 /** Extensions of one filler byte that are followed by one value: Set, Error, RegExp, Map. */
 const EXTENSIONS_BEFORE_VALUE = new Set([0x73, 0x65, 0x78, 0x6d]);
-/** A Map or a Set is an extension and an array, an error also has an object of properties. */
+/** The most msgpack containers per object: an error is an extension, an array and a map of properties. */
 const CONTAINERS_EACH_MAX = 3;
 const DEPTH_MAX = CONTAINERS_EACH_MAX * VALUE_DEPTH_MAX + 2;
 
-/**
- * Whether `bytes` are exactly one packed value of the kinds that a client writes: `undefined` if so,
- * otherwise why not.
- */
+/** Returns `undefined` if `bytes` are exactly one value that a client could have packed, else the reason. */
 export function scanValue(bytes: Uint8Array): string | undefined {
   return new Scan(bytes).run();
 }
@@ -90,7 +84,7 @@ class Scan {
     return this.#position > this.#bytes.length ? "cut short" : undefined;
   }
 
-  /** Big-endian; past the end it reads as more than there is. */
+  /** Reads a big-endian length field. A truncated field yields `Infinity`. */
   #length(size: number): number {
     let length = 0;
     for (let index = 0; index < size; index++) {

@@ -1,9 +1,8 @@
 // Value serialisation. Strings, bytes and plain numbers are stored as they are, so that other clients and
 // `increment` can read them; everything else is msgpack, which nodes never parse.
 //
-// What msgpack cannot tell apart goes as an extension: a Map (objects are msgpack maps), a negative zero, a
-// text that begins with a byte order mark. Values that hold one are rebuilt before they are packed; the
-// others are packed as they are.
+// A Map (plain objects are msgpack maps), -0 and a string that begins with a byte order mark are encoded as
+// msgpack extensions. Only values that need an extension are rebuilt before they are packed.
 
 import { types } from "node:util";
 import { addExtension, Packr, Unpackr } from "msgpackr";
@@ -11,13 +10,12 @@ import { CacheError } from "../../base/errors.ts";
 import { formatBytes } from "../../base/units.ts";
 import { VALUE_FORMAT, type ValueFormat } from "../../core/messages/values.ts";
 import { bareValue, hasMetadata } from "../../core/metadata.ts";
-import { checkValue, isAwkward, isWellFormed, jsonOf, type ValueNeeds } from "./check.ts";
+import { checkValue, isWellFormed, jsonOf, needsExtension, type ValueNeeds } from "./check.ts";
 import { packError, unpackError } from "./errors.ts";
 import { kindOf } from "./kinds.ts";
 import { scanValue } from "./scan.ts";
 import { packView, unpackView } from "./views.ts";
 
-/** A serialised value. */
 export interface EncodedValue {
   readonly format: ValueFormat;
   readonly bytes: Uint8Array;
@@ -44,10 +42,9 @@ const subjectOf = <T>({ subject }: StandIn<T>): T => subject;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-// Numbers of `scan.ts`. They are registered for the whole process, which is harmless: only this file
-// packs the classes, and other decoders of this project refuse all extensions. Errors and typed arrays have
-// the packer's own numbers, and are read as it reads them: an application that uses the packer as well
-// notices nothing.
+// `scan.ts` lists the same extension types. Registering them process-wide is harmless: only this file packs
+// these classes, and the project's other decoders reject all extensions. Errors and typed arrays use
+// msgpackr's own type numbers and format, so an application that also uses msgpackr is unaffected.
 addExtension({ Class: PackedMap, type: 0x6d, write: subjectOf, read: unpackMap });
 addExtension({ Class: PackedError, type: 0x65, write: subjectOf, read: unpackError });
 addExtension({
@@ -78,11 +75,8 @@ const SHORT = 1_024;
 const DECIMAL = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/;
 
 /**
- * The bytes of a value: a copy, so that the caller may change its own at once.
- *
- * @param bytesMax Largest size the cluster takes.
- * @throws {CacheError} ERR_INVALID_ARGUMENT for what cannot be stored, naming its place; ERR_TOO_LARGE beyond
- * `bytesMax`
+ * Serialises a value into a new buffer, so that the caller may modify the value afterwards.
+ * @throws {CacheError} ERR_INVALID_ARGUMENT for an unstorable value; ERR_TOO_LARGE beyond `bytesMax`
  */
 export function encodeValue(value: unknown, bytesMax: number): EncodedValue {
   const encoded = encode(value, bytesMax);
@@ -92,7 +86,7 @@ export function encodeValue(value: unknown, bytesMax: number): EncodedValue {
 
 function encode(value: unknown, bytesMax: number): EncodedValue {
   if (typeof value === "string" && isWellFormed(value)) {
-    // Before a copy is made: text takes at least a byte per unit.
+    // Check the size before encoding: UTF-8 takes at least one byte per UTF-16 code unit.
     if (value.length > bytesMax) throw tooLarge(value.length, bytesMax);
     return { format: VALUE_FORMAT.text, bytes: bytesOf(value) };
   }
@@ -123,14 +117,12 @@ function copyOf(bytes: Uint8Array): Uint8Array {
   return bytes.length > SHORT ? new Uint8Array(bytes) : plain(Buffer.from(bytes));
 }
 
-/** No Buffer: its `slice` does not copy, and msgpackr would make Buffers of its parts. */
+/** Returns a plain Uint8Array view. A Buffer's `slice` does not copy, and msgpackr would return Buffers. */
 function plain({ buffer, byteOffset, length }: Uint8Array): Uint8Array {
   return new Uint8Array(buffer, byteOffset, length);
 }
 
-/**
- * Getters, proxies and `toJSON` are code of the caller's: what they throw is a bad argument like any other.
- */
+/** Encodes a value as msgpack. Errors from its getters, proxies or `toJSON` become ERR_INVALID_ARGUMENT. */
 function pack(value: unknown): Uint8Array {
   try {
     const needs = checkValue(value);
@@ -147,10 +139,8 @@ function pack(value: unknown): Uint8Array {
 }
 
 /**
- * The value of stored bytes. Nothing in the result shares memory with `bytes`.
- *
- * @throws {CacheError} ERR_PROTOCOL when the bytes are not valid in that format, so another kind of client
- * wrote them
+ * Decodes stored bytes into a value that shares no memory with them.
+ * @throws {CacheError} ERR_PROTOCOL when the bytes are invalid, as when another kind of client wrote them
  */
 export function decodeValue(format: ValueFormat, bytes: Uint8Array): unknown {
   if (hasMetadata(format, bytes)) {
@@ -198,11 +188,11 @@ function unpackMap(entries: unknown): Map<unknown, unknown> {
   return map;
 }
 
-/** A copy with stand-ins in it. Recursion is bounded: the value has passed {@link checkValue}. */
+/** Copies a value, wrapping the parts that need a msgpack extension. `checkValue` has bounded the depth. */
 function rebuild(value: unknown, needs: ValueNeeds): unknown {
   const subject = jsonOf(value);
-  if (typeof subject === "string") return isAwkward(subject) ? new PackedText(subject) : subject;
-  if (typeof subject === "number") return isAwkward(subject) ? new PackedNegativeZero(subject) : subject;
+  if (typeof subject === "string") return needsExtension(subject) ? new PackedText(subject) : subject;
+  if (typeof subject === "number") return needsExtension(subject) ? new PackedNegativeZero(subject) : subject;
   if (typeof subject !== "object" || subject === null) return subject;
   const part = (one: unknown): unknown => rebuild(one, needs);
   switch (kindOf(subject)) {

@@ -1,6 +1,5 @@
-// Typed arrays, a DataView and an ArrayBuffer as values: a byte that says which it is, then their bytes. The
-// numbers are those of msgpackr, which knows them as well but tells them by their class, and so takes those
-// of another realm for plain objects.
+// Encodes typed arrays, DataViews and ArrayBuffers as a type byte followed by their bytes. This is msgpackr's
+// own format, but msgpackr goes by class and so mistakes those of another realm for plain objects.
 
 const CLASSES = [
   Int8Array,
@@ -28,7 +27,7 @@ export function viewNumber(view: ArrayBufferView | ArrayBuffer): number | undefi
   return NUMBERS.get(Object.prototype.toString.call(view).slice(8, -1));
 }
 
-/** @param view One that has a {@link viewNumber}. */
+/** Encodes a typed array, DataView or ArrayBuffer. Its type must have a {@link viewNumber}. */
 export function packView(view: ArrayBufferView | ArrayBuffer): Uint8Array {
   const bytes = ArrayBuffer.isView(view)
     ? new Uint8Array(view.buffer, view.byteOffset, view.byteLength)
@@ -39,11 +38,7 @@ export function packView(view: ArrayBufferView | ArrayBuffer): Uint8Array {
   return packed;
 }
 
-/**
- * The inverse of {@link packView}; the result has its own memory.
- *
- * @throws {TypeError} or {RangeError} when the bytes are malformed
- */
+/** The inverse of {@link packView}; copies the bytes. Throws TypeError or RangeError if malformed. */
 export function unpackView(packed: Uint8Array): ArrayBufferView | ArrayBuffer {
   const [number = -1] = packed;
   // Copying also aligns multi-byte elements.

@@ -95,10 +95,12 @@ const WRITES: readonly CallRequest[] = Array.from({ length: COUNT }, (_, index) 
   change: { type: "delete" },
 }));
 const KEYS = WRITES.map((_, index) => `k${index}`);
-const limits = (timeoutMs: number, isExact: boolean) => ({ timeoutMs, isExact, signal: undefined });
+function limits(timeoutMs: number, isTotalTimeout: boolean) {
+  return { timeoutMs, isTotalTimeout, signal: undefined };
+}
 
-function write(driver: SlowDriver, isExact: boolean): Promise<unknown> {
-  return writeMany(driver as unknown as ClientDriver, WRITES, limits(1_000, isExact));
+function write(driver: SlowDriver, isTotalTimeout: boolean): Promise<unknown> {
+  return writeMany(driver as unknown as ClientDriver, WRITES, limits(1_000, isTotalTimeout));
 }
 
 test("calls on many keys take as long as they get on, where nobody has set their time", async () => {
