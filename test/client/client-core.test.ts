@@ -459,7 +459,7 @@ describe("ClientCore deadlines", () => {
     const { details, message } = harness.error(callId);
     expect(details).toMatchObject({ slot: 15495, attempts: expect.any(Number) });
     expect(details.addresses).toContain(harness.replicasOf("a")[0]!.address);
-    expect(message).toContain("No success within 400 ms");
+    expect(message).toContain("Timed out after 400 ms");
   });
 
   test("ClientCore gives the first call of an outage its time, fails the others at once, and works again when a node returns", () => {

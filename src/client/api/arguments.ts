@@ -166,7 +166,7 @@ export const OPTION_NAMES = {
 
 /** @throws {CacheError} ERR_INVALID_ARGUMENT unless `key` is a string of 1 to 1,024 bytes in UTF-8 */
 export function checkKey(key: unknown): asserts key is string {
-  if (typeof key !== "string") throw invalidArgument("key", "a text", key);
+  if (typeof key !== "string") throw invalidArgument("key", "a string", key);
   if (key.length === 0) throw invalidArgument("key", "at least one character", key);
   if (!hasUtf8LengthWithin(key, KEY_BYTES_MAX)) {
     throw invalidArgument("key", `at most ${KEY_BYTES_MAX} bytes in UTF-8`, Buffer.byteLength(key));
@@ -220,8 +220,8 @@ export function checkDuration(name: string, ttl: unknown): number {
   const isTooLong = typeof ms === "number" && ms > TTL_MS_MAX;
   const expected = isTooLong
     ? `at most ${TTL_MS_MAX} milliseconds`
-    : 'milliseconds above 0, or a text such as "30s", "5m" or "2h"';
-  const hint = name === "ttl" ? " (left out, the entry does not expire)" : "";
+    : 'milliseconds above 0, or a string such as "30s", "5m" or "2h"';
+  const hint = name === "ttl" ? " (omit it for an entry that does not expire)" : "";
   throw invalidArgument(name, `${expected}${hint}`, ttl);
 }
 
@@ -266,7 +266,7 @@ export function checkPrefix(prefix: unknown): string {
   if (prefix === undefined) return "";
   const isGood =
     typeof prefix === "string" && hasUtf8LengthWithin(prefix, KEY_BYTES_MAX) && isWellFormed(prefix);
-  if (!isGood) throw invalidArgument("prefix", `a text of at most ${KEY_BYTES_MAX} bytes in UTF-8`, prefix);
+  if (!isGood) throw invalidArgument("prefix", `a string of at most ${KEY_BYTES_MAX} bytes in UTF-8`, prefix);
   return prefix;
 }
 

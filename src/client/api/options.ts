@@ -194,10 +194,10 @@ function resolveNear(value: unknown): NearOptions | undefined {
   const { memory = NEAR_BYTES_DEFAULT, staleFor = NEAR_MS_DEFAULT } = value;
   const bytesMax = typeof memory === "string" ? parseBytes(memory) : memory;
   if (!Number.isSafeInteger(bytesMax) || Number(bytesMax) < 1)
-    throw invalidOption("near.memory", "bytes, or a text such as 64mb", memory);
+    throw invalidOption("near.memory", "bytes, or a string such as 64mb", memory);
   const staleMs = typeof staleFor === "string" ? parseDurationMs(staleFor) : staleFor;
   if (typeof staleMs !== "number" || !(staleMs > 0) || staleMs === Number.POSITIVE_INFINITY)
-    throw invalidOption("near.staleFor", "milliseconds above 0, or a text such as 500ms", staleFor);
+    throw invalidOption("near.staleFor", "milliseconds above 0, or a string such as 500ms", staleFor);
   return { bytesMax: Number(bytesMax), staleMs };
 }
 
@@ -270,7 +270,7 @@ function checkSecrets(value: unknown): SecretRing {
   const isRing = list.every((text) => typeof text === "string" && text !== "");
   if (isRing && list.length >= 1 && list.length <= SECRETS_MAX) return list as readonly string[];
   // The invalid value may still contain the secret, so the error shows only its type.
-  const expected = `a text that is not empty, or a list of 1 to ${SECRETS_MAX} of them`;
+  const expected = `a non-empty string, or a list of 1 to ${SECRETS_MAX} of them`;
   throw invalidOption("secret", expected, typeof value);
 }
 
@@ -287,7 +287,7 @@ function resolveTls(value: unknown, isTlsUrl: boolean): TlsOptions | undefined {
       throw invalidOption("tls", "an object { ca, cert, key }", name);
     const isGiven = pem === undefined || typeof pem === "string" || (types.isUint8Array(pem) && isPem(pem));
     // The value may be part of a private key: only its type is shown.
-    if (!isGiven) throw invalidOption(`tls.${name}`, "a PEM text or bytes", typeof pem);
+    if (!isGiven) throw invalidOption(`tls.${name}`, "a PEM string or bytes", typeof pem);
   }
   const { cert, key } = value as TlsOptions;
   if ((cert === undefined) !== (key === undefined)) {

@@ -130,7 +130,7 @@ export class Connections {
     if (valueBytesMax <= this.#valueBytesMax) return;
     this.#valueBytesMax = valueBytesMax;
     for (const { link } of [...this.#connections.values()])
-      link?.terminate("the cluster takes larger values");
+      link?.terminate("reconnecting with a larger value size limit");
   }
 
   /**
@@ -188,7 +188,7 @@ export class Connections {
   #oversized(address: string, message: Message, reason: string): void {
     if (!("id" in message) || typeof message.id !== "number") return;
     const failure = { kind: "failed", id: message.id, applied: "no", elsewhere: false } as const;
-    const text = `The request is larger than a frame may be (${reason})`;
+    const text = `The request exceeds the maximum frame size (${reason})`;
     const reply = { ...failure, code: "ERR_TOO_LARGE", message: text } as const;
     this.#ports.feed({ kind: "message", address, message: reply });
   }

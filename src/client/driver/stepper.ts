@@ -59,7 +59,8 @@ export class Stepper {
   feed(input: ClientInput, now?: Now): void {
     if (this.#isOver) return;
     if (!this.#isStepping) this.run(input, now ?? readNow());
-    else if (this.#inputs.push(input) > PENDING_MAX) throw new Error("Inputs cause inputs without end");
+    else if (this.#inputs.push(input) > PENDING_MAX)
+      throw new Error("Infinite loop in the client: handling one event keeps queueing more events");
   }
 
   /** Like {@link Stepper.feed}, without its checks: the stepper must be neither stepping nor closed. */

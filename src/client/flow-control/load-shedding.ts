@@ -55,7 +55,7 @@ export class LoadShedding {
     if (link.phase !== "up" || !link.isResponsive || !this.isBacklogged(link, deadlineMs, nowMs))
       return undefined;
     const details = { retryAfterMs: RETRY_AFTER_MS, attempts: 0, addresses: [link.address] };
-    const message = `More calls wait for ${link.address} than it can answer in time; try again after ${RETRY_AFTER_MS} ms`;
+    const message = `Too many calls are queued for ${link.address}; try again after ${RETRY_AFTER_MS} ms`;
     const options = request.kind === "write" ? ({ details, applied: "no" } as const) : { details };
     return cacheErrorWithoutStack("ERR_OVERLOADED", message, options);
   }

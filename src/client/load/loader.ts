@@ -170,6 +170,6 @@ export class Loader {
 }
 
 function recursionError(key: string): CacheError {
-  const message = `The load of ${JSON.stringify(key.slice(0, 100))} asks for its own key, and would wait for itself`;
+  const message = `Deadlock: the loader of ${JSON.stringify(key.slice(0, 100))} requests its own key`;
   return new CacheError("ERR_INVALID_ARGUMENT", message, { details: { argument: "load" } });
 }

@@ -86,7 +86,7 @@ export function checkTags(tags: unknown): readonly string[] {
     const isGood =
       typeof tag === "string" && tag !== "" && hasUtf8LengthWithin(tag, TAG_BYTES_MAX) && isWellFormed(tag);
     if (!isGood)
-      throw invalidArgument(`tags[${index}]`, `a text of 1 to ${TAG_BYTES_MAX} bytes in UTF-8`, tag);
+      throw invalidArgument(`tags[${index}]`, `a string of 1 to ${TAG_BYTES_MAX} bytes in UTF-8`, tag);
   }
   return list as readonly string[];
 }

@@ -83,7 +83,7 @@ export class Locks {
     if (machine.isLeft) return closedError("no");
     const why = machine.isForeign ? `: the key ${key} holds a value that is not a lock` : "";
     const options = { details: { name }, applied: "no" } as const;
-    return machine.error ?? new CacheError("ERR_LOCKED", `The lock ${name} is taken${why}`, options);
+    return machine.error ?? new CacheError("ERR_LOCKED", `The lock ${name} is already held${why}`, options);
   }
 }
 

@@ -21,5 +21,5 @@ export function resolveLock({ wait, lease }: LockOptions): { waitMs: number; lea
 export function resolveCandidate(name: ElectionOptions["as"]): string {
   if (name === undefined) return `${hostname()}:${process.pid}`;
   if (typeof name === "string" && name.length > 0 && name.length <= NAME_CHARACTERS_MAX) return name;
-  throw invalidArgument("as", `a text of 1 to ${NAME_CHARACTERS_MAX} characters`, name);
+  throw invalidArgument("as", `a string of 1 to ${NAME_CHARACTERS_MAX} characters`, name);
 }

@@ -205,7 +205,7 @@ export class Call implements Alarmed, QueuedCall {
     const outcomes = describeFailures(this.#outcomes().slice(0, TRAIL_MAX));
     return cacheErrorWithoutStack(
       "ERR_TIMEOUT",
-      `No success within ${Math.round(this.allowedMs)} ms (${outcomes === "" ? "never sent" : outcomes})`,
+      `Timed out after ${Math.round(this.allowedMs)} ms (${outcomes === "" ? "never sent" : outcomes})`,
       this.#errorOptions({}),
     );
   }

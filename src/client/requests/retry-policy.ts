@@ -98,7 +98,7 @@ export class RetryPolicy {
       return;
     }
     if (!link.can(capabilityOf(call.request))) {
-      const message = `Node ${link.address} runs an earlier build, which does not support this request`;
+      const message = `Node ${link.address} runs an older version that does not support this request`;
       const applied = call.isWrite ? ({ applied: "no" } as const) : {};
       this.#settle(call, new CacheError("ERR_UNSUPPORTED", message, applied), now, out);
       return;
@@ -286,7 +286,7 @@ export class RetryPolicy {
         kind: "failed",
         id: message.id,
         code: "ERR_PROTOCOL",
-        message: `${link.address} answered a ${call.request.kind} with "${message.kind}"`,
+        message: `${link.address} sent an unexpected "${message.kind}" reply to a ${call.request.kind} request`,
         applied: "maybe",
         elsewhere: false,
       };

@@ -86,7 +86,7 @@ export class Transaction {
 
   async #call<T>(run: () => Promise<T>): Promise<T> {
     if (this.#isOver)
-      throw new CacheError("ERR_INVALID_ARGUMENT", "The transaction is over", { applied: "no" });
+      throw new CacheError("ERR_INVALID_ARGUMENT", "The transaction has already ended", { applied: "no" });
     const running = run();
     this.#calls.add(running);
     try {

@@ -20,7 +20,7 @@ const REFUSED: readonly (readonly [isOne: (value: object) => boolean, what: stri
   [types.isWeakSet, "a WeakSet"],
   [types.isSharedArrayBuffer, "a SharedArrayBuffer"],
   [types.isNumberObject, "a Number object (store the number itself)"],
-  [types.isStringObject, "a String object (store the text itself)"],
+  [types.isStringObject, "a String object (store the string itself)"],
   [types.isBooleanObject, "a Boolean object (store true or false itself)"],
 ];
 
@@ -208,7 +208,7 @@ function problemOf(value: unknown): string | undefined {
     case "string":
       return isWellFormed(value)
         ? undefined
-        : "a text with half a surrogate pair, which is not valid Unicode";
+        : "a string with half a surrogate pair, which is not valid Unicode";
     case "object":
       return value === null ? undefined : objectProblem(value);
     default:

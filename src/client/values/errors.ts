@@ -49,7 +49,7 @@ export function packError(error: Error, isLeftOut: (part: string) => boolean): u
 
 /** The inverse of {@link packError}. @throws {TypeError} when `packed` is not an array */
 export function unpackError(packed: unknown): Error {
-  if (!Array.isArray(packed)) throw new TypeError("An error needs a name and a message");
+  if (!Array.isArray(packed)) throw new TypeError("A stored error must be an array of its name and message");
   const [name, message, cause, className = name, fields = {}, errors = []] = packed;
   const options = cause === undefined ? undefined : { cause };
   const error =

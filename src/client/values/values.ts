@@ -100,7 +100,7 @@ function encode(value: unknown, bytesMax: number): EncodedValue {
   if (value === undefined) {
     throw new CacheError(
       "ERR_INVALID_ARGUMENT",
-      "Value must not be undefined, which is how get says that there is none (null can be stored)",
+      "Value must not be undefined, because get returns undefined for a miss (store null instead)",
       { details: { argument: "value" }, applied: "no" },
     );
   }
@@ -182,7 +182,8 @@ function unpack(bytes: Uint8Array): unknown {
 }
 
 function unpackMap(entries: unknown): Map<unknown, unknown> {
-  if (!Array.isArray(entries) || entries.length % 2 !== 0) throw new TypeError("A Map needs pairs");
+  if (!Array.isArray(entries) || entries.length % 2 !== 0)
+    throw new TypeError("A stored Map must be a list of keys and values");
   const map = new Map<unknown, unknown>();
   for (let index = 0; index < entries.length; index += 2) map.set(entries[index], entries[index + 1]);
   return map;

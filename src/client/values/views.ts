@@ -46,6 +46,6 @@ export function unpackView(packed: Uint8Array): ArrayBufferView | ArrayBuffer {
   if (number === BUFFER) return buffer;
   if (number === DATA_VIEW) return new DataView(buffer);
   const View = CLASSES[number];
-  if (View === undefined) throw new TypeError(`No typed array has the number ${number}`);
+  if (View === undefined) throw new TypeError(`Unknown typed array type ${number}`);
   return new View(buffer);
 }

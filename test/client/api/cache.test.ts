@@ -417,12 +417,10 @@ describe("Cache calls", () => {
 
     expect(write).toMatchObject({ code: "ERR_TIMEOUT", details: { failed: 300, total: 300 } });
     expect(write.message).toMatch(
-      /^300 of 300 writes were not acknowledged within 50 ms; the first: No success/,
+      /^300 of 300 writes were not acknowledged within 50 ms; the first: Timed out/,
     );
     expect(read.code).toBe("ERR_TIMEOUT");
-    expect(read.message).toMatch(
-      /^Not all of 300 keys were read within 50 ms; the first failure: No success/,
-    );
+    expect(read.message).toMatch(/^Not all of 300 keys were read within 50 ms; the first failure: Timed out/);
   });
 
   test("Cache counts the time for a page of keys from when it is asked for, however slowly the last one was read", async () => {
@@ -564,7 +562,7 @@ describe("Cache refusing bad input", () => {
     ["a key of 1,025 bytes", key("x".repeat(1_025)), "ERR_INVALID_ARGUMENT", "received 1025"],
     ["a key of 1,026 bytes in 513 characters", key("ü".repeat(513)), "ERR_INVALID_ARGUMENT", "received 1026"],
     ["a key with a lone surrogate", key("a\ud800"), "ERR_INVALID_ARGUMENT", "surrogate"],
-    ["a key that is a number", key(5), "ERR_INVALID_ARGUMENT", "Argument key must be a text, received 5"],
+    ["a key that is a number", key(5), "ERR_INVALID_ARGUMENT", "Argument key must be a string, received 5"],
     ["no key", key(undefined), "ERR_INVALID_ARGUMENT", "received undefined"],
     ["a bad key among many", (c) => c.getMany(["a", ""]), "ERR_INVALID_ARGUMENT", "(keys[1])"],
     ["one key for many", (c) => c.getMany("abc" as never), "ERR_INVALID_ARGUMENT", "an array of keys"],
@@ -601,7 +599,7 @@ describe("Cache refusing bad input", () => {
     ["ttl abc", set(1, { ttl: "abc" }), "ERR_INVALID_ARGUMENT", 'received "abc"'],
     ["an empty ttl", set(1, { ttl: "" }), "ERR_INVALID_ARGUMENT", 'received ""'],
     ["ttl 0s", set(1, "0s"), "ERR_INVALID_ARGUMENT", 'received "0s"'],
-    ["ttl null", set(1, { ttl: null }), "ERR_INVALID_ARGUMENT", "left out, the entry does not expire"],
+    ["ttl null", set(1, { ttl: null }), "ERR_INVALID_ARGUMENT", "an entry that does not expire"],
     ["a ttl past all instants", set(1, { ttl: 2 ** 53 }), "ERR_INVALID_ARGUMENT", "at most 281474976710656"],
     ["a bare ttl of 0", set(1, 0), "ERR_INVALID_ARGUMENT", "ttl"],
     ["touch without ttl", (c) => c.touch("k", undefined as never), "ERR_INVALID_ARGUMENT", "ttl"],

@@ -269,7 +269,7 @@ describe("encodeValue refusing", () => {
     ["a Blob", new Blob(["a"]), "value is a Blob, which would come back empty"],
     ["an iterator", new Map([[1, 2]]).keys(), "value is a Map Iterator, which would come back empty"],
     ["half a surrogate pair", "a\ud800b", "half a surrogate pair"],
-    ["half a surrogate pair inside", ["\udc00"], "value[0] is a text with half"],
+    ["half a surrogate pair inside", ["\udc00"], "value[0] is a string with half"],
     ["half a surrogate pair in a name", { "\udc00": 1 }, "property name that is not valid Unicode"],
     ["a property named __proto__", JSON.parse('{"__proto__": 1}'), "a property named __proto__"],
     ["too deep", deep, "nested more than 128 deep"],
