@@ -102,7 +102,7 @@ export type ClientInput =
       readonly request: CallRequest;
       readonly deadlineMs: number;
       /** Exempt from load shedding, because its caller limits its own concurrency. @default false */
-      readonly isPatient?: boolean;
+      readonly neverShed?: boolean;
     }
   /** A batch of reads: one call per key, with consecutive IDs starting at `callId`. */
   | {
@@ -112,7 +112,7 @@ export type ClientInput =
       readonly get: GetOptions;
       readonly deadlineMs: number;
       /** Exempts the reads from load shedding. @default false */
-      readonly isPatient?: boolean;
+      readonly neverShed?: boolean;
     }
   /** The caller cancelled these calls: no `settle` follows for them. */
   | { readonly kind: "cancel"; readonly callIds: readonly number[] }

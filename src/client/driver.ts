@@ -28,7 +28,7 @@ import type { NearCache } from "./near/near-cache.ts";
 import { startNearCache } from "./near/near-wiring.ts";
 import { SingleWaiter, type Waiter } from "./waiters.ts";
 
-export interface CallLimits extends Pick<Waiter, "isPart" | "isPatient"> {
+export interface CallLimits extends Pick<Waiter, "isSubCall" | "neverShed"> {
   /** The call's deadline on the monotonic clock. */
   readonly deadlineMs: number;
   readonly signal?: AbortSignal | undefined;
@@ -164,7 +164,7 @@ export class ClientDriver {
       near === undefined
         ? callers
         : callers.map((caller, index) => near.reading(gets.keys[index]!, gets.get.want, caller));
-    if (!this.#stepper.isOver) return this.#batches.enterGets({ ...gets, isPatient: true }, waiters);
+    if (!this.#stepper.isOver) return this.#batches.enterGets({ ...gets, neverShed: true }, waiters);
     for (const waiter of waiters) this.#calls.refuse(waiter, closedError());
     return 0;
   }
@@ -183,27 +183,27 @@ export class ClientDriver {
     const waiter = this.near?.calling(request, caller) ?? caller;
     const now = readNow();
     const deadlineMs = now.monoMs + timeoutMs;
-    const isPatient = waiter.isPatient === true;
-    const refusal = isPatient ? undefined : this.core.refusalOf(request, deadlineMs, now.monoMs);
+    const neverShed = waiter.neverShed === true;
+    const refusal = neverShed ? undefined : this.core.refusalOf(request, deadlineMs, now.monoMs);
     if (refusal !== undefined) {
       this.#calls.refuse(waiter, refusal);
       return;
     }
     const callId = this.#calls.enter(waiter);
-    this.#stepper.run({ kind: "call", callId, request, deadlineMs, isPatient }, now);
+    this.#stepper.run({ kind: "call", callId, request, deadlineMs, neverShed }, now);
   }
 
   /** Starts a call whose result goes to `caller`. Returns its ID, for {@link ClientDriver.cancel}. */
   start(request: CallRequest, deadlineMs: number, caller: Waiter): number {
     this.#batches.flush();
     const waiter = this.near?.calling(request, caller) ?? caller;
-    if (this.#stepper.isOver || (this.isClosed && waiter.isPart !== true)) {
+    if (this.#stepper.isOver || (this.isClosed && waiter.isSubCall !== true)) {
       const isRead = request.kind === "get" || request.kind === "scan" || request.kind === "count";
       this.#calls.refuse(waiter, isRead ? closedError() : closedError("no"));
       return this.#calls.skipId();
     }
     const callId = this.#calls.enter(waiter);
-    this.#stepper.feed({ kind: "call", callId, request, deadlineMs, isPatient: waiter.isPatient === true });
+    this.#stepper.feed({ kind: "call", callId, request, deadlineMs, neverShed: waiter.neverShed === true });
     return callId;
   }
 
@@ -221,7 +221,7 @@ export class ClientDriver {
   }
 
   /**
-   * Begins a multi-part call: `close` waits for it, and its parts (`isPart`) may still start while closing.
+   * Begins a multi-part call: `close` waits for it, and its parts (`isSubCall`) may start while closing.
    * Each part has a deadline, so the wait is bounded. Returns a function to call once, when the call ends.
    */
   hold(): () => void {
@@ -232,7 +232,7 @@ export class ClientDriver {
     };
   }
 
-  /** Registers a task that `close` runs and awaits. The task must mark its calls with `isPart`. */
+  /** Registers a task that `close` runs and awaits. The task must mark its calls with `isSubCall`. */
   beforeClose(task: () => Promise<unknown>): void {
     this.#closeTasks.push(task);
   }

@@ -11,9 +11,9 @@ export type CallResult = CallReply | CacheError;
 /** Receives the result of a call once, unless the call was cancelled. */
 export interface Waiter {
   /** Exempts the call from load shedding, for callers that limit their own concurrency. @default false */
-  readonly isPatient?: boolean;
+  readonly neverShed?: boolean;
   /** The call is one step of a multi-step operation, so it may start while the client closes. */
-  readonly isPart?: boolean;
+  readonly isSubCall?: boolean;
   /** @param address For a read: the node that answered. */
   settle(result: CallResult, address?: string): void;
   /** Called instead of `settle` when the call is cancelled. */
@@ -22,18 +22,18 @@ export interface Waiter {
 
 /** Settles a promise with the reply of one call. */
 export class SingleWaiter implements Waiter {
-  readonly isPart: boolean;
-  readonly isPatient: boolean;
+  readonly isSubCall: boolean;
+  readonly neverShed: boolean;
   readonly #resolve: (reply: CallReply) => void;
   readonly #reject: (error: unknown) => void;
 
   constructor(
     resolve: (reply: CallReply) => void,
     reject: (error: unknown) => void,
-    { isPart = false, isPatient = false }: Pick<Waiter, "isPart" | "isPatient"> = {},
+    { isSubCall = false, neverShed = false }: Pick<Waiter, "isSubCall" | "neverShed"> = {},
   ) {
-    this.isPart = isPart;
-    this.isPatient = isPatient;
+    this.isSubCall = isSubCall;
+    this.neverShed = neverShed;
     this.#resolve = resolve;
     this.#reject = reject;
   }

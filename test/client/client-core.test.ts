@@ -971,7 +971,7 @@ describe("ClientCore under load", () => {
       expect(refusal()).toMatchObject({ code: "ERR_OVERLOADED", details: { retryAfterMs: 100 } });
       const bulk = 1_000_000;
       const deadlineMs = harness.nowMs + 1_000;
-      harness.feed({ kind: "call", callId: bulk, request: question, deadlineMs, isPatient: true });
+      harness.feed({ kind: "call", callId: bulk, request: question, deadlineMs, neverShed: true });
       expect(harness.result(bulk)).toBeUndefined();
       const late = harness.get("late");
       expect(harness.error(late)).toMatchObject({ code: "ERR_OVERLOADED" });

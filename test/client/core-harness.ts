@@ -130,9 +130,9 @@ export class Harness {
     return slotList.map((id) => this.node(id));
   }
 
-  call(request: CallRequest, timeoutMs = 1_000, isPatient = false): number {
+  call(request: CallRequest, timeoutMs = 1_000, neverShed = false): number {
     const callId = ++this.#callId;
-    this.feed({ kind: "call", callId, request, deadlineMs: this.nowMs + timeoutMs, isPatient });
+    this.feed({ kind: "call", callId, request, deadlineMs: this.nowMs + timeoutMs, neverShed });
     return callId;
   }
 
@@ -152,10 +152,10 @@ export class Harness {
   set(
     key: string,
     timeoutMs?: number,
-    { value = new Uint8Array(3), isPatient = false }: { value?: Uint8Array; isPatient?: boolean } = {},
+    { value = new Uint8Array(3), neverShed = false }: { value?: Uint8Array; neverShed?: boolean } = {},
   ): number {
     const change = { type: "set", value, format: 2, ttlMs: 0, condition: "none", ifVersion: 0 } as const;
-    return this.call({ kind: "write", key, change }, timeoutMs, isPatient);
+    return this.call({ kind: "write", key, change }, timeoutMs, neverShed);
   }
 
   result(callId: number): CallReply | CacheError | undefined {

@@ -562,7 +562,7 @@ export class Cache {
     if (this.#driver.isClosed) await this.#rejectClosed("no");
     const read = { want: "entry", read: "quorum", readFrom: "first" } as const;
     const call = (request: CallRequest) =>
-      this.#driver.call(request, { ...this.#limits(given), isPart: true });
+      this.#driver.call(request, { ...this.#limits(given), isSubCall: true });
     const ports: RunPorts = {
       nameOf: (key) => this.#fullKey(key),
       read: (key) => call({ kind: "get", key, ...read }) as Promise<GetReply>,
@@ -713,7 +713,7 @@ export class Cache {
     const given = checkOptions<CallOptions>(options, OPTION_NAMES.call);
     given.signal?.throwIfAborted();
     if (this.#driver.isClosed) await this.#rejectClosed();
-    const limits = { ...this.#limits(given), isPart: true };
+    const limits = { ...this.#limits(given), isSubCall: true };
     let size = 0;
     if (this.#prefix !== "") {
       for await (const _ of this.keys(given)) size++;

@@ -11,7 +11,7 @@ export async function invalidate(
   rules: Pick<InvalidateRequest, "tags" | "prefixes">,
   callLimits: CallLimits,
 ): Promise<void> {
-  const limits = { ...callLimits, isPart: true };
+  const limits = { ...callLimits, isSubCall: true };
   const upTo = (version: number) => driver.call({ kind: "invalidateUpTo", ...rules, version }, limits);
   const release = driver.hold();
   try {

@@ -204,8 +204,8 @@ class BulkCall {
 }
 
 class BulkWaiter implements Waiter {
-  readonly isPatient = true;
-  readonly isPart = true;
+  readonly neverShed = true;
+  readonly isSubCall = true;
   readonly #many: BulkCall;
   readonly index: number;
   /** 0 until the call has started. */

@@ -19,7 +19,7 @@ const POLL_MS = 2;
 
 /**
  * Calls `ask` for batches that cover all slots, in parallel per node, and retries failed batches on other
- * replicas. `close` waits for the sweep, so `ask` must mark its call with `isPart`.
+ * replicas. `close` waits for the sweep, so `ask` must mark its call with `isSubCall`.
  *
  * @throws the last error at the deadline, or the first error that another replica would also return
  */
@@ -120,7 +120,7 @@ export async function* scanKeys(driver: ClientDriver, options: ScanOptions): Asy
 async function awaitAnyLink(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
   if (driver.core.connected.length > 0) return;
   const request = { kind: "count", target: "", slots: [FIRST_SLOT] } as const;
-  await driver.call(request, { deadlineMs, signal, isPart: true });
+  await driver.call(request, { deadlineMs, signal, isSubCall: true });
 }
 
 /**

@@ -72,7 +72,7 @@ export class Batches {
     const { get, timeoutMs } = batch;
     const deadlineMs = now.monoMs + timeoutMs;
     const { keys, waiters } = this.#core.mayRefuse ? this.#refuseSome(batch, deadlineMs, now) : batch;
-    if (keys.length > 0) this.enterGets({ keys, get, deadlineMs, isPatient: false }, waiters, now);
+    if (keys.length > 0) this.enterGets({ keys, get, deadlineMs, neverShed: false }, waiters, now);
   };
 
   /** Starts one read per waiter now. Returns the first of their consecutive call IDs. */

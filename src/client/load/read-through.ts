@@ -32,8 +32,8 @@ interface ReadLimits {
 /** The size of the table that remembers, per slot, the expiry of the value last read. */
 const EXPIRY_TABLE_SIZE = 4_096;
 
-const PATIENT: Waiter = { isPatient: true, isPart: true, settle: () => {} };
-const PART = Object.freeze({ isPart: true });
+const IGNORE_REPLY: Waiter = { neverShed: true, isSubCall: true, settle: () => {} };
+const SUB_CALL = Object.freeze({ isSubCall: true });
 /** Error codes that mean the cache did not answer within the caller's timeout. */
 const NO_ANSWER_CODES: readonly string[] = ["ERR_TIMEOUT", "ERR_UNREACHABLE"];
 const NOTHING: Copy = () => undefined;
@@ -53,8 +53,8 @@ export class ReadThrough {
     // Exempt from load shedding: a briefly delayed claim or store is cheaper than duplicate loads.
     const limits = (timeoutMs = driver.options.timeoutMs) => ({
       deadlineMs: driver.nowMs() + timeoutMs,
-      isPatient: true,
-      isPart: true,
+      neverShed: true,
+      isSubCall: true,
     });
     this.#loader = new Loader({
       call: async (request, timeoutMs) => {
@@ -62,7 +62,7 @@ export class ReadThrough {
         if (reply.kind === "claimed" && reply.status === "fresh") this.#recordExpiry(reply.key, reply);
         return reply;
       },
-      release: (request) => void driver.start(request, limits().deadlineMs, PATIENT),
+      release: (request) => void driver.start(request, limits().deadlineMs, IGNORE_REPLY),
       isReplica(address, key) {
         const { view } = driver.core;
         return view.preferenceList(slotOfKey(key)).some((id) => view.member(id)?.address === address);
@@ -157,7 +157,7 @@ export class ReadThrough {
     const get = { want: "entry", read, readFrom } as const;
     try {
       const reply = await new Promise<CallReply>((resolve, reject) => {
-        this.#driver.batchRead(key, get, timeoutMs, new SingleWaiter(resolve, reject, PART));
+        this.#driver.batchRead(key, get, timeoutMs, new SingleWaiter(resolve, reject, SUB_CALL));
       });
       this.#recordExpiry(key, reply as GetReply);
       return reply as GetReply;

@@ -40,7 +40,7 @@ export class Locks {
     const driver = this.#driver;
     return askOfLock(key, driver.hashes, (request) => {
       const waitMs = request.kind === "queue" ? request.waitMs : 0;
-      return driver.call(request, { deadlineMs: driver.nowMs() + timeoutMs + waitMs, isPart: true });
+      return driver.call(request, { deadlineMs: driver.nowMs() + timeoutMs + waitMs, isSubCall: true });
     });
   }
 

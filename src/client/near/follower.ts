@@ -16,7 +16,7 @@ const PAUSE_MS_MIN = 20;
 const IDLE_MS_MAX = 30_000;
 
 /** Ignores the result of a key usage report. If it fails, the keys are reported when next served. */
-const BEST_EFFORT: Waiter = { isPatient: true, settle: () => {} };
+const BEST_EFFORT: Waiter = { neverShed: true, settle: () => {} };
 
 export interface FollowerPorts {
   nowMs(): number;
@@ -71,7 +71,7 @@ export class Follower {
         if (result instanceof CacheError || result.kind !== "followed") changes.failed(address);
         else this.#ports.changed(changes.told(address, result, nowMs, this.#ports.nowMs()));
       };
-      this.#ports.call(request, nowMs + PAUSE_MS_MAX, { isPatient: true, settle });
+      this.#ports.call(request, nowMs + PAUSE_MS_MAX, { neverShed: true, settle });
     }
   }
 }

@@ -332,8 +332,8 @@ function follow(
   onEnd: (result: CallResult | undefined, address: string | undefined) => void,
 ): Waiter {
   return {
-    isPatient: waiter.isPatient === true,
-    isPart: waiter.isPart === true,
+    neverShed: waiter.neverShed === true,
+    isSubCall: waiter.isSubCall === true,
     settle(result, address) {
       onEnd(result, address);
       waiter.settle(result, address);

@@ -67,7 +67,7 @@ export interface ReadsInCommon {
   readonly get: GetOptions;
   /** Which replicas may answer, resolved from `get` and the cluster's default. */
   readonly read: ReadScope;
-  readonly isPatient: boolean;
+  readonly neverShed: boolean;
   readonly sentMs: number;
   readonly deadlineMs: number;
 }
@@ -143,12 +143,12 @@ export class Attempts {
     out.push({ kind: "send", address: link.address, message });
   }
 
-  #openGroup(link: NodeLink, { get, read, isPatient, sentMs, deadlineMs }: ReadsInCommon): ReadGroup {
+  #openGroup(link: NodeLink, { get, read, neverShed, sentMs, deadlineMs }: ReadsInCommon): ReadGroup {
     const { alarms, links } = this.#parts;
     const attemptEndsMs = sentMs + link.attemptMs(0, links);
     const hedgeAtMs = this.#hedgeAtMs(read, sentMs);
     const bytes = link.answerWeight(get);
-    const plan = { link, get, isPatient, sentMs, deadlineMs, attemptEndsMs, hedgeAtMs, bytes };
+    const plan = { link, get, neverShed, sentMs, deadlineMs, attemptEndsMs, hedgeAtMs, bytes };
     const group = new ReadGroup(plan);
     alarms.set(group, Math.min(deadlineMs, attemptEndsMs, hedgeAtMs));
     return group;
@@ -208,11 +208,11 @@ export class Attempts {
 
   /** Turns an open read of a group into a separate call with one attempt in flight. */
   single(group: ReadGroup, id: number): Attempt {
-    const { link, get, isPatient, sentMs, deadlineMs, attemptEndsMs, hedgeAtMs, bytes } = group.plan;
+    const { link, get, neverShed, sentMs, deadlineMs, attemptEndsMs, hedgeAtMs, bytes } = group.plan;
     const index = group.indexOf(id);
     const request = { kind: "get", key: group.keyAt(index), ...get } as const;
     const call = this.#parts.makeCall(this.#take(group, index), request, { startMs: sentMs, deadlineMs });
-    call.isPatient = isPatient;
+    call.neverShed = neverShed;
     call.attemptCount = 1;
     const attempt: Attempt = { id, call, number: 1, link, sentMs, bytes };
     const extraMs = index * ATTEMPT_MS_PER_CALL_BEFORE;

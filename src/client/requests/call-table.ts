@@ -97,7 +97,7 @@ export class Calls {
       return;
     }
     const call = new Call(callId, input.request, opSeq, { startMs: now.monoMs, deadlineMs });
-    call.isPatient = input.isPatient === true;
+    call.neverShed = input.neverShed === true;
     if (refusal !== undefined) {
       const applied = call.isWrite ? ({ applied: "no" } as const) : {};
       out.push({ kind: "settle", callId, result: new CacheError(...refusal, applied) });
@@ -118,8 +118,8 @@ export class Calls {
   /** A call that waited in a link's queue may still take the fast path. */
   #sendDirect(call: Call, now: Now, out: ClientEffect[]): boolean {
     if (call.attemptCount > 0) return false;
-    const { id: callId, request, deadlineMs, isPatient } = call;
-    const input = { kind: "call", callId, request, deadlineMs, isPatient } as const;
+    const { id: callId, request, deadlineMs, neverShed } = call;
+    const input = { kind: "call", callId, request, deadlineMs, neverShed } as const;
     // Direct writes need increasing sequence numbers, and this call's own is outdated, so use a new one.
     if (!this.direct.send(input, this.#opSeq + 1, now, out)) return false;
     this.#opSeq++;
@@ -129,9 +129,9 @@ export class Calls {
 
   /** Falls back to a coordinator for a direct write that did not succeed. */
   #fallBack(set: DirectSet, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
-    const { callId, request, isPatient } = set.input;
+    const { callId, request, neverShed } = set.input;
     const call = new Call(callId, request, set.opSeq, { startMs: set.sentMs, deadlineMs: set.deadlineMs });
-    call.isPatient = isPatient === true;
+    call.neverShed = neverShed === true;
     call.attemptCount = 1;
     for (const [link, outcome] of set.outcomes()) {
       call.note(link.address, outcome, outcome === "refused" ? "no" : "maybe");
@@ -149,17 +149,17 @@ export class Calls {
 
   /** Starts a batch of reads, grouped by node. A read without a usable link becomes a separate call. */
   startReads(input: Extract<ClientInput, { kind: "gets" }>, now: Now, out: ClientEffect[]): void {
-    const { keys, get, deadlineMs, isPatient = false } = input;
+    const { keys, get, deadlineMs, neverShed = false } = input;
     const read = scopeOf(get, this.#view.defaultRead);
     const isOpen = now.monoMs < deadlineMs && !this.#isClosed;
-    const common = { get, read, isPatient, sentMs: now.monoMs, deadlineMs };
+    const common = { get, read, neverShed, sentMs: now.monoMs, deadlineMs };
     for (const [index, key] of keys.entries()) {
       const callId = input.callId + index;
       const link = isOpen ? this.#router.first(slotOfKey(key), read, now.monoMs) : undefined;
       const hasRoom = link?.hasRoom(link.answerWeight(get)) === true;
       if (link === undefined || !hasRoom || this.pending >= this.#timing.pendingMax) {
         const request = { kind: "get", key, ...get } as const;
-        this.start({ kind: "call", callId, request, deadlineMs, isPatient }, now, out);
+        this.start({ kind: "call", callId, request, deadlineMs, neverShed }, now, out);
         continue;
       }
       this.#attempts.sendRead(link, { key, callId }, common, out);

@@ -90,7 +90,7 @@ export class Call implements Alarmed, QueuedCall {
   #roundOthers: NodeLink[] | undefined;
   rounds = 0;
   /** Exempt from load shedding: its caller limits its own concurrency. */
-  isPatient = false;
+  neverShed = false;
   /** The last address that rejected the call as overloaded; "" for none. */
   refusedBy = "";
   /** The retry budget has already been charged for the next round. */

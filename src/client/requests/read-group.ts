@@ -17,7 +17,7 @@ export const GROUP_READS_MAX = 256;
 export interface GroupPlan {
   readonly link: NodeLink;
   readonly get: GetOptions;
-  readonly isPatient: boolean;
+  readonly neverShed: boolean;
   readonly sentMs: number;
   readonly deadlineMs: number;
   /** When the attempt of the group's first read times out. */

@@ -105,7 +105,7 @@ export class RetryPolicy {
     }
     // Releasing a load lease skips the queue, because other clients wait for it.
     if (call.request.kind !== "release" && !link.hasRoom(link.weightOf(call.request))) {
-      const mayBeShed = call.phase === "waiting" && !call.isPatient;
+      const mayBeShed = call.phase === "waiting" && !call.neverShed;
       if (mayBeShed && this.#parts.queues.isBacklogged(link, call.deadlineMs, now.monoMs)) {
         this.#settle(call, call.overloaded(link.address, RETRY_AFTER_MS), now, out);
         return;
@@ -332,7 +332,7 @@ export class RetryPolicy {
   #retryLater(call: Call, link: NodeLink, retryAfterMs: number, now: Now, out: ClientEffect[]): void {
     // Jitter of 0.5 to 1.5, so that calls rejected together do not retry together.
     const atMs = now.monoMs + retryAfterMs * (0.5 + this.#parts.prng.float());
-    const isAllowed = call.isPatient || this.#parts.budget.take(now.monoMs);
+    const isAllowed = call.neverShed || this.#parts.budget.take(now.monoMs);
     if (atMs >= call.deadlineMs || !isAllowed) {
       this.#settle(call, call.overloaded(link.address, retryAfterMs), now, out);
       return;
