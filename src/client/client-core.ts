@@ -15,14 +15,13 @@ import type { Machine, Now } from "../core/machine.ts";
 import { isInRing } from "../core/messages/members.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
 import type { CallRequest, ClientEffect, ClientInput } from "./client-machine.ts";
-import { type AwayAddress, LinkTable } from "./connections/link-table.ts";
+import { LinkTable, type UnreachableAddress } from "./connections/link-table.ts";
 import type { NodeLink } from "./connections/node-link.ts";
 import { TopologyView } from "./connections/topology-view.ts";
 import { Calls } from "./requests/call-table.ts";
 import { Router } from "./requests/router.ts";
 import { CLIENT_TIMING, type ClientTiming } from "./requests/timing.ts";
 
-/** The fixed parameters of a client's core. */
 export interface ClientCoreOptions {
   /** `host:port` of at least one node. */
   readonly seeds: readonly string[];
@@ -36,7 +35,7 @@ export interface ClientCorePorts {
   readonly prng: Prng;
 }
 
-/** Within this time a ring change reaches all nodes and their clients. */
+/** How long to wait before reconnecting for a full topology. A ring change reaches all nodes by then. */
 const MISMATCH_MS = 3_000;
 /** A tick later than this means that this process was paused. */
 const STALL_MS_MIN = 100;
@@ -45,7 +44,8 @@ const STALL_MS_MIN = 100;
 export class ClientCore implements Machine<ClientInput, ClientEffect> {
   readonly #clientId: number;
   readonly #hashes: Hashes;
-  readonly #view: TopologyView;
+  /** The cluster topology as this client sees it. Callers must not modify it. */
+  readonly view: TopologyView;
   readonly #links: LinkTable;
   readonly #calls: Calls;
   #clusterAheadMs = 0;
@@ -62,14 +62,9 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     const router = new Router(view, links, prng.fork("router"));
     this.#clientId = clientId;
     this.#hashes = hashes;
-    this.#view = view;
+    this.view = view;
     this.#links = links;
     this.#calls = new Calls({ clientId, timing, view, links, router, prng }, now);
-  }
-
-  /** The cluster as this client sees it. Not to be changed. */
-  get view(): TopologyView {
-    return this.#view;
   }
 
   /** Converts local wall time to the cluster's, using the latest heartbeat reply. */
@@ -77,7 +72,6 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     return wallMs + this.#clusterAheadMs;
   }
 
-  /** Calls in flight. */
   get pending(): number {
     return this.#calls.pending;
   }
@@ -91,10 +85,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     return this.#links.get(address)?.phase === "up";
   }
 
-  /**
-   * Connects to all members, not only those with persistent links. Returns whether any was not connected; the
-   * next tick dials.
-   */
+  /** Schedules a dial to every member whose on-demand link is closed. Returns whether there was any. */
   reachAll(nowMs: number): boolean {
     return this.#links.reachAll(nowMs);
   }
@@ -104,8 +95,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     return this.#links.isOpening;
   }
 
-  /** The known reasons why addresses are not connected; at most 16. */
-  get failures(): readonly AwayAddress[] {
+  get failures(): readonly UnreachableAddress[] {
     return this.#links.failures;
   }
 
@@ -125,8 +115,8 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
    */
   refusalOf(request: CallRequest, deadlineMs: number, nowMs: number): CacheError | undefined {
     if (!("key" in request) || !this.mayRefuse) return undefined;
-    const owner = this.#view.preferenceList(slotOfKey(request.key))[0];
-    const address = owner === undefined ? undefined : this.#view.member(owner)?.address;
+    const owner = this.view.preferenceList(slotOfKey(request.key))[0];
+    const address = owner === undefined ? undefined : this.view.member(owner)?.address;
     const link = address === undefined ? undefined : this.#links.get(address);
     return link && this.#calls.queues.refusalOf(request, link, { deadlineMs, nowMs });
   }
@@ -180,9 +170,9 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
       this.#resolveMismatch(link, now, out);
     } else if (message.kind === "topology") {
       link.mismatch = undefined;
-      if (this.#view.apply(message)) this.#viewChanged(now, out);
+      if (this.view.apply(message)) this.#viewChanged(now, out);
     } else if (message.kind === "topologyNews") {
-      const outcome = this.#view.applyUpdate(message);
+      const outcome = this.view.applyUpdate(message);
       link.mismatch = outcome === "mismatch" ? { ringId: message.ringId, sinceMs: now.monoMs } : undefined;
       if (outcome === "taken") this.#viewChanged(now, out);
     } else if (message.kind === "overloaded") this.#calls.retryPolicy.overloaded(link, message, now, out);
@@ -190,12 +180,12 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
   }
 
   /**
-   * After a topology update that did not fit: reconnects for a full one, unless other nodes filled the gap.
+   * If a topology delta could not be applied and no other node filled the gap, reconnects for a full copy.
    */
   #resolveMismatch(link: NodeLink, now: Now, out: ClientEffect[]): void {
     const { mismatch } = link;
     if (mismatch === undefined) return;
-    if (mismatch.ringId === this.#view.ringId) link.mismatch = undefined;
+    if (mismatch.ringId === this.view.ringId) link.mismatch = undefined;
     else if (now.monoMs - mismatch.sinceMs >= MISMATCH_MS) this.#links.renew(link, now, out);
   }
 
@@ -221,20 +211,14 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     this.#calls.tick(now, out);
   }
 
-  /**
-   * Links to the ring's members. Each client orders them differently, which spreads persistent links over the
-   * nodes.
-   */
+  /** Updates the links to the members. A per-client order spreads persistent links evenly over the nodes. */
   #viewChanged(now: Now, out: ClientEffect[]): void {
-    const scored = this.#view.members
+    const scored = this.view.members
       .filter((member) => isInRing(member.ringState))
       .map(({ id, address }) => ({ id, address, score: this.#hashes.hash32(id, this.#clientId >>> 0) }));
     scored.sort((a, b) => a.score - b.score || compareIds(a.id, b.id));
     out.push({ kind: "topology" });
-    this.#links.setMembers(
-      scored.map(({ address }) => address),
-      now,
-      out,
-    );
+    const addresses = scored.map(({ address }) => address);
+    this.#links.setMembers(addresses, now, out);
   }
 }

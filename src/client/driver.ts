@@ -1,6 +1,6 @@
 // The entry point of every call of a client: passes the call through the near cache and load shedding, and
-// starts it in the core. It builds the parts in driver/, which step the core, batch reads, deliver results,
-// make the first connection and close the client.
+// starts it in the core. Also closes the client. The parts in driver/ step the core, batch reads, deliver
+// results and make the first connection.
 
 import { randomInt } from "node:crypto";
 import type { CacheError } from "../base/errors.ts";
@@ -17,28 +17,25 @@ import type { IncrementRequest } from "./api/increments.ts";
 import type { ResolvedClientOptions } from "./api/options.ts";
 import { ClientCore } from "./client-core.ts";
 import type { CallReply, CallRequest, ClientInput, GetOptions } from "./client-machine.ts";
-import { connectError } from "./connections/connect-errors.ts";
 import { Connections, type Dial } from "./connections/connections.ts";
 import { Batches, type ClientGets } from "./driver/batches.ts";
 import { closedError } from "./driver/call-errors.ts";
-import { FirstConnection } from "./driver/first-connection.ts";
+import { connectError, FirstConnection } from "./driver/first-connection.ts";
 import { PendingCalls } from "./driver/pending-calls.ts";
-import { Shutdown } from "./driver/shutdown.ts";
 import { Stepper } from "./driver/stepper.ts";
+import type { Follower } from "./near/follower.ts";
 import type { NearCache } from "./near/near-cache.ts";
 import { startNearCache } from "./near/near-wiring.ts";
 import { SingleWaiter, type Waiter } from "./waiters.ts";
 
-/** How one call is to be made. */
-export interface CallLimits {
-  /** Monotonic. */
+export interface CallLimits extends Pick<Waiter, "isSubCall" | "neverShed"> {
+  /** The call's deadline on the monotonic clock. */
   readonly deadlineMs: number;
   readonly signal?: AbortSignal | undefined;
-  /** See {@link Waiter.isPart}. @default false */
-  readonly isPart?: boolean;
-  /** See {@link Waiter.isPatient}. @default false */
-  readonly isPatient?: boolean;
 }
+
+/** Represents a multi-part call among the pending calls. It never enters the core, so it gets no result. */
+const MULTI_PART_CALL: Waiter = { settle: () => {} };
 
 /** Runs a client's core in real time, and starts its calls. */
 export class ClientDriver {
@@ -47,14 +44,17 @@ export class ClientDriver {
   readonly core: ClientCore;
   /** The near cache; `undefined` unless enabled. */
   readonly near: NearCache | undefined;
-  /** Loads and transactions; their requests are parts (`isPart`). */
+  /** Counts the loads and transactions that `close` waits for, for five seconds at most. */
   readonly inFlight = new InFlight();
+  readonly firstConnection: FirstConnection;
   readonly #connections: Connections;
-  readonly #firstConnection: FirstConnection;
   readonly #calls: PendingCalls;
   readonly #stepper: Stepper;
   readonly #batches: Batches;
-  readonly #shutdown: Shutdown;
+  readonly #scheduler: TickScheduler;
+  readonly #follower: Follower | undefined;
+  readonly #closeTasks: (() => Promise<unknown>)[] = [];
+  #closing: Promise<void> | undefined;
 
   constructor(options: ResolvedClientOptions, hashes: Hashes, dial: Dial = dialLink) {
     const connections = new Connections(options, dial, {
@@ -87,62 +87,38 @@ export class ClientDriver {
         wallMs: this.wallMs,
         call: (...call) => void this.start(...call),
       });
-    const follower = nearParts?.follower;
 
     this.options = options;
     this.hashes = hashes;
     this.core = core;
     this.near = nearParts?.near;
     this.#connections = connections;
-    this.#firstConnection = firstConnection;
+    this.firstConnection = firstConnection;
     this.#calls = calls;
     this.#stepper = stepper;
     this.#batches = batches;
-    this.#shutdown = new Shutdown({ batches, calls, stepper, follower, scheduler, connections });
+    this.#scheduler = scheduler;
+    this.#follower = nearParts?.follower;
   }
 
   /** The cluster's wall time. */
   readonly wallMs = (): number => this.core.clusterWallMs(wallMs());
 
-  /**
-   * The user's grants, as reported by the last node connected; `undefined` for unrestricted access, and
-   * before the first connection.
-   */
+  /** The user's ACL grants; `undefined` for unrestricted access, and before the first connection. */
   get grants(): Grants | undefined {
     return this.#connections.grants;
   }
 
-  /** Monotonic milliseconds. */
   nowMs(): number {
     return readNow().monoMs;
   }
 
   /** Starts connecting; see {@link FirstConnection.ready}. */
   ready(timeoutMs: number): Promise<boolean> {
-    return this.#firstConnection.ready(timeoutMs);
+    return this.firstConnection.ready(timeoutMs);
   }
 
-  /** Begins to connect for a lazy client. */
-  connectInBackground(): void {
-    this.#firstConnection.connectInBackground();
-  }
-
-  /** Resolves when a lazy client's first attempt to connect has ended; `undefined` from then on. */
-  get firstAttempt(): Promise<void> | undefined {
-    return this.#firstConnection.attempt;
-  }
-
-  /** ERR_UNAUTHORIZED if this client was refused from the start; see {@link FirstConnection.refusal}. */
-  refusal(): CacheError | undefined {
-    return this.#firstConnection.refusal();
-  }
-
-  /** When the first ring arrived, on the clock of {@link ClientDriver.nowMs}; minus infinity before. */
-  get firstRingMs(): number {
-    return this.#firstConnection.firstRingMs;
-  }
-
-  /** Why {@link ClientDriver.ready} was false: names each seed and what it said. */
+  /** Builds the error to throw when {@link ClientDriver.ready} resolved to false. */
   connectError(): CacheError {
     return connectError(this.core);
   }
@@ -156,19 +132,16 @@ export class ClientDriver {
       });
     }
     if (signal.aborted) return Promise.reject(signal.reason);
-    let onAbort: (() => void) | undefined;
+    let onAbort = (): void => {};
     const result = new Promise<CallReply>((resolve, reject) => {
-      const waiter = new SingleWaiter(resolve, reject, limits);
-      const callId = this.start(request, limits.deadlineMs, waiter);
+      const callId = this.start(request, limits.deadlineMs, new SingleWaiter(resolve, reject, limits));
       onAbort = () => {
         this.cancel([callId]);
-        waiter.reject(signal.reason);
+        reject(signal.reason);
       };
       shareSignal(signal).addEventListener("abort", onAbort, { once: true });
     });
-    return result.finally(() => {
-      if (onAbort !== undefined) signal.removeEventListener("abort", onAbort);
-    });
+    return result.finally(() => signal.removeEventListener("abort", onAbort));
   }
 
   /**
@@ -176,17 +149,14 @@ export class ClientDriver {
    * another call does. Its timeout starts then, so that a long task does not use it up.
    */
   batchRead(key: string, get: GetOptions, timeoutMs: number, caller: Waiter): void {
-    if (this.#shutdown.hasBegun) {
+    if (this.isClosed) {
       this.start({ kind: "get", key, ...get }, this.nowMs() + timeoutMs, caller);
       return;
     }
     this.#batches.addRead(key, get, timeoutMs, this.near?.reading(key, get.want, caller) ?? caller);
   }
 
-  /**
-   * Starts one read per waiter, exempt from load shedding. Returns the first of their consecutive call IDs,
-   * or 0 if the client is closed.
-   */
+  /** Starts one read per waiter, without load shedding. Returns the first call ID, or 0 when closed. */
   startGets(gets: Pick<ClientGets, "keys" | "get" | "deadlineMs">, callers: readonly Waiter[]): number {
     this.#batches.flush();
     const { near } = this;
@@ -194,12 +164,11 @@ export class ClientDriver {
       near === undefined
         ? callers
         : callers.map((caller, index) => near.reading(gets.keys[index]!, gets.get.want, caller));
-    if (!this.#stepper.isOver) return this.#batches.enterGets({ ...gets, isPatient: true }, waiters);
+    if (!this.#stepper.isOver) return this.#batches.enterGets({ ...gets, neverShed: true }, waiters);
     for (const waiter of waiters) this.#calls.refuse(waiter, closedError());
     return 0;
   }
 
-  /** Starts an increment, coalesced with those of the same key in the same task. */
   batchIncrement(request: IncrementRequest, timeoutMs: number, caller: Waiter): void {
     this.#batches.addIncrement(request, timeoutMs, caller);
   }
@@ -207,41 +176,38 @@ export class ClientDriver {
   /** As {@link ClientDriver.start} with a deadline `timeoutMs` from now. */
   startWithin(request: CallRequest, timeoutMs: number, caller: Waiter): void {
     this.#batches.flush();
-    if (this.#shutdown.hasBegun || this.#stepper.isStepping) {
+    if (this.isClosed || this.#stepper.isStepping) {
       this.start(request, this.nowMs() + timeoutMs, caller);
       return;
     }
     const waiter = this.near?.calling(request, caller) ?? caller;
     const now = readNow();
     const deadlineMs = now.monoMs + timeoutMs;
-    const refusal =
-      waiter.isPatient === true ? undefined : this.core.refusalOf(request, deadlineMs, now.monoMs);
+    const neverShed = waiter.neverShed === true;
+    const refusal = neverShed ? undefined : this.core.refusalOf(request, deadlineMs, now.monoMs);
     if (refusal !== undefined) {
       this.#calls.refuse(waiter, refusal);
       return;
     }
     const callId = this.#calls.enter(waiter);
-    this.#stepper.run(
-      { kind: "call", callId, request, deadlineMs, isPatient: waiter.isPatient === true },
-      now,
-    );
+    this.#stepper.run({ kind: "call", callId, request, deadlineMs, neverShed }, now);
   }
 
-  /** Makes one call on behalf of `waiter`; returns the call's id for {@link ClientDriver.cancel}. */
+  /** Starts a call whose result goes to `caller`. Returns its ID, for {@link ClientDriver.cancel}. */
   start(request: CallRequest, deadlineMs: number, caller: Waiter): number {
     this.#batches.flush();
     const waiter = this.near?.calling(request, caller) ?? caller;
-    if (this.#stepper.isOver || (this.#shutdown.hasBegun && waiter.isPart !== true)) {
+    if (this.#stepper.isOver || (this.isClosed && waiter.isSubCall !== true)) {
       const isRead = request.kind === "get" || request.kind === "scan" || request.kind === "count";
       this.#calls.refuse(waiter, isRead ? closedError() : closedError("no"));
       return this.#calls.skipId();
     }
     const callId = this.#calls.enter(waiter);
-    this.#stepper.feed({ kind: "call", callId, request, deadlineMs, isPatient: waiter.isPatient === true });
+    this.#stepper.feed({ kind: "call", callId, request, deadlineMs, neverShed: waiter.neverShed === true });
     return callId;
   }
 
-  /** Cancels calls. Does nothing for those that have ended. */
+  /** Cancels calls. Ignores calls that have ended. */
   cancel(callIds: readonly number[]): void {
     const open = this.#calls.cancel(callIds);
     if (open.length === 0) return;
@@ -249,34 +215,49 @@ export class ClientDriver {
     this.#calls.maybeIdle();
   }
 
-  /** Gives calls more time. Does nothing for those that have ended. */
+  /** Moves the deadline of calls. Ignores calls that have ended. */
   extend(callIds: readonly number[], deadlineMs: number): void {
     this.#stepper.feed({ kind: "extend", callIds, deadlineMs });
   }
 
   /**
-   * Begins a multi-part call: `close` waits for it, and its parts (`isPart`) may still start while closing.
+   * Begins a multi-part call: `close` waits for it, and its parts (`isSubCall`) may start while closing.
    * Each part has a deadline, so the wait is bounded. Returns a function to call once, when the call ends.
    */
   hold(): () => void {
-    return this.#calls.hold();
+    const callId = this.#calls.enter(MULTI_PART_CALL);
+    return () => {
+      this.#calls.cancel([callId]);
+      this.#calls.maybeIdle();
+    };
   }
 
-  /** The task is run when `close` is called, which waits for it. Its calls are parts (`isPart`). */
+  /** Registers a task that `close` runs and awaits. The task must mark its calls with `isSubCall`. */
   beforeClose(task: () => Promise<unknown>): void {
-    this.#shutdown.addTask(task);
+    this.#closeTasks.push(task);
   }
 
+  /** Becomes true only when `close` returns, so that the calls that `close` itself starts are accepted. */
   get isClosed(): boolean {
-    return this.#shutdown.hasBegun;
+    return this.#closing !== undefined;
   }
 
   /** Lets the calls in flight end, then closes the links. Idempotent: joins a close in progress. */
   close(): Promise<void> {
-    return this.#shutdown.close();
+    this.#closing ??= this.#close();
+    return this.#closing;
   }
 
-  /** Feeds one input to the core; see {@link Stepper.feed}. */
+  async #close(): Promise<void> {
+    this.#batches.flush();
+    await Promise.all(this.#closeTasks.map((task) => task()));
+    if (!this.#calls.isIdle) await this.#calls.untilIdle();
+    this.#stepper.close();
+    this.#follower?.stop();
+    this.#scheduler.stop();
+    await this.#connections.gone();
+  }
+
   feed(input: ClientInput, now?: Now): void {
     this.#stepper.feed(input, now);
   }

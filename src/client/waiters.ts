@@ -6,22 +6,15 @@ import type { CallReply } from "./client-machine.ts";
 import type { LoadStats } from "./load/load-stats.ts";
 import type { Decode } from "./values/values.ts";
 
-/** How a call ended. */
 export type CallResult = CallReply | CacheError;
 
 /** Receives the result of a call once, unless the call was cancelled. */
 export interface Waiter {
-  /**
-   * Exempt from load shedding: waits until its deadline. For callers that limit their own concurrency.
-   * @default false
-   */
-  readonly isPatient?: boolean;
-  /**
-   * Part of a call that holds the driver open (`ClientDriver.hold`): may start while it closes.
-   * @default false
-   */
-  readonly isPart?: boolean;
-  /** @param address which node has answered a read */
+  /** Exempts the call from load shedding, for callers that limit their own concurrency. @default false */
+  readonly neverShed?: boolean;
+  /** The call is one step of a multi-step operation, so it may start while the client closes. */
+  readonly isSubCall?: boolean;
+  /** @param address For a read: the node that answered. */
   settle(result: CallResult, address?: string): void;
   /** Called instead of `settle` when the call is cancelled. */
   cancelled?(): void;
@@ -29,18 +22,18 @@ export interface Waiter {
 
 /** Settles a promise with the reply of one call. */
 export class SingleWaiter implements Waiter {
-  readonly isPart: boolean;
-  readonly isPatient: boolean;
+  readonly isSubCall: boolean;
+  readonly neverShed: boolean;
   readonly #resolve: (reply: CallReply) => void;
   readonly #reject: (error: unknown) => void;
 
   constructor(
     resolve: (reply: CallReply) => void,
     reject: (error: unknown) => void,
-    { isPart = false, isPatient = false }: Pick<Waiter, "isPart" | "isPatient"> = {},
+    { isSubCall = false, neverShed = false }: Pick<Waiter, "isSubCall" | "neverShed"> = {},
   ) {
-    this.isPart = isPart;
-    this.isPatient = isPatient;
+    this.isSubCall = isSubCall;
+    this.neverShed = neverShed;
     this.#resolve = resolve;
     this.#reject = reject;
   }
@@ -49,13 +42,8 @@ export class SingleWaiter implements Waiter {
     if (result instanceof Error) this.#reject(result);
     else this.#resolve(result);
   }
-
-  reject(error: unknown): void {
-    this.#reject(error);
-  }
 }
 
-/** How a client counts and decodes what it reads. */
 export interface Reader {
   readonly stats: LoadStats;
   readonly decode: Decode;
@@ -103,7 +91,7 @@ export class OutcomeWaiter implements Waiter {
   }
 }
 
-/** The value that a reply to a `get` holds. @throws {CacheError} ERR_PROTOCOL when its bytes are no value */
+/** Decodes the value in a `get` reply. @throws {CacheError} ERR_PROTOCOL for undecodable bytes */
 export function decodedValue(reply: CallReply, decode: Decode): unknown {
   return reply.kind === "got" && reply.found ? decode(reply.format, reply.value) : undefined;
 }

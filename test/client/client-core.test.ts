@@ -459,7 +459,7 @@ describe("ClientCore deadlines", () => {
     const { details, message } = harness.error(callId);
     expect(details).toMatchObject({ slot: 15495, attempts: expect.any(Number) });
     expect(details.addresses).toContain(harness.replicasOf("a")[0]!.address);
-    expect(message).toContain("No success within 400 ms");
+    expect(message).toContain("Timed out after 400 ms");
   });
 
   test("ClientCore gives the first call of an outage its time, fails the others at once, and works again when a node returns", () => {
@@ -971,7 +971,7 @@ describe("ClientCore under load", () => {
       expect(refusal()).toMatchObject({ code: "ERR_OVERLOADED", details: { retryAfterMs: 100 } });
       const bulk = 1_000_000;
       const deadlineMs = harness.nowMs + 1_000;
-      harness.feed({ kind: "call", callId: bulk, request: question, deadlineMs, isPatient: true });
+      harness.feed({ kind: "call", callId: bulk, request: question, deadlineMs, neverShed: true });
       expect(harness.result(bulk)).toBeUndefined();
       const late = harness.get("late");
       expect(harness.error(late)).toMatchObject({ code: "ERR_OVERLOADED" });

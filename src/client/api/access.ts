@@ -4,18 +4,13 @@
 import { CacheError } from "../../base/errors.ts";
 import { type CommandClass, type Grants, isWithin, mayUse, mayUseKey } from "../../base/grants.ts";
 
-/** The user that makes a call. */
 export interface Caller {
   readonly user: string;
   /** `undefined` for unrestricted access. */
   readonly grants: Grants | undefined;
 }
 
-/**
- * Does nothing when all keys are granted.
- *
- * @throws {CacheError} ERR_FORBIDDEN naming the first key that is not; nothing was sent
- */
+/** @throws {CacheError} ERR_FORBIDDEN naming the first key that the user has no grant for */
 export function checkMany(
   { user, grants }: Caller,
   commandClass: CommandClass,
@@ -24,14 +19,8 @@ export function checkMany(
   if (grants === undefined) return;
   const denied = keys.find((key) => !mayUseKey(grants, commandClass, key));
   if (denied === undefined) return;
-  throw new CacheError(
-    "ERR_FORBIDDEN",
-    `User ${user} may not ${commandClass} ${JSON.stringify(denied)}: nothing was done`,
-    {
-      details: { key: denied },
-      applied: "no",
-    },
-  );
+  const message = `User ${user} may not ${commandClass} ${JSON.stringify(denied)}: nothing was done`;
+  throw new CacheError("ERR_FORBIDDEN", message, { details: { key: denied }, applied: "no" });
 }
 
 /**
@@ -41,7 +30,7 @@ export function checkMany(
  * @throws {CacheError} ERR_FORBIDDEN when no key may be listed at all
  */
 export function listablePrefixes({ user, grants }: Caller, prefix: string): readonly string[] {
-  if (isWithin(grants, prefix) && mayUse(grants, "read")) return [prefix];
   if (!mayUse(grants, "read")) throw new CacheError("ERR_FORBIDDEN", `User ${user} may not list keys`);
+  if (isWithin(grants, prefix)) return [prefix];
   return grants?.prefixes.filter((granted) => granted.startsWith(prefix)) ?? [];
 }

@@ -14,6 +14,7 @@ import {
 import { hasUtf8LengthWithin } from "../../wire/fields.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
 import { READ_FROM, type ReadFrom } from "../client-machine.ts";
+import { amended } from "../driver/call-errors.ts";
 import { isWellFormed } from "../values/check.ts";
 
 /** Options that every call accepts. */
@@ -49,7 +50,7 @@ export interface WriteOptions extends CallOptions {
   readonly write?: WriteMode | undefined;
 }
 
-/** See `Cache.delete`. */
+/** Options of `Cache.delete`. */
 export interface DeleteOptions extends WriteOptions {
   /** Deletes only the entry of this version, as `getEntry` returned it. */
   readonly ifVersion?: number | undefined;
@@ -104,10 +105,10 @@ export interface IncrementOptions extends WriteOptions {
   readonly ttl?: Ttl | undefined;
 }
 
-/** `ttl` is for entries without one of their own. */
+/** Options of `Cache.setMany`. `ttl` applies to the entries that have no `ttl` of their own. */
 export interface SetManyOptions extends WriteOptions, KeepOptions {}
 
-/** See `Cache.lock`. */
+/** Options of `Cache.lock`. */
 export interface LockOptions extends CallOptions {
   /**
    * How long to wait for the current holder. `Infinity`: until `signal` aborts. A call that finds the lock of
@@ -125,11 +126,11 @@ export interface LockOptions extends CallOptions {
   readonly lease?: Ttl | undefined;
 }
 
-/** See `Cache.election`. */
+/** Options of `Cache.election`. */
 export interface ElectionOptions {
   /** The leader's name as other clients see it. @default the host name and the process ID */
   readonly as?: string | undefined;
-  /** As for {@link LockOptions}. */
+  /** The lease of the leader's lock; see {@link LockOptions.lease}. */
   readonly lease?: Ttl | undefined;
 }
 
@@ -138,15 +139,15 @@ export interface KeysOptions extends CallOptions {
   readonly prefix?: string | undefined;
 }
 
-/** A duration longer than this (8,900 years) is a mistake, and instants must stay safe integers. */
+/** About 8,900 years. A longer duration is a mistake, and expiry times must stay safe integers. */
 const TTL_MS_MAX = 2 ** 48;
-const TIMEOUT_MS_MAX = 2 ** 31 - 1;
+/** The longest delay that a Node.js timer accepts. */
+export const TIMER_MS_MAX = 2 ** 31 - 1;
 
 const CALL_NAMES = ["timeout", "signal"] as const;
 const READ_NAMES = [...CALL_NAMES, "read", "readFrom", "near"] as const;
 const WRITE_NAMES = [...CALL_NAMES, "write"] as const;
 export const KEEP_NAMES = ["ttl", "staleFor", "tags", "pinned"] as const;
-/** Option names by call. */
 export const OPTION_NAMES = {
   call: CALL_NAMES,
   read: READ_NAMES,
@@ -165,7 +166,7 @@ export const OPTION_NAMES = {
 
 /** @throws {CacheError} ERR_INVALID_ARGUMENT unless `key` is a string of 1 to 1,024 bytes in UTF-8 */
 export function checkKey(key: unknown): asserts key is string {
-  if (typeof key !== "string") throw invalidArgument("key", "a text", key);
+  if (typeof key !== "string") throw invalidArgument("key", "a string", key);
   if (key.length === 0) throw invalidArgument("key", "at least one character", key);
   if (!hasUtf8LengthWithin(key, KEY_BYTES_MAX)) {
     throw invalidArgument("key", `at most ${KEY_BYTES_MAX} bytes in UTF-8`, Buffer.byteLength(key));
@@ -173,28 +174,16 @@ export function checkKey(key: unknown): asserts key is string {
   if (!isWellFormed(key)) throw invalidArgument("key", "valid Unicode, without half a surrogate pair", key);
 }
 
-/**
- * Checks all keys of an iterable and returns them as an array.
- *
- * @throws {CacheError} ERR_INVALID_ARGUMENT naming the index
- */
+/** Returns the keys as an array. @throws {CacheError} ERR_INVALID_ARGUMENT naming a bad key's index */
 export function checkKeys(keys: unknown): readonly string[] {
   if (typeof keys === "string" || !isIterable(keys)) throw invalidArgument("keys", "an array of keys", keys);
-  const list = [...keys];
-  for (const [index, key] of list.entries()) {
-    try {
-      checkKey(key);
-    } catch (error) {
-      throw error instanceof CacheError ? atIndex(error, "keys", index) : error;
-    }
-  }
-  return list as string[];
+  return mapItems("keys", [...keys], (key) => {
+    checkKey(key);
+    return key;
+  });
 }
 
-/**
- * Checks the names of a call's options, its timeout, its signal and its modes. `undefined` is an empty
- * object.
- */
+/** Checks a call's option names, timeout, signal and modes. Treats `undefined` as an empty object. */
 export function checkOptions<T extends CallOptions>(options: unknown, names: readonly string[]): T {
   if (options === undefined) return NO_OPTIONS as T;
   if (typeof options !== "object" || options === null || Array.isArray(options)) {
@@ -202,47 +191,37 @@ export function checkOptions<T extends CallOptions>(options: unknown, names: rea
   }
   for (const name of Object.keys(options)) if (!names.includes(name)) throw unknownOption(name, names);
   const { timeout, signal, read, readFrom, write } = options as ReadOptions & WriteOptions;
-  if (timeout !== undefined && !(typeof timeout === "number" && timeout >= 1 && timeout <= TIMEOUT_MS_MAX)) {
-    throw invalidArgument("timeout", `milliseconds from 1 to ${TIMEOUT_MS_MAX}`, timeout);
+  if (timeout !== undefined && !(typeof timeout === "number" && timeout >= 1 && timeout <= TIMER_MS_MAX)) {
+    throw invalidArgument("timeout", `milliseconds from 1 to ${TIMER_MS_MAX}`, timeout);
   }
   if (signal !== undefined && !isSignal(signal)) throw invalidArgument("signal", "an AbortSignal", signal);
-  if (read !== undefined && !READ_MODES.includes(read)) {
-    throw invalidArgument("read", `one of ${READ_MODES.join(", ")}`, read);
-  }
-  if (readFrom !== undefined && !READ_FROM.includes(readFrom)) {
-    throw invalidArgument("readFrom", `one of ${READ_FROM.join(", ")}`, readFrom);
-  }
-  if (write !== undefined && !WRITE_MODES.includes(write)) {
-    throw invalidArgument("write", `one of ${WRITE_MODES.join(", ")}`, write);
-  }
+  checkOneOf("read", read, READ_MODES);
+  checkOneOf("readFrom", readFrom, READ_FROM);
+  checkOneOf("write", write, WRITE_MODES);
   return options as T;
+}
+
+function checkOneOf(name: string, value: string | undefined, allowed: readonly string[]): void {
+  if (value !== undefined && !allowed.includes(value))
+    throw invalidArgument(name, `one of ${allowed.join(", ")}`, value);
 }
 
 const NO_OPTIONS: CallOptions = Object.freeze({});
 
-/**
- * Returns whole milliseconds, rounded up.
- *
- * @throws {CacheError} ERR_INVALID_ARGUMENT unless `ttl` is a duration above 0
- */
-export function checkTtl(ttl: unknown): number {
-  return checkDuration("ttl", ttl);
-}
-
-/** {@link checkTtl}, with 0 (no expiry on the wire) for `Infinity`. */
+/** Returns a TTL in milliseconds, with 0 (no expiry on the wire) for `Infinity`. */
 export function checkLifetime(ttl: unknown): number {
-  return ttl === Number.POSITIVE_INFINITY ? 0 : checkTtl(ttl);
+  return ttl === Number.POSITIVE_INFINITY ? 0 : checkDuration("ttl", ttl);
 }
 
-/** {@link checkTtl} for a duration of another name. */
+/** Returns a duration in milliseconds, rounded up. Throws ERR_INVALID_ARGUMENT unless it is above 0. */
 export function checkDuration(name: string, ttl: unknown): number {
   const ms = typeof ttl === "string" ? parseDurationMs(ttl) : ttl;
   if (typeof ms === "number" && ms > 0 && ms <= TTL_MS_MAX) return Math.ceil(ms);
   const isTooLong = typeof ms === "number" && ms > TTL_MS_MAX;
   const expected = isTooLong
     ? `at most ${TTL_MS_MAX} milliseconds`
-    : 'milliseconds above 0, or a text such as "30s", "5m" or "2h"';
-  const hint = name === "ttl" ? " (left out, the entry does not expire)" : "";
+    : 'milliseconds above 0, or a string such as "30s", "5m" or "2h"';
+  const hint = name === "ttl" ? " (omit it for an entry that does not expire)" : "";
   throw invalidArgument(name, `${expected}${hint}`, ttl);
 }
 
@@ -256,10 +235,7 @@ export function checkTtlOptions<T extends CallOptions & { readonly ttl?: Ttl | u
 }
 
 /** @throws {CacheError} ERR_INVALID_ARGUMENT when conditions have the wrong type or exclude each other */
-export function checkCondition(options: SetOptions): {
-  readonly condition: Condition;
-  readonly ifVersion: number;
-} {
+export function checkCondition(options: SetOptions): { condition: Condition; ifVersion: number } {
   const { keepTtl, ifAbsent, ifPresent, ifVersion } = options;
   for (const [name, value] of Object.entries({ keepTtl, ifAbsent, ifPresent })) {
     if (value !== undefined && typeof value !== "boolean")
@@ -273,27 +249,24 @@ export function checkCondition(options: SetOptions): {
   if (ifPresent === true) conditions.push("present");
   if (ifVersion !== undefined) conditions.push("version");
   if (conditions.length > 1) {
-    throw invalidArgument(
-      "options",
-      "at most one of ifAbsent, ifPresent and ifVersion",
-      conditions.join(" and "),
-    );
+    const received = conditions.join(" and ");
+    throw invalidArgument("options", "at most one of ifAbsent, ifPresent and ifVersion", received);
   }
   return { condition: conditions[0] ?? "none", ifVersion: ifVersion ?? 0 };
 }
 
-/** @throws {CacheError} ERR_INVALID_ARGUMENT unless it is a finite number */
+/** @throws {CacheError} ERR_INVALID_ARGUMENT unless the amount is a finite number */
 export function checkIncrement(by: unknown): number {
   if (typeof by !== "number" || !Number.isFinite(by)) throw invalidArgument("by", "a finite number", by);
   return by + 0;
 }
 
-/** @throws {CacheError} ERR_INVALID_ARGUMENT unless it is a string that a key could begin with */
+/** @throws {CacheError} ERR_INVALID_ARGUMENT unless `prefix` is a string that a key could begin with */
 export function checkPrefix(prefix: unknown): string {
   if (prefix === undefined) return "";
   const isGood =
     typeof prefix === "string" && hasUtf8LengthWithin(prefix, KEY_BYTES_MAX) && isWellFormed(prefix);
-  if (!isGood) throw invalidArgument("prefix", `a text of at most ${KEY_BYTES_MAX} bytes in UTF-8`, prefix);
+  if (!isGood) throw invalidArgument("prefix", `a string of at most ${KEY_BYTES_MAX} bytes in UTF-8`, prefix);
   return prefix;
 }
 
@@ -304,22 +277,12 @@ export interface ManyEntry {
   readonly ttl?: Ttl | undefined;
 }
 
-/**
- * Pairs, objects `{ key, value, ttl? }`, a Map, or an object of values by key. Keys are checked, values are
- * not.
- */
+/** Normalises the argument of `setMany` (see `ManyEntries`) to a list. Checks the keys, not the values. */
 export function checkEntries(entries: unknown): readonly ManyEntry[] {
   if (typeof entries !== "object" || entries === null) {
     throw invalidArgument("entries", "pairs of key and value, a Map, or an object", entries);
   }
-  const list = isIterable(entries) ? [...entries] : Object.entries(entries);
-  return list.map((entry, index) => {
-    try {
-      return checkEntry(entry);
-    } catch (error) {
-      throw error instanceof CacheError ? atIndex(error, "entries", index) : error;
-    }
-  });
+  return mapItems("entries", isIterable(entries) ? [...entries] : Object.entries(entries), checkEntry);
 }
 
 function checkEntry(entry: unknown): ManyEntry {
@@ -342,16 +305,18 @@ function checkEntry(entry: unknown): ManyEntry {
 
 const ENTRY_NAMES = ["key", "value", "ttl"];
 
-/** Adds to an error which item of a list it is about. */
-export function atIndex(error: CacheError, list: string, index: number): CacheError {
-  return new CacheError(error.code, `${error.message} (${list}[${index}])`, {
-    details: { ...error.details, index },
-    ...(error.applied === undefined ? {} : { applied: error.applied }),
-    cause: error.cause,
+/** Like `items.map`, but adds the list's name and the item's index to a `CacheError` that `map` throws. */
+export function mapItems<T, R>(name: string, items: readonly T[], map: (item: T, index: number) => R): R[] {
+  return items.map((item, index) => {
+    try {
+      return map(item, index);
+    } catch (error) {
+      if (!(error instanceof CacheError)) throw error;
+      throw amended(error, { message: `${error.message} (${name}[${index}])`, details: { index } });
+    }
   });
 }
 
-/** The error for a bad argument: names it, what it must be, and what it was. */
 export function invalidArgument(argument: string, expected: string, received: unknown): CacheError {
   return new CacheError(
     "ERR_INVALID_ARGUMENT",
@@ -361,12 +326,15 @@ export function invalidArgument(argument: string, expected: string, received: un
 }
 
 function unknownOption(name: string, names: readonly string[]): CacheError {
+  const details = { argument: name.slice(0, 100) };
+  return new CacheError("ERR_INVALID_ARGUMENT", unknownOptionText(name, names), { details, applied: "no" });
+}
+
+/** The error message for an unknown option: suggests the nearest known name, or lists all of them. */
+export function unknownOptionText(name: string, names: readonly string[]): string {
   const nearest = nearestName(name, names);
   const hint = nearest === undefined ? `known are ${names.join(", ")}` : `did you mean ${nearest}?`;
-  return new CacheError("ERR_INVALID_ARGUMENT", `Unknown option ${name.slice(0, 100)}: ${hint}`, {
-    details: { argument: name.slice(0, 100) },
-    applied: "no",
-  });
+  return `Unknown option ${name.slice(0, 100)}: ${hint}`;
 }
 
 /** Describes a value briefly: arguments may be large or sensitive. */

@@ -4,7 +4,6 @@
 import { types } from "node:util";
 import { parseSeeds, SEEDS_MAX, splitLogin } from "../../base/address.ts";
 import { CacheError, invalidOption } from "../../base/errors.ts";
-import { nearestName } from "../../base/suggest.ts";
 import { parseBytes, parseDurationMs } from "../../base/units.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../../core/messages/values.ts";
 import type { TlsOptions } from "../../io/link.ts";
@@ -15,7 +14,7 @@ import { type KeepPlan, NO_KEEP, resolveKeep } from "../load/options.ts";
 import type { NearOptions } from "../near/near-cache.ts";
 import { decodeWithBuffers } from "../values/buffers.ts";
 import { type Decode, decodeValue } from "../values/values.ts";
-import type { KeepOptions, Ttl } from "./arguments.ts";
+import { type KeepOptions, TIMER_MS_MAX, type Ttl, unknownOptionText } from "./arguments.ts";
 
 /** Options of {@link connect}. All have defaults. */
 export interface CacheOptions extends KeepOptions {
@@ -90,16 +89,16 @@ export interface ConnectTarget extends CacheOptions {
   readonly seeds: string | readonly string[];
 }
 
-/** {@link CacheOptions} with nothing left out. */
+/** {@link CacheOptions} after validation, with all defaults filled in. */
 export interface ResolvedClientOptions {
   readonly seeds: readonly string[];
   readonly timeoutMs: number;
   /** Whether the application set `timeout` explicitly. */
   readonly isTimeoutGiven: boolean;
   readonly connectTimeoutMs: number;
-  /** Read at each connection. Neither `inspect` nor `JSON.stringify` shows what it returns. */
+  /** Called for each new connection. A function, so that `inspect` and `JSON.stringify` show no secret. */
   readonly secrets: () => SecretRing;
-  /** "" for none. */
+  /** The user to authenticate as; "" to use the cluster's shared secret. */
   readonly user: string;
   readonly tls: TlsOptions | undefined;
   readonly write: WriteMode | undefined;
@@ -115,11 +114,10 @@ export interface ResolvedClientOptions {
 }
 
 const TIMEOUT_MS_DEFAULT = 1_000;
-/** Longer than a call's: nodes that start together with their clients take a moment. */
+/** Longer than a call's timeout, because nodes may still be starting when their clients connect. */
 const CONNECT_TIMEOUT_MS_DEFAULT = 3_000;
-const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
-/** Every option's name; the mapped type makes a forgotten one an error of the compiler. */
+/** The names of all options. `satisfies` makes the compiler report a missing name. */
 const OPTION_NAMES = Object.keys({
   seeds: 0,
   timeout: 0,
@@ -157,7 +155,8 @@ export function resolveClientOptions(target: unknown, options: unknown = {}): Re
   if (login !== undefined && (given.user !== undefined || given.secret !== undefined)) {
     throw invalidOption("seeds", "without user and secret when they are options", "an address with @");
   }
-  const user = resolveUser(login?.user ?? given.user);
+  const givenUser = login?.user ?? given.user;
+  const user = givenUser === undefined ? "" : identifier("user", givenUser);
   const secrets = resolveSecret(login?.secret ?? given.secret);
   if (user !== "" && secrets === NO_SECRETS) throw invalidOption("secret", "given with user", undefined);
   const timeoutMs = milliseconds("timeout", given.timeout ?? TIMEOUT_MS_DEFAULT);
@@ -173,7 +172,7 @@ export function resolveClientOptions(target: unknown, options: unknown = {}): Re
     write: oneOf("write", given.write, WRITE_MODES),
     read: oneOf("read", given.read, READ_MODES),
     readFrom: oneOf("readFrom", given.readFrom, READ_FROM) ?? "first",
-    cluster: resolveCluster(given.cluster ?? "ringhold"),
+    cluster: identifier("cluster", given.cluster ?? "ringhold"),
     isUnref: boolean("unref", given.unref ?? false),
     isLazy: boolean("lazy", given.lazy ?? false),
     decode: boolean("buffers", given.buffers ?? false) ? decodeWithBuffers : decodeValue,
@@ -195,10 +194,10 @@ function resolveNear(value: unknown): NearOptions | undefined {
   const { memory = NEAR_BYTES_DEFAULT, staleFor = NEAR_MS_DEFAULT } = value;
   const bytesMax = typeof memory === "string" ? parseBytes(memory) : memory;
   if (!Number.isSafeInteger(bytesMax) || Number(bytesMax) < 1)
-    throw invalidOption("near.memory", "bytes, or a text such as 64mb", memory);
+    throw invalidOption("near.memory", "bytes, or a string such as 64mb", memory);
   const staleMs = typeof staleFor === "string" ? parseDurationMs(staleFor) : staleFor;
   if (typeof staleMs !== "number" || !(staleMs > 0) || staleMs === Number.POSITIVE_INFINITY)
-    throw invalidOption("near.staleFor", "milliseconds above 0, or a text such as 500ms", staleFor);
+    throw invalidOption("near.staleFor", "milliseconds above 0, or a string such as 500ms", staleFor);
   return { bytesMax: Number(bytesMax), staleMs };
 }
 
@@ -213,18 +212,16 @@ function resolveDefaults({ ttl, staleFor, tags, pinned }: Record<string, unknown
   }
 }
 
-interface Seeds {
-  readonly seeds: readonly string[];
-  readonly isTls: boolean;
-  readonly login: Login | undefined;
-}
-
 interface Login {
   readonly user: string;
   readonly secret: string;
 }
 
-function resolveSeeds(input: unknown): Seeds {
+function resolveSeeds(input: unknown): {
+  seeds: readonly string[];
+  isTls: boolean;
+  login: Login | undefined;
+} {
   const list = typeof input === "string" ? [input] : input;
   const isList = Array.isArray(list) && list.every((part) => typeof part === "string");
   if (!isList || list.length === 0) {
@@ -247,10 +244,7 @@ function resolveSeeds(input: unknown): Seeds {
  * Extracts `user:secret@` from a single URL; both parts may be percent-encoded. Any other address with an @
  * is rejected without being shown, because it may contain a secret.
  */
-function withoutLogin(texts: readonly string[]): {
-  readonly texts: readonly string[];
-  readonly login: Login | undefined;
-} {
+function withoutLogin(texts: readonly string[]): { texts: readonly string[]; login: Login | undefined } {
   if (!texts.some((text) => text.includes("@"))) return { texts, login: undefined };
   const parts = texts.length === 1 ? splitLogin(texts[0]!) : undefined;
   try {
@@ -260,12 +254,6 @@ function withoutLogin(texts: readonly string[]): {
   } catch {
     throw invalidOption("seeds", "a URL with at most one user:secret@, percent-encoded", "an address with @");
   }
-}
-
-function resolveUser(value: unknown): string {
-  if (value === undefined) return "";
-  if (typeof value === "string" && /^[A-Za-z0-9._-]{1,64}$/.test(value)) return value;
-  throw invalidOption("user", "1 to 64 characters of A-Z a-z 0-9 . _ -", value);
 }
 
 const NO_SECRETS = (): SecretRing => [];
@@ -281,8 +269,8 @@ function checkSecrets(value: unknown): SecretRing {
   const list: readonly unknown[] = Array.isArray(value) ? value : [value];
   const isRing = list.every((text) => typeof text === "string" && text !== "");
   if (isRing && list.length >= 1 && list.length <= SECRETS_MAX) return list as readonly string[];
-  // What was given instead may be the secret in another form: only its type is shown.
-  const expected = `a text that is not empty, or a list of 1 to ${SECRETS_MAX} of them`;
+  // The invalid value may still contain the secret, so the error shows only its type.
+  const expected = `a non-empty string, or a list of 1 to ${SECRETS_MAX} of them`;
   throw invalidOption("secret", expected, typeof value);
 }
 
@@ -299,29 +287,24 @@ function resolveTls(value: unknown, isTlsUrl: boolean): TlsOptions | undefined {
       throw invalidOption("tls", "an object { ca, cert, key }", name);
     const isGiven = pem === undefined || typeof pem === "string" || (types.isUint8Array(pem) && isPem(pem));
     // The value may be part of a private key: only its type is shown.
-    if (!isGiven) throw invalidOption(`tls.${name}`, "a PEM text or bytes", typeof pem);
+    if (!isGiven) throw invalidOption(`tls.${name}`, "a PEM string or bytes", typeof pem);
   }
   const { cert, key } = value as TlsOptions;
   if ((cert === undefined) !== (key === undefined)) {
-    throw new CacheError(
-      "ERR_INVALID_OPTION",
-      "Options tls.cert and tls.key go together: give both or none",
-      {
-        details: { option: "tls" },
-      },
-    );
+    const message = "Options tls.cert and tls.key go together: give both or none";
+    throw new CacheError("ERR_INVALID_OPTION", message, { details: { option: "tls" } });
   }
   return value as TlsOptions;
 }
 
-function resolveCluster(value: unknown): string {
+function identifier(name: string, value: unknown): string {
   if (typeof value === "string" && /^[A-Za-z0-9._-]{1,64}$/.test(value)) return value;
-  throw invalidOption("cluster", "1 to 64 characters of A-Z a-z 0-9 . _ -", value);
+  throw invalidOption(name, "1 to 64 characters of A-Z a-z 0-9 . _ -", value);
 }
 
 function milliseconds(name: string, value: unknown): number {
-  if (typeof value === "number" && value >= 1 && value <= TIMEOUT_MS_MAX) return value;
-  throw invalidOption(name, `milliseconds from 1 to ${TIMEOUT_MS_MAX}`, value);
+  if (typeof value === "number" && value >= 1 && value <= TIMER_MS_MAX) return value;
+  throw invalidOption(name, `milliseconds from 1 to ${TIMER_MS_MAX}`, value);
 }
 
 function boolean(name: string, value: unknown): boolean {
@@ -335,18 +318,15 @@ function oneOf<T extends string>(name: string, value: unknown, allowed: readonly
 }
 
 function unknownOption(name: string): CacheError {
-  const nearest = nearestName(name, OPTION_NAMES);
-  const hint = nearest === undefined ? `known are ${OPTION_NAMES.join(", ")}` : `did you mean ${nearest}?`;
-  return new CacheError("ERR_INVALID_OPTION", `Unknown option ${name.slice(0, 100)}: ${hint}`, {
-    details: { option: name.slice(0, 100) },
-  });
+  const details = { option: name.slice(0, 100) };
+  return new CacheError("ERR_INVALID_OPTION", unknownOptionText(name, OPTION_NAMES), { details });
 }
 
 function isRecord(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** Options that are `undefined` count as not given. */
+/** Drops the options whose value is `undefined`, so that they count as not given. */
 function defined(options: Record<string, unknown>): Record<string, unknown> {
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
 }

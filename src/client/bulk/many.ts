@@ -1,11 +1,11 @@
 // The bulk operations of the cache, and the errors that summarise their partial failures.
 
-import { type Applied, CacheError } from "../../base/errors.ts";
+import { CacheError } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { CallReply, CallRequest, GetOptions } from "../client-machine.ts";
+import { amended } from "../driver/call-errors.ts";
 import type { ClientDriver } from "../driver.ts";
-import type { CallResult } from "../waiters.ts";
-import { callMany, getMany, type ManyLimits } from "./bulk-window.ts";
+import { type BulkLimits, callMany, getMany } from "./bulk-window.ts";
 import { allSlots } from "./slot-walk.ts";
 
 /**
@@ -15,50 +15,42 @@ import { allSlots } from "./slot-walk.ts";
 const CLEARED_TOGETHER = 256;
 const CLEARS = 8;
 
-/** The replies in the order of the keys. @throws the first error, whatever becomes of the others */
+/** Returns the replies in key order. Throws the first error without waiting for the other reads. */
 export async function readMany(
   driver: ClientDriver,
   keys: readonly string[],
   get: GetOptions,
-  limits: ManyLimits,
+  limits: BulkLimits,
 ): Promise<readonly GetReply[]> {
   try {
     return (await getMany(driver, keys, get, limits)) as readonly GetReply[];
   } catch (error) {
     if (!isOutOfTime(error) || keys.length === 1) throw error;
     const text = `Not all of ${keys.length} keys were read ${timeOf(limits)}; the first failure: ${error.message}`;
-    throw new CacheError(error.code, text, { details: error.details, cause: error.cause });
+    throw amended(error, { message: text });
   }
 }
 
-/**
- * Returns the replies in request order.
- *
- * @throws the first error once all have ended, with the number of failures
- */
+/** Returns the replies in order. After all writes end, throws the first error with the failure count. */
 export async function writeMany(
   driver: ClientDriver,
   requests: readonly CallRequest[],
-  limits: ManyLimits,
+  limits: BulkLimits,
 ): Promise<readonly CallReply[]> {
   const results = await callMany(driver, requests, limits);
   const errors = results.filter((result) => result instanceof CacheError);
   const [first] = errors;
-  if (first === undefined) return results.filter(isReply);
+  if (first === undefined) return results as readonly CallReply[];
   const isCertain = errors.length === results.length && errors.every(({ applied }) => applied === "no");
   const [failed, total] = [errors.length, results.length];
   const problem = isOutOfTime(first) ? `were not acknowledged ${timeOf(limits)}` : "failed";
   const message =
     total === 1 ? first.message : `${failed} of ${total} writes ${problem}; the first: ${first.message}`;
-  throw withApplied(first, isCertain ? "no" : "maybe", { failed, total }, message);
+  throw amended(first, { message, applied: isCertain ? "no" : "maybe", details: { failed, total } });
 }
 
-/**
- * Removes everything.
- *
- * @throws the first error once all parts have ended, with how many slots are empty for certain
- */
-export async function clearAll(driver: ClientDriver, limits: ManyLimits): Promise<void> {
+/** Clears all slots. After all requests end, throws the first error with the count of cleared slots. */
+export async function clearAll(driver: ClientDriver, limits: BulkLimits): Promise<void> {
   const slots = allSlots();
   const requests: CallRequest[] = [];
   for (let from = 0; from < slots.length; from += CLEARED_TOGETHER)
@@ -69,30 +61,12 @@ export async function clearAll(driver: ClientDriver, limits: ManyLimits): Promis
   if (first === undefined) return;
   const slotsCleared = (results.length - errors.length) * CLEARED_TOGETHER;
   const isCertain = slotsCleared === 0 && errors.every(({ applied }) => applied === "no");
-  throw withApplied(first, isCertain ? "no" : "maybe", { slotsCleared });
+  throw amended(first, { applied: isCertain ? "no" : "maybe", details: { slotsCleared } });
 }
 
-/** The same error with the `applied` and details of the whole bulk call. */
-function withApplied(
-  error: CacheError,
-  applied: Applied,
-  details: Record<string, unknown>,
-  message = error.message,
-): CacheError {
-  return new CacheError(error.code, message, {
-    details: { ...error.details, ...details },
-    applied,
-    cause: error.cause,
-  });
-}
-
-/** Describes the timeout of the whole call, which the caller knows, not the shorter one of a late part. */
-function timeOf({ timeoutMs, isExact }: ManyLimits): string {
-  return isExact ? `within ${timeoutMs} ms` : `in time: no progress for ${timeoutMs} ms`;
-}
-
-function isReply(result: CallResult): result is CallReply {
-  return !(result instanceof Error);
+/** Describes the timeout of the whole bulk call, because a late request's own timeout would confuse users. */
+function timeOf({ timeoutMs, isTotalTimeout }: BulkLimits): string {
+  return isTotalTimeout ? `within ${timeoutMs} ms` : `in time: no progress for ${timeoutMs} ms`;
 }
 
 function isOutOfTime(error: unknown): error is CacheError {

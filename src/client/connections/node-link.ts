@@ -10,7 +10,7 @@ import { CallQueue } from "../flow-control/call-queue.ts";
 import { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
 import { Window } from "../flow-control/window.ts";
 import type { ClientTiming } from "../requests/timing.ts";
-import { AnswerBytes, ClockOffset, MeanLatency, SlowLatency } from "./estimates.ts";
+import { ClockOffset, MeanLatency, SkewedAverage } from "./estimates.ts";
 
 /**
  * `unused` until a call needs it, `waiting` to be dialled, `dialling`, `greeting` (connected, first heartbeat
@@ -19,7 +19,7 @@ import { AnswerBytes, ClockOffset, MeanLatency, SlowLatency } from "./estimates.
  */
 export type LinkPhase = "unused" | "waiting" | "dialling" | "greeting" | "up";
 
-/** Why an address could not be reached the last time. */
+/** Why the last connection to an address failed. */
 export interface LinkFailure {
   readonly code: ErrorCode;
   readonly reason: string;
@@ -37,11 +37,8 @@ export class NodeLink {
   readonly #timing: ClientTiming;
   phase: LinkPhase = "unused";
   /** Persistent: kept open even when no call needs it. */
-  isStanding = false;
-  /**
-   * Unused, waiting: when to dial, at the earliest. Dialling, greeting: when to give up. Up: when to look
-   * after it.
-   */
+  isPersistent = false;
+  /** When to dial (unused, waiting), to give up (dialling, greeting), or to check heartbeats (up). */
   nextMs: number;
   /** Upper bound of the next pause before dialling. */
   backoffMs: number;
@@ -49,12 +46,11 @@ export class NodeLink {
   failedMs = Number.NEGATIVE_INFINITY;
   failure: LinkFailure | undefined;
   lastHeardMs = 0;
-  /** When the last heartbeat was sent. */
   pingedMs = Number.NEGATIVE_INFINITY;
   /** When the last call was sent, and when the node last granted this client a load lease. */
   usedMs = Number.NEGATIVE_INFINITY;
   leaseGrantedMs = Number.NEGATIVE_INFINITY;
-  /** Nothing is in flight and no heartbeat is due, so silence is not a failure. */
+  /** The link is idle and skips heartbeats, so the node's silence is not a failure. */
   isResting = false;
   /** The capabilities that the node announced when the connection opened. */
   capabilities: readonly string[] | "all" = [];
@@ -66,19 +62,20 @@ export class NodeLink {
   isResponsive = true;
   /** Kept across reconnections, because a bad network path outlives a connection. */
   readonly circuitBreaker = new CircuitBreaker();
-  /** Unanswered attempts. */
+  /** The number of unanswered attempts on this link. */
   inFlight = 0;
-  /** The bytes of those attempts and their expected replies, plus those of {@link sentAside}. */
+  /** The bytes of all unanswered requests and their expected replies, including {@link sentAside} ones. */
   bytesInFlight = 0;
-  /** Calls that wait here for room. */
+  /** Calls that wait for room in the congestion window. */
   readonly queue = new CallQueue();
-  /** Limits the attempts in flight. */
   readonly window = new Window();
   readonly clock = new ClockOffset();
-  readonly latency: SlowLatency;
+  /** Tail latency in ms, roughly p99. Timeouts count as samples, so a node that slows down gets more time. */
+  readonly latency: SkewedAverage;
   readonly meanLatency = new MeanLatency();
-  readonly answerBytes = new AnswerBytes();
-  /** Direct writes reported as lacking on this connection. The node uses the count to detect lost reports. */
+  /** The expected reply size. Starts high, so that few of the first reads are in flight at once. */
+  readonly answerBytes = new SkewedAverage({ start: 256 * 1024, rise: 0.5, fall: 0.125 });
+  /** How many under-replicated direct writes were reported to the node, which uses it to detect gaps. */
   namedCount = 0;
 
   constructor(address: string, timing: ClientTiming, nowMs: number) {
@@ -86,7 +83,7 @@ export class NodeLink {
     this.#timing = timing;
     this.nextMs = nowMs;
     this.backoffMs = timing.redialMsMin;
-    this.latency = new SlowLatency(timing.attemptMsStart / 4);
+    this.latency = new SkewedAverage({ start: timing.attemptMsStart / 4, rise: 0.25, fall: 0.01 });
   }
 
   /** Resets the per-connection state. */
@@ -96,18 +93,15 @@ export class NodeLink {
     this.clock.reset();
   }
 
-  /** Whether the node has the capability. */
   can(capability: string | undefined): boolean {
     return capability === undefined || this.capabilities === "all" || this.capabilities.includes(capability);
   }
 
-  /** Records the latency of an attempt that was answered or timed out. */
   took(ms: number): void {
     this.latency.sample(ms);
     this.meanLatency.sample(ms);
   }
 
-  /** Records that an attempt of this size was sent. */
   sent(bytes: number, nowMs: number): void {
     this.usedMs = nowMs;
     this.inFlight += 1;
@@ -115,7 +109,7 @@ export class NodeLink {
     this.circuitBreaker.sent(nowMs);
   }
 
-  /** Frees the share of the window of an attempt that has ended. */
+  /** Frees an ended attempt's share of the congestion window. */
   release(bytes: number): void {
     this.inFlight -= 1;
     this.bytesInFlight -= bytes;
@@ -134,11 +128,7 @@ export class NodeLink {
     this.bytesInFlight -= bytes;
   }
 
-  /**
-   * Records a reply. The attempt still counts as in flight until {@link release}.
-   *
-   * @param ownMs how much of the round trip may be this process's own delay
-   */
+  /** Records a reply's latency. `ownMs` is the part of the round trip that may be this process's delay. */
   answered(sentMs: number, { monoMs }: Now, ownMs: number): void {
     this.took(monoMs - sentMs);
     this.circuitBreaker.answered(sentMs, monoMs);
@@ -161,7 +151,7 @@ export class NodeLink {
   }
 
   answerWeight({ want }: GetOptions): number {
-    return want === "exists" ? ATTEMPT_BYTES : ATTEMPT_BYTES + Math.ceil(this.answerBytes.bytes);
+    return want === "exists" ? ATTEMPT_BYTES : ATTEMPT_BYTES + Math.ceil(this.answerBytes.value);
   }
 
   /**
@@ -171,13 +161,13 @@ export class NodeLink {
   attemptMs(bytes: number, { usualLatencyMs }: { readonly usualLatencyMs: number }): number {
     const { attemptMsMin, attemptMsMax } = this.#timing;
     const fairMs = Math.max(4 * usualLatencyMs, attemptMsMin + 2 * this.window.baseMs);
-    const usualMs = Math.min(attemptMsMax, Math.max(attemptMsMin, Math.min(4 * this.latency.ms, fairMs)));
+    const usualMs = Math.min(attemptMsMax, Math.max(attemptMsMin, Math.min(4 * this.latency.value, fairMs)));
     const loadMs = bytes * ATTEMPT_MS_PER_BYTE + this.inFlight * ATTEMPT_MS_PER_CALL_BEFORE;
     return Math.min(ATTEMPT_MS_TOTAL_MAX, usualMs + loadMs);
   }
 }
 
-/** The bytes a request puts on the wire, near enough for limits. */
+/** Returns the approximate size of a request on the wire, for flow control. */
 export function requestBytes(request: CallRequest): number {
   if (request.kind === "write") return changeBytes(request.change);
   return "slots" in request ? request.slots.length * 2 : 0;

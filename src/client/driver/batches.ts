@@ -20,10 +20,8 @@ interface ReadBatch {
   readonly waiters: Waiter[];
 }
 
-/** The input that starts several reads. */
 export type ClientGets = Extract<ClientInput, { kind: "gets" }>;
 
-/** Where flushed batches go. */
 export interface BatchesPorts {
   readonly stepper: Stepper;
   readonly calls: PendingCalls;
@@ -31,7 +29,6 @@ export interface BatchesPorts {
   readonly startWrite: StartCall;
 }
 
-/** Collects the reads and increments of the current task. */
 export class Batches {
   readonly #core: ClientCore;
   readonly #stepper: Stepper;
@@ -66,7 +63,6 @@ export class Batches {
     this.#increments.add(request, timeoutMs, caller);
   }
 
-  /** Starts all collected calls. */
   readonly flush = (): void => {
     this.#increments.flush();
     const batch = this.#readBatch;
@@ -76,7 +72,7 @@ export class Batches {
     const { get, timeoutMs } = batch;
     const deadlineMs = now.monoMs + timeoutMs;
     const { keys, waiters } = this.#core.mayRefuse ? this.#refuseSome(batch, deadlineMs, now) : batch;
-    if (keys.length > 0) this.enterGets({ keys, get, deadlineMs, isPatient: false }, waiters, now);
+    if (keys.length > 0) this.enterGets({ keys, get, deadlineMs, neverShed: false }, waiters, now);
   };
 
   /** Starts one read per waiter now. Returns the first of their consecutive call IDs. */
@@ -88,11 +84,7 @@ export class Batches {
   }
 
   /** Sheds the reads that would be rejected, and returns the others. */
-  #refuseSome(
-    { get, keys, waiters }: ReadBatch,
-    deadlineMs: number,
-    now: Now,
-  ): Pick<ReadBatch, "keys" | "waiters"> {
+  #refuseSome({ get, keys, waiters }: ReadBatch, deadlineMs: number, now: Now) {
     const left = { keys: [] as string[], waiters: [] as Waiter[] };
     for (const [index, key] of keys.entries()) {
       const refusal = this.#core.refusalOf({ kind: "get", key, ...get }, deadlineMs, now.monoMs);

@@ -1,14 +1,14 @@
 // A client's first connection to the cluster: waits until the client is ready, runs the background attempt of
 // a lazy client, and reports credentials that were refused from the start.
 
-import type { CacheError } from "../../base/errors.ts";
+import { CacheError } from "../../base/errors.ts";
 import { readNow } from "../../io/clock.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import type { ResolvedClientOptions } from "../api/options.ts";
 import type { ClientCore } from "../client-core.ts";
-import { connectError, hasFailedOnce, isRefusedByAll } from "../connections/connect-errors.ts";
+import { NO_ANSWER_YET } from "../connections/link-table.ts";
+import { describeFailures } from "../requests/call.ts";
 
-/** What the first connection needs from the stepper. */
 export interface FirstConnectionPorts {
   /** Feeds a tick to the core, which makes it dial. */
   tick(): void;
@@ -16,7 +16,6 @@ export interface FirstConnectionPorts {
   isOver(): boolean;
 }
 
-/** Tracks whether a client has connected yet, and why not. */
 export class FirstConnection {
   readonly #core: ClientCore;
   readonly #options: ResolvedClientOptions;
@@ -42,8 +41,7 @@ export class FirstConnection {
       timer = setTimeout(() => resolve(false), timeoutMs);
       this.#onChange = () => {
         if (this.#core.view.ring !== undefined && this.#core.connected.length > 0) resolve(true);
-        else if (this.#ports.isOver() || isRefusedByAll(this.#core)) resolve(false);
-        else if (this.#options.isLazy && hasFailedOnce(this.#core)) resolve(false);
+        else if (this.#ports.isOver() || this.#hasFailed()) resolve(false);
       };
       this.#ports.tick();
     });
@@ -52,7 +50,14 @@ export class FirstConnection {
     return isReady;
   }
 
-  /** Begins to connect for a lazy client. */
+  /** Whether every seed has refused the client permanently or, for a lazy client, has failed once. */
+  #hasFailed(): boolean {
+    const { connected, failures } = this.#core;
+    if (connected.length > 0 || failures.length === 0) return false;
+    if (failures.every(({ code }) => code === "ERR_UNAUTHORIZED" || code === "ERR_PROTOCOL")) return true;
+    return this.#options.isLazy && failures.every(({ reason }) => reason !== NO_ANSWER_YET);
+  }
+
   connectInBackground(): void {
     this.#attempt = this.ready(this.#options.connectTimeoutMs).then(() => {
       this.#attempt = undefined;
@@ -78,12 +83,12 @@ export class FirstConnection {
     return error;
   }
 
-  /** When the first ring arrived, on the monotonic clock; minus infinity before. */
+  /** When the first ring arrived, on the monotonic clock; `-Infinity` until then. */
   get firstRingMs(): number {
     return this.#firstRingMs;
   }
 
-  /** To be called whenever a ring arrives. */
+  /** Records when the first ring arrived. Called on every topology change. */
   noteRing(): void {
     if (this.#firstRingMs < 0) this.#firstRingMs = readNow().monoMs;
   }
@@ -92,4 +97,19 @@ export class FirstConnection {
   check(): void {
     this.#onChange?.();
   }
+}
+
+/** Builds the error of a failed `connect`, which names each seed and why it could not be used. */
+export function connectError({ connected, failures: unreachable }: ClientCore): CacheError {
+  const reason = "connected, but it is not part of a ring yet";
+  const waiting = connected.map((address) => ({ address, code: "ERR_UNREACHABLE", reason }));
+  const failures = [...waiting, ...unreachable];
+  const codes = failures.map(({ code }) => code);
+  const isRefused = codes.includes("ERR_UNAUTHORIZED");
+  const isForeign = codes.length > 0 && codes.every((code) => code === "ERR_PROTOCOL");
+  return new CacheError(
+    isRefused ? "ERR_UNAUTHORIZED" : isForeign ? "ERR_PROTOCOL" : "ERR_UNREACHABLE",
+    `Cannot connect to the cluster (${describeFailures(failures)})`,
+    { details: { seeds: failures } },
+  );
 }

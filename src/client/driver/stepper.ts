@@ -1,9 +1,10 @@
 // Steps a client's core in real time: feeds it one input at a time, executes the effects, and arms the timer
 // for its deadline. connections.ts owns the sockets.
 //
-// Invariants: 1. Effects of a step are carried out before the next step, also when an effect causes an input.
-// 2. After a stall of this process, waiting input goes in before overdue ticks: answers may lie unread while
-// their timeouts are overdue, and Node runs expired timers before it polls.
+// Invariants:
+// 1. A step's effects are executed before the next step, even when an effect causes an input.
+// 2. After a process stall, pending I/O is read before overdue timers are handled, so that unread replies do
+//    not count as timeouts. Node runs expired timers before it polls.
 
 import { assertNever } from "../../base/assert.ts";
 import type { Now } from "../../core/machine.ts";
@@ -16,12 +17,11 @@ import type { Connections } from "../connections/connections.ts";
 import type { FirstConnection } from "./first-connection.ts";
 import type { PendingCalls } from "./pending-calls.ts";
 
-/** Inputs that effects of one step may cause: at most one per call and link. More is a loop, hence a bug. */
+/** Bounds the inputs that one step's effects may queue. Exceeding it indicates an infinite loop. */
 const PENDING_MAX = 1_000_000;
 /** A timer this late means that the process was paused. */
 const LATE_MS_MAX = 50;
 
-/** The receivers of the core's effects. */
 export interface StepperPorts {
   readonly connections: Connections;
   readonly scheduler: TickScheduler;
@@ -29,33 +29,25 @@ export interface StepperPorts {
   readonly firstConnection: FirstConnection;
 }
 
-/** Runs the core until {@link Stepper.close}. */
 export class Stepper {
   readonly #core: ClientCore;
-  readonly #connections: Connections;
-  readonly #scheduler: TickScheduler;
-  readonly #calls: PendingCalls;
-  readonly #firstConnection: FirstConnection;
+  readonly #ports: StepperPorts;
   readonly #inputs: ClientInput[] = [];
   #isStepping = false;
-  /** Set just before the core's last step. */
+  /** Set just before the core's last step, so that connections are flushed before they close. */
   #isLeaving = false;
   #isOver = false;
 
   constructor(core: ClientCore, ports: StepperPorts) {
     this.#core = core;
-    this.#connections = ports.connections;
-    this.#scheduler = ports.scheduler;
-    this.#calls = ports.calls;
-    this.#firstConnection = ports.firstConnection;
+    this.#ports = ports;
   }
 
-  /** Whether a step or its effects are running. */
   get isStepping(): boolean {
     return this.#isStepping;
   }
 
-  /** Whether the core has made its last step. */
+  /** Whether the core has been closed and accepts no more inputs. */
   get isOver(): boolean {
     return this.#isOver;
   }
@@ -67,14 +59,15 @@ export class Stepper {
   feed(input: ClientInput, now?: Now): void {
     if (this.#isOver) return;
     if (!this.#isStepping) this.run(input, now ?? readNow());
-    else if (this.#inputs.push(input) > PENDING_MAX) throw new Error("Inputs cause inputs without end");
+    else if (this.#inputs.push(input) > PENDING_MAX)
+      throw new Error("Infinite loop in the client: handling one event keeps queueing more events");
   }
 
-  /** As {@link Stepper.feed}, for a caller that knows that the stepper is neither stepping nor over. */
+  /** Like {@link Stepper.feed}, without its checks: the stepper must be neither stepping nor closed. */
   run(first: ClientInput, firstNow: Now): void {
-    this.#scheduler.enterTurn(firstNow.monoMs);
+    this.#ports.scheduler.enterTurn(firstNow.monoMs);
     this.#isStepping = true;
-    this.#calls.beginStep("callId" in first ? first.callId : Number.POSITIVE_INFINITY);
+    this.#ports.calls.beginStep("callId" in first ? first.callId : Number.POSITIVE_INFINITY);
     let now = firstNow;
     try {
       let input: ClientInput | undefined = first;
@@ -86,20 +79,19 @@ export class Stepper {
     } finally {
       this.#isStepping = false;
     }
-    this.#firstConnection.check();
-    this.#scheduler.arm(now.monoMs);
+    this.#ports.firstConnection.check();
+    this.#ports.scheduler.arm(now.monoMs);
   }
 
-  /** Feeds the replies of one frame. */
   receive(address: string, replies: readonly ClientReply[]): void {
-    const ownMs = this.#scheduler.ownMs(readNow().monoMs);
+    const ownMs = this.#ports.scheduler.ownMs(readNow().monoMs);
     if (replies.length === 1) this.feed({ kind: "message", address, message: replies[0]!, ownMs });
     else this.feed({ kind: "messages", address, messages: replies, ownMs });
   }
 
-  /** Feeds a tick, or defers it after a stall (invariant 2). */
+  /** Feeds a tick to the core. After a process stall, defers it until pending I/O is read (invariant 2). */
   tick(lateMs: number): void {
-    if (lateMs > LATE_MS_MAX) this.#scheduler.hold();
+    if (lateMs > LATE_MS_MAX) this.#ports.scheduler.hold();
     else this.feed({ kind: "tick" });
   }
 
@@ -108,26 +100,26 @@ export class Stepper {
     this.#isLeaving = true;
     this.feed({ kind: "close" });
     this.#isOver = true;
-    this.#firstConnection.check();
+    this.#ports.firstConnection.check();
   }
 
   #carryOut(effect: ClientEffect): void {
     switch (effect.kind) {
       case "send":
-        this.#connections.send(effect.address, effect.message);
+        this.#ports.connections.send(effect.address, effect.message);
         break;
       case "settle":
-        this.#calls.settle(effect.callId, effect.result, effect.address);
+        this.#ports.calls.settle(effect.callId, effect.result, effect.address);
         break;
       case "dial":
-        this.#connections.open(effect.address);
+        this.#ports.connections.open(effect.address);
         break;
       case "drop":
-        this.#connections.drop(effect.address, this.#isLeaving);
+        this.#ports.connections.drop(effect.address, this.#isLeaving);
         break;
       case "topology":
-        this.#firstConnection.noteRing();
-        this.#connections.adoptLimits(this.#core.view.valueBytesMax);
+        this.#ports.firstConnection.noteRing();
+        this.#ports.connections.adoptLimits(this.#core.view.valueBytesMax);
         break;
       default:
         assertNever(effect);

@@ -29,20 +29,20 @@ interface ReadLimits {
   readonly isNear: boolean;
 }
 
-/** The size of the table, indexed by slot, that holds the expiry of the value last read there. */
-const ENDS = 4_096;
+/** The size of the table that remembers, per slot, the expiry of the value last read. */
+const EXPIRY_TABLE_SIZE = 4_096;
 
-const PATIENT: Waiter = { isPatient: true, isPart: true, settle: () => {} };
-const PART = Object.freeze({ isPart: true });
-/** Errors of a read that has used up the caller's time. */
-const SILENCE: readonly string[] = ["ERR_TIMEOUT", "ERR_UNREACHABLE"];
+const IGNORE_REPLY: Waiter = { neverShed: true, isSubCall: true, settle: () => {} };
+const SUB_CALL = Object.freeze({ isSubCall: true });
+/** Error codes that mean the cache did not answer within the caller's timeout. */
+const NO_ANSWER_CODES: readonly string[] = ["ERR_TIMEOUT", "ERR_UNREACHABLE"];
 const NOTHING: Copy = () => undefined;
 
 export class ReadThrough {
   readonly #driver: ClientDriver;
   readonly #loader: Loader;
-  /** In cluster wall time; `undefined` before the first call. Only a hint for choosing a read or a claim. */
-  #endsMs: Float64Array | undefined;
+  /** Per slot, the expiry (cluster time) of the value last read. Predicts misses, which skip the read. */
+  #expiriesMs: Float64Array | undefined;
   readonly stats = new LoadStats();
   readonly decode: Decode;
 
@@ -53,16 +53,16 @@ export class ReadThrough {
     // Exempt from load shedding: a briefly delayed claim or store is cheaper than duplicate loads.
     const limits = (timeoutMs = driver.options.timeoutMs) => ({
       deadlineMs: driver.nowMs() + timeoutMs,
-      isPatient: true,
-      isPart: true,
+      neverShed: true,
+      isSubCall: true,
     });
     this.#loader = new Loader({
       call: async (request, timeoutMs) => {
         const reply = await driver.call(request, limits(timeoutMs));
-        if (reply.kind === "claimed" && reply.status === "fresh") this.#noteEnd(reply.key, reply);
+        if (reply.kind === "claimed" && reply.status === "fresh") this.#recordExpiry(reply.key, reply);
         return reply;
       },
-      release: (request) => void driver.start(request, limits().deadlineMs, PATIENT),
+      release: (request) => void driver.start(request, limits().deadlineMs, IGNORE_REPLY),
       isReplica(address, key) {
         const { view } = driver.core;
         return view.preferenceList(slotOfKey(key)).some((id) => view.member(id)?.address === address);
@@ -91,17 +91,15 @@ export class ReadThrough {
     const read = () => this.#readValue(plan);
     inFlight.begin();
     try {
-      if (near === undefined && !isQuorum && this.#hasEnded(key) && !this.#loader.isFetching(key))
+      if (near === undefined && !isQuorum && this.#expectsMiss(key) && !this.#loader.isFetching(key))
         return await this.#loader.fetch({ read, ...plan }, signal);
       const reply = near ?? (await unlessAborted(this.#read(key, timeoutMs), signal));
       const isFound = !(reply instanceof CacheError) && reply.found;
       this.stats.read(isFound);
       if (!isFound) {
-        const isCacheSilent = reply instanceof CacheError && SILENCE.includes(reply.code);
-        return await this.#loader.fetch(
-          { ...plan, isCacheSilent, ...(isQuorum && { confirm: read }) },
-          signal,
-        );
+        const isCacheSilent = reply instanceof CacheError && NO_ANSWER_CODES.includes(reply.code);
+        const missed = { ...plan, isCacheSilent, ...(isQuorum && { confirm: read }) };
+        return await this.#loader.fetch(missed, signal);
       }
       if (this.#isDueToRenew(reply)) this.#loader.renewals.start(plan);
       return this.decode(reply.format, reply.value);
@@ -131,10 +129,8 @@ export class ReadThrough {
       const copy = isNothing ? NOTHING : () => this.decode(format, bytes);
       const isTooLarge = bytes.length > core.view.valueBytesMax;
       if (isTooLarge && loaded.isStorable) this.stats.lostTotal++;
-      return {
-        copy,
-        storable: loaded.isStorable && !isTooLarge ? { value: bytes, format, ttlMs } : undefined,
-      };
+      const storable = loaded.isStorable && !isTooLarge ? { value: bytes, format, ttlMs } : undefined;
+      return { copy, storable };
     } catch (error) {
       if (!(error instanceof CacheError) || error.code !== "ERR_TOO_LARGE") throw error;
       // Too many objects to encode, so there is no cached form that the copy has to match.
@@ -143,28 +139,27 @@ export class ReadThrough {
     }
   }
 
-  #hasEnded(key: string): boolean {
-    const endsMs = this.#endsMs?.[slotOfKey(key) % ENDS] ?? 0;
+  #expectsMiss(key: string): boolean {
+    const endsMs = this.#expiriesMs?.[slotOfKey(key) % EXPIRY_TABLE_SIZE] ?? 0;
     return endsMs <= this.#driver.wallMs();
   }
 
-  #noteEnd(key: string, held: Pick<GetReply, "found" | "expiresAt" | "format" | "value">): void {
-    this.#endsMs ??= new Float64Array(ENDS);
-    this.#endsMs[slotOfKey(key) % ENDS] = held.found ? freshUntil(held) || Number.POSITIVE_INFINITY : 0;
+  #recordExpiry(key: string, held: Pick<GetReply, "found" | "expiresAt" | "format" | "value">): void {
+    this.#expiriesMs ??= new Float64Array(EXPIRY_TABLE_SIZE);
+    this.#expiriesMs[slotOfKey(key) % EXPIRY_TABLE_SIZE] = held.found
+      ? freshUntil(held) || Number.POSITIVE_INFINITY
+      : 0;
   }
 
   /** Returns the error when the cache does not answer; the caller then loads the value. */
   async #read(key: string, timeoutMs: number): Promise<GetReply | CacheError> {
-    const get = {
-      want: "entry",
-      read: this.#driver.options.read,
-      readFrom: this.#driver.options.readFrom,
-    } as const;
+    const { read, readFrom } = this.#driver.options;
+    const get = { want: "entry", read, readFrom } as const;
     try {
       const reply = await new Promise<CallReply>((resolve, reject) => {
-        this.#driver.batchRead(key, get, timeoutMs, new SingleWaiter(resolve, reject, PART));
+        this.#driver.batchRead(key, get, timeoutMs, new SingleWaiter(resolve, reject, SUB_CALL));
       });
-      this.#noteEnd(key, reply as GetReply);
+      this.#recordExpiry(key, reply as GetReply);
       return reply as GetReply;
     } catch (error) {
       if (error instanceof CacheError && error.code !== "ERR_FORBIDDEN") return error;

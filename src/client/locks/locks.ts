@@ -6,31 +6,29 @@ import { CacheError } from "../../base/errors.ts";
 import { preciseWallMs } from "../../io/clock.ts";
 import { shareSignal } from "../../io/shared-signal.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
-import { KeyQueues } from "../api/key-queues.ts";
+import { TIMER_MS_MAX } from "../api/arguments.ts";
+import { CallerQueues } from "../api/caller-queues.ts";
 import { closedError } from "../driver/call-errors.ts";
 import type { ClientDriver } from "../driver.ts";
 import { type AskOfLock, Lock, LockCall } from "./lock.ts";
 import type { LockMachine, LockParameters } from "./lock-machine.ts";
 import { askOfLock } from "./ports.ts";
 
-/** The longest delay of a timer. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 /** Waiters are ordered by the finer local clock while it is within this of the cluster's time. */
 const CLOCK_ERROR_MS_MAX = 50;
 
-/** The resolved arguments of a lock call. */
 export interface LockPlan extends Pick<LockParameters, "leaseMs" | "waitMs" | "as"> {
   readonly name: string;
   readonly key: string;
-  /** For each request. */
+  /** The timeout of each request to the cluster. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
 }
 
 export class Locks {
   readonly #driver: ClientDriver;
-  readonly #queues = new KeyQueues();
-  /** Those that wait for a lock, hold one, or are releasing it. */
+  readonly #queues = new CallerQueues();
+  /** The calls that are waiting for, holding or releasing a lock. */
   readonly #calls = new Set<LockCall>();
 
   constructor(driver: ClientDriver) {
@@ -38,16 +36,15 @@ export class Locks {
     driver.beforeClose(() => Promise.all([...this.#calls].map((call) => call.leave())));
   }
 
-  /** Returns the function that reads and writes the lock state under a key. */
   askOf({ key, timeoutMs }: Pick<LockPlan, "key" | "timeoutMs">): AskOfLock {
     const driver = this.#driver;
     return askOfLock(key, driver.hashes, (request) => {
       const waitMs = request.kind === "queue" ? request.waitMs : 0;
-      return driver.call(request, { deadlineMs: driver.nowMs() + timeoutMs + waitMs, isPart: true });
+      return driver.call(request, { deadlineMs: driver.nowMs() + timeoutMs + waitMs, isSubCall: true });
     });
   }
 
-  /** @throws {CacheError} ERR_LOCKED when another caller keeps it for longer than the plan waits */
+  /** Acquires a lock. @throws {CacheError} ERR_LOCKED when it stays held for longer than `plan.waitMs` */
   take(plan: LockPlan): Promise<Lock> {
     return new Promise((resolve, reject) => {
       const { name, signal, leaseMs, waitMs, as } = plan;
@@ -70,7 +67,7 @@ export class Locks {
     });
   }
 
-  /** A caller whose wait ends before its turn reads the lock once, to learn why it does not get it. */
+  /** Starts the call when it is first in the local queue, or when its wait ends, to read the lock once. */
   #startInTurn(call: LockCall, { key, waitMs }: LockPlan): void {
     const ticket = this.#queues.join([key]);
     const timer = waitMs < TIMER_MS_MAX ? setTimeout(() => call.start(), waitMs) : undefined;
@@ -86,7 +83,7 @@ export class Locks {
     if (machine.isLeft) return closedError("no");
     const why = machine.isForeign ? `: the key ${key} holds a value that is not a lock` : "";
     const options = { details: { name }, applied: "no" } as const;
-    return machine.error ?? new CacheError("ERR_LOCKED", `The lock ${name} is taken${why}`, options);
+    return machine.error ?? new CacheError("ERR_LOCKED", `The lock ${name} is already held${why}`, options);
   }
 }
 

@@ -22,7 +22,6 @@ import { RetryPolicy } from "./retry-policy.ts";
 import type { Router } from "./router.ts";
 import type { ClientTiming } from "./timing.ts";
 
-/** The dependencies of {@link Calls}. */
 export interface CallsParts {
   readonly clientId: number;
   readonly timing: ClientTiming;
@@ -32,11 +31,8 @@ export interface CallsParts {
   readonly prng: Prng;
 }
 
-/** Owns the open calls and their timers. */
 export class Calls {
-  /** Retries and failover. */
   readonly retryPolicy: RetryPolicy;
-  /** Load shedding of new calls. */
   readonly queues: LoadShedding;
   /** Fast-path writes. They become a `Call` only when they fall back to a coordinator. */
   readonly direct: DirectSets;
@@ -59,15 +55,15 @@ export class Calls {
     const budget = new RetryBudget(RETRIES, now.monoMs);
     const hedges = new RetryBudget(HEDGES, now.monoMs);
     const queues = new LoadShedding(links, this);
-    const makeCall = (callId: number, request: CallRequest, times: ReadTimes) =>
-      this.#make(callId, request, times);
+    const makeCall = this.#make.bind(this);
     const table = new IdTable<Attempt | ReadGroup | DirectSet>();
-    const sendToAll = (call: Call, at: Now, out: ClientEffect[]) => this.#sendToAll(call, at, out);
-    const attempts = new Attempts({ clientId, view, links, router, alarms, table, makeCall, sendToAll });
+    const sendDirect = this.#sendDirect.bind(this);
+    const attempts = new Attempts({ clientId, view, links, router, alarms, table, makeCall, sendDirect });
     const direct = new DirectSets({
       ...{ clientId, view, links, table, bytesMax: timing.directBytesMax },
       roomOn: (link, at, out) => attempts.roomOn(link, at, out),
-      missed: (link, sentMs, at, out) => this.retryPolicy.missed(link, { sentMs, isItsFault: true }, at, out),
+      missed: (link, sentMs, at, out) =>
+        this.retryPolicy.missed(link, { sentMs, isNodeAtFault: true }, at, out),
       handOver: (set, reason, at, out) => this.#fallBack(set, reason, at, out),
     });
     const over = (call: Call) => this.#open.delete(call.id);
@@ -80,7 +76,6 @@ export class Calls {
     this.retryPolicy = new RetryPolicy(parts, now);
   }
 
-  /** Calls in flight. */
   get pending(): number {
     return this.#open.size + this.#attempts.grouped + this.direct.pending;
   }
@@ -102,14 +97,15 @@ export class Calls {
       return;
     }
     const call = new Call(callId, input.request, opSeq, { startMs: now.monoMs, deadlineMs });
-    call.isPatient = input.isPatient === true;
+    call.neverShed = input.neverShed === true;
     if (refusal !== undefined) {
       const applied = call.isWrite ? ({ applied: "no" } as const) : {};
       out.push({ kind: "settle", callId, result: new CacheError(...refusal, applied) });
       return;
     }
     this.#open.set(callId, call);
-    this.#deposit(this.#scopeOf(call));
+    const { request } = input;
+    this.#deposit(request.kind === "get" ? scopeOf(request, this.#view.defaultRead) : undefined);
     this.retryPolicy.begin(call, now, out);
   }
 
@@ -120,11 +116,11 @@ export class Calls {
   }
 
   /** A call that waited in a link's queue may still take the fast path. */
-  #sendToAll(call: Call, now: Now, out: ClientEffect[]): boolean {
+  #sendDirect(call: Call, now: Now, out: ClientEffect[]): boolean {
     if (call.attemptCount > 0) return false;
-    const { id: callId, request, deadlineMs, isPatient } = call;
-    const input = { kind: "call", callId, request, deadlineMs, isPatient } as const;
-    // Use a new sequence number: later ones were issued meanwhile, and those of direct writes must increase.
+    const { id: callId, request, deadlineMs, neverShed } = call;
+    const input = { kind: "call", callId, request, deadlineMs, neverShed } as const;
+    // Direct writes need increasing sequence numbers, and this call's own is outdated, so use a new one.
     if (!this.direct.send(input, this.#opSeq + 1, now, out)) return false;
     this.#opSeq++;
     this.retryPolicy.finish(call, now, out);
@@ -133,9 +129,9 @@ export class Calls {
 
   /** Falls back to a coordinator for a direct write that did not succeed. */
   #fallBack(set: DirectSet, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
-    const { callId, request, isPatient } = set.input;
+    const { callId, request, neverShed } = set.input;
     const call = new Call(callId, request, set.opSeq, { startMs: set.sentMs, deadlineMs: set.deadlineMs });
-    call.isPatient = isPatient === true;
+    call.neverShed = neverShed === true;
     call.attemptCount = 1;
     for (const [link, outcome] of set.outcomes()) {
       call.note(link.address, outcome, outcome === "refused" ? "no" : "maybe");
@@ -151,21 +147,19 @@ export class Calls {
     return ["ERR_OVERLOADED", `More than ${this.#timing.pendingMax} calls are in flight in this client`];
   }
 
-  /**
-   * Starts a batch of reads, grouped by node. A read with no healthy link or no room becomes a separate call.
-   */
+  /** Starts a batch of reads, grouped by node. A read without a usable link becomes a separate call. */
   startReads(input: Extract<ClientInput, { kind: "gets" }>, now: Now, out: ClientEffect[]): void {
-    const { keys, get, deadlineMs, isPatient = false } = input;
+    const { keys, get, deadlineMs, neverShed = false } = input;
     const read = scopeOf(get, this.#view.defaultRead);
     const isOpen = now.monoMs < deadlineMs && !this.#isClosed;
-    const common = { get, read, isPatient, sentMs: now.monoMs, deadlineMs };
+    const common = { get, read, neverShed, sentMs: now.monoMs, deadlineMs };
     for (const [index, key] of keys.entries()) {
       const callId = input.callId + index;
       const link = isOpen ? this.#router.first(slotOfKey(key), read, now.monoMs) : undefined;
       const hasRoom = link?.hasRoom(link.answerWeight(get)) === true;
       if (link === undefined || !hasRoom || this.pending >= this.#timing.pendingMax) {
         const request = { kind: "get", key, ...get } as const;
-        this.start({ kind: "call", callId, request, deadlineMs, isPatient }, now, out);
+        this.start({ kind: "call", callId, request, deadlineMs, neverShed }, now, out);
         continue;
       }
       this.#attempts.sendRead(link, { key, callId }, common, out);
@@ -190,7 +184,7 @@ export class Calls {
     this.direct.cancel(grouped);
   }
 
-  /** Existing timers are kept: they fire early and find the new deadline. */
+  /** Moves the deadline of calls. Existing timers are kept: they fire early and find the new deadline. */
   extend(callIds: readonly number[], deadlineMs: number): void {
     const open = new Set(callIds);
     this.#attempts.ungroup(open);
@@ -240,11 +234,6 @@ export class Calls {
       this.#alarms.clear(call);
       this.retryPolicy.wake(call, now, out);
     }
-  }
-
-  /** Which replicas the call may be answered by; `undefined` unless it is a read. */
-  #scopeOf({ request }: Call): ReadScope | undefined {
-    return request.kind === "get" ? scopeOf(request, this.#view.defaultRead) : undefined;
   }
 
   #deposit(read: ReadScope | undefined): void {

@@ -11,30 +11,27 @@ import { changeBytes } from "../../core/replica/decide.ts";
 import { recordKeyOf } from "../../core/replica/prepared.ts";
 import { unlessAborted } from "../../io/shared-signal.ts";
 import { clearTimeout, setTimeout, sleep } from "../../io/timers.ts";
-import type { KeyQueues, Ticket } from "../api/key-queues.ts";
+import type { CallerQueues, Ticket } from "../api/caller-queues.ts";
 import { Transaction, type TransactionPorts } from "./transaction.ts";
 
-/** The most attempts. With backoff they take about three seconds. */
+/** The most times that a transaction runs. With backoff, that many attempts take about three seconds. */
 const RUNS_MAX = 40;
-/** The longest pause before the next run: it doubles each time. */
+/** The base and the maximum of the exponential backoff between the attempts of a transaction. */
 const PAUSE_MS = 2;
 const PAUSE_MS_MAX = 200;
 /** The longest that a transaction may block the queue: its function may hang. */
 const TURN_MS_MAX = 1_000;
 
 export interface RunPorts extends TransactionPorts {
-  /** Makes all changes, or none of them. Returns whether they were made. */
+  /** Commits all changes atomically. Returns false on a conflict. */
   commit(record: string, items: readonly TransactionItem[]): Promise<boolean>;
   /** The size limit for all values of a transaction together. */
   bytesMax(): number;
   /** The client's transactions that wait for each other, by key. */
-  readonly queues: KeyQueues;
+  readonly queues: CallerQueues;
 }
 
-/**
- * @returns what `run` has returned the last time
- * @throws {CacheError} ERR_CONFLICT when every attempt conflicted; and whatever `run` throws
- */
+/** Returns the result of the run that commits. Throws ERR_CONFLICT if none does, or what `run` throws. */
 export async function runTransaction<T>(
   ports: RunPorts,
   run: (transaction: Transaction) => T | Promise<T>,
@@ -65,7 +62,7 @@ function conflictError(runs: number): CacheError {
 }
 
 async function takeTurn(
-  queues: KeyQueues,
+  queues: CallerQueues,
   items: readonly TransactionItem[],
   signal?: AbortSignal,
 ): Promise<Ticket> {
