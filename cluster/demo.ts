@@ -3,10 +3,10 @@
 // and no acknowledged write is lost.
 
 import { styleText } from "node:util";
-import { formatCount, renderFacts } from "../src/base/text-table.ts";
-import { LoadGenerator, type LoadResult, type Verdict } from "../src/benchmarks/traffic/load.ts";
+import { formatCount, renderLabelledValues } from "../src/base/text-table.ts";
+import { LoadGenerator, type LoadResult, type Verdict } from "../src/benchmarks/traffic/load-generator.ts";
 import { type MovedKeys, movedByJoin } from "../src/benchmarks/traffic/moved-keys.ts";
-import { formatMs, loadFacts, movedFact } from "../src/benchmarks/traffic/report.ts";
+import { formatMs, loadReportRows, movedKeysRow } from "../src/benchmarks/traffic/report.ts";
 import { isPortFree } from "../src/local/free-port.ts";
 import type { LocalCluster } from "../src/local/local-cluster.ts";
 import { waitFor } from "../src/local/wait.ts";
@@ -53,12 +53,12 @@ async function runDemo(): Promise<boolean> {
   const result = await withLocalSession(options, runStory);
   const isGood = result.load.failed === 0 && result.verdict.lost === 0 && result.verdict.phantoms === 0;
   const facts = [
-    ...loadFacts(result.load, result.verdict),
+    ...loadReportRows(result.load, result.verdict),
     ["  until the dead node was known", formatMs(result.killSilenceMs)],
     ["  while its copies were made anew", formatMs(result.moveSilenceMs)],
-    movedFact(result.moved),
+    movedKeysRow(result.moved),
   ] as const;
-  process.stdout.write(`\n${renderFacts(facts).join("\n")}\n\n`);
+  process.stdout.write(`\n${renderLabelledValues(facts).join("\n")}\n\n`);
   for (const line of [...result.load.failures, ...result.verdict.examples])
     process.stdout.write(`  ${line}\n`);
   const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
@@ -94,13 +94,13 @@ async function hurtAndMend(cluster: LocalCluster, load: LoadGenerator): Promise<
   const calmEndMs = performance.now() + CALM_MS;
   await waitFor(() => performance.now() >= calmEndMs, { what: "a calm start" });
 
-  load.takeSilenceMs();
+  load.takeLongestStallMs();
   await cluster.kill(VICTIM);
   say(styleText("red", `killed ${VICTIM} with SIGKILL`));
   const deadMs = await cluster.untilDead(VICTIM);
   say(`the other nodes agree that ${VICTIM} is dead, after ${(deadMs / 1000).toFixed(1)} s`);
 
-  const killSilenceMs = load.takeSilenceMs();
+  const killSilenceMs = load.takeLongestStallMs();
 
   const addMs = await timed(() => cluster.add());
   const newcomer = cluster.nodes().at(-1)!.name;
@@ -109,7 +109,7 @@ async function hurtAndMend(cluster: LocalCluster, load: LoadGenerator): Promise<
 
   const safeMs = await timed(() => cluster.untilSafe({ timeoutMs: 40_000 }));
   say(`every key has all its copies again, after another ${(safeMs / 1000).toFixed(1)} s`);
-  return { moved, killSilenceMs, moveSilenceMs: load.takeSilenceMs() };
+  return { moved, killSilenceMs, moveSilenceMs: load.takeLongestStallMs() };
 }
 
 /** The usual ports if they are free, so that `ringhold status` finds the cluster; any others if not. */

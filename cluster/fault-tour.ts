@@ -12,10 +12,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../src/base/prng.ts";
-import { type CallEnd, LoadGenerator } from "../src/benchmarks/traffic/load.ts";
+import { type CallEnd, LoadGenerator } from "../src/benchmarks/traffic/load-generator.ts";
 import { connect } from "../src/index.ts";
 import type { LocalCluster, LocalClusterOptions } from "../src/local/local-cluster.ts";
-import type { NodePlace } from "../src/local/state-directory.ts";
+import type { NodeHost } from "../src/local/state-directory.ts";
 import { type DutyCycle, startDutyCycle } from "./duty-cycle.ts";
 import { type LocalSession, withLocalSession } from "./local-session.ts";
 import { HostNetwork, type HostNumber, OBSERVER } from "./namespaces.ts";
@@ -440,7 +440,7 @@ async function oneFault(
   load.start();
   storm.start();
   await sleep(CALM_MS);
-  load.takeSilenceMs();
+  load.takeLongestStallMs();
   const beginMs = performance.now();
   let endMs = 0;
   let saidDead: number | undefined;
@@ -457,7 +457,7 @@ async function oneFault(
     () => undefined,
   );
   await sleep(CALM_MS);
-  const silenceMs = load.takeSilenceMs();
+  const silenceMs = load.takeLongestStallMs();
   const result = await load.stop();
   const [verdict, history] = [await load.verify(), await storm.stop()];
   const lastMs = (isLong: (end: CallEnd) => boolean) =>
@@ -532,7 +532,7 @@ function canDo({ needs }: Kind, hasHosts: boolean, hasClock: boolean): boolean {
 }
 
 /** `undefined` places: plain processes, none of which has a place. */
-function placesOf(network: HostNetwork | undefined, clock: Readonly<Record<string, string>>): NodePlace[] {
+function placesOf(network: HostNetwork | undefined, clock: Readonly<Record<string, string>>): NodeHost[] {
   return Array.from({ length: NODES }, (_, index) => {
     const host: HostNumber = index + 1;
     const environment = host === FAKED_NODE ? clock : {};

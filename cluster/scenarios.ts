@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { CacheError } from "../src/base/errors.ts";
-import { LoadGenerator, type LoadResult, type Verdict } from "../src/benchmarks/traffic/load.ts";
+import { LoadGenerator, type LoadResult, type Verdict } from "../src/benchmarks/traffic/load-generator.ts";
 import type { LocalCluster } from "../src/local/local-cluster.ts";
 import { withLocalSession } from "./local-session.ts";
 
@@ -217,10 +217,10 @@ async function runRounds(
         await sleep(calmMs);
         for (let round = 0; round < count; round++) {
           const node = nameOfRound(cluster, round);
-          load.takeSilenceMs();
+          load.takeLongestStallMs();
           const deadMs = await hurt(cluster, node);
           if (!isBackToBack) await sleep(calmMs);
-          const hurtSilenceMs = load.takeSilenceMs();
+          const hurtSilenceMs = load.takeLongestStallMs();
           await mend(cluster, node);
           if (!isBackToBack) await sleep(calmMs);
           rounds.push({ node, load: load.takeResult(), hurtSilenceMs, deadMs });

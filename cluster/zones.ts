@@ -10,9 +10,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { LoadGenerator } from "../src/benchmarks/traffic/load.ts";
+import { LoadGenerator } from "../src/benchmarks/traffic/load-generator.ts";
 import type { LocalCluster } from "../src/local/local-cluster.ts";
-import type { NodePlace } from "../src/local/state-directory.ts";
+import type { NodeHost } from "../src/local/state-directory.ts";
 import { waitFor } from "../src/local/wait.ts";
 import { withLocalSession } from "./local-session.ts";
 import { HostNetwork, type HostNumber } from "./namespaces.ts";
@@ -83,7 +83,7 @@ export async function liveInZones(options: ZonesOptions): Promise<ScenarioResult
       try {
         for (const [name, run] of Object.entries(phases)) {
           await run();
-          const round = { node: name, load: load.takeResult(), hurtSilenceMs: load.takeSilenceMs() };
+          const round = { node: name, load: load.takeResult(), hurtSilenceMs: load.takeLongestStallMs() };
           rounds.push({ ...round, deadMs: undefined });
           onProgress(phaseLine(round));
         }
@@ -113,7 +113,7 @@ export async function liveInZones(options: ZonesOptions): Promise<ScenarioResult
   }
 }
 
-function placeOf(network: HostNetwork, host: HostNumber, zones: number): NodePlace {
+function placeOf(network: HostNetwork, host: HostNumber, zones: number): NodeHost {
   const environment = { RINGHOLD_ZONE: `zone-${host % zones}` };
   return { host: network.address(host), launcher: network.launcher(host), environment };
 }
@@ -122,7 +122,7 @@ const nameOf = (host: HostNumber): string => `node-${host}`;
 const untilSafe = (cluster: LocalCluster) => cluster.untilSafe({ timeoutMs: PATIENCE_MS });
 
 /** The next as soon as the one before is ready. */
-async function joinAll(cluster: LocalCluster, places: readonly NodePlace[]): Promise<void> {
+async function joinAll(cluster: LocalCluster, places: readonly NodeHost[]): Promise<void> {
   for (const place of places) await cluster.add({ place, timeoutMs: PATIENCE_MS });
   await untilSafe(cluster);
 }

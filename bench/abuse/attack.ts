@@ -26,7 +26,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import WebSocket from "ws";
-import { cpuMicrosOf } from "../../src/benchmarks/load/cpu.ts";
+import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
 import { type Cache, connect } from "../../src/index.ts";
 import { clientIdentity } from "../../src/io/link.ts";
 import { dialLink } from "../../src/io/link-dial.ts";

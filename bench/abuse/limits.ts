@@ -18,7 +18,7 @@ import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import { connect, startNode } from "../../src/index.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
-import { askNode } from "../../src/local/node-http.ts";
+import { httpGet } from "../../src/local/node-http.ts";
 import { type NodeProcess, startNodeProcess } from "../../src/local/node-process.ts";
 
 const MIB = 2 ** 20;
@@ -61,8 +61,8 @@ interface Memory {
 
 async function memoryOf({ pid, address }: NodeProcess): Promise<Memory> {
   const resident = residentBytesOf(pid) / MIB;
-  const status = JSON.parse((await askNode(address, "/status")).body) as { store: { bytes: number } };
-  const { body } = await askNode(address, "/metrics");
+  const status = JSON.parse((await httpGet(address, "/status")).body) as { store: { bytes: number } };
+  const { body } = await httpGet(address, "/metrics");
   const metric = (name: string) => Number(new RegExp(`^${name} (\\d+)`, "m").exec(body)?.[1] ?? 0) / MIB;
   return {
     resident,

@@ -12,7 +12,7 @@
 
 import { parseArgs } from "node:util";
 import { startRingholdNodes } from "../../src/benchmarks/peers/servers.ts";
-import { askNode } from "../../src/local/node-http.ts";
+import { httpGet } from "../../src/local/node-http.ts";
 import { keepTo } from "../lib/cores.ts";
 import { type Callers, type Phase, type PhaseReport, startCallers } from "./overload/callers.ts";
 
@@ -67,7 +67,7 @@ async function metric(addresses: readonly string[], pattern: RegExp): Promise<{ 
   let max = 0;
   let total = 0;
   for (const address of addresses) {
-    const { body } = await askNode(address, "/metrics", { timeoutMs: 5_000 });
+    const { body } = await httpGet(address, "/metrics", { timeoutMs: 5_000 });
     for (const line of body.split("\n")) {
       if (!pattern.test(line)) continue;
       const value = Number(line.slice(line.lastIndexOf(" ") + 1));

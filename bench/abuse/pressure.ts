@@ -20,7 +20,7 @@ import { getHeapStatistics } from "node:v8";
 import { startRingholdNodes } from "../../src/benchmarks/peers/servers.ts";
 import { type Cache, connect, startNode } from "../../src/index.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
-import { askNode } from "../../src/local/node-http.ts";
+import { httpGet } from "../../src/local/node-http.ts";
 import { callAtRate } from "../lib/call-at-rate.ts";
 
 const HEAP_MB = 512;
@@ -108,7 +108,7 @@ async function heap(): Promise<void> {
 // ---- R2
 
 async function isSafe(address: string): Promise<boolean> {
-  const { status } = await askNode(address, "/safez", { timeoutMs: 2_000 });
+  const { status } = await httpGet(address, "/safez", { timeoutMs: 2_000 });
   return status === 200;
 }
 

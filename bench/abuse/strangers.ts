@@ -23,7 +23,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import WebSocket from "ws";
-import { cpuMicrosOf } from "../../src/benchmarks/load/cpu.ts";
+import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
 import type { GetRequest } from "../../src/core/messages/requests.ts";
 import { type Cache, connect } from "../../src/index.ts";
 import { clientIdentity } from "../../src/io/link.ts";

@@ -11,7 +11,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { cpuMicrosOf } from "../../src/benchmarks/load/cpu.ts";
+import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
 import { type Cache, connect, startNode } from "../../src/index.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
 import { keepTo } from "../lib/cores.ts";

@@ -14,7 +14,7 @@ import { parseArgs } from "node:util";
 import { Histogram } from "../../src/base/histogram.ts";
 import { startRingholdNodes } from "../../src/benchmarks/peers/servers.ts";
 import { type Cache, connect } from "../../src/index.ts";
-import { askNode, fetchNodeStatus } from "../../src/local/node-http.ts";
+import { fetchNodeStatus, httpGet } from "../../src/local/node-http.ts";
 import { median } from "../lib/median.ts";
 
 const { values: args } = parseArgs({
@@ -86,7 +86,7 @@ class Turn {
 async function suspicions(addresses: readonly string[]): Promise<number> {
   let sum = 0;
   for (const address of addresses) {
-    const { body } = await askNode(address, "/metrics", { timeoutMs: 5_000 });
+    const { body } = await httpGet(address, "/metrics", { timeoutMs: 5_000 });
     for (const line of body.split("\n")) {
       if (/^ringhold_member_liveness_changes_total\{liveness="(suspect|dead)"\}/.test(line))
         sum += Number(line.slice(line.lastIndexOf(" ") + 1));

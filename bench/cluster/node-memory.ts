@@ -12,7 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis6";
 import { Histogram } from "../../src/base/histogram.ts";
-import { keyOf } from "../../src/benchmarks/load/work.ts";
+import { keyOf } from "../../src/benchmarks/load/workload.ts";
 import {
   type Servers,
   startRedisServers,

@@ -11,7 +11,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Histogram } from "../../src/base/histogram.ts";
-import { cpuMicrosOf } from "../../src/benchmarks/load/cpu.ts";
+import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
 import { startRingholdNodes } from "../../src/benchmarks/peers/servers.ts";
 import { CacheError, connect } from "../../src/index.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";

@@ -12,10 +12,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { cpuMicrosOf } from "../../src/benchmarks/load/cpu.ts";
+import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
 import { type Cache, connect } from "../../src/index.ts";
 import { LocalCluster } from "../../src/local/local-cluster.ts";
-import { askNode } from "../../src/local/node-http.ts";
+import { httpGet } from "../../src/local/node-http.ts";
 import { callAtRate } from "../lib/call-at-rate.ts";
 
 const { values: args } = parseArgs({
@@ -71,7 +71,7 @@ async function countMissing(cache: Cache): Promise<number> {
 async function total(addresses: readonly string[], counter: string): Promise<number> {
   let sum = 0;
   for (const address of addresses) {
-    const { body } = await askNode(address, "/metrics", { timeoutMs: 10_000 });
+    const { body } = await httpGet(address, "/metrics", { timeoutMs: 10_000 });
     const line = body.split("\n").find((each) => each.startsWith(`${counter} `));
     sum += Number(line?.split(" ")[1] ?? 0);
   }

@@ -11,7 +11,7 @@
 
 import { execFileSync } from "node:child_process";
 import { parseArgs } from "node:util";
-import { wholeFrom1 } from "../../src/benchmarks/arguments.ts";
+import { parsePositiveInteger } from "../../src/benchmarks/arguments.ts";
 import { measureRest } from "./scale/rest.ts";
 
 const HELP = `npm run bench -- scale [options]
@@ -64,9 +64,9 @@ function printNews(): void {
 if (values.help) {
   console.log(HELP);
 } else {
-  const sizes = values.members.split(",").map((size) => wholeFrom1("members", size));
+  const sizes = values.members.split(",").map((size) => parsePositiveInteger("members", size));
   const tables = values.print.split(",");
   if (tables.includes("ring")) printRing();
-  if (tables.includes("rest")) await printRest(sizes, wholeFrom1("seconds", values.seconds));
+  if (tables.includes("rest")) await printRest(sizes, parsePositiveInteger("seconds", values.seconds));
   if (tables.includes("news")) printNews();
 }

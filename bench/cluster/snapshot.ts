@@ -23,8 +23,8 @@ import { Histogram } from "../../src/base/histogram.ts";
 import { versionOf } from "../../src/benchmarks/peers/servers.ts";
 import { connect } from "../../src/index.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
+import { sendCommand } from "../../src/local/admin-command.ts";
 import { findFreePorts } from "../../src/local/free-port.ts";
-import { sendCommand } from "../../src/local/node-command.ts";
 import { startNodeProcess } from "../../src/local/node-process.ts";
 import { callAtRate } from "../lib/call-at-rate.ts";
 

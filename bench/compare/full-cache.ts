@@ -12,7 +12,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Prng } from "../../src/base/prng.ts";
-import { above0 } from "../../src/benchmarks/arguments.ts";
+import { parsePositive } from "../../src/benchmarks/arguments.ts";
 import { versionOf } from "../../src/benchmarks/peers/servers.ts";
 import { zipf } from "../lib/zipf.ts";
 import { type Subject, startRedis, startRinghold } from "./full-cache/subjects.ts";
@@ -33,8 +33,8 @@ const { values } = parseArgs({
     seconds: { type: "string", default: "20" },
   },
 });
-const rate = above0("rate", values.rate);
-const windowMs = 1_000 * above0("seconds", values.seconds);
+const rate = parsePositive("rate", values.rate);
+const windowMs = 1_000 * parsePositive("seconds", values.seconds);
 
 interface Counts {
   reads: number;

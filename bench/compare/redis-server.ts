@@ -10,7 +10,7 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { cpus } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import { cpuMicrosOf } from "../../src/benchmarks/load/cpu.ts";
+import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
 import { findFreePorts } from "../../src/local/free-port.ts";
 import { commandFile } from "../../src/local/node-process.ts";
 import { median } from "../lib/median.ts";

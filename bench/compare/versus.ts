@@ -13,10 +13,10 @@
 import { writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
-import { runApart } from "../../src/benchmarks/load/client-process.ts";
+import type { ClientName, Operation, TargetSpec } from "../../src/benchmarks/load/client-interface.ts";
+import { runInChildProcess } from "../../src/benchmarks/load/client-process.ts";
 import { hasClient } from "../../src/benchmarks/load/clients.ts";
-import type { ClientName, Operation, TargetSpec } from "../../src/benchmarks/load/target.ts";
-import type { Measurement, Work } from "../../src/benchmarks/load/work.ts";
+import type { Measurement, Work } from "../../src/benchmarks/load/workload.ts";
 import {
   type Servers,
   startMemcached,
@@ -252,14 +252,14 @@ async function compare(
     const key = `${contender.system}:${work.valueBytes}:${work.keys}`;
     if (filled.has(key) || contender.system === "none") continue;
     filled.add(key);
-    await runApart({ target: specOf(contender, systems), work, isFill: true });
+    await runInChildProcess({ target: specOf(contender, systems), work, isFill: true });
   }
   for (let round = 0; round < Number(values.rounds); round++) {
     for (const [index, contender] of comparison.contenders.entries()) {
       const isWait = contender.name.includes("WAIT");
       const target = specOf(contender, systems);
       rows[index]!.runs.push(
-        await runApart({ target, work: isWait ? { ...work, operation: "setAndWait" } : work }),
+        await runInChildProcess({ target, work: isWait ? { ...work, operation: "setAndWait" } : work }),
       );
     }
   }

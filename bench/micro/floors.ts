@@ -15,7 +15,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { WebSocket, WebSocketServer } from "ws";
 import { Histogram } from "../../src/base/histogram.ts";
-import { cpuMicrosOf, ownCpuMicros } from "../../src/benchmarks/load/cpu.ts";
+import { cpuMicrosOf, ownCpuMicros } from "../../src/benchmarks/load/cpu-time.ts";
 
 const ECHOES = ["tcp", "ws"] as const;
 type Echo = (typeof ECHOES)[number];

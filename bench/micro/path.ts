@@ -19,8 +19,8 @@ import { fileURLToPath } from "node:url";
 import { setFlagsFromString } from "node:v8";
 import type { MemberId } from "../../src/base/ids.ts";
 import { Prng } from "../../src/base/prng.ts";
-import type { Operation, Target } from "../../src/benchmarks/load/target.ts";
-import { fill, type Measurement, measure } from "../../src/benchmarks/load/work.ts";
+import type { Operation, Target } from "../../src/benchmarks/load/client-interface.ts";
+import { fill, type Measurement, measure } from "../../src/benchmarks/load/workload.ts";
 import { Cache } from "../../src/client/api/cache.ts";
 import { resolveClientOptions } from "../../src/client/api/options.ts";
 import { ClientDriver } from "../../src/client/driver.ts";
@@ -187,7 +187,7 @@ class LocalNode {
   async #look(at: readonly string[]): Promise<void> {
     const sights = at.map(async (address) => ({
       at: address,
-      met: [await this.peers.meet(address, "127.0.0.1")],
+      met: [await this.peers.dialSeed(address, "127.0.0.1")],
       isWhole: true,
     }));
     this.#driver.feed({ kind: "looked", sights: await Promise.all(sights) });

@@ -5,7 +5,7 @@
 
 import { pathToFileURL } from "node:url";
 import type { MemberId } from "../../src/base/ids.ts";
-import { wholeFrom1 } from "../../src/benchmarks/arguments.ts";
+import { parsePositiveInteger } from "../../src/benchmarks/arguments.ts";
 import { Ring, type RingMember, ringParameters } from "../../src/core/ring/ring.ts";
 import { idealMovedCopiesShare, movedCopiesShare } from "../../src/core/ring/ring-diff.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
@@ -52,7 +52,7 @@ export async function measureRing(members: number, zones: number): Promise<RingR
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? "").href) {
-  const given = process.argv[2]?.split(",").map((size) => wholeFrom1("members", size));
+  const given = process.argv[2]?.split(",").map((size) => parsePositiveInteger("members", size));
   console.log("members   zones   moved by a join   fullest, copies   fullest, first copies");
   for (const zones of [1, 3]) {
     for (const size of given ?? RING_SIZES) {

@@ -61,7 +61,11 @@ try {
     await timed("write", async () => {
       const handle = await open(file, "w");
       size = (
-        await writeSnapshot(handle, { store, head: { ...head, members: [] } }, { givesWay: () => false })
+        await writeSnapshot(
+          handle,
+          { store, head: { ...head, members: [] } },
+          { shouldThrottle: () => false },
+        )
       ).bytes;
       await handle.sync();
       await handle.close();

@@ -31,7 +31,7 @@ import type { Store } from "../../src/core/store/store.ts";
 import { connect } from "../../src/index.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
-import { askNode } from "../../src/local/node-http.ts";
+import { httpGet } from "../../src/local/node-http.ts";
 import { startNodeProcess } from "../../src/local/node-process.ts";
 import { GcWatch } from "../lib/slow-steps.ts";
 
@@ -199,7 +199,7 @@ async function measureNode(entries: number): Promise<void> {
   const cache = await connect(`ringhold://${address}`, { timeout: 60_000 });
   // How late the event loop was is counted from one question to the next.
   const lateMs = async () => {
-    const { body } = await askNode(address, "/metrics", { timeoutMs: 10_000 });
+    const { body } = await httpGet(address, "/metrics", { timeoutMs: 10_000 });
     return 1_000 * Number(/^ringhold_event_loop_late_seconds_max (\S+)/m.exec(body)?.[1]);
   };
   await lateMs();

@@ -1,7 +1,7 @@
 // Apollo Server cache adapter, for full responses, persisted queries and data source results.
 
 import type { Cache } from "../index.ts";
-import { LibraryStore } from "./internal/library-store.ts";
+import { LibraryStore } from "./internal/key-value-store.ts";
 
 export interface ApolloCacheOptions {
   /** Key prefix. @default "apollo:" */

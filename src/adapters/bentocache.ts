@@ -1,7 +1,7 @@
 // bentocache L2 driver: the layer that all instances of an application share.
 
 import type { Cache } from "../index.ts";
-import { LibraryStore } from "./internal/library-store.ts";
+import { LibraryStore } from "./internal/key-value-store.ts";
 
 export interface RingholdDriverOptions {
   readonly cache: Cache;

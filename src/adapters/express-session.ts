@@ -3,7 +3,7 @@
 
 import { type SessionData, Store } from "express-session";
 import type { Cache, Ttl } from "../index.ts";
-import { LibraryStore } from "./internal/library-store.ts";
+import { LibraryStore } from "./internal/key-value-store.ts";
 
 export interface RingholdStoreOptions {
   readonly cache: Cache;

@@ -11,8 +11,8 @@
 
 import { EventEmitter } from "node:events";
 import type { Cache } from "../index.ts";
-import { isView } from "./internal/key-names.ts";
-import { LibraryStore } from "./internal/library-store.ts";
+import { LibraryStore } from "./internal/key-value-store.ts";
+import { isView } from "./internal/long-key-hashing.ts";
 
 /** Concurrency limit for the per-key calls of `hasMany` and `deleteMany`. Each call has its own timeout. */
 const CALLS_MAX = 100;

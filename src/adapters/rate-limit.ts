@@ -4,7 +4,7 @@
 // Increments are idempotent: a call is counted exactly once, even if it is retried after a node failure.
 
 import type { Cache } from "../index.ts";
-import { Counters, msLeft, type Window } from "./internal/counters.ts";
+import { Counters, msLeft, type Window } from "./internal/fixed-window-counters.ts";
 
 /** The Express and Fastify limiters treat a 0 ms window as already over; `Counters` treats it as endless. */
 const WINDOW_MS_MIN = 1;

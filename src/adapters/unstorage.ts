@@ -3,7 +3,7 @@
 
 import { type Cache, type CacheOptions, connect } from "../index.ts";
 import { asBuffer } from "./internal/buffers.ts";
-import { LibraryStore } from "./internal/library-store.ts";
+import { LibraryStore } from "./internal/key-value-store.ts";
 
 export interface RingholdDriverOptions {
   /** A connected cache. Either this or `url` is required. */

@@ -44,7 +44,7 @@ export function renderTable(
 }
 
 /** Renders `label  value` lines with the values aligned. */
-export function renderFacts(facts: readonly (readonly [label: string, value: string])[]): string[] {
+export function renderLabelledValues(facts: readonly (readonly [label: string, value: string])[]): string[] {
   const width = Math.max(0, ...facts.map(([label]) => label.length));
   return facts.map(([label, value]) => `${label.padEnd(width)}  ${value}`.trimEnd());
 }
@@ -55,6 +55,6 @@ export function formatCount(count: number): string {
 }
 
 /** Formats a fraction (0 to 1) as a percentage, such as `20.1 %`. */
-export function formatShare(share: number): string {
+export function formatPercent(share: number): string {
   return `${(share * 100).toFixed(1)} %`;
 }

@@ -27,21 +27,21 @@ export async function runBenchmark<Settings>(
 }
 
 /** Parses a number above 0. @throws {Error} naming the option */
-export function above0(name: string, given: string): number {
+export function parsePositive(name: string, given: string): number {
   const value = Number(given);
   if (Number.isFinite(value) && value > 0) return value;
   throw new Error(`--${name} must be a number above 0, received ${given}`);
 }
 
 /** Parses a number of at least 0. @throws {Error} naming the option */
-export function from0(name: string, given: string): number {
+export function parseNonNegative(name: string, given: string): number {
   const value = given.trim() === "" ? Number.NaN : Number(given);
   if (Number.isFinite(value) && value >= 0) return value;
   throw new Error(`--${name} must be a number of at least 0, received ${given}`);
 }
 
 /** Parses an integer from 1 to `max`. @throws {Error} naming the option */
-export function wholeFrom1(name: string, given: string, max = Number.MAX_SAFE_INTEGER): number {
+export function parsePositiveInteger(name: string, given: string, max = Number.MAX_SAFE_INTEGER): number {
   const value = Number(given);
   if (Number.isSafeInteger(value) && value >= 1 && value <= max) return value;
   const upTo = max === Number.MAX_SAFE_INTEGER ? "on" : `to ${max}`;

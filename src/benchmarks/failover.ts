@@ -10,9 +10,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Histogram } from "../base/histogram.ts";
-import { above0, runBenchmark } from "./arguments.ts";
+import { parsePositive, runBenchmark } from "./arguments.ts";
+import type { Target, TargetSpec } from "./load/client-interface.ts";
 import { hasClient, openTarget } from "./load/clients.ts";
-import type { Target, TargetSpec } from "./load/target.ts";
 import { type Servers, startRedisCluster, startRingholdNodes, versionOf } from "./peers/servers.ts";
 import { FAILOVER_USAGE } from "./usage.ts";
 
@@ -141,7 +141,7 @@ function readSettings(args: readonly string[]): Settings | undefined {
   } as const;
   const { values } = parseArgs({ args: [...args], options });
   if (values.help) return undefined;
-  const rate = above0("rate", values.rate);
+  const rate = parsePositive("rate", values.rate);
   if (!["", "ringhold", "redis"].includes(values.only))
     throw new Error(`--only must be ringhold or redis, received ${values.only}`);
   return { ...values, rate };

@@ -8,10 +8,10 @@
 
 import { parseArgs } from "node:util";
 import { parseSeeds } from "../base/address.ts";
-import { above0, from0, oneOf, runBenchmark, wholeFrom1 } from "./arguments.ts";
-import { runApart } from "./load/client-process.ts";
-import { CLIENT_NAMES, type ClientName, OPERATIONS, type Operation } from "./load/target.ts";
-import type { Work } from "./load/work.ts";
+import { oneOf, parseNonNegative, parsePositive, parsePositiveInteger, runBenchmark } from "./arguments.ts";
+import { CLIENT_NAMES, type ClientName, OPERATIONS, type Operation } from "./load/client-interface.ts";
+import { runInChildProcess } from "./load/client-process.ts";
+import type { Work } from "./load/workload.ts";
 import { type Servers, startRingholdNodes } from "./peers/servers.ts";
 import { LOAD_USAGE } from "./usage.ts";
 
@@ -50,20 +50,20 @@ function readSettings(args: readonly string[]): Settings | undefined {
   if (values.help) return undefined;
   const work = {
     operation: oneOf<Operation>("operation", values.operation, OPERATIONS),
-    valueBytes: wholeFrom1("bytes", values.bytes),
-    keys: wholeFrom1("keys", values.keys),
-    outstanding: wholeFrom1("outstanding", values.outstanding),
-    batch: wholeFrom1("batch", values.batch),
-    ...(values.rate === undefined ? {} : { rate: above0("rate", values.rate) }),
-    warmupMs: from0("warmup", values.warmup) * 1_000,
-    measureMs: above0("seconds", values.seconds) * 1_000,
+    valueBytes: parsePositiveInteger("bytes", values.bytes),
+    keys: parsePositiveInteger("keys", values.keys),
+    outstanding: parsePositiveInteger("outstanding", values.outstanding),
+    batch: parsePositiveInteger("batch", values.batch),
+    ...(values.rate === undefined ? {} : { rate: parsePositive("rate", values.rate) }),
+    warmupMs: parseNonNegative("warmup", values.warmup) * 1_000,
+    measureMs: parsePositive("seconds", values.seconds) * 1_000,
   };
   const client = oneOf<ClientName>("client", values.client, CLIENT_NAMES);
   return {
     client,
     work,
     write: oneOf("write", values.write, ["async", "quorum", "all"] as const),
-    nodes: wholeFrom1("nodes", values.nodes, NODES_MAX),
+    nodes: parsePositiveInteger("nodes", values.nodes, NODES_MAX),
     servers: readServers(client, values.server),
     isJson: values.json,
   };
@@ -93,8 +93,8 @@ async function measureLoad({ client, work, write, nodes, servers, isJson }: Sett
       : { addresses: servers, pids: [], stop: async () => {} };
   try {
     const target = { client, addresses: running.addresses, pids: running.pids, write };
-    await runApart({ target, work, isFill: true });
-    const measurement = await runApart({ target, work });
+    await runInChildProcess({ target, work, isFill: true });
+    const measurement = await runInChildProcess({ target, work });
     if (isJson) {
       process.stdout.write(`${JSON.stringify({ target: client, work, measurement })}\n`);
       return;

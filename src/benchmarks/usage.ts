@@ -1,7 +1,7 @@
 // Usage texts of `ringhold bench`, printed for --help and after a usage error. They are kept apart so that
 // help need not load the benchmarks. The benchmarks read no environment variables.
 
-import { CLIENT_NAMES, OPERATIONS } from "./load/target.ts";
+import { CLIENT_NAMES, OPERATIONS } from "./load/client-interface.ts";
 
 export const LOAD_USAGE = `Usage: ringhold bench load [options]
 

@@ -6,10 +6,10 @@ import { DEFAULT_PORT } from "../base/address.ts";
 import type { Cache } from "../index.ts";
 import { isPem, pemText } from "../io/pem.ts";
 import { readText } from "../io/text-file.ts";
-import type { NodeCommandOptions } from "../local/node-command.ts";
+import type { NodeCommandOptions } from "../local/admin-command.ts";
 import type { NodeHttpOptions } from "../local/node-http.ts";
 import { secretLines } from "../server/security/secret.ts";
-import { UsageError } from "./failure.ts";
+import { UsageError } from "./errors.ts";
 import { option, type ServerAddress, serverAddress, timeout, withOptions } from "./options.ts";
 
 const DEFAULT_SERVER = `127.0.0.1:${DEFAULT_PORT}`;
@@ -56,7 +56,7 @@ export function withConnectionOptions(command: Command): Command {
 
 async function findLocalCluster(command: Command): Promise<void> {
   if (command.getOptionValueSource("server") !== "default") return;
-  const { localServer } = await import("../local/local-server.ts");
+  const { localServer } = await import("../local/find-local-cluster.ts");
   const found = localServer();
   if (found === undefined) return;
   command.setOptionValueWithSource("server", { seeds: found.seeds, isTls: false }, "config");

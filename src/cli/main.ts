@@ -1,9 +1,9 @@
 #!/usr/bin/env node
 // Entry point of the `ringhold` command: handles output errors and runs the program in program.ts.
 
-import { EXIT, errorLine } from "./failure.ts";
-import { tell } from "./output/output.ts";
-import { whenNpxEnds } from "./process/npx.ts";
+import { EXIT, errorLine } from "./errors.ts";
+import { printMessage } from "./output/output.ts";
+import { whenNpxEnds } from "./process/npx-exit-watcher.ts";
 import { runProgram } from "./program.ts";
 
 process.stdout.on("error", (error: NodeJS.ErrnoException) => {
@@ -11,7 +11,7 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   if (error.code === "EPIPE") process.exit(EXIT.fine);
   // A closed terminal sends SIGHUP, which triggers a graceful shutdown.
   if (process.stdout.isTTY) return;
-  tell(errorLine(new Error(`Cannot write to stdout (${error.code})`)));
+  printMessage(errorLine(new Error(`Cannot write to stdout (${error.code})`)));
   process.exit(EXIT.failed);
 });
 // A closed stderr must not abort the command.

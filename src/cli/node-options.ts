@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { CacheError } from "../base/errors.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../core/messages/values.ts";
 import { readSecrets } from "./connection.ts";
-import { UsageError } from "./failure.ts";
+import { UsageError } from "./errors.ts";
 import { integer, interval, lifetime, option, size, withOptions } from "./options.ts";
 
 /** Flags that all nodes of a cluster can share. */
@@ -98,7 +98,7 @@ export async function checkSharedFlags(
       () => "node-1",
     );
   } catch (error) {
-    throw inFlagWords(error, secretFile);
+    throw toUsageError(error, secretFile);
   }
 }
 
@@ -107,7 +107,7 @@ export async function checkSharedFlags(
  * option (`valueBytesMax`). The secret has no flag of its own: it came from the file if one is named, else
  * from the environment.
  */
-export function inFlagWords(error: unknown, secretFile: string | undefined): unknown {
+export function toUsageError(error: unknown, secretFile: string | undefined): unknown {
   if (!(error instanceof CacheError) || error.code !== "ERR_INVALID_OPTION") return error;
   const isAddressTaken = error.cause !== undefined;
   if (isAddressTaken) return error;

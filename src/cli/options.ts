@@ -5,9 +5,9 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { formatAddress, parseAddress, parseSeeds, splitLogin } from "../base/address.ts";
 import { parseBytes, parseDurationMs } from "../base/units.ts";
-import { UsageError } from "./failure.ts";
-import { isFlagSet } from "./flags.ts";
-import { note } from "./output/output.ts";
+import { isFlagSet } from "./env-flags.ts";
+import { UsageError } from "./errors.ts";
+import { printNote } from "./output/output.ts";
 
 /** The longest delay that Node's timers support. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
@@ -103,7 +103,7 @@ export function duration(text: string): number {
 export function lifetime(text: string): number {
   const value = duration(text);
   if (isInteger(text) && value < 1_000)
-    note(`${text.trim()} is ${value} milliseconds: write ${value}s for seconds, or ${value}ms`);
+    printNote(`${text.trim()} is ${value} milliseconds: write ${value}s for seconds, or ${value}ms`);
   return value;
 }
 

@@ -19,8 +19,8 @@ import { secretCommand } from "./commands/secret.ts";
 import { snapshotCommand } from "./commands/snapshot.ts";
 import { statusCommand } from "./commands/status.ts";
 import { userCommand } from "./commands/user.ts";
-import { describeError, EXIT, errorLine, exitCodeOf, QuietExit } from "./failure.ts";
-import { isJsonAsked, tell } from "./output/output.ts";
+import { describeError, EXIT, errorLine, exitCodeOf, QuietExit } from "./errors.ts";
+import { isJsonAsked, printMessage } from "./output/output.ts";
 
 /** Runs the command that the arguments name, prints any error on stderr, and returns the exit code. */
 export async function runProgram(args: readonly string[]): Promise<number> {
@@ -32,7 +32,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     // Commander has already printed the message. Help and version also arrive here, with exit code 0.
     if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.fine : EXIT.usage;
     if (!(error instanceof QuietExit)) {
-      tell(isJson ? JSON.stringify({ error: describeError(error) }) : errorLine(error));
+      printMessage(isJson ? JSON.stringify({ error: describeError(error) }) : errorLine(error));
     }
     return exitCodeOf(error);
   }

@@ -11,11 +11,11 @@ import type { CacheError } from "../base/errors.ts";
 import { type Hashes, slotOfKey } from "../base/hash.ts";
 import { compareIds } from "../base/ids.ts";
 import type { Prng } from "../base/prng.ts";
-import type { Machine, Now } from "../core/machine.ts";
 import { isInRing } from "../core/messages/members.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
+import type { Machine, Now } from "../core/state-machine.ts";
 import type { CallRequest, ClientEffect, ClientInput } from "./client-machine.ts";
-import { LinkTable, type UnreachableAddress } from "./connections/link-table.ts";
+import { ConnectionPool, type UnreachableAddress } from "./connections/connection-pool.ts";
 import type { NodeLink } from "./connections/node-link.ts";
 import { TopologyView } from "./connections/topology-view.ts";
 import { Calls } from "./requests/call-table.ts";
@@ -46,7 +46,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
   readonly #hashes: Hashes;
   /** The cluster topology as this client sees it. Callers must not modify it. */
   readonly view: TopologyView;
-  readonly #links: LinkTable;
+  readonly #links: ConnectionPool;
   readonly #calls: Calls;
   #clusterAheadMs = 0;
   #hasStarted = false;
@@ -55,7 +55,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     const { clientId } = options;
     const timing = { ...CLIENT_TIMING, ...options.timing };
     const view = new TopologyView(hashes);
-    const links = new LinkTable(options.seeds, timing, prng.fork("links"), {
+    const links = new ConnectionPool(options.seeds, timing, prng.fork("links"), {
       linkUp: (link, at, out) => this.#calls.retryPolicy.linkUp(link, at, out),
       linkDown: (link, at, out) => this.#calls.retryPolicy.linkDown(link, at, out),
     });
@@ -203,7 +203,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     if (this.#calls.isClosed) return;
     const lateMs = now.monoMs - this.deadline();
     if (this.#hasStarted && lateMs > STALL_MS_MIN) {
-      this.#links.forgive(lateMs, now);
+      this.#links.discountPause(lateMs, now);
       this.#calls.retryPolicy.stalled(now);
     }
     this.#hasStarted = true;

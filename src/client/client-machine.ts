@@ -1,5 +1,5 @@
 // The inputs and effects of a client's core: the contract between it and its drivers (`driver.ts` and the
-// simulator). The rules of `core/machine.ts` hold here too.
+// simulator). The rules of `core/state-machine.ts` hold here too.
 
 import type { CacheError, ErrorCode } from "../base/errors.ts";
 import type { Slot } from "../base/ids.ts";

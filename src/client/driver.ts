@@ -3,29 +3,29 @@
 // results and make the first connection.
 
 import { randomInt } from "node:crypto";
+import type { Grants } from "../base/acl-grants.ts";
 import type { CacheError } from "../base/errors.ts";
-import type { Grants } from "../base/grants.ts";
 import type { Hashes } from "../base/hash.ts";
 import { Prng } from "../base/prng.ts";
-import type { Now } from "../core/machine.ts";
+import type { Now } from "../core/state-machine.ts";
+import { allowManyListeners } from "../io/abort-signals.ts";
 import { readNow, wallMs } from "../io/clock.ts";
 import { dialLink } from "../io/link-dial.ts";
-import { shareSignal } from "../io/shared-signal.ts";
 import { TickScheduler } from "../io/tick-scheduler.ts";
 import { InFlight } from "./api/in-flight.ts";
-import type { IncrementRequest } from "./api/increments.ts";
+import type { IncrementRequest } from "./api/increment-coalescing.ts";
 import type { ResolvedClientOptions } from "./api/options.ts";
 import { ClientCore } from "./client-core.ts";
 import type { CallReply, CallRequest, ClientInput, GetOptions } from "./client-machine.ts";
 import { Connections, type Dial } from "./connections/connections.ts";
 import { Batches, type ClientGets } from "./driver/batches.ts";
 import { closedError } from "./driver/call-errors.ts";
+import { CoreRunner } from "./driver/core-runner.ts";
 import { connectError, FirstConnection } from "./driver/first-connection.ts";
 import { PendingCalls } from "./driver/pending-calls.ts";
-import { Stepper } from "./driver/stepper.ts";
-import type { Follower } from "./near/follower.ts";
+import type { InvalidationPoller } from "./near/invalidation-poller.ts";
 import type { NearCache } from "./near/near-cache.ts";
-import { startNearCache } from "./near/near-wiring.ts";
+import { startNearCache } from "./near/near-cache-setup.ts";
 import { SingleWaiter, type Waiter } from "./waiters.ts";
 
 export interface CallLimits extends Pick<Waiter, "isSubCall" | "neverShed"> {
@@ -49,10 +49,10 @@ export class ClientDriver {
   readonly firstConnection: FirstConnection;
   readonly #connections: Connections;
   readonly #calls: PendingCalls;
-  readonly #stepper: Stepper;
+  readonly #stepper: CoreRunner;
   readonly #batches: Batches;
   readonly #scheduler: TickScheduler;
-  readonly #follower: Follower | undefined;
+  readonly #follower: InvalidationPoller | undefined;
   readonly #closeTasks: (() => Promise<unknown>)[] = [];
   #closing: Promise<void> | undefined;
 
@@ -77,7 +77,7 @@ export class ClientDriver {
       isOver: () => this.#stepper.isOver,
     });
     const calls = new PendingCalls(scheduler, firstConnection, options.isUnref);
-    const stepper = new Stepper(core, { connections, scheduler, calls, firstConnection });
+    const stepper = new CoreRunner(core, { connections, scheduler, calls, firstConnection });
     const batches = new Batches(core, { stepper, calls, startWrite: (...call) => this.startWithin(...call) });
     const nearParts =
       options.near &&
@@ -139,7 +139,7 @@ export class ClientDriver {
         this.cancel([callId]);
         reject(signal.reason);
       };
-      shareSignal(signal).addEventListener("abort", onAbort, { once: true });
+      allowManyListeners(signal).addEventListener("abort", onAbort, { once: true });
     });
     return result.finally(() => signal.removeEventListener("abort", onAbort));
   }

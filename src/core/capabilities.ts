@@ -10,10 +10,12 @@ export const LOADS = "loads";
 /** Linearizable conditional writes by Paxos (`write/proposer.ts`). */
 export const EXACT = "exact";
 
-/** The node supports multi-key transactions (`transactions/transactions.ts`). */
+/** The node supports multi-key transactions (`transactions/commit-participant.ts`). */
 export const TRANSACTIONS = "transactions";
 
-/** The node lets other replicas copy the data that it loaded from a snapshot (`repair/warming.ts`). */
+/**
+ * The node lets other replicas copy the data that it loaded from a snapshot (`repair/replica-warm-up.ts`).
+ */
 export const SNAPSHOTS = "snapshots";
 
 /** A client may poll the node for changed keys, to invalidate its near cache (`store/change-log.ts`). */
@@ -28,7 +30,9 @@ export const TURNS = "turns";
 /** Fast path: clients send plain writes directly to all replicas (`write/direct-writes.ts`). */
 export const DIRECT = "direct";
 
-/** The node accepts the list of members that left or were evicted long ago (`membership/departed.ts`). */
+/**
+ * The node accepts the list of members that left or were evicted long ago (`membership/departed-members.ts`).
+ */
 export const DEPARTED = "departed";
 
 /** A client accepts incremental topology updates (`topology-updates.ts`). */

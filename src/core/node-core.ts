@@ -18,52 +18,52 @@ import { HybridClock, stampOf } from "./cluster/hybrid-clock.ts";
 import { Outbox } from "./cluster/outbox.ts";
 import { SlotStates } from "./cluster/slot-states.ts";
 import { Coordinator } from "./coordinator/coordinator.ts";
+import { isPinned } from "./entry-metadata.ts";
+import { AccessReports } from "./eviction/key-access-reports.ts";
 import { PinnedQuota } from "./eviction/pinned-quota.ts";
-import { UseReports } from "./eviction/use-reports.ts";
 import { InvalidationSync } from "./invalidation/invalidation-sync.ts";
 import { LoadLeases } from "./loading/load-leases.ts";
 import { LegacyLockWaiters } from "./locks/legacy-lock-waiters.ts";
 import { LockQueues } from "./locks/lock-queues.ts";
-import type { Effect, Input, Machine, Now } from "./machine.ts";
 import { MessageIds } from "./message-ids.ts";
 import type { PeerMessage } from "./messages/message.ts";
 import type { Entry, ReadScope } from "./messages/values.ts";
-import { isPinned } from "./metadata.ts";
 import { Bootstrap } from "./node/bootstrap.ts";
-import { Clients } from "./node/clients.ts";
-import { ClockWatch } from "./node/clock-watch.ts";
+import { ClientDispatcher } from "./node/client-dispatcher.ts";
+import { ClockSkewMonitor } from "./node/clock-skew-monitor.ts";
 import { Cluster, type ClusterListener } from "./node/cluster.ts";
 import { ClusterTime } from "./node/cluster-time.ts";
-import { ForeignSlots } from "./node/foreign-slots.ts";
 import { Heartbeats } from "./node/heartbeats.ts";
-import { SnapshotData } from "./node/loaded-copies.ts";
-import { Peers } from "./node/peers.ts";
+import { MovedSlotCleanup } from "./node/moved-slot-cleanup.ts";
+import { PeerDispatcher } from "./node/peer-dispatcher.ts";
 import { RingLifecycle } from "./node/ring-lifecycle.ts";
 import { SafetyCheck, type SafetyVerdict } from "./node/safety-check.ts";
+import { SnapshotData } from "./node/snapshot-data.ts";
 import { ViewLease } from "./node/view-lease.ts";
 import type { NodeCoreOptions } from "./options.ts";
-import { PurgeHistory } from "./purge/purge-history.ts";
+import { PurgeHistory } from "./purge/missing-key-causes.ts";
 import { PurgeLog } from "./purge/purge-log.ts";
 import { PurgeNotices } from "./purge/purge-notices.ts";
 import { SlotPeers } from "./purge/slot-peers.ts";
 import type { TaskContext } from "./quorum/tasks.ts";
 import { NOT_ALONE } from "./read/reads.ts";
-import { changeStatus } from "./rebalance/change-status.ts";
+import { changeStatus } from "./rebalance/ring-change-status.ts";
 import { CatchUp } from "./repair/catch-up.ts";
-import { type CopyCounts, noCopies } from "./repair/copy.ts";
-import { Fill } from "./repair/fill.ts";
-import { Hints } from "./repair/hints.ts";
-import { Acceptor } from "./replica/acceptor.ts";
-import { OperationTable } from "./replica/operations.ts";
-import { ORIGIN_MAX } from "./replica/prepared.ts";
-import { Promises } from "./replica/promises.ts";
+import { CopyScheduler } from "./repair/copy-scheduler.ts";
+import { Hints } from "./repair/hinted-handoff.ts";
+import { type CopyCounts, noCopies } from "./repair/slot-copy-job.ts";
+import { OperationTable } from "./replica/deduplication-table.ts";
+import { Acceptor } from "./replica/paxos-acceptor.ts";
+import { Promises } from "./replica/paxos-promises.ts";
 import { Replica } from "./replica/replica.ts";
+import { ORIGIN_MAX } from "./replica/write-intents.ts";
 import type { Ring } from "./ring/ring.ts";
+import type { Effect, Input, Machine, Now } from "./state-machine.ts";
 import { countUnderReplicated, type NodeStatus, nodeStatus } from "./status.ts";
 import type { ChangeLog } from "./store/change-log.ts";
-import { isPrepared, SEVERAL_FROM } from "./store/entry.ts";
+import { BATCH_SEQ_MIN, isPrepared } from "./store/entry.ts";
 import type { Store } from "./store/store.ts";
-import { Transactions } from "./transactions/transactions.ts";
+import { Transactions } from "./transactions/commit-participant.ts";
 import type { WarmStart } from "./warm-start.ts";
 
 /** Interval of periodic background work that needs no precise timing. */
@@ -88,7 +88,7 @@ export interface NodeCorePorts {
   readonly changes?: ChangeLog;
 }
 
-/** The deterministic state machine of one node. `machine.ts` has the contract with its driver. */
+/** The deterministic state machine of one node. `state-machine.ts` has the contract with its driver. */
 export class NodeCore implements Machine<Input, Effect> {
   readonly #options: NodeCoreOptions;
   readonly #store: Store;
@@ -98,29 +98,29 @@ export class NodeCore implements Machine<Input, Effect> {
   readonly #cluster: Cluster;
   readonly #heartbeats: Heartbeats;
   readonly #slots = new SlotStates();
-  readonly #foreignSlots: ForeignSlots;
+  readonly #foreignSlots: MovedSlotCleanup;
   readonly #clock: HybridClock;
-  readonly #clockWatch: ClockWatch;
+  readonly #clockWatch: ClockSkewMonitor;
   readonly #promises: Promises;
   readonly #transactions: Transactions;
   readonly #hints: Hints;
-  readonly #fill: Fill;
+  readonly #fill: CopyScheduler;
   readonly #copied: CopyCounts = noCopies();
   readonly #catchUp: CatchUp;
   readonly #lease: ViewLease;
   readonly #coordinator: Coordinator;
   readonly #ringLifecycle: RingLifecycle;
-  readonly #clients: Clients;
+  readonly #clients: ClientDispatcher;
   readonly #changes: ChangeLog | undefined;
   readonly #loads: LoadLeases;
   readonly #legacyLockWaiters: LegacyLockWaiters;
   readonly #lockQueues: LockQueues;
   readonly #invalidationSync: InvalidationSync;
-  readonly #peers: Peers;
+  readonly #peers: PeerDispatcher;
   readonly #bootstrap: Bootstrap;
   readonly #loaded: SnapshotData;
   readonly #notices: PurgeNotices;
-  readonly #uses: UseReports;
+  readonly #uses: AccessReports;
   readonly #quota: PinnedQuota;
   readonly #safety: SafetyCheck;
   #housekeepingMs: number;
@@ -174,7 +174,7 @@ export class NodeCore implements Machine<Input, Effect> {
       suspect,
       mayBeStale: (member, slot, at) => this.#askToCompare(member, slot, at),
     });
-    const uses = new UseReports({ ...shared, peers });
+    const uses = new AccessReports({ ...shared, peers });
     const quota = new PinnedQuota(shared);
     this.#notices = notices;
     this.#uses = uses;
@@ -184,7 +184,7 @@ export class NodeCore implements Machine<Input, Effect> {
       used: (slot, hash) => uses.used(slot, hash),
       idle: (slot, hash) => uses.idle(slot, hash),
     });
-    this.#clockWatch = new ClockWatch({ time, heartbeats, clock, cluster, outbox, clockSkewMsMax });
+    this.#clockWatch = new ClockSkewMonitor({ time, heartbeats, clock, cluster, outbox, clockSkewMsMax });
     const operations = new OperationTable(replication.operationsMax);
     const legacyLockWaiters = new LegacyLockWaiters(store, outbox);
     this.#legacyLockWaiters = legacyLockWaiters;
@@ -216,12 +216,12 @@ export class NodeCore implements Machine<Input, Effect> {
     const hints = new Hints({
       ...shared,
       options: replication,
-      givesWay: (at) => this.#clients.isBusy(at),
+      shouldThrottle: (at) => this.#clients.isBusy(at),
       repair: (key, at) => this.#coordinator.reads.repair(key, at),
       clearOwn: (message, at) => replica.clear(message, at),
       acceptor,
     });
-    const fill = new Fill({
+    const fill = new CopyScheduler({
       ...shared,
       leftGraceMs: options.membership.deadGraceMs,
       startedMs: now.monoMs,
@@ -272,13 +272,13 @@ export class NodeCore implements Machine<Input, Effect> {
     const ringLifecycle = new RingLifecycle({ cluster, fill, hints, slots, outbox, copied: this.#copied });
     this.#loads = new LoadLeases({
       outbox,
-      mark: (key, at, then) => coordinator.mark(key, at, then),
+      writePlaceholder: (key, at, then) => coordinator.writePlaceholder(key, at, then),
       find: (key, at, then) => coordinator.reads.find(key, at, then),
     });
     this.#changes = changes;
     const services = { ...shared, cluster, heartbeats, coordinator, fill, uses };
     const waiters = { loads: this.#loads, legacyLockWaiters, lockQueues };
-    const clients = new Clients({ ...services, ...waiters, options, ringLifecycle, changes });
+    const clients = new ClientDispatcher({ ...services, ...waiters, options, ringLifecycle, changes });
     this.#promises = promises;
     this.#transactions = transactions;
     this.#hints = hints;
@@ -287,9 +287,9 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#coordinator = coordinator;
     this.#ringLifecycle = ringLifecycle;
     this.#clients = clients;
-    this.#foreignSlots = new ForeignSlots(services);
+    this.#foreignSlots = new MovedSlotCleanup(services);
     this.#safety = new SafetyCheck(services);
-    this.#peers = new Peers({
+    this.#peers = new PeerDispatcher({
       ...services,
       replica,
       acceptor,
@@ -564,7 +564,7 @@ export class NodeCore implements Machine<Input, Effect> {
     return {
       recordsChanged: () => this.#clients.topologyChanged(),
       ringChanged: (ring, previous, now) => this.#ringChanged(ring, previous, now),
-      ringPlanned: (planned, now) => this.#fill.rehearse(planned, now),
+      ringPlanned: (planned, now) => this.#fill.preCopy(planned, now),
       memberChanged: (member, { isGone, isRestarted, ringBefore }, now) => {
         if (isRestarted) {
           this.#heartbeats.restarted(member);
@@ -621,7 +621,7 @@ export class NodeCore implements Machine<Input, Effect> {
   /** Asks a replica to run anti-entropy on a slot. Not for older builds, which would be asked endlessly. */
   #askToCompare(member: MemberId, slot: Slot, now: Now): void {
     const isReplica = this.#cluster.ring?.isReplica(slot, member) === true;
-    if (isReplica && this.#cluster.canAll(PURGES)) this.#hints.addSlot(member, slot, now);
+    if (isReplica && this.#cluster.allSupport(PURGES)) this.#hints.addSlot(member, slot, now);
   }
 
   /** Flags slots shared with the member for anti-entropy: it may have writes that this node lacks. */
@@ -641,6 +641,6 @@ function isUpkeep({ kind }: Input): boolean {
  * different ids, unless it restarted within a millisecond or had used over 1,000 ids per millisecond.
  */
 function operationNames(origin: number, generation: number): TaskContext["nextOperation"] {
-  let opSeq = SEVERAL_FROM + 1_000 * (generation % 2 ** 42);
+  let opSeq = BATCH_SEQ_MIN + 1_000 * (generation % 2 ** 42);
   return () => ({ opClient: 1 + origin, opSeq: opSeq++ });
 }

@@ -7,8 +7,8 @@ import type { SlotStates } from "./cluster/slot-states.ts";
 import { isInRing, type MemberRecord } from "./messages/members.ts";
 import type { TopologyMember } from "./messages/replies.ts";
 import type { NodeCoreOptions } from "./options.ts";
-import type { ChangeStatus } from "./rebalance/change-status.ts";
-import type { CopyCounts } from "./repair/copy.ts";
+import type { ChangeStatus } from "./rebalance/ring-change-status.ts";
+import type { CopyCounts } from "./repair/slot-copy-job.ts";
 import type { Ring } from "./ring/ring.ts";
 import type { StoreStats } from "./store/store.ts";
 

@@ -1,8 +1,9 @@
 // Warm start: the state that a node loads from a snapshot besides its entries, which are already in the
-// store. The entries are not in sync until they have been compared with other replicas (repair/warming.ts).
+// store. The entries are not in sync until they have been compared with other replicas
+// (repair/replica-warm-up.ts).
 
 import type { MemberRecord } from "./messages/members.ts";
-import type { InvalidationRules } from "./store/invalidations.ts";
+import type { InvalidationRules } from "./store/invalidation-rules.ts";
 
 /** A ring member at the time of the snapshot. */
 export type FormerMember = Pick<MemberRecord, "id" | "address" | "zone" | "weight" | "generation">;

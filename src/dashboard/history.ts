@@ -1,7 +1,7 @@
 // The dashboard's history of the last 15 minutes: each node's samples, and one merged journal of events. An
 // event that several nodes report at about the same time becomes one line. Pure.
 
-import { sumOfNodes } from "./figures.ts";
+import { sumOfNodes } from "./metrics.ts";
 import { type ClusterReport, type JournalEntry, SAMPLE_MS, SAMPLES_MAX, type Sample } from "./report.ts";
 
 /** Equal events within this interval become one journal line: nodes learn of an event at different times. */

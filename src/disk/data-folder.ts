@@ -107,8 +107,8 @@ export class DataFolder {
   }
 
   /** The error to report while another node holds the folder's lock; otherwise `undefined`. */
-  get loss(): CacheError | undefined {
-    const { rival } = this.#lock;
+  get takeoverError(): CacheError | undefined {
+    const { newOwner: rival } = this.#lock;
     return rival === undefined ? undefined : takenOverError(this.path, rival);
   }
 
@@ -123,7 +123,7 @@ export class DataFolder {
     if (state === "own") return;
     const isUnused = state === "missing" && ((await this.#files()).at(-1) ?? "") <= (this.#latest ?? "");
     if (!isUnused || !(await this.#lock.restore()))
-      throw this.loss ?? takenOverError(this.path, "another node");
+      throw this.takeoverError ?? takenOverError(this.path, "another node");
   }
 
   /** The paths of the complete snapshots, oldest first. */

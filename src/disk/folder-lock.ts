@@ -56,7 +56,7 @@ export class FolderLock {
   }
 
   /** Describes the process last seen to have taken over the lock; `undefined` if none has. */
-  get rival(): string | undefined {
+  get newOwner(): string | undefined {
     return this.#rival;
   }
 

@@ -67,7 +67,7 @@ export class NewerFormat extends Error {
 }
 
 /** Throws {@link DamagedSnapshot} unless `condition` holds. */
-export function demand(condition: boolean, reason = "is damaged"): asserts condition {
+export function checkFormat(condition: boolean, reason = "is damaged"): asserts condition {
   if (!condition) throw new DamagedSnapshot(reason);
 }
 
@@ -81,9 +81,9 @@ export function preamble(): Buffer {
 
 /** @throws {DamagedSnapshot} when the file is not a snapshot; {NewerFormat} when its format is newer */
 export function checkPreamble(bytes: Buffer): void {
-  demand(bytes.subarray(0, MAGIC.length).equals(MAGIC), "is not a snapshot");
+  checkFormat(bytes.subarray(0, MAGIC.length).equals(MAGIC), "is not a snapshot");
   const format = bytes.readUInt32LE(MAGIC.length);
-  demand(format > 0);
+  checkFormat(format > 0);
   if (format > FORMAT)
     throw new NewerFormat(`was written by a newer release (format ${format}, here ${FORMAT})`);
 }
@@ -247,7 +247,7 @@ export function readFrameHeader(bytes: Buffer, at: number): FrameHeader {
   const [word, length] = [bytes.readUInt32LE(at), bytes.readUInt32LE(at + 4)];
   const isWhole = bytes.readUInt32LE(at + 12) === checksum(bytes, at, 12);
   const slot = word >>> 16;
-  demand(isWhole && length <= PAYLOAD_BYTES_MAX && slot < SLOT_COUNT);
+  checkFormat(isWhole && length <= PAYLOAD_BYTES_MAX && slot < SLOT_COUNT);
   const isLast = ((word >>> 8) & IS_LAST) !== 0;
   return { kind: word & 0xff, isLast, slot: slot as Slot, length, checksum: bytes.readUInt32LE(at + 8) };
 }
@@ -268,20 +268,20 @@ export function readJson(payload: Buffer): unknown {
 
 /** @throws {DamagedSnapshot} when the end frame is malformed */
 export function readEnd(payload: Buffer): SnapshotEnd {
-  demand(payload.length >= 24);
+  checkFormat(payload.length >= 24);
   const frames = payload.readDoubleLE(0);
   const entries = payload.readDoubleLE(8);
   const rulesAt = payload.readDoubleLE(16);
-  demand([frames, entries, rulesAt].every(isCount));
+  checkFormat([frames, entries, rulesAt].every(isCount));
   return { frames, entries, rulesAt };
 }
 
 /** Decodes a slot frame into views of `payload`. @throws {DamagedSnapshot} when it is malformed */
 export function readSlot({ slot, isLast }: FrameHeader, payload: Buffer): SlotPiece {
-  demand(payload.length >= SLOT_HEADER_BYTES);
+  checkFormat(payload.length >= SLOT_HEADER_BYTES);
   const view = new DataView(payload.buffer, payload.byteOffset, payload.length);
   const [floor, cleared] = [view.getFloat64(0, true), view.getFloat64(8, true)];
-  demand(isCount(floor) && isCount(cleared));
+  checkFormat(isCount(floor) && isCount(cleared));
   return { slot, isLast, floor, cleared, count: countEntries(view), entries: new EntryReader(view) };
 }
 
@@ -307,7 +307,7 @@ class EntryReader implements IterableIterator<PackedEntry, undefined> {
     const view = this.#view;
     const at = this.#at;
     if (at >= this.#end) return { done: true, value: undefined };
-    demand(at + ENTRY_HEADER_BYTES <= this.#end);
+    checkFormat(at + ENTRY_HEADER_BYTES <= this.#end);
     const entry = this.#result.value;
     entry.version = view.getFloat64(at, true);
     entry.origin = view.getUint32(at + 8, true);
@@ -322,7 +322,7 @@ class EntryReader implements IterableIterator<PackedEntry, undefined> {
     entry.valueAt = entry.keyAt + entry.keyBytes;
     entry.valueBytes = valueBytes === NO_VALUE ? undefined : valueBytes;
     this.#at = entry.valueAt + (entry.valueBytes ?? 0);
-    demand(this.#at <= this.#end && hasValidFields(entry));
+    checkFormat(this.#at <= this.#end && hasValidFields(entry));
     return this.#result;
   }
 }

@@ -3,14 +3,13 @@
 // slot is skipped entirely: loading it without all its tombstones could revive deleted values.
 
 import { type FileHandle, open } from "node:fs/promises";
-import type { InvalidationRules } from "../core/store/invalidations.ts";
+import type { InvalidationRules } from "../core/store/invalidation-rules.ts";
 import type { Store } from "../core/store/store.ts";
 import { readNow } from "../io/clock.ts";
-import { type DamagedPiece, SlotLoader } from "./slot-loader.ts";
 import {
+  checkFormat,
   checkPreamble,
   DamagedSnapshot,
-  demand,
   END_BYTES,
   FRAME,
   FRAME_HEADER_BYTES,
@@ -25,7 +24,8 @@ import {
   type SlotPiece,
   type SnapshotEnd,
 } from "./snapshot-format.ts";
-import { parseHead, parseRules, type SnapshotHead } from "./snapshot-head.ts";
+import { parseHead, parseRules, type SnapshotHead } from "./snapshot-metadata.ts";
+import { type DamagedPiece, SlotLoader } from "./snapshot-slot-loader.ts";
 
 /** Bytes per file read. A larger frame is read in one larger chunk. */
 const CHUNK_BYTES = 1024 * 1024;
@@ -114,21 +114,21 @@ interface Opened {
 async function openFrames(handle: FileHandle): Promise<Opened> {
   const { size } = await handle.stat();
   const first = await readAt(handle, 0, PREAMBLE_BYTES);
-  demand(first.length === PREAMBLE_BYTES, size === 0 ? "is empty" : "is not a snapshot");
+  checkFormat(first.length === PREAMBLE_BYTES, size === 0 ? "is empty" : "is not a snapshot");
   checkPreamble(first);
   const last = await readAt(handle, Math.max(0, size - END_BYTES), END_BYTES);
-  demand(last.length === END_BYTES && (size & 3) === 0, "is truncated");
+  checkFormat(last.length === END_BYTES && (size & 3) === 0, "is truncated");
   const end = readEndFrame(last);
   const frames = new FrameReader(handle, PREAMBLE_BYTES);
   const head = await frames.next();
-  demand(head.header.kind === FRAME.head && head.isIntact);
+  checkFormat(head.header.kind === FRAME.head && head.isIntact);
   return { head: parseHead(readJson(head.payload)), frames, end, rules: await readRules(handle, end) };
 }
 
 function readEndFrame(bytes: Buffer): SnapshotEnd {
   try {
     const header = readFrameHeader(bytes, 0);
-    demand(header.kind === FRAME.end && isIntact(header, bytes, FRAME_HEADER_BYTES), "is truncated");
+    checkFormat(header.kind === FRAME.end && isIntact(header, bytes, FRAME_HEADER_BYTES), "is truncated");
     return readEnd(bytes.subarray(FRAME_HEADER_BYTES));
   } catch {
     throw new DamagedSnapshot("is truncated");
@@ -217,7 +217,7 @@ class FrameReader {
     let chunk = await this.#next;
     if (chunk?.position !== position || chunk.bytes.length < length)
       chunk = await this.#chunkAt(position, Math.max(length, CHUNK_BYTES), chunk?.bytes);
-    demand(chunk.bytes.length >= length, "is truncated");
+    checkFormat(chunk.bytes.length >= length, "is truncated");
     this.#chunk = chunk;
     this.#offset = 0;
     this.#next = undefined;
@@ -250,7 +250,7 @@ async function readRules(handle: FileHandle, end: SnapshotEnd): Promise<readonly
   const frames = new FrameReader(handle, end.rulesAt);
   for (let frame = await frames.next(); frame.header.kind !== FRAME.end; frame = await frames.next()) {
     if (frame.header.kind !== FRAME.rules) continue;
-    demand(frame.isIntact);
+    checkFormat(frame.isIntact);
     rules.push(parseRules(readJson(frame.payload)));
   }
   return rules;

@@ -8,8 +8,8 @@ import type { Store } from "../core/store/store.ts";
 import { monotonicMs } from "../io/clock.ts";
 import { nextTurn, sleep } from "../io/timers.ts";
 import { FRAME, FrameBuffer, preamble } from "./snapshot-format.ts";
-import type { SnapshotHead } from "./snapshot-head.ts";
-import { StoreWalk } from "./store-walk.ts";
+import type { SnapshotHead } from "./snapshot-metadata.ts";
+import { StoreEncoder } from "./store-encoder.ts";
 
 const BUFFER_BYTES = 1024 * 1024;
 /** Flush threshold, low enough that the next piece nearly always fits. */
@@ -26,7 +26,7 @@ const RULES_MAX = 1_000;
 
 export interface WriteOptions {
   /** Whether to sleep between slices: clients are being served and the snapshot is not urgent. */
-  givesWay(): boolean;
+  shouldThrottle(): boolean;
   /** Aborts the write, which leaves the file unusable. */
   readonly signal?: AbortSignal;
 }
@@ -40,10 +40,10 @@ export interface Written {
 export async function writeSnapshot(
   handle: FileHandle,
   { store, head }: { readonly store: Store; readonly head: SnapshotHead },
-  { givesWay, signal }: WriteOptions,
+  { shouldThrottle, signal }: WriteOptions,
 ): Promise<Written> {
   const frames = new FrameBuffer(BUFFER_BYTES);
-  const walk = new StoreWalk(store, frames);
+  const walk = new StoreEncoder(store, frames);
   const output = new Output(handle);
   const beganMs = monotonicMs();
   await output.write(preamble());
@@ -54,7 +54,7 @@ export async function writeSnapshot(
     while (!walk.isDone && frames.length < FLUSH_BYTES && monotonicMs() < untilMs) walk.step();
     if (frames.length >= FLUSH_BYTES) await output.write(frames.take());
     const isBehind = monotonicMs() - beganMs > walk.share * TARGET_DURATION_MS;
-    await (givesWay() ? sleep(isBehind ? SLEEP_MS_MIN : SLEEP_MS) : nextTurn());
+    await (shouldThrottle() ? sleep(isBehind ? SLEEP_MS_MIN : SLEEP_MS) : nextTurn());
   }
   const rulesAt = output.bytes + frames.length;
   for (const rules of store.invalidations.since(0, RULES_MAX)) frames.json(FRAME.rules, rules);

@@ -3,8 +3,8 @@
 
 import { uptime } from "node:os";
 import { performance } from "node:perf_hooks";
-import { SteadyClock } from "../base/steady-clock.ts";
-import type { Now } from "../core/machine.ts";
+import { SuspendAwareClock } from "../base/suspend-aware-clock.ts";
+import type { Now } from "../core/state-machine.ts";
 import { original, queueMicrotask } from "./timers.ts";
 
 const { now: readWall } = original("Date");
@@ -14,7 +14,7 @@ const { now: readMonotonic } = Object.getPrototypeOf(performance) as typeof perf
 /** Corrects for system suspend. Needed only on Linux, whose monotonic clock stops during suspend. */
 const steady =
   process.platform === "linux"
-    ? new SteadyClock(readMonotonic.call(performance), readWall(), readBootMs)
+    ? new SuspendAwareClock(readMonotonic.call(performance), readWall(), readBootMs)
     : undefined;
 
 /** Milliseconds since boot, including suspend; NaN if a sandbox denies access to the uptime. */
@@ -45,7 +45,7 @@ function resetSuspendCheck(): void {
 }
 
 /** A cheaper {@link monotonicMs}: checks for system sleep only once per synchronous run of code. */
-export function quickMs(): number {
+export function fastMonotonicMs(): number {
   if (!hasCheckedSuspend) {
     hasCheckedSuspend = true;
     monotonicMs();

@@ -10,20 +10,20 @@ import type { ErrorCode } from "../base/errors.ts";
 import type { Path } from "../core/messages/message.ts";
 import { encodeHandshake } from "../wire/handshake.ts";
 import { HANDSHAKE_BYTES_MAX, type LinkLimits, resolveLinkLimits } from "../wire/limits.ts";
-import { CERTIFICATE_FAULTS, FAULT_HEADER } from "./certificate-words.ts";
+import type { FindUser, SecretBytes, SecretList } from "./auth-proofs.ts";
+import { CERTIFICATE_FAULTS, FAULT_HEADER } from "./certificate-errors.ts";
 import { monotonicMs } from "./clock.ts";
 import { hasTooManyHeaders, targetOf } from "./http-request.ts";
-import { ignoreError } from "./ignored-error.ts";
+import { ignoreError } from "./ignore-socket-error.ts";
 import type { Link, LinkHandlers, LocalIdentity } from "./link.ts";
 import { AcceptorHandshake, type HandshakeStep } from "./link-handshake.ts";
-import { CLOSE_CODES, hardening, WebSocketLink } from "./link-socket.ts";
+import { CLOSE_CODES, WebSocketLink, webSocketLimits } from "./link-socket.ts";
 import { isCertifiedFor, nodeCertificateFault } from "./node-certificate.ts";
-import type { FindUser, SecretBytes, SecretRing } from "./proofs.ts";
+import { OutputBufferLimit } from "./output-buffer-limit.ts";
+import { PartialFrameLimit, POLL_INTERVAL_MS } from "./partial-frame-limit.ts";
+import { RoundRobinScheduler } from "./round-robin-scheduler.ts";
 import { clearInterval, clearTimeout, setInterval, setTimeout } from "./timers.ts";
-import { tlsBinding } from "./tls-binding.ts";
-import { TurnTaking } from "./turn-taking.ts";
-import { POLL_INTERVAL_MS, UnfinishedInput } from "./unfinished-input.ts";
-import { UnreadOutput } from "./unread-output.ts";
+import { tlsChannelBinding } from "./tls-channel-binding.ts";
 
 export interface Refusal {
   readonly path: string;
@@ -38,7 +38,7 @@ export interface AcceptorOptions {
    */
   readonly identity: () => LocalIdentity;
   /** Dialers must prove one of these secrets. A function is called at each handshake. */
-  readonly secret?: SecretBytes | SecretRing | (() => SecretRing) | undefined;
+  readonly secret?: SecretBytes | SecretList | (() => SecretList) | undefined;
   /** Looks up users, which have their own secrets. @default no users */
   readonly findUser?: FindUser | undefined;
   readonly limits?: LinkLimits | undefined;
@@ -69,20 +69,20 @@ export class LinkAcceptor {
   readonly #httpServers = new Map<Server | SecureServer, UpgradeListener>();
   readonly #handshakes = new Set<WebSocket>();
   readonly #links = new Set<WebSocketLink>();
-  readonly #unread: UnreadOutput;
-  readonly #unfinished: UnfinishedInput;
+  readonly #unread: OutputBufferLimit;
+  readonly #unfinished: PartialFrameLimit;
   #pollTimer: NodeJS.Timeout | undefined;
-  readonly #roundRobin = new TurnTaking(() => this.#unread.isFull());
+  readonly #roundRobin = new RoundRobinScheduler(() => this.#unread.isFull());
   #isClosed = false;
 
   constructor(options: AcceptorOptions) {
     this.#options = options;
     this.#limits = options.limits ?? resolveLinkLimits();
-    this.#unread = new UnreadOutput(this.#limits.unreadBytesMax, () => monotonicMs());
-    this.#unfinished = new UnfinishedInput(this.#limits.unfinishedBytesMax);
+    this.#unread = new OutputBufferLimit(this.#limits.unreadBytesMax, () => monotonicMs());
+    this.#unfinished = new PartialFrameLimit(this.#limits.unfinishedBytesMax);
     for (const path of PATHS.values()) {
       const options = {
-        ...hardening(this.#limits.frameBytesMax[path]),
+        ...webSocketLimits(this.#limits.frameBytesMax[path]),
         noServer: true,
         clientTracking: false,
       };
@@ -147,7 +147,7 @@ export class LinkAcceptor {
 
   #pollInput(): void {
     const clients = [...this.#links].filter(({ path }) => path === "client");
-    this.#unfinished.look(clients, monotonicMs());
+    this.#unfinished.poll(clients, monotonicMs());
   }
 
   #isFull(): boolean {
@@ -162,7 +162,7 @@ export class LinkAcceptor {
     const handshake = new AcceptorHandshake(identity(), path, {
       secret: typeof secret === "function" ? secret() : secret,
       findUser,
-      binding: tlsBinding(socket),
+      binding: tlsChannelBinding(socket),
     });
     const remoteAddress = addressOf(socket);
     let bytes = 0;

@@ -7,15 +7,15 @@ import WebSocket, { type ClientOptions } from "ws";
 import { parseAddress } from "../base/address.ts";
 import { CacheError, type ErrorCode } from "../base/errors.ts";
 import { HANDSHAKE_BYTES_MAX, type LinkLimits, resolveLinkLimits } from "../wire/limits.ts";
-import { certificateFaultOf, certificateObjection, FAULT_HEADER } from "./certificate-words.ts";
+import { allowManyListeners } from "./abort-signals.ts";
+import { certificateFaultOf, describeCertificateError, FAULT_HEADER } from "./certificate-errors.ts";
 import type { DialOptions, Link, TlsOptions } from "./link.ts";
 import { DialerHandshake, type HandshakeStep } from "./link-handshake.ts";
-import { hardening, WebSocketLink } from "./link-socket.ts";
+import { WebSocketLink, webSocketLimits } from "./link-socket.ts";
 import { pemText } from "./pem.ts";
-import { connectPlain } from "./plain-socket.ts";
-import { shareSignal } from "./shared-signal.ts";
+import { connectPlain } from "./tcp-connect.ts";
 import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
-import { tlsBinding } from "./tls-binding.ts";
+import { tlsChannelBinding } from "./tls-channel-binding.ts";
 
 /**
  * TCP connect timeout per IP address. The kernel would retransmit after one and three seconds; redialling is
@@ -63,7 +63,7 @@ class Dial {
     this.#handshake = new DialerHandshake(options.identity, options.path, options);
     const { address, ip, path, tls, timeoutMs, unref } = options;
     const webSocketOptions: ClientOptions & { readonly lookup: LookupFunction } = {
-      ...hardening(this.#limits.frameBytesMax[path]),
+      ...webSocketLimits(this.#limits.frameBytesMax[path]),
       followRedirects: false,
       lookup: ip === undefined ? lookUpSubset : fixedLookup(ip),
       // WebSocket masking protects naive proxies from browser scripts. No browser speaks this protocol, and a
@@ -89,13 +89,14 @@ class Dial {
   #listen(): void {
     const webSocket = this.#webSocket;
     const { signal } = this.#options;
-    if (signal !== undefined) shareSignal(signal).addEventListener("abort", this.#abort, { once: true });
+    if (signal !== undefined)
+      allowManyListeners(signal).addEventListener("abort", this.#abort, { once: true });
     webSocket.on("error", this.#onError);
     webSocket.on("close", this.#onClose);
     webSocket.on("message", this.#onMessage);
     webSocket.on("open", () => {
       this.#isConnected = true;
-      if (this.#socket !== undefined) this.#handshake.bind(tlsBinding(this.#socket));
+      if (this.#socket !== undefined) this.#handshake.bind(tlsChannelBinding(this.#socket));
       webSocket.send(this.#handshake.hello);
     });
     webSocket.on("unexpected-response", (_request, response) => {
@@ -236,7 +237,7 @@ function classify(error: Error): { readonly code: ErrorCode; readonly problem: s
       problem: `the peer sent an invalid WebSocket frame during the handshake (${system})`,
     };
   }
-  const certificateProblem = certificateObjection(system);
+  const certificateProblem = describeCertificateError(system);
   if (certificateProblem !== undefined)
     return { code: "ERR_UNAUTHORIZED", problem: `${certificateProblem} (${system})` };
   if (system === "" && /Sec-WebSocket|Upgrade header|subprotocol/i.test(error.message)) {

@@ -4,8 +4,8 @@
 // Invariants:
 // 1. An acceptor with a secret reveals only its nonce until it has verified the dialer's proof.
 // 2. A dialer with a secret accepts only a peer that proves the secret; a dialer without one sends no proof.
-// 3. All failed proofs take the same path, including those of unknown users (`proofs.ts`): compute, compare
-//    in constant time, refuse with the same message.
+// 3. All failed proofs take the same path, including those of unknown users (`auth-proofs.ts`): compute,
+//    compare in constant time, refuse with the same message.
 // 4. Only holders of the cluster's secret are nodes; a user is a client, whatever role it claims.
 
 import { randomBytes } from "node:crypto";
@@ -32,7 +32,6 @@ import {
   type Transcript,
   type Welcome,
 } from "../wire/handshake.ts";
-import type { Access, LocalIdentity, RemoteIdentity } from "./link.ts";
 import {
   type FindUser,
   fingerprint,
@@ -42,13 +41,14 @@ import {
   proveSecrets,
   proveUser,
   type SecretBytes,
-  type SecretRing,
-  secretRing,
+  type SecretList,
+  secretList,
   secretsProved,
   type User,
   type UserKey,
   userKeyProved,
-} from "./proofs.ts";
+} from "./auth-proofs.ts";
+import type { Access, LocalIdentity, RemoteIdentity } from "./link.ts";
 
 /** The action that one side of the handshake takes after receiving a frame. */
 export type HandshakeStep =
@@ -66,7 +66,7 @@ export type HandshakeStep =
 /** The dialer's credentials. */
 export interface DialerProof {
   /** The secret, or several of which the peer may know any, the active one first. */
-  readonly secret?: SecretBytes | SecretRing | undefined;
+  readonly secret?: SecretBytes | SecretList | undefined;
   /** The user that owns the secret; "" for the cluster's secret. */
   readonly user?: string | undefined;
 }
@@ -74,7 +74,7 @@ export interface DialerProof {
 /** The credentials that an acceptor accepts. */
 export interface AcceptorProof {
   /** The cluster's secrets. All are accepted; the reply uses the first one that the dialer knows. */
-  readonly secret?: SecretBytes | SecretRing | undefined;
+  readonly secret?: SecretBytes | SecretList | undefined;
   /** @default no users */
   readonly findUser?: FindUser | undefined;
   /** The TLS channel binding; see {@link Transcript.binding}. */
@@ -95,7 +95,7 @@ export class DialerHandshake {
   readonly hello: Uint8Array;
   readonly #mine: Introduction;
   readonly #path: Path;
-  readonly #secrets: SecretRing;
+  readonly #secrets: SecretList;
   readonly #user: string;
   #binding: Uint8Array = NOTHING;
   #challenge: Uint8Array | undefined;
@@ -103,7 +103,7 @@ export class DialerHandshake {
   constructor(identity: LocalIdentity, path: Path, proof: DialerProof = {}) {
     this.#mine = introduction(identity);
     this.#path = path;
-    this.#secrets = secretRing(proof.secret);
+    this.#secrets = secretList(proof.secret);
     this.#user = proof.user ?? "";
     this.hello = encodeHandshake({
       type: "hello",
@@ -182,7 +182,7 @@ export class DialerHandshake {
 
 /** What a valid proof established: cluster secrets, or a user's key. */
 type Proved =
-  | { readonly kind: "secrets"; readonly secrets: SecretRing }
+  | { readonly kind: "secrets"; readonly secrets: SecretList }
   | { readonly kind: "user"; readonly user: User; readonly key: UserKey };
 
 function provedBy(proved: Proved | undefined): readonly string[] {
@@ -195,7 +195,7 @@ export class AcceptorHandshake {
   readonly #mine: Introduction;
   readonly #traits: readonly string[];
   readonly #path: Path;
-  readonly #secrets: SecretRing;
+  readonly #secrets: SecretList;
   readonly #findUser: FindUser;
   readonly #binding: Uint8Array;
   #hello: { readonly message: Hello; readonly frame: Uint8Array } | undefined;
@@ -205,7 +205,7 @@ export class AcceptorHandshake {
     this.#mine = introduction(identity);
     this.#traits = traitsOf(identity);
     this.#path = path;
-    this.#secrets = secretRing(proof.secret);
+    this.#secrets = secretList(proof.secret);
     this.#findUser = proof.findUser ?? (() => undefined);
     this.#binding = proof.binding ?? NOTHING;
   }

@@ -17,22 +17,22 @@
 // - Backpressure: a node stops reading a client's requests while over 1 MiB of replies is buffered, and
 //   delivers large batches in portions. A client that asks for a lot is served as fast as it reads, instead
 //   of being disconnected.
-// - Connections with large replies are scheduled round-robin (`turn-taking.ts`), and share one limit on
-//   buffered output (`unread-output.ts`).
+// - Connections with large replies are scheduled round-robin (`round-robin-scheduler.ts`), and share one
+//   limit on buffered output (`output-buffer-limit.ts`).
 
 import type { Socket } from "node:net";
 import type WebSocket from "ws";
 import type { Message, Path } from "../core/messages/message.ts";
 import { decodeFrame, encodeFrame, releaseFrame } from "../wire/codec.ts";
-import type { FrameCost } from "../wire/fields.ts";
+import type { FrameCost } from "../wire/field-codecs.ts";
 import { FRAME_ITEMS_MAX, type LinkLimits } from "../wire/limits.ts";
 import { costOf } from "../wire/schema.ts";
 import type { Link, LinkHandlers, RemoteIdentity } from "./link.ts";
-import { SHORT_FRAME_BYTES_MAX, shortFrame } from "./short-frame.ts";
+import type { OutputBufferLimit } from "./output-buffer-limit.ts";
+import type { Writer } from "./partial-frame-limit.ts";
+import type { RoundRobinScheduler } from "./round-robin-scheduler.ts";
+import { SHORT_FRAME_BYTES_MAX, shortFrame } from "./small-websocket-frame.ts";
 import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
-import type { TurnTaking } from "./turn-taking.ts";
-import type { Writer } from "./unfinished-input.ts";
-import type { UnreadOutput } from "./unread-output.ts";
 
 /** Close codes of RFC 6455, section 7.4.1. */
 export const CLOSE_CODES = { normal: 1000, protocolError: 1002, notBinary: 1003, policy: 1008 } as const;
@@ -76,7 +76,7 @@ const CHECK_BYTES = 16 * 1024;
  * The ws options of both ends: no compression (decompression bombs), and frames of at most `maxPayload` bytes
  * in few fragments. The types of ws lack `maxFragments`, `maxBufferedChunks` and `closeTimeout`.
  */
-export function hardening(maxPayload: number) {
+export function webSocketLimits(maxPayload: number) {
   return {
     perMessageDeflate: false,
     maxPayload,
@@ -96,7 +96,7 @@ export interface LinkParts {
   readonly remote: RemoteIdentity;
   readonly limits: LinkLimits;
   /** Backpressure state shared by all client links of a node; `undefined` on any other link. */
-  readonly sharing: { readonly turns: TurnTaking; readonly unread: UnreadOutput } | undefined;
+  readonly sharing: { readonly turns: RoundRobinScheduler; readonly unread: OutputBufferLimit } | undefined;
   /** Whether this side has opened the connection. */
   readonly isDialler: boolean;
   /** The owner's set of open links. This link is in it from start to close. */
@@ -305,7 +305,7 @@ export class WebSocketLink implements Link, Writer {
     const { sharing, webSocket } = this.#parts;
     if (sharing === undefined) return;
     const bytes = this.#state === "open" ? webSocket.bufferedAmount : 0;
-    sharing.unread.waits(this, bytes > UNREAD_BYTES_MIN ? bytes : 0);
+    sharing.unread.setBuffered(this, bytes > UNREAD_BYTES_MIN ? bytes : 0);
   }
 
   /** The OS has accepted a frame, so there may be room for more replies. */

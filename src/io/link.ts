@@ -3,10 +3,10 @@
 // opens links, `link-acceptor.ts` accepts them, `link-handshake.ts` authenticates both sides, and
 // `link-socket.ts` is the established link.
 
-import type { Grants } from "../base/grants.ts";
+import type { Grants } from "../base/acl-grants.ts";
 import type { Message, Path } from "../core/messages/message.ts";
 import type { LinkLimits } from "../wire/limits.ts";
-import type { SecretBytes, SecretRing } from "./proofs.ts";
+import type { SecretBytes, SecretList } from "./auth-proofs.ts";
 
 /** The identity that this process presents in the handshake, which adds protocol range and capabilities. */
 export interface LocalIdentity {
@@ -123,7 +123,7 @@ export interface DialOptions {
   readonly path: Path;
   readonly identity: LocalIdentity;
   /** The secret, or several of which the peer may know any, the active one first. */
-  readonly secret?: SecretBytes | SecretRing | undefined;
+  readonly secret?: SecretBytes | SecretList | undefined;
   /** The user that owns the secret. @default "", which means the cluster's secret */
   readonly user?: string | undefined;
   /** Certificates for dialling with TLS (`wss:`). @default no TLS */

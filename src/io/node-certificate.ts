@@ -11,7 +11,7 @@ import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";
 import { checkServerIdentity, type DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { parseAddress } from "../base/address.ts";
-import type { CertificateFault } from "./certificate-words.ts";
+import type { CertificateFault } from "./certificate-errors.ts";
 import { wallMs } from "./clock.ts";
 
 /** OID of the `serverAuth` extended key usage (RFC 5280). A certificate that lists no usage allows all. */

@@ -1,6 +1,6 @@
 // Decodes hand-edited text files: UTF-8 or UTF-16, with or without a byte order mark, with Windows, Unix or
 // old Mac line endings. Windows editors and shells write all of these without declaring which. This reads
-// whole files; cli/import-export/text-lines.ts reads streams by the same rules.
+// whole files; cli/import-export/line-splitter.ts reads streams by the same rules.
 
 import { readFileSync } from "node:fs";
 

@@ -5,7 +5,7 @@
 // loop. One is not enough when the stall is noticed during a poll phase: that phase may have asked the kernel
 // before the stall ended.
 
-import { TurnWatch } from "../base/turn-watch.ts";
+import { EventLoopLag } from "../base/event-loop-lag.ts";
 import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
 
 /** The longest delay that Node's timers support. */
@@ -23,7 +23,7 @@ export interface TickSchedulerPorts {
 /** Arms one timer for a machine's deadline, and defers ticks after a stall. */
 export class TickScheduler {
   readonly #ports: TickSchedulerPorts;
-  readonly #turns = new TurnWatch();
+  readonly #turns = new EventLoopLag();
   #timer: NodeJS.Timeout | undefined;
   /** The deadline that the timer is set for; `Infinity` when no timer is set. */
   #armedForMs = Number.POSITIVE_INFINITY;

@@ -17,10 +17,10 @@ import { monotonicMs } from "../io/clock.ts";
 import { identifyProcess, type ProcessState, processState, signalProcess } from "../io/os-process.ts";
 import { readText } from "../io/text-file.ts";
 import { secretLines } from "../server/security/secret.ts";
+import { sendCommand } from "./admin-command.ts";
 import { choosePorts, nextPort, portsFrom, portsOf } from "./cluster-ports.ts";
 import { isPortFree } from "./free-port.ts";
-import { sendCommand } from "./node-command.ts";
-import { askNode, fetchNodeStatus, type NodeHttpOptions } from "./node-http.ts";
+import { fetchNodeStatus, httpGet, type NodeHttpOptions } from "./node-http.ts";
 import { commandFile } from "./node-process.ts";
 import {
   addressOf,
@@ -28,7 +28,7 @@ import {
   LocalClusterError,
   livingNodes,
   type NodeEntry,
-  type NodePlace,
+  type NodeHost,
   STATE_DIRECTORY,
   StateDirectory,
 } from "./state-directory.ts";
@@ -47,7 +47,7 @@ export interface LocalClusterOptions {
    * One host (such as a network namespace) per node. Overrides `nodes`, and every node uses `basePort` unless
    * that is 0. @default all nodes on 127.0.0.1
    */
-  readonly places?: readonly NodePlace[];
+  readonly places?: readonly NodeHost[];
   /** Further flags for every node, such as `["--memory", "64mb"]`. */
   readonly nodeArguments?: readonly string[];
   readonly secretFile?: string | undefined;
@@ -160,7 +160,7 @@ export class LocalCluster {
   /** Opens the cluster in a state directory. @throws {LocalClusterError} if no cluster is running there */
   static open(stateDirectory = STATE_DIRECTORY): LocalCluster {
     const directory = new StateDirectory(resolve(stateDirectory));
-    const state = directory.demand();
+    const state = directory.readOrThrow();
     if (livingNodes(state).length === 0) {
       const flag = stateDirectory === STATE_DIRECTORY ? "" : ` --state ${stateDirectory}`;
       throw new LocalClusterError(
@@ -285,7 +285,7 @@ export class LocalCluster {
   }
 
   /** Starts a new node, on 127.0.0.1 unless `place` is given, and waits until it is ready. */
-  async add(options: JoinOptions & { readonly place?: NodePlace } = {}): Promise<LocalNode> {
+  async add(options: JoinOptions & { readonly place?: NodeHost } = {}): Promise<LocalNode> {
     const entry = await this.#reserve(options.place);
     try {
       this.#spawn(entry);
@@ -405,7 +405,7 @@ export class LocalCluster {
 
   /** Returns this cluster's state. @throws {LocalClusterError} if the cluster was stopped or replaced */
   #readOrThrow(): ClusterState {
-    return this.#checked(this.#directory.demand());
+    return this.#checked(this.#directory.readOrThrow());
   }
 
   /** Updates `cluster.json`. @throws {LocalClusterError} if the cluster was stopped or replaced */
@@ -421,7 +421,7 @@ export class LocalCluster {
   }
 
   /** Reserves a name and ports for a new node. Retries if another command took them in the meantime. */
-  async #reserve(place: NodePlace | undefined): Promise<NodeEntry> {
+  async #reserve(place: NodeHost | undefined): Promise<NodeEntry> {
     for (;;) {
       const state = this.#readOrThrow();
       const taken = state.nodes.flatMap(portsOf);
@@ -498,7 +498,7 @@ export class LocalCluster {
 
   /** Returns the node's reason for not being ready, or "". @throws {LocalClusterError} if it has exited */
   async #notReadyReason(name: string, address: string): Promise<string> {
-    const answer = await askNode(address, "/readyz").catch(() => undefined);
+    const answer = await httpGet(address, "/readyz").catch(() => undefined);
     if (answer?.status === 200) return "";
     if (this.#stateOf(name) !== "gone") return answer?.body.trim() ?? "no answer";
     throw new LocalClusterError(
@@ -509,7 +509,7 @@ export class LocalCluster {
   /** Returns a line for each running node that does not report SAFE. */
   async #unsafeNodes(): Promise<string[]> {
     const running = this.runningNodes();
-    const answers = await Promise.allSettled(running.map((node) => askNode(node.address, "/safez")));
+    const answers = await Promise.allSettled(running.map((node) => httpGet(node.address, "/safez")));
     return answers.flatMap((answer, index) => {
       const name = running[index]!.name;
       if (answer.status === "rejected") return [`${name} does not answer`];

@@ -25,7 +25,7 @@ export interface NodeAnswer {
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Sends `GET path` to the node at `address` (`host:port`). @throws {Error} on timeout or connection error */
-export async function askNode(
+export async function httpGet(
   address: string,
   path: string,
   options: NodeHttpOptions = {},
@@ -57,7 +57,7 @@ export async function askNode(
 
 /** Fetches the node's `/status`. @throws {Error} if the request fails or the response is not JSON */
 export async function fetchNodeStatus(address: string, options: NodeHttpOptions = {}): Promise<NodeStatus> {
-  const { status, body } = await askNode(address, "/status", options);
+  const { status, body } = await httpGet(address, "/status", options);
   if (status === 403)
     throw new Error(`${address}: this user may not read the status (it needs the admin permission)`);
   if (status === 401) {

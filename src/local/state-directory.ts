@@ -11,7 +11,7 @@ import { readText } from "../io/text-file.ts";
 export const STATE_DIRECTORY = ".ringhold";
 
 /** The host of a node that does not listen on 127.0.0.1, such as a network namespace. */
-export interface NodePlace {
+export interface NodeHost {
   /** The IP address or host name that the node listens on, without a port. */
   readonly host: string;
   /** A command prefix for starting the node. It must exec the node, keeping the process id. @default none */
@@ -25,7 +25,7 @@ export interface NodeEntry {
   readonly name: string;
   readonly port: number;
   /** `undefined` if the node listens on 127.0.0.1. */
-  readonly place?: NodePlace | undefined;
+  readonly place?: NodeHost | undefined;
   /** `undefined` when the node has no Redis server. */
   readonly redisPort?: number | undefined;
   /** Path of the built `ringhold` script that runs the node. @default this package's own */
@@ -107,13 +107,13 @@ export class StateDirectory {
 
   /** Applies `change` to `cluster.json`. @throws {LocalClusterError} if the file is missing */
   update(change: (state: ClusterState) => ClusterState): ClusterState {
-    const state = change(this.demand());
+    const state = change(this.readOrThrow());
     this.write(state);
     return state;
   }
 
   /** Reads `cluster.json`. @throws {LocalClusterError} if the file is missing */
-  demand(): ClusterState {
+  readOrThrow(): ClusterState {
     const state = this.read();
     if (state === undefined) {
       throw new LocalClusterError(

@@ -5,13 +5,13 @@ import type { Failure, GetReply } from "../core/messages/replies.ts";
 import type { Want } from "../core/messages/requests.ts";
 import type { Change } from "../core/messages/values.ts";
 import { setImmediate } from "../io/timers.ts";
+import { ReadWindow } from "./concurrency-window.ts";
 import type { Answer, Keyspace, Waiter } from "./keyspace.ts";
 import { type CommandSpec, isWrite, keyIndexes } from "./protocol/command-table.ts";
 import { CommandError, errorOf, replyToError } from "./protocol/errors.ts";
 import { requireInt64 } from "./protocol/numbers.ts";
 import { ErrorReply, type Reply } from "./protocol/reply.ts";
 import type { Request } from "./protocol/request.ts";
-import { ReadWindow } from "./read-window.ts";
 
 export interface CallListener {
   /** Called once, when the call has its reply. */

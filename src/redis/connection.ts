@@ -12,20 +12,20 @@
 //    client that does not read close the connection.
 
 import type { Socket } from "node:net";
-import { ignoreError } from "../io/ignored-error.ts";
+import { ignoreError } from "../io/ignore-socket-error.ts";
 import { type Access, OPEN_ACCESS } from "../io/link.ts";
-import { checkAccess } from "./access.ts";
+import { checkAccess } from "./authorization.ts";
 import { Call, type CallListener } from "./call.ts";
 import { runHandler } from "./commands/transactions.ts";
+import { ReadWindow } from "./concurrency-window.ts";
 import type { Context, Handler, Services } from "./context.ts";
-import { endSocket } from "./end-socket.ts";
+import { endSocket } from "./graceful-close.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { type CommandSpec, fitsArity, isOnData } from "./protocol/command-table.ts";
 import { inNoDatabase, NO_SUCH_DATABASE, unknownCommand, wrongArity } from "./protocol/errors.ts";
 import { ErrorReply, type Protocol, QUEUED, type Reply, ReplyWriter } from "./protocol/reply.ts";
 import { Request } from "./protocol/request.ts";
 import { OVERSIZED, RequestError, type RequestLimits, RequestParser } from "./protocol/request-parser.ts";
-import { ReadWindow } from "./read-window.ts";
 import { isSubscriber, type Queued, type Session, type Tracking } from "./session.ts";
 
 /** Concurrent requests per connection, if replies are small. Further requests wait. */

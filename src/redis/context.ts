@@ -5,15 +5,15 @@ import type { Access } from "../io/link.ts";
 import type { Tracker } from "./caching/tracking.ts";
 import type { Call } from "./call.ts";
 import type { ClusterMap } from "./cluster-map.ts";
-import type { EditQueue } from "./commands/edit.ts";
+import type { EditQueue } from "./commands/read-modify-write.ts";
+import type { KeyScan } from "./key-scan.ts";
 import type { CoreKeyspace } from "./keyspace.ts";
-import type { PubSubQueries } from "./listeners.ts";
 import type { Reply } from "./protocol/reply.ts";
 import type { PubSub } from "./pub-sub.ts";
+import type { PubSubQueries } from "./pub-sub-queries.ts";
 import type { ScriptCache } from "./scripts/script-cache.ts";
 import type { ScriptRunner } from "./scripts/script-runner.ts";
 import type { Session } from "./session.ts";
-import type { SlotSweep } from "./slot-sweep.ts";
 
 /** Returns the counters that INFO reports, all zero. */
 export function newCounters() {
@@ -29,7 +29,7 @@ export interface Services {
   readonly scripts: ScriptRunner;
   readonly scriptCache: ScriptCache;
   readonly tracker: Tracker;
-  readonly sweep: SlotSweep;
+  readonly sweep: KeyScan;
   readonly map: ClusterMap;
   readonly counters: ReturnType<typeof newCounters>;
   /** Whether the server presents itself as a Redis Cluster. */

@@ -12,17 +12,17 @@
 import { IdTable } from "../base/id-table.ts";
 import type { MemberId, Slot } from "../base/ids.ts";
 import type { ClusterView } from "../core/cluster/cluster-view.ts";
-import type { Input } from "../core/machine.ts";
+import { bareValue, freshUntil } from "../core/entry-metadata.ts";
 import type { ClientReply, Failure, GetReply } from "../core/messages/replies.ts";
 import type { ClientRequest, Want } from "../core/messages/requests.ts";
 import type { Change, Entry, ReadMode, WriteMode } from "../core/messages/values.ts";
-import { bareValue, freshUntil } from "../core/metadata.ts";
 import { NOT_ALONE } from "../core/read/reads.ts";
+import type { Input } from "../core/state-machine.ts";
 import { clearTimeout, setTimeout } from "../io/timers.ts";
+import { REDIS_CLIENT_HANDLE } from "./client-handle.ts";
 import type { RequestMetrics } from "./node-ports.ts";
 import { localFailure } from "./protocol/errors.ts";
 import { NO_BYTES, NOT_FOUND } from "./protocol/values.ts";
-import { REDIS_HANDLE } from "./server-handle.ts";
 
 /** The core's reply to a keyspace operation: a result or a failure. */
 export type Answer = Exclude<ClientReply, { kind: "pong" | "topology" | "topologyNews" | "overloaded" }>;
@@ -234,9 +234,9 @@ export class CoreKeyspace implements Keyspace {
     for (const operation of asked) {
       const { to } = operation;
       if (to === undefined) requests.push(requestOf(operation));
-      else feed({ kind: "client", client: REDIS_HANDLE, request: requestOf(operation), to });
+      else feed({ kind: "client", client: REDIS_CLIENT_HANDLE, request: requestOf(operation), to });
     }
-    if (requests.length > 0) feed({ kind: "clientBatch", client: REDIS_HANDLE, requests });
+    if (requests.length > 0) feed({ kind: "clientBatch", client: REDIS_CLIENT_HANDLE, requests });
   }
 
   #drain(): void {

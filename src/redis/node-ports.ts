@@ -16,8 +16,8 @@ export interface Credentials {
 /** Limits the node's connections. `proved` and `failed` report the result of a client's authentication. */
 export interface ConnectionGate {
   attach(server: Server, isOpen: boolean): void;
-  proved(remoteAddress: string): void;
-  failed(remoteAddress: string): void;
+  markAuthenticated(remoteAddress: string): void;
+  recordAuthFailure(remoteAddress: string): void;
 }
 
 export interface RequestMetrics {

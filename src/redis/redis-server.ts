@@ -19,41 +19,41 @@ import { type Address, formatAddress } from "../base/address.ts";
 import type { Hashes } from "../base/hash.ts";
 import type { MemberId } from "../base/ids.ts";
 import { type ClusterView, majorityOf } from "../core/cluster/cluster-view.ts";
-import type { Input } from "../core/machine.ts";
 import type { RedisServerMessage } from "../core/messages/redis-server.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
 import type { ReadMode, WriteMode } from "../core/messages/values.ts";
+import type { Input } from "../core/state-machine.ts";
 import type { NodeStatus } from "../core/status.ts";
-import { ignoreError } from "../io/ignored-error.ts";
+import { ignoreError } from "../io/ignore-socket-error.ts";
 import type { Access } from "../io/link.ts";
 import { clearTimeout, setImmediate, setTimeout } from "../io/timers.ts";
-import { SlotWatch } from "./caching/slot-watch.ts";
+import { SlotWatch } from "./caching/slot-subscriptions.ts";
 import { Tracker } from "./caching/tracking.ts";
 import { ClusterMap } from "./cluster-map.ts";
-import { BIT_COMMANDS } from "./commands/bits.ts";
+import { BIT_COMMANDS } from "./commands/bit-commands.ts";
 import { CLUSTER_COMMANDS } from "./commands/cluster-commands.ts";
 import { CONNECTION_COMMANDS } from "./commands/connection-commands.ts";
-import { EditQueue } from "./commands/edit.ts";
 import { INTROSPECTION } from "./commands/introspection.ts";
 import { KEY_COMMANDS } from "./commands/keys.ts";
-import { LISTING_COMMANDS } from "./commands/listing.ts";
 import { PUB_SUB_COMMANDS } from "./commands/pub-sub-commands.ts";
+import { EditQueue } from "./commands/read-modify-write.ts";
+import { LISTING_COMMANDS } from "./commands/scan-commands.ts";
 import { SCRIPT_COMMANDS } from "./commands/scripts.ts";
 import { SERVER_COMMANDS } from "./commands/server-commands.ts";
 import { STRING_COMMANDS } from "./commands/strings.ts";
 import { ATOMIC_COMMANDS, inTransaction, transactionCommands } from "./commands/transactions.ts";
 import { type Command, Connection, type ConnectionPorts } from "./connection.ts";
 import { type Handler, newCounters, type Services } from "./context.ts";
-import { endSocket } from "./end-socket.ts";
+import { endSocket } from "./graceful-close.ts";
+import { KeyScan } from "./key-scan.ts";
 import { CoreKeyspace, type CoreKeyspacePorts } from "./keyspace.ts";
-import { PubSubQueries } from "./listeners.ts";
 import type { ConnectionGate, Credentials, Logger, RequestMetrics } from "./node-ports.ts";
 import { COMMANDS, type CommandSpec } from "./protocol/command-table.ts";
 import { hashOfName, type Request } from "./protocol/request.ts";
 import { PubSub } from "./pub-sub.ts";
+import { PubSubQueries } from "./pub-sub-queries.ts";
 import { ScriptCache } from "./scripts/script-cache.ts";
 import { ScriptRunner } from "./scripts/script-runner.ts";
-import { SlotSweep } from "./slot-sweep.ts";
 
 /**
  * Arguments per request, a quarter of Redis' limit. Parsing a request and writing its reply each block the
@@ -229,7 +229,7 @@ export class RedisServerHandle {
   }
 
   /** Handles a message from another node's Redis server, or from a member's store. */
-  heard(member: MemberId, message: Exclude<RedisServerMessage, { kind: "watch" }>): void {
+  handleMessage(member: MemberId, message: Exclude<RedisServerMessage, { kind: "watch" }>): void {
     if (message.kind === "doorAddress") this.#map.setRedisServer(member, message.address);
     else if (message.kind === "listeners" || message.kind === "listening")
       this.#listeners.heard(member, message);
@@ -278,7 +278,7 @@ export class RedisServerHandle {
     const connection = new Connection(++this.#lastId, socket, this.#connectionPorts);
     this.#connections.set(connection.id, connection);
     if (!this.#options.credentials.isSecured) {
-      this.#options.gate.proved(connection.address);
+      this.#options.gate.markAuthenticated(connection.address);
       return;
     }
     const timer = setTimeout(() => {
@@ -360,13 +360,13 @@ export class RedisServerHandle {
       scripts: this.#scripts,
       scriptCache: new ScriptCache(),
       tracker: this.#tracker,
-      sweep: new SlotSweep(this.#keyspace, hashes, isCluster ? () => this.#map.ownSlots() : undefined),
+      sweep: new KeyScan(this.#keyspace, hashes, isCluster ? () => this.#map.ownSlots() : undefined),
       map: this.#map,
       counters: this.#counters,
       isSecured: credentials.isSecured,
       accessOf: (name, secret) => credentials.accessOf(name, secret),
-      onAuthFailed: ({ address }) => gate.failed(address),
-      onAuthenticated: ({ address }) => gate.proved(address),
+      onAuthFailed: ({ address }) => gate.recordAuthFailure(address),
+      onAuthenticated: ({ address }) => gate.markAuthenticated(address),
       onDenied: (session, reason) => onDenied(session.access?.user ?? "", session.address, reason),
       port: this.#address.port,
       guaranteedReplicas: () => this.#guaranteedReplicas(),

@@ -4,9 +4,9 @@ import { randomBytes } from "node:crypto";
 import type { Hashes } from "../base/hash.ts";
 import { Prng } from "../base/prng.ts";
 import type { ClusterView } from "../core/cluster/cluster-view.ts";
-import type { Effect, Input, Machine, Now } from "../core/machine.ts";
 import { NodeCore } from "../core/node-core.ts";
 import { type NodeCoreOptions, resolveNodeCoreOptions } from "../core/options.ts";
+import type { Effect, Input, Machine, Now } from "../core/state-machine.ts";
 import type { NodeStatus } from "../core/status.ts";
 import { ChangeLog } from "../core/store/change-log.ts";
 import { SegmentStore } from "../core/store/segment-store.ts";
@@ -14,7 +14,7 @@ import { type Store, type StoreWatch, watchBoth } from "../core/store/store.ts";
 import { readNow } from "../io/clock.ts";
 import type { NodeLogger } from "./observability/logger.ts";
 import type { ResolvedNodeOptions } from "./options.ts";
-import { entryMemory } from "./resources/entry-memory.ts";
+import { entryAllocator } from "./resources/entry-allocator.ts";
 import type { Snapshots } from "./snapshots.ts";
 
 /** The core (the node's I/O-free state machine) as the server uses it: {@link NodeCore}, or a test double. */
@@ -75,7 +75,7 @@ export function realCore(
   onStore: (store: Store) => void,
 ): CreateCore {
   return (options, now) => {
-    const memory = entryMemory(logger, () => readNow().monoMs);
+    const memory = entryAllocator(logger, () => readNow().monoMs);
     const prng = new Prng(randomBytes(4).readUInt32LE());
     const changes = new ChangeLog(hashes, prng.uint32() >>> 1);
     const both = watchBoth(watch, changes);

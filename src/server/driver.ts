@@ -1,7 +1,7 @@
 // Runs a node's core (its I/O-free state machine) in real time: reads the clocks, feeds one input at a time,
 // executes the resulting effects, and keeps one timer for the core's deadline.
 //
-// Order after a stall (machine.ts, rule 4; stall-watch.ts detects stalls):
+// Order after a stall (state-machine.ts, rule 4; stall-detector.ts detects stalls):
 // 1. The `stall` input goes first, before the frame or late heartbeat that revealed it. The core thus knows
 //    that it may have missed writes before it answers any request that waited in a socket, and does not
 //    answer from stale state.
@@ -19,11 +19,11 @@
 import { assertNever } from "../base/assert.ts";
 import type { MemberId } from "../base/ids.ts";
 import type { NodeEvent } from "../core/events.ts";
-import type { ClientHandle, Effect, Input, Machine, Now } from "../core/machine.ts";
 import type { ClientReply } from "../core/messages/replies.ts";
+import type { ClientHandle, Effect, Input, Machine, Now } from "../core/state-machine.ts";
 import { TickScheduler } from "../io/tick-scheduler.ts";
 import { clearInterval, setInterval } from "../io/timers.ts";
-import { BEAT_MS, StallWatch } from "./resources/stall-watch.ts";
+import { HEARTBEAT_MS, StallDetector } from "./resources/stall-detector.ts";
 
 /** A message to a member, or to the node at an address if `to` is "". */
 export type SendEffect = Extract<Effect, { kind: "send" }>;
@@ -44,7 +44,7 @@ export interface DriverPorts {
   publish(effect: PublishEffect): void;
   onEvent(event: NodeEvent): void;
   onReleased(): void;
-  /** Called every {@link BEAT_MS}, with the event loop lag. */
+  /** Called every {@link HEARTBEAT_MS}, with the event loop lag. */
   onBeat(lateMs: number): void;
   /** Called when the core throws, which is a bug. The core is never stepped again. */
   onFatal(error: unknown, inputKind: Input["kind"]): void;
@@ -57,7 +57,7 @@ const PENDING_MAX = 10_000;
 export class Driver {
   readonly #core: Machine<Input, Effect>;
   readonly #ports: DriverPorts;
-  readonly #watch: StallWatch;
+  readonly #watch: StallDetector;
   readonly #scheduler: TickScheduler;
   readonly #pending: Input[] = [];
   #isStepping = false;
@@ -67,7 +67,7 @@ export class Driver {
   constructor(core: Machine<Input, Effect>, ports: DriverPorts) {
     this.#core = core;
     this.#ports = ports;
-    this.#watch = new StallWatch(ports.now().monoMs);
+    this.#watch = new StallDetector(ports.now().monoMs);
     this.#scheduler = new TickScheduler({
       nowMs: () => ports.now().monoMs,
       deadline: () => core.deadline(),
@@ -76,7 +76,7 @@ export class Driver {
   }
 
   start(): void {
-    this.#heartbeat = setInterval(() => this.#onBeat(), BEAT_MS);
+    this.#heartbeat = setInterval(() => this.#onBeat(), HEARTBEAT_MS);
     this.#scheduler.arm(this.#ports.now().monoMs);
   }
 

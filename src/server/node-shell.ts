@@ -9,29 +9,29 @@ import type { NodeStatus } from "../core/status.ts";
 import type { Store } from "../core/store/store.ts";
 import { monotonicMs, readNow } from "../io/clock.ts";
 import { sleep } from "../io/timers.ts";
+import { REDIS_CLIENT_HANDLE } from "../redis/client-handle.ts";
 import type { RedisServerHandle } from "../redis/redis-server.ts";
-import { REDIS_HANDLE } from "../redis/server-handle.ts";
 import { type CoreSetup, type CreateCore, coreOptions, type NodeMachine, realCore } from "./core-factory.ts";
 import { createDashboardApi, type DashboardApi } from "./dashboard/dashboard-api.ts";
 import type { PageSources } from "./dashboard/routes.ts";
 import { Driver } from "./driver.ts";
 import { ClientLinks } from "./links/client-links.ts";
 import { ClientRouter } from "./links/client-router.ts";
-import type { ConnectionGate } from "./links/connection-gate.ts";
+import type { ConnectionGate } from "./links/connection-limiter.ts";
 import { nodeStopping } from "./links/failures.ts";
 import { LinkEndpoint, type LinkEndpointSetup } from "./links/link-endpoint.ts";
 import { PeerLinks } from "./links/peer-links.ts";
 import { PeerRouter } from "./links/peer-router.ts";
 import { liveMembers, SeedDiscovery } from "./links/seed-discovery.ts";
-import { EventFold } from "./observability/events.ts";
+import { EventRecorder } from "./observability/events.ts";
 import type { NodeLogger } from "./observability/logger.ts";
 import { metricsPage } from "./observability/metrics.ts";
 import type { MetricsOptions } from "./observability/prometheus.ts";
 import { RequestMetrics } from "./observability/request-metrics.ts";
 import { type ListeningRedisServer, newRedisServer } from "./redis-wiring.ts";
+import { Denials } from "./security/acl-denial-log.ts";
 import { CredentialRotation } from "./security/credential-rotation.ts";
-import { Denials } from "./security/denials.ts";
-import { SlotWatchers } from "./slot-watchers.ts";
+import { SlotWatchers } from "./slot-change-notifications.ts";
 import type { Snapshots } from "./snapshots.ts";
 
 /** Poll interval for the members' replies to a /safez check. */
@@ -66,7 +66,7 @@ export class NodeShell {
   readonly #seedDiscovery: SeedDiscovery;
   readonly #rotation: CredentialRotation;
   readonly #denials: Denials;
-  readonly #events: EventFold;
+  readonly #events: EventRecorder;
   readonly #requests = new RequestMetrics();
   readonly #redis: RedisServerHandle | undefined;
   readonly #snapshots: Snapshots | undefined;
@@ -80,7 +80,7 @@ export class NodeShell {
     const now = readNow();
     const generation = Math.max(1, Math.floor(now.wallMs));
     this.#snapshots = snapshots;
-    this.#events = new EventFold(logger, options.onEvent);
+    this.#events = new EventRecorder(logger, options.onEvent);
     const watchers = new SlotWatchers({
       send: (member, message) => this.#peerRouter.tell(member, message),
       random: () => Math.floor(Math.random() * 2 ** 32),
@@ -117,7 +117,7 @@ export class NodeShell {
     this.#driver.start();
     this.#startSnapshots();
     this.#rotation.start(server);
-    if (this.#redis !== undefined) this.#driver.feed({ kind: "clientOpened", client: REDIS_HANDLE });
+    if (this.#redis !== undefined) this.#driver.feed({ kind: "clientOpened", client: REDIS_CLIENT_HANDLE });
   }
 
   /** The connection limiter, to which the HTTP routes report successful and failed authentications. */
@@ -294,7 +294,7 @@ export class NodeShell {
       refusal: (id) => nodeStopping(options.name, id),
       self: () => ({ id: options.name, generation, genesisId: this.#core.genesisId }),
       dial: (address, path, onLink, ip) => this.#endpoint.dial({ address, path, onLink, ip }),
-      onEvent: (event) => this.#events.fold(event),
+      onEvent: (event) => this.#events.record(event),
       random: Math.random,
       onDropped: (count) => {
         this.#messagesDropped += count;
@@ -309,7 +309,7 @@ export class NodeShell {
       hasCluster: () => this.genesisId !== "",
       liveMembers: () => liveMembers(this.genesisId, this.status()),
       meet: (at, ip) =>
-        this.#peers.meet(at, ip).catch((error) => {
+        this.#peers.dialSeed(at, ip).catch((error) => {
           if (this.#endpoint.isSelfDial(error)) return undefined;
           throw error;
         }),
@@ -327,7 +327,7 @@ export class NodeShell {
       reply: (client, message, atMs, isPart) => this.#clientRouter.reply(client, message, atMs, isPart),
       publish: (effect) => this.#clientRouter.publish(effect),
       onEvent: (event) => {
-        this.#events.fold(event, event.type === "waitingForSeeds" ? this.#seedReasons() : undefined);
+        this.#events.record(event, event.type === "waitingForSeeds" ? this.#seedReasons() : undefined);
         this.#dashboard.own.note(event);
         listener.onChange();
       },

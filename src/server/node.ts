@@ -17,20 +17,20 @@ import { CacheError } from "../base/errors.ts";
 import { formatDuration } from "../base/units.ts";
 import type { NodeStatus } from "../core/status.ts";
 import { loadHashes } from "../io/hashes.ts";
+import { deferred, until, withTimeout } from "./async-helpers.ts";
 import type { CreateCore } from "./core-factory.ts";
 import { pageAnswer } from "./dashboard/routes.ts";
 import { advertisedAddress, holdConnections, listen } from "./links/listen.ts";
 import { nameByAddress } from "./node-name.ts";
 import { NodeShell, type ShellSetup } from "./node-shell.ts";
 import { createHttpServer, type HttpPages, servePages, type Verdict } from "./observability/http.ts";
-import { createLogger, harmless, type NodeLogger } from "./observability/logger.ts";
+import { createLogger, type NodeLogger, neverThrowing } from "./observability/logger.ts";
 import { isWildcardHost, type NodeOptions, type ResolvedNodeOptions, resolveNodeOptions } from "./options.ts";
-import { warnOfMemory } from "./resources/entry-memory.ts";
+import { warnIfMemoryLimitLow } from "./resources/entry-allocator.ts";
 import { affordableConnections } from "./resources/file-descriptors.ts";
 import { Credentials } from "./security/credentials.ts";
 import { secureContext } from "./security/tls.ts";
 import type { Snapshots } from "./snapshots.ts";
-import { deferred, until, withTimeout } from "./wait.ts";
 
 /** How long a stop waits for requests in flight. Most end within a replica's timeout (150 ms). */
 const DRAIN_MS_MAX = 2_000;
@@ -133,7 +133,7 @@ class NodeServer implements RunningServer {
   /** Loads the credentials and the snapshot, then binds the ports and builds the node. */
   static async open(options: ResolvedNodeOptions, createCore?: CreateCore): Promise<NodeServer> {
     const hashes = await loadHashes();
-    const logger = harmless(options.logger ?? createLogger(options.logLevel, options.name));
+    const logger = neverThrowing(options.logger ?? createLogger(options.logLevel, options.name));
     // Load credentials before listening: a node with invalid credential files must never be reachable.
     const credentials = new Credentials(options, logger);
     const connectionsMax = affordableConnections(options.connectionsMax);
@@ -141,7 +141,7 @@ class NodeServer implements RunningServer {
       const facts = { connectionsMax, option: options.connectionsMax };
       logger.warn(facts, "connectionsMax is reduced because the open file limit is low: raise ulimit -n");
     }
-    warnOfMemory(options.memoryBytes, logger);
+    warnIfMemoryLimitLow(options.memoryBytes, logger);
     const snapshots =
       options.data === undefined || createCore !== undefined
         ? undefined
@@ -206,8 +206,8 @@ class NodeServer implements RunningServer {
     servePages(http, this.#pages(), {
       isSecured: setup.credentials.isSecured,
       accessOf: (name, secret) => setup.credentials.accessOf(name, secret),
-      onWrongSecret: (remoteAddress) => this.#shell.gate.failed(remoteAddress),
-      onEntitled: (remoteAddress) => this.#shell.gate.proved(remoteAddress),
+      onWrongSecret: (remoteAddress) => this.#shell.gate.recordAuthFailure(remoteAddress),
+      onAuthenticated: (remoteAddress) => this.#shell.gate.markAuthenticated(remoteAddress),
     });
     this.#shell.start(http);
     logger.info({ address, seeds: options.seeds, cluster: options.cluster }, "listening");

@@ -13,9 +13,9 @@ import {
   parseSeeds,
   SEEDS_MAX,
 } from "../base/address.ts";
+import { nearestName } from "../base/did-you-mean.ts";
 import { CacheError, invalidOption } from "../base/errors.ts";
 import type { MemberId } from "../base/ids.ts";
-import { nearestName } from "../base/suggest.ts";
 import { parseBytes, parseDurationMs } from "../base/units.ts";
 import type { NodeEvent } from "../core/events.ts";
 import type { ReadMode, WriteMode } from "../core/messages/values.ts";

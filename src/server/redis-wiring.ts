@@ -3,15 +3,15 @@
 
 import type { Server } from "node:net";
 import type { Address } from "../base/address.ts";
-import type { Now } from "../core/machine.ts";
 import type { Entry, ReadMode } from "../core/messages/values.ts";
 import { NOT_ALONE } from "../core/read/reads.ts";
+import type { Now } from "../core/state-machine.ts";
 import { readNow } from "../io/clock.ts";
 import { queueMicrotask } from "../io/timers.ts";
 import type { RedisServerHandle, RedisServerOptions, RedisServerPorts } from "../redis/redis-server.ts";
 import type { NodeMachine } from "./core-factory.ts";
 import type { Driver } from "./driver.ts";
-import { inPlainValue } from "./links/legacy-peers.ts";
+import { replyWithoutMetadata } from "./links/legacy-peers.ts";
 import type { ResolvedNodeOptions } from "./options.ts";
 import type { Credentials } from "./security/credentials.ts";
 import { secureContext } from "./security/tls.ts";
@@ -49,7 +49,7 @@ export function newRedisServer(
     ...ports,
     feed: (input) => driver.feed(input),
     getAlone: localReader(core, driver),
-    withoutMetadata: inPlainValue,
+    withoutMetadata: replyWithoutMetadata,
     secureContext: () => credentials.tls && secureContext(credentials.tls),
     nowMs: () => readNow().monoMs,
     wallMs: () => core.wallMs(readNow()),

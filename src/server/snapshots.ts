@@ -16,7 +16,7 @@ import { monotonicMs, readNow } from "../io/clock.ts";
 import { clearTimeout, setTimeout } from "../io/timers.ts";
 import type { NodeLogger } from "./observability/logger.ts";
 import type { ResolvedNodeOptions } from "./options.ts";
-import { entryMemory } from "./resources/entry-memory.ts";
+import { entryAllocator } from "./resources/entry-allocator.ts";
 
 const NOTHING: WarmStart = Object.freeze({ genesisId: "", wallMs: 0, members: [], rules: [] });
 
@@ -79,7 +79,7 @@ export class Snapshots {
     const folder = await DataFolder.open(path, owner);
     try {
       const watch = new LateWatch();
-      const memory = entryMemory(logger, monotonicMs);
+      const memory = entryAllocator(logger, monotonicMs);
       const store = new SegmentStore({ bytesMax: memoryBytes }, hashes, watch, memory);
       const warm = await load(folder, owner, store, logger);
       return new Snapshots({ folder, store, watch }, warm, setup);
@@ -90,7 +90,7 @@ export class Snapshots {
   }
 
   get status(): SnapshotsStatus {
-    const problem = this.#folder.loss?.message ?? this.#problem;
+    const problem = this.#folder.takeoverError?.message ?? this.#problem;
     const totals = { writtenTotal: this.#writtenTotal, failuresTotal: this.#failuresTotal };
     return problem === undefined ? totals : { ...totals, problem };
   }
@@ -113,9 +113,9 @@ export class Snapshots {
    * node has nothing to write yet
    */
   write(): Promise<Written> {
-    const givesWay = () => this.#source?.isServing() ?? false;
+    const shouldThrottle = () => this.#source?.isServing() ?? false;
     const { signal } = this.#abort;
-    this.#writing ??= this.#write(this.#source?.lineage, { givesWay, signal }).finally(() => {
+    this.#writing ??= this.#write(this.#source?.lineage, { shouldThrottle, signal }).finally(() => {
       this.#writing = undefined;
     });
     return this.#writing;
@@ -135,7 +135,7 @@ export class Snapshots {
 
   async #writeLast(lineage: NodeCore["lineage"]): Promise<CacheError | undefined> {
     try {
-      await this.#write(lineage, { givesWay: () => false });
+      await this.#write(lineage, { shouldThrottle: () => false });
       return undefined;
     } catch (cause) {
       const message = `Node ${this.#options.name} stopped without its last snapshot: ${this.#problem}`;

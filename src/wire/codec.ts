@@ -3,16 +3,16 @@
 // frequent kind in columnar form.
 //
 // Encoding trusts its input. Decoding validates everything and never throws: first the header scan
-// (`scan.ts`), then msgpackr, then each field's type and range, and whether the sender may send that kind.
-// Values are decoded without copying. Unknown kinds are skipped, for forward compatibility.
+// (`msgpack-validation.ts`), then msgpackr, then each field's type and range, and whether the sender may send
+// that kind. Values are decoded without copying. Unknown kinds are skipped, for forward compatibility.
 
 import { Packr, Unpackr } from "msgpackr";
 import type { Message } from "../core/messages/message.ts";
-import { columnsOf, readRun, writeRun } from "./columns.ts";
-import { check, InvalidField } from "./fields.ts";
+import { PackedReader, PackedWriter } from "./column-packing.ts";
+import { columnsOf, readRun, writeRun } from "./columnar-messages.ts";
+import { check, InvalidField } from "./field-codecs.ts";
 import { FRAME_ITEMS_MAX } from "./limits.ts";
-import { PackedReader, PackedWriter } from "./packed.ts";
-import { type ScanLimits, scanFrame } from "./scan.ts";
+import { type ScanLimits, scanFrame } from "./msgpack-validation.ts";
 import { allowedFrom, codeOf, kindOf, packMessage, parseMessage, type Source } from "./schema.ts";
 
 /** The first item of every frame: the version of its layout. Any other version is rejected. */

@@ -20,14 +20,14 @@
 // later version appends are ignored, as in all messages. This file has the encoding and the compatibility
 // rules; `io/link-handshake.ts` has the state machines.
 
-import type { ErrorCode } from "../base/errors.ts";
 import {
   COMMAND_CLASSES,
   type CommandClass,
   type Grants,
   PREFIX_BYTES_MAX,
   PREFIXES_MAX,
-} from "../base/grants.ts";
+} from "../base/acl-grants.ts";
+import type { ErrorCode } from "../base/errors.ts";
 import { SLOT_COUNT } from "../base/ids.ts";
 import {
   ABOUT,
@@ -45,9 +45,9 @@ import {
   TRANSACTIONS,
   TURNS,
 } from "../core/capabilities.ts";
-import { capabilityOfChange } from "../core/change-capability.ts";
 import type { Message, Path } from "../core/messages/message.ts";
 import { HASH_VERSION, ringParameters } from "../core/ring/ring.ts";
+import { capabilityOfChange } from "../core/write-capability.ts";
 import { packValue, unpackValue } from "./codec.ts";
 import {
   address,
@@ -65,9 +65,9 @@ import {
   shortName,
   struct,
   text,
-} from "./fields.ts";
+} from "./field-codecs.ts";
 import { FAILURE_TEXT_MAX, HANDSHAKE_BYTES_MAX } from "./limits.ts";
-import { errorCode } from "./shapes.ts";
+import { errorCode } from "./value-codecs.ts";
 
 /** Oldest and newest protocol version this build speaks. Two sides use the newest that both have. */
 export const PROTOCOL_MIN = 1;
@@ -91,7 +91,7 @@ export const ONE_LINK = "one-link";
 /** Capability: nodes send status reports for the dashboard. */
 const REPORTS = "reports";
 
-/** The node can bootstrap a new cluster jointly with other nodes (core/membership/formation.ts). */
+/** The node can bootstrap a new cluster jointly with other nodes (core/membership/founder-election.ts). */
 export const FORMATION = "formation";
 
 /**

@@ -1,6 +1,6 @@
 // The wire schema: one table of messages per sender, with each kind's wire number and its fields in order.
 // Size estimates are derived from the fields. A single message is encoded as `[number, ...fields]`; runs of
-// the frequent kinds are encoded as columns (`columns.ts`) of the same fields.
+// the frequent kinds are encoded as columns (`columnar-messages.ts`) of the same fields.
 //
 // Numbers and field order are the protocol. Changing either needs a new PROTOCOL_MAX, and a number is never
 // reused. `test/wire/golden.test.ts` pins the bytes.
@@ -10,8 +10,8 @@
 // constants in existing fields: those need a capability (`handshake.ts`).
 
 import { SLOT_COUNT } from "../base/ids.ts";
-import { DEPARTED_MAX } from "../core/membership/departed.ts";
-import type { Forwarded, ForwardedRequest } from "../core/messages/forwards.ts";
+import { DEPARTED_MAX } from "../core/membership/departed-members.ts";
+import type { Forwarded, ForwardedRequest } from "../core/messages/forwarding.ts";
 import type { GossipMessage } from "../core/messages/members.ts";
 import type { Message, Path, PeerMessage } from "../core/messages/message.ts";
 import type { Listeners } from "../core/messages/redis-server.ts";
@@ -46,7 +46,7 @@ import {
   slots,
   struct,
   uint32,
-} from "./fields.ts";
+} from "./field-codecs.ts";
 import {
   CHANGED_KEYS_MAX,
   DECIDED_OPERATIONS_MAX,
@@ -93,7 +93,7 @@ import {
   want,
   weight,
   writeMode,
-} from "./shapes.ts";
+} from "./value-codecs.ts";
 
 /** The codec of a message nested in another message, restricted to the given kinds. */
 function nested<M extends Message>(kinds: readonly M["kind"][]): Field<M> {

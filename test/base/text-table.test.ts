@@ -1,7 +1,7 @@
 // Rendered text, compared as text.
 
 import { describe, expect, test } from "vitest";
-import { formatCount, formatShare, renderFacts, renderTable } from "../../src/base/text-table.ts";
+import { formatCount, formatPercent, renderLabelledValues, renderTable } from "../../src/base/text-table.ts";
 
 describe("renderTable", () => {
   test("pads every column to its widest cell and leaves no spaces at the ends of lines", () => {
@@ -26,10 +26,10 @@ describe("renderTable", () => {
   });
 });
 
-describe("renderFacts", () => {
+describe("renderLabelledValues", () => {
   test("aligns the values", () => {
     expect(
-      renderFacts([
+      renderLabelledValues([
         ["calls", "10"],
         ["failed calls", "0"],
       ]),
@@ -39,5 +39,5 @@ describe("renderFacts", () => {
 
 test("formatCount groups digits by three, and formatShare shows one decimal", () => {
   expect([0, 999, 1000, 1234567].map(formatCount)).toEqual(["0", "999", "1,000", "1,234,567"]);
-  expect(formatShare(0.2006)).toBe("20.1 %");
+  expect(formatPercent(0.2006)).toBe("20.1 %");
 });

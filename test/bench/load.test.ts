@@ -5,8 +5,8 @@ import { describe, expect, test, vi } from "vitest";
 import { measureFloor } from "../../bench/micro/floors.ts";
 import { measurePath } from "../../bench/micro/path.ts";
 import { hasClient, openTarget } from "../../src/benchmarks/load/clients.ts";
-import { cpuMicrosOf } from "../../src/benchmarks/load/cpu.ts";
-import { fill, keyOf, measure } from "../../src/benchmarks/load/work.ts";
+import { cpuMicrosOf } from "../../src/benchmarks/load/cpu-time.ts";
+import { fill, keyOf, measure } from "../../src/benchmarks/load/workload.ts";
 
 const WORK = { valueBytes: 100, keys: 200, outstanding: 8, warmupMs: 20, measureMs: 60 } as const;
 

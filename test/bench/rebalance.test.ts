@@ -6,7 +6,7 @@ import { svgChart, terminalChart } from "../../src/benchmarks/rebalance/chart.ts
 import { disturbances, isClean, renderMoves, renderPhases } from "../../src/benchmarks/rebalance/report.ts";
 import type { Phase, SubjectResult } from "../../src/benchmarks/rebalance/scenario.ts";
 import { percentile, Timeline } from "../../src/benchmarks/rebalance/timeline.ts";
-import type { CallOutcome, LoadResult } from "../../src/benchmarks/traffic/load.ts";
+import type { CallOutcome, LoadResult } from "../../src/benchmarks/traffic/load-generator.ts";
 
 function aTimeline(): Timeline {
   const timeline = new Timeline();

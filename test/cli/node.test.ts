@@ -6,7 +6,7 @@ import { closeSync, existsSync, openSync } from "node:fs";
 import { createServer } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
 import { identifyProcess, processState } from "../../src/io/os-process.ts";
-import { askNode } from "../../src/local/node-http.ts";
+import { httpGet } from "../../src/local/node-http.ts";
 import { waitFor } from "../../src/local/wait.ts";
 import { COMMAND } from "../support/ensure-built.ts";
 import { ringhold } from "../support/run-command.ts";
@@ -53,10 +53,10 @@ describe("ringhold node", () => {
 
     expect(readyLine).toBe(`ready solo ringhold://${address}`);
     for (const path of ["/healthz", "/readyz", "/status", "/metrics"]) {
-      expect((await askNode(address, path)).status).toBe(200);
+      expect((await httpGet(address, path)).status).toBe(200);
     }
     // Alone, it has one copy of everything: losing it would lose all.
-    expect((await askNode(address, "/safez")).status).toBe(503);
+    expect((await httpGet(address, "/safez")).status).toBe(503);
   });
 
   test("prints the ready line as JSON when asked", async () => {
@@ -71,7 +71,7 @@ describe("ringhold node", () => {
       const full = openSync("/dev/full", "w");
       const { child, address } = await startWith([process.execPath, COMMAND], ["--leave-on-stop"], full);
       closeSync(full);
-      expect((await askNode(address, "/readyz")).status).toBe(200);
+      expect((await httpGet(address, "/readyz")).status).toBe(200);
 
       child.kill("SIGTERM");
 
@@ -97,7 +97,7 @@ describe("ringhold node", () => {
     child.kill("SIGTERM");
     await once(child, "exit");
 
-    const isGone = async () => (await askNode(address, "/healthz").catch(() => undefined)) === undefined;
+    const isGone = async () => (await httpGet(address, "/healthz").catch(() => undefined)) === undefined;
     await waitFor(isGone, { what: "the node to end" });
   });
 

@@ -16,7 +16,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { CacheError, connect } from "../../src/index.ts";
 import { findFreePorts } from "../../src/local/free-port.ts";
-import { askNode } from "../../src/local/node-http.ts";
+import { httpGet } from "../../src/local/node-http.ts";
 import { waitFor } from "../../src/local/wait.ts";
 import { COMMAND, ROOT } from "../support/ensure-built.ts";
 import { examplesOf, readPage } from "../support/pages.ts";
@@ -144,7 +144,7 @@ describe("A secret", () => {
 
     for (const login of [{ secret: CANARY }, { user: "api", secret: USER_CANARY }]) {
       for (const path of ["/status", "/metrics", "/healthz"]) {
-        const { status, body } = await askNode(address, path, login);
+        const { status, body } = await httpGet(address, path, login);
         expect(status).toBe(200);
         seen += body;
       }

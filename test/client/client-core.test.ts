@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { Alarms } from "../../src/base/alarms.ts";
 import type { RingId } from "../../src/base/ids.ts";
+import { Alarms } from "../../src/base/timer-wheel.ts";
 import type { CallRequest } from "../../src/client/client-machine.ts";
 import { CLIENT_TIMING } from "../../src/client/requests/timing.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";

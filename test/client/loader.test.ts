@@ -4,7 +4,7 @@ import { InFlight } from "../../src/client/api/in-flight.ts";
 import type { CallReply, CallRequest, Claimed } from "../../src/client/client-machine.ts";
 import { LoadStats } from "../../src/client/load/load-stats.ts";
 import { Loader } from "../../src/client/load/loader.ts";
-import type { LoadContext, LoadedValue, LoadPlan } from "../../src/client/load/ports.ts";
+import type { LoadContext, LoadedValue, LoadPlan } from "../../src/client/load/loader-types.ts";
 
 const NONE = {
   kind: "claimed",

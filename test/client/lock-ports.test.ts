@@ -2,9 +2,9 @@ import { beforeAll, describe, expect, test } from "vitest";
 import { CacheError } from "../../src/base/errors.ts";
 import type { Hashes } from "../../src/base/hash.ts";
 import type { CallReply, CallRequest } from "../../src/client/client-machine.ts";
+import { lockRequestSender } from "../../src/client/locks/lock-requests.ts";
 import type { LockState } from "../../src/client/locks/lock-state.ts";
-import { askOfLock } from "../../src/client/locks/ports.ts";
-import { hasMetadata, tagHashesOf } from "../../src/core/metadata.ts";
+import { hasMetadata, tagHashesOf } from "../../src/core/entry-metadata.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 
 const given: LockState = { holder: "ada", leaseMs: 1_000, beat: 0, beatAt: 0, token: 0, as: "", waiting: [] };
@@ -18,7 +18,7 @@ beforeAll(async () => {
 /** A cluster that answers so, or throws; with what it was asked. */
 function cluster(answer: (request: CallRequest) => CallReply) {
   const asked: CallRequest[] = [];
-  const ask = askOfLock("lock:x", hashes, async (request) => {
+  const ask = lockRequestSender("lock:x", hashes, async (request) => {
     asked.push(request);
     return answer(request);
   });

@@ -5,9 +5,9 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Slot } from "../../src/base/ids.ts";
 import type { CallRequest } from "../../src/client/client-machine.ts";
-import { Changes } from "../../src/client/near/changes.ts";
+import { ChangeLogCursors } from "../../src/client/near/change-log-cursors.ts";
 import { NearCache } from "../../src/client/near/near-cache.ts";
-import { decodeValue, encodeValue } from "../../src/client/values/values.ts";
+import { decodeValue, encodeValue } from "../../src/client/values/value-codec.ts";
 import type { Waiter } from "../../src/client/waiters.ts";
 import type { GetReply } from "../../src/core/messages/replies.ts";
 import { ChangeLog } from "../../src/core/store/change-log.ts";
@@ -96,8 +96,9 @@ function run(
 ) {
   let nowMs = 0;
   const log = new ChangeLog(TEST_HASHES, 1);
-  const changes = new Changes();
-  if (use.followsAll) changes.sourceOf = (address) => Changes.prototype.sourceOf.call(changes, address, 1e9);
+  const changes = new ChangeLogCursors();
+  if (use.followsAll)
+    changes.sourceOf = (address) => ChangeLogCursors.prototype.sourceOf.call(changes, address, 1e9);
   const near = new NearCache({ bytesMax: 10_000, staleMs }, TEST_HASHES.hash32, () => nowMs, {
     ...{ changes, firstOf: () => "n1:1", untilMs: (ms) => ms },
   });

@@ -6,10 +6,10 @@ import {
   type Finding,
   Ledger,
   ledgerValue,
-  type WriteEnd,
-} from "../../src/benchmarks/traffic/ledger.ts";
+  type WriteOutcome,
+} from "../../src/benchmarks/traffic/write-ledger.ts";
 
-type Step = readonly ["set" | "delete", WriteEnd];
+type Step = readonly ["set" | "delete", WriteOutcome];
 
 function ledgerOf(steps: readonly Step[]): Ledger {
   const ledger = new Ledger();

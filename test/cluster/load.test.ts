@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { CacheError } from "../../src/base/errors.ts";
-import { type CallEnd, LoadGenerator, type LoadTarget } from "../../src/benchmarks/traffic/load.ts";
+import { type CallEnd, LoadGenerator, type LoadTarget } from "../../src/benchmarks/traffic/load-generator.ts";
 import { waitFor } from "../../src/local/wait.ts";
 
 /** A right cache in this process; `before` runs ahead of every single call and may delay or fail it. */

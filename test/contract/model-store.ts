@@ -6,7 +6,7 @@ import type { Slot } from "../../src/base/ids.ts";
 import type { SlotDigest } from "../../src/core/messages/replicas.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import { entryHash } from "../../src/core/store/digest.ts";
-import { type InvalidationRules, Invalidations } from "../../src/core/store/invalidations.ts";
+import { type InvalidationRules, Invalidations } from "../../src/core/store/invalidation-rules.ts";
 import {
   type EntryHead,
   headOf,

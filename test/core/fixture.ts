@@ -9,24 +9,24 @@ import { HybridClock, stampOf } from "../../src/core/cluster/hybrid-clock.ts";
 import { Outbox } from "../../src/core/cluster/outbox.ts";
 import { SlotStates } from "../../src/core/cluster/slot-states.ts";
 import { PinnedQuota } from "../../src/core/eviction/pinned-quota.ts";
-import type { Effect, Now } from "../../src/core/machine.ts";
 import type { PeerMessage } from "../../src/core/messages/message.ts";
 import type { Replicate } from "../../src/core/messages/replicas.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import { REPLICATION_DEFAULTS } from "../../src/core/options.ts";
-import { PurgeHistory } from "../../src/core/purge/purge-history.ts";
+import { PurgeHistory } from "../../src/core/purge/missing-key-causes.ts";
 import { PurgeLog } from "../../src/core/purge/purge-log.ts";
 import { SlotPeers } from "../../src/core/purge/slot-peers.ts";
-import { noCopies } from "../../src/core/repair/copy.ts";
-import { Hints } from "../../src/core/repair/hints.ts";
-import { Acceptor } from "../../src/core/replica/acceptor.ts";
-import { OperationTable } from "../../src/core/replica/operations.ts";
-import { Promises } from "../../src/core/replica/promises.ts";
+import { Hints } from "../../src/core/repair/hinted-handoff.ts";
+import { noCopies } from "../../src/core/repair/slot-copy-job.ts";
+import { OperationTable } from "../../src/core/replica/deduplication-table.ts";
+import { Acceptor } from "../../src/core/replica/paxos-acceptor.ts";
+import { Promises } from "../../src/core/replica/paxos-promises.ts";
 import { Replica } from "../../src/core/replica/replica.ts";
 import { Ring, ringParameters } from "../../src/core/ring/ring.ts";
+import type { Effect, Now } from "../../src/core/state-machine.ts";
 import { isPrepared } from "../../src/core/store/entry.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
-import { Transactions, type TransactionsParts } from "../../src/core/transactions/transactions.ts";
+import { Transactions, type TransactionsParts } from "../../src/core/transactions/commit-participant.ts";
 
 export const WALL_MS = 1_800_000_000_000;
 export const SELF = "a" as MemberId;
@@ -97,8 +97,8 @@ export function makeFixture(
     self,
     ring,
     isUsable: (member) => usable.has(member),
-    answers: (member) => usable.has(member),
-    mayCount: () => true,
+    isResponsive: (member) => usable.has(member),
+    mayBeInSync: () => true,
     get previousRing() {
       return change.previousRing;
     },
@@ -110,7 +110,7 @@ export function makeFixture(
     isCondemned: () => false,
     hasLeft: (member) => left.has(member),
     lacking: () => change.lacking,
-    canAll: (capability) => (capability === PURGES ? change.hasPurgeLogs : change.hasPaxos),
+    allSupport: (capability) => (capability === PURGES ? change.hasPurgeLogs : change.hasPaxos),
     toPeerMono: (_member, monoMs) => (change.peersAheadMs === undefined ? 0 : monoMs + change.peersAheadMs),
   };
   const store = new SegmentStore({ bytesMax: 64 * 1024 * 1024 }, hashes);
@@ -152,7 +152,7 @@ export function makeFixture(
   const acceptor = new Acceptor(copies, replica);
   const hints = new Hints({
     ...{ store, view, outbox, options, nextId },
-    givesWay: () => busy.isBusy,
+    shouldThrottle: () => busy.isBusy,
     repair: (key) => repaired.push(key),
     clearOwn: (message, now) => replica.clear(message, now),
     acceptor,

@@ -5,11 +5,11 @@ import type { Hashes } from "../../src/base/hash.ts";
 import { Heap } from "../../src/base/heap.ts";
 import { Prng } from "../../src/base/prng.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
-import type { Effect, Input, Introduction, Now, Sight } from "../../src/core/machine.ts";
 import type { ClientReply, Topology, TopologyNews } from "../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import { NodeCore } from "../../src/core/node-core.ts";
 import { type NodeCoreInput, resolveNodeCoreOptions } from "../../src/core/options.ts";
+import type { DiscoveryResult, Effect, Input, NodeIdentity, Now } from "../../src/core/state-machine.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import { FIRST_TRY } from "../first-try.ts";
 
@@ -209,7 +209,7 @@ export class MiniCluster {
   /** Every node answers a call after the usual delay; who is down does not. */
   #look(from: string, at: readonly string[]): void {
     this.#at(this.#nowMs + DELAY_MS, () => {
-      const sights = at.map((address): Sight => {
+      const sights = at.map((address): DiscoveryResult => {
         const id = address.split(":")[0]!;
         const isUp = this.nodes.get(id)?.isUp === true;
         if (id === from) return { at: address, met: [], isWhole: true };
@@ -223,7 +223,7 @@ export class MiniCluster {
     });
   }
 
-  #introduction(name: string): Introduction {
+  #introduction(name: string): NodeIdentity {
     const { address, core, generation } = this.nodes.get(name)!;
     const { id } = resolveNodeCoreOptions({ id: name, address, generation });
     return { id, address, generation, genesisId: core.genesisId, founds: true };

@@ -7,13 +7,13 @@ import type { Hashes } from "../../src/base/hash.ts";
 import { slotOfKey } from "../../src/base/hash.ts";
 import type { MemberId } from "../../src/base/ids.ts";
 import { Coordinator } from "../../src/core/coordinator/coordinator.ts";
-import type { Now } from "../../src/core/machine.ts";
 import type { PeerMessage } from "../../src/core/messages/message.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
 import type { ClearRequest, WriteRequest } from "../../src/core/messages/requests.ts";
 import type { Change, Entry } from "../../src/core/messages/values.ts";
 import { unpackVersions } from "../../src/core/purge/packed-keys.ts";
-import { SEVERAL_FROM } from "../../src/core/store/entry.ts";
+import type { Now } from "../../src/core/state-machine.ts";
+import { BATCH_SEQ_MIN } from "../../src/core/store/entry.ts";
 import { FIRST_TRY } from "../first-try.ts";
 import { at, type FixtureOptions, makeFixture, SELF } from "./fixture.ts";
 
@@ -61,7 +61,7 @@ export class Trio {
         ...a,
         origin: 1,
         originOf: (member) => (member === SELF ? 1 : member.charCodeAt(0)),
-        nextOperation: () => ({ opClient: 1, opSeq: SEVERAL_FROM + ++this.#lastSeq }),
+        nextOperation: () => ({ opClient: 1, opSeq: BATCH_SEQ_MIN + ++this.#lastSeq }),
       },
       {
         isBehind: () => this.isBehind,

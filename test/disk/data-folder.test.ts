@@ -17,7 +17,7 @@ function add(folder: DataFolder, count: number, cluster = "ringhold"): Promise<s
     Array.from({ length: count }, (_, index) => entry(`key ${index}`, 1)),
   );
   return folder.add(WALL_MS, async (handle) => {
-    await writeSnapshot(handle, { store, head: { ...HEAD, cluster } }, { givesWay: () => false });
+    await writeSnapshot(handle, { store, head: { ...HEAD, cluster } }, { shouldThrottle: () => false });
   });
 }
 
@@ -62,7 +62,7 @@ test("a snapshot whose invalidations are damaged is passed over as well", async 
   const store = newStore();
   store.invalidate({ tags: [], prefixes: [["damage here", 20]], taggedVersion: 0 });
   const file = await folder.add(WALL_MS, async (handle) => {
-    await writeSnapshot(handle, { store, head: HEAD }, { givesWay: () => false });
+    await writeSnapshot(handle, { store, head: HEAD }, { shouldThrottle: () => false });
   });
   const bytes = await readFile(file);
   await writeFile(file, bytes.fill("x", bytes.indexOf("damage here"), bytes.indexOf("damage here") + 1));
@@ -120,7 +120,7 @@ test("an owner that has lost the folder notices, and changes nothing in it", asy
   const state = async () => [await readdir(path), (await stat(join(path, "ringhold.lock"))).mtimeMs];
   const before = await state();
 
-  await vi.waitFor(() => expect(folder.loss?.message).toContain("node node-2 (process 1 on other)"));
+  await vi.waitFor(() => expect(folder.takeoverError?.message).toContain("node node-2 (process 1 on other)"));
   await expect(add(folder, 2)).rejects.toMatchObject(LOST);
   await folder.close();
 

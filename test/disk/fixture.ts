@@ -9,7 +9,7 @@ import type { MemberId, Slot } from "../../src/base/ids.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import { SegmentStore } from "../../src/core/store/segment-store.ts";
 import type { Store } from "../../src/core/store/store.ts";
-import type { SnapshotHead } from "../../src/disk/snapshot-head.ts";
+import type { SnapshotHead } from "../../src/disk/snapshot-metadata.ts";
 import { writeSnapshot } from "../../src/disk/snapshot-writer.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 
@@ -70,7 +70,7 @@ export async function newFolder(): Promise<string> {
 export async function write(file: string, store: Store, head = HEAD): Promise<void> {
   const handle = await open(file, "w");
   try {
-    await writeSnapshot(handle, { store, head }, { givesWay: () => false });
+    await writeSnapshot(handle, { store, head }, { shouldThrottle: () => false });
   } finally {
     await handle.close();
   }

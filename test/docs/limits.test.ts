@@ -8,7 +8,7 @@ import { RETRIES } from "../../src/client/flow-control/retry-budget.ts";
 import { CLIENT_TIMING } from "../../src/client/requests/timing.ts";
 import { REPLICATION_DEFAULTS } from "../../src/core/options.ts";
 import { SLICE_MS } from "../../src/disk/snapshot-writer.ts";
-import { CHANNEL_LIMITS } from "../../src/server/links/channel.ts";
+import { CHANNEL_LIMITS } from "../../src/server/links/peer-channel.ts";
 import { resolveLinkLimits, VALUE_BYTES_MAX_DEFAULT } from "../../src/wire/limits.ts";
 import { ROOT } from "../support/ensure-built.ts";
 import { allRows, readPage } from "../support/pages.ts";
@@ -53,7 +53,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "calls in flight per connection (adaptive window)": ["client SIZE_MIN", "client WINDOW_MAX"],
   "calls queued per connection (load shedding)": ["client QUEUED_MAX", "client QUEUE_MS_MAX"],
   "keys that `keys()` remembers to deduplicate results from several replicas": [
-    "client SEEN_MAX slot-walk.ts",
+    "client SEEN_MAX scan-cursor.ts",
   ],
   "unanswered bytes per connection": [CLIENT_TIMING.linkBytesMax],
   "retry budget": [RETRIES.perSecond],

@@ -7,7 +7,7 @@ import { parseArgs } from "node:util";
 import { connect } from "../../src/index.ts";
 import { loadHashes } from "../../src/io/hashes.ts";
 import { residentBytesOf } from "../../src/io/os-process.ts";
-import { askNode } from "../../src/local/node-http.ts";
+import { httpGet } from "../../src/local/node-http.ts";
 import { startNodeProcess } from "../../src/local/node-process.ts";
 import { fuzz as fuzzRedis } from "../integration/redis-fuzz.ts";
 import { fuzzArguments } from "./arguments.ts";
@@ -35,7 +35,7 @@ let hasEnded = false;
 node.child.once("exit", () => {
   hasEnded = true;
 });
-const { genesisId } = JSON.parse((await askNode(address, "/status")).body) as { genesisId: string };
+const { genesisId } = JSON.parse((await httpGet(address, "/status")).body) as { genesisId: string };
 const rss = () => residentBytesOf(node.pid);
 const startBytes = rss();
 const cache = await connect(`ringhold://${address}`, { timeout: 5_000 });
@@ -55,7 +55,7 @@ async function honest(): Promise<string | undefined> {
 
 /** After what a member with the secret may do to a cluster: the process lives and says so. */
 async function isAlive(): Promise<string | undefined> {
-  const answer = await askNode(address, "/healthz", { timeoutMs: 5_000 });
+  const answer = await httpGet(address, "/healthz", { timeoutMs: 5_000 });
   return answer.status === 200 ? undefined : `/healthz ${answer.status}`;
 }
 

@@ -5,8 +5,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { connect } from "../../src/index.ts";
-import { sendCommand } from "../../src/local/node-command.ts";
-import { askNode } from "../../src/local/node-http.ts";
+import { sendCommand } from "../../src/local/admin-command.ts";
+import { httpGet } from "../../src/local/node-http.ts";
 import { waitFor } from "../../src/local/wait.ts";
 import { allGone, ClusterFolder } from "../support/cluster-command.ts";
 import { ROOT } from "../support/ensure-built.ts";
@@ -54,7 +54,7 @@ describe("ringhold cluster restart", () => {
 
     const restarted = cluster("restart", "node-4");
     const isWaiting = async () =>
-      (await askNode(last!.address, "/readyz").catch(() => undefined))?.body.includes("WAITING to join");
+      (await httpGet(last!.address, "/readyz").catch(() => undefined))?.body.includes("WAITING to join");
     await waitFor(isWaiting, { what: "node-4 to wait" });
     local.resume("node-3");
 

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { Prng } from "../../src/base/prng.ts";
 import { type Cache, connect, type EmbeddedNode } from "../../src/index.ts";
-import { askNode } from "../../src/local/node-http.ts";
+import { httpGet } from "../../src/local/node-http.ts";
 import { startThree, stopNodes } from "../support/redis-nodes.ts";
 
 interface Counts {
@@ -26,7 +26,7 @@ afterAll(async () => {
 
 /** The sum over all nodes of the samples that the pattern matches. */
 async function totalOf(pattern: RegExp): Promise<number> {
-  const pages = await Promise.all(nodes.map(({ url }) => askNode(new URL(url).host, "/metrics")));
+  const pages = await Promise.all(nodes.map(({ url }) => httpGet(new URL(url).host, "/metrics")));
   const samples = pages.flatMap(({ body }) => body.split("\n").filter((line) => pattern.test(line)));
   return samples.reduce((sum, line) => sum + Number(line.split(" ").at(-1)), 0);
 }

@@ -2,7 +2,7 @@
 // members are evicted after half an hour here: whoever had to wait for that would not start.
 
 import { afterEach, expect, test } from "vitest";
-import { LoadGenerator } from "../../src/benchmarks/traffic/load.ts";
+import { LoadGenerator } from "../../src/benchmarks/traffic/load-generator.ts";
 import { type Cache, connect } from "../../src/index.ts";
 import { findFreePorts } from "../../src/local/free-port.ts";
 import { waitFor } from "../../src/local/wait.ts";

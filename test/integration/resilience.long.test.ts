@@ -11,7 +11,7 @@ import {
   rollingRestart,
   type ScenarioResult,
 } from "../../cluster/scenarios.ts";
-import { LoadGenerator } from "../../src/benchmarks/traffic/load.ts";
+import { LoadGenerator } from "../../src/benchmarks/traffic/load-generator.ts";
 
 /** A rate that five nodes which have just started carry on two slow cores: more they would rightly refuse. */
 const SHORT = { rate: 500, keys: 5_000, calmMs: 600 };

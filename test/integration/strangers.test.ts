@@ -11,7 +11,7 @@ import { type Cache, type CacheError, connect, type EmbeddedNode, startNode } fr
 import { clientIdentity, type LocalIdentity } from "../../src/io/link.ts";
 import { dialLink } from "../../src/io/link-dial.ts";
 import { DialerHandshake, type DialerProof } from "../../src/io/link-handshake.ts";
-import { askNode } from "../../src/local/node-http.ts";
+import { httpGet } from "../../src/local/node-http.ts";
 import { COMMANDS } from "../../src/redis/protocol/command-table.ts";
 import { openServer } from "../../src/server/node.ts";
 import { encodeFrame } from "../../src/wire/codec.ts";
@@ -177,13 +177,13 @@ describe("Whoever proves nothing", () => {
   test("is shown no page but the probes", async () => {
     for (const path of ["/status", "/metrics", "/client", "/peer", "/gossip", "/nothing", "/"]) {
       for (const login of [{}, { secret: "wrong" }, { user: "admin", secret: "wrong" }]) {
-        const { status, body } = await askNode(address, path, login);
+        const { status, body } = await httpGet(address, path, login);
         expect(status).toBe(401);
         expect(body).not.toMatch(/member|cluster"|kept/);
       }
     }
     for (const path of ["/healthz", "/readyz", "/safez"])
-      expect((await askNode(address, path)).body).not.toMatch(/member-|the-cluster|127\.0\.0\.1/);
+      expect((await httpGet(address, path)).body).not.toMatch(/member-|the-cluster|127\.0\.0\.1/);
   });
 
   test("gets one error from the Redis door for any command, and none of what it pipelines behind", async () => {

@@ -8,8 +8,8 @@ import { withLocalSession } from "../../cluster/local-session.ts";
 import { isInRing } from "../../src/core/messages/members.ts";
 import type { NodeStatus } from "../../src/core/status.ts";
 import type { Cache } from "../../src/index.ts";
+import { sendCommand } from "../../src/local/admin-command.ts";
 import type { LocalCluster } from "../../src/local/local-cluster.ts";
-import { sendCommand } from "../../src/local/node-command.ts";
 import { waitFor } from "../../src/local/wait.ts";
 
 /** Hundreds of answers hold them: a kill is in the middle. */
@@ -20,7 +20,7 @@ const KEYS = 40_000;
  */
 const READ_KEYS = 20;
 const READ_PAUSE_MS = 10;
-/** Entries in one answer at most (pull-source.ts). */
+/** Entries in one answer at most (pull-handler.ts). */
 const ANSWER_ENTRIES_MAX = 128;
 /** Shares of what is to be copied between which the kill comes. */
 const [MIDDLE_MIN, MIDDLE_MAX] = [0.15, 0.8];

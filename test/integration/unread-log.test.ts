@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import { findFreePorts } from "../../src/local/free-port.ts";
-import { askNode } from "../../src/local/node-http.ts";
+import { httpGet } from "../../src/local/node-http.ts";
 import { waitFor } from "../../src/local/wait.ts";
 import { COMMAND } from "../support/ensure-built.ts";
 
@@ -62,7 +62,7 @@ async function nodeCommand(): Promise<{ readonly command: readonly string[]; rea
 }
 
 async function awaitReady(address: string): Promise<void> {
-  const isReady = async () => (await askNode(address, "/readyz").catch(() => undefined))?.status === 200;
+  const isReady = async () => (await httpGet(address, "/readyz").catch(() => undefined))?.status === 200;
   await waitFor(isReady, { what: "the node to be ready", timeoutMs: 15_000 });
 }
 

@@ -5,10 +5,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
-import { COMMAND_CLASSES, type CommandClass } from "../../src/base/grants.ts";
+import { COMMAND_CLASSES, type CommandClass } from "../../src/base/acl-grants.ts";
 import { type Cache, CacheError, connect, type EmbeddedNode, startNode } from "../../src/index.ts";
-import { sendCommand } from "../../src/local/node-command.ts";
-import { askNode } from "../../src/local/node-http.ts";
+import { sendCommand } from "../../src/local/admin-command.ts";
+import { httpGet } from "../../src/local/node-http.ts";
 import { userEntry } from "../../src/server/security/users.ts";
 import { expectListed, listed } from "../support/listed.ts";
 import { RawRedis } from "../support/raw-redis.ts";
@@ -364,7 +364,7 @@ describe("Users of the pages", () => {
   test("read them if they are of the class admin", async () => {
     const { address } = nodes[0]!.status();
     const status = async (user: string, secret: string) =>
-      (await askNode(address, "/status", { user, secret })).status;
+      (await httpGet(address, "/status", { user, secret })).status;
 
     expect(await status("admin-a", secretOf("admin-a"))).toBe(200);
     expect(await status("app", secretOf("app"))).toBe(403);

@@ -32,7 +32,7 @@ test.each(["SIGTERM", "SIGKILL"])("after %s to all, what was there before is bac
   await before.close();
   if (signal === "SIGTERM") await first.stop();
   else {
-    const { sendCommand } = await import("../../src/local/node-command.ts");
+    const { sendCommand } = await import("../../src/local/admin-command.ts");
     for (const { address } of first.nodes())
       await sendCommand(address, { command: "snapshot", answerMs: 30_000 });
     await Promise.all(first.nodes().map(({ name }) => first.kill(name)));

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { quickMs, readNow } from "../../src/io/clock.ts";
+import { fastMonotonicMs, readNow } from "../../src/io/clock.ts";
 
 test("readNow reads a clock that does not go back, and the wall clock", () => {
   const before = Date.now();
@@ -11,10 +11,10 @@ test("readNow reads a clock that does not go back, and the wall clock", () => {
   expect(second.wallMs).toBeLessThanOrEqual(Date.now());
 });
 
-test("quickMs goes on while a program computes without a pause", () => {
-  const before = quickMs();
+test("fastMonotonicMs goes on while a program computes without a pause", () => {
+  const before = fastMonotonicMs();
   const startMs = performance.now();
   while (performance.now() - startMs < 5);
 
-  expect(quickMs() - before).toBeGreaterThanOrEqual(5);
+  expect(fastMonotonicMs() - before).toBeGreaterThanOrEqual(5);
 });

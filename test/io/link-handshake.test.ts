@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { deriveUserKey, fingerprint, type User } from "../../src/io/auth-proofs.ts";
 import { AcceptorHandshake, DialerHandshake, type HandshakeStep } from "../../src/io/link-handshake.ts";
-import { deriveUserKey, fingerprint, type User } from "../../src/io/proofs.ts";
 import { CLIENT, NODE, OTHER_NODE } from "./link-fixture.ts";
 
 /** The frame of a step that has one. */

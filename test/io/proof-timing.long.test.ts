@@ -5,15 +5,15 @@ import { describe, expect, test } from "vitest";
 import { welchT } from "../../bench/lib/welch.ts";
 import {
   deriveUserKey,
+  matchingSecrets,
   PROOF_BYTES,
   proveSecrets,
   proveUser,
-  secretsLike,
   secretsProved,
   type User,
   userKeyOf,
   userKeyProved,
-} from "../../src/io/proofs.ts";
+} from "../../src/io/auth-proofs.ts";
 
 const INPUT = Uint8Array.from({ length: 600 }, (_, index) => index % 251);
 const GRANTS = { classes: ["read"], prefixes: [""] } as const;
@@ -69,8 +69,8 @@ describe("The time of a refusal", () => {
         () => userKeyProved(users.get("bob"), INPUT, first),
       ]),
       password: smallestT([
-        () => secretsLike(["secret of ada"], near),
-        () => secretsLike(["secret of ada"], far),
+        () => matchingSecrets(["secret of ada"], near),
+        () => matchingSecrets(["secret of ada"], far),
       ]),
       userOfPassword: smallestT([
         () => userKeyOf(users.get("ada"), "ada", near),

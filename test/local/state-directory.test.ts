@@ -32,7 +32,7 @@ describe("StateDirectory", () => {
     directory.write(state);
     expect(directory.read()).toEqual(state);
     directory.update((now) => ({ ...now, nodes: [] }));
-    expect(directory.demand().nodes).toEqual([]);
+    expect(directory.readOrThrow().nodes).toEqual([]);
 
     directory.removeAll();
     expect(existsSync(join(root, "state"))).toBe(false);
@@ -40,7 +40,7 @@ describe("StateDirectory", () => {
 
   test("says what to do when there is no cluster, or the file is something else", () => {
     const directory = new StateDirectory(root);
-    expect(() => directory.demand()).toThrow(
+    expect(() => directory.readOrThrow()).toThrow(
       /^No local cluster in .*: start one with `ringhold cluster start`/,
     );
 

@@ -2,8 +2,8 @@
 // a node, where a busy machine could reach a script's time limit first.
 
 import { expect, test } from "vitest";
-import { SCRIPT_BYTES_MAX } from "../../src/redis/scripts/bounds.ts";
 import { ByteWriter } from "../../src/redis/scripts/byte-writer.ts";
+import { SCRIPT_BYTES_MAX } from "../../src/redis/scripts/limits.ts";
 import { LuaBroken } from "../../src/redis/scripts/lua-stack.ts";
 
 test("ByteWriter holds as much as a script may use, and no byte more", () => {

@@ -180,15 +180,15 @@ describe("ClusterMap", async () => {
     ring,
     previousRing: undefined,
     isUsable: (member) => !down.has(member),
-    answers: (member) => !down.has(member),
-    mayCount: () => true,
+    isResponsive: (member) => !down.has(member),
+    mayBeInSync: () => true,
     isMember: () => true,
     isCondemned: () => false,
     hasLeft: () => false,
     isSettled: true,
     newcomers: () => [],
     lacking: () => [],
-    canAll: () => true,
+    allSupport: () => true,
     toPeerMono: () => 0,
   };
   const slotsShown = (map: ClusterMap): number =>

@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import type { Call } from "../../src/redis/call.ts";
-import { LISTING_COMMANDS } from "../../src/redis/commands/listing.ts";
 import { PUB_SUB_COMMANDS } from "../../src/redis/commands/pub-sub-commands.ts";
+import { LISTING_COMMANDS } from "../../src/redis/commands/scan-commands.ts";
 import type { Context } from "../../src/redis/context.ts";
 import {
   bytesOf,

@@ -9,9 +9,9 @@ import type { ClusterView } from "../../src/core/cluster/cluster-view.ts";
 import type { Changed, RedisServerMessage, Watch, Watching } from "../../src/core/messages/redis-server.ts";
 import type { Entry } from "../../src/core/messages/values.ts";
 import type { Ring } from "../../src/core/ring/ring.ts";
-import { ReadTable } from "../../src/redis/caching/read-table.ts";
-import { SlotWatch } from "../../src/redis/caching/slot-watch.ts";
-import { SlotWatchers } from "../../src/server/slot-watchers.ts";
+import { SlotWatch } from "../../src/redis/caching/slot-subscriptions.ts";
+import { ReadTable } from "../../src/redis/caching/tracking-table.ts";
+import { SlotWatchers } from "../../src/server/slot-change-notifications.ts";
 
 vi.mock("../../../src/io/timers.ts", () => import("../support/global-timers.ts"));
 

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import type { Effect, Input, Now } from "../../src/core/machine.ts";
+import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import { Driver, type DriverPorts } from "../../src/server/driver.ts";
 import { ScriptedCore } from "./fakes.ts";
 

@@ -3,9 +3,9 @@
 import type { MemberId, RingId } from "../../src/base/ids.ts";
 import type { ClusterView } from "../../src/core/cluster/cluster-view.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
-import type { Effect, Input, Now } from "../../src/core/machine.ts";
 import type { Message, Path } from "../../src/core/messages/message.ts";
 import { NOT_ALONE } from "../../src/core/read/reads.ts";
+import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import type { NodeStatus } from "../../src/core/status.ts";
 import { type Link, type LinkHandlers, OPEN_ACCESS, type RemoteIdentity } from "../../src/io/link.ts";
 import type { NodeMachine } from "../../src/server/core-factory.ts";
@@ -40,15 +40,15 @@ export class ScriptedCore implements NodeMachine {
     ring: undefined,
     previousRing: undefined,
     isUsable: () => true,
-    answers: () => true,
-    mayCount: () => true,
+    isResponsive: () => true,
+    mayBeInSync: () => true,
     isSettled: true,
     newcomers: () => [],
     isMember: () => true,
     isCondemned: () => false,
     hasLeft: () => false,
     lacking: () => [],
-    canAll: () => true,
+    allSupport: () => true,
     toPeerMono: () => 0,
   };
 

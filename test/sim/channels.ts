@@ -1,4 +1,4 @@
-// A node's way to the other nodes, as server/links/peer-links.ts and server/links/channel.ts go it:
+// A node's way to the other nodes, as server/links/peer-links.ts and server/links/peer-channel.ts go it:
 // connections are dialled when there is something to send, what waits meanwhile is kept for two seconds at
 // most, and attempts that fail come further and further apart.
 

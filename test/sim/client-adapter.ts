@@ -4,10 +4,10 @@
 
 import type { ErrorCode } from "../../src/base/errors.ts";
 import type { LockAnswer, LockRequest } from "../../src/client/locks/lock-machine.ts";
-import type { Now } from "../../src/core/machine.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import type { ReadMode, WriteMode } from "../../src/core/messages/values.ts";
+import type { Now } from "../../src/core/state-machine.ts";
 
 /** One call of an application. Values are texts. */
 export type Operation =

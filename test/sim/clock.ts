@@ -1,8 +1,8 @@
 // The two clocks of a host on virtual time. The monotonic one starts anywhere but never goes back; the wall
 // clock may be off, drift and jump, as on machines whose time daemon failed.
 
-import { SteadyClock } from "../../src/base/steady-clock.ts";
-import type { Now } from "../../src/core/machine.ts";
+import { SuspendAwareClock } from "../../src/base/suspend-aware-clock.ts";
+import type { Now } from "../../src/core/state-machine.ts";
 
 /** Wall time at the beginning of every run (ms since 1970). */
 export const EPOCH_MS = 1_800_000_000_000;
@@ -30,7 +30,7 @@ export class HostClock {
   #drift = 0;
   #driftSinceMs = 0;
   /** What the process goes by, made at its first look (src/io/clock.ts). */
-  #steady: SteadyClock | undefined;
+  #steady: SuspendAwareClock | undefined;
   /** Added to virtual time to give the clock that runs on while the machine is suspended. */
   #bootOffsetMs = 0;
   #nowMs = 0;
@@ -50,7 +50,7 @@ export class HostClock {
     this.#nowMs = this.#asleep?.sinceMs ?? worldMs;
     const monoMs = this.#nowMs + this.monoOffsetMs;
     const wallMs = this.wallMs(this.#nowMs);
-    this.#steady ??= new SteadyClock(monoMs, wallMs, () => this.#nowMs + this.#bootOffsetMs);
+    this.#steady ??= new SuspendAwareClock(monoMs, wallMs, () => this.#nowMs + this.#bootOffsetMs);
     return { monoMs: this.#steady.read(monoMs, wallMs), wallMs };
   }
 

@@ -6,8 +6,8 @@
 // then only silence tells. What was under way when a side closed may still arrive. Nothing ever crosses from
 // one process to the next one under the same address.
 
-import type { Introduction } from "../../src/core/machine.ts";
 import type { Message, Path } from "../../src/core/messages/message.ts";
+import type { NodeIdentity } from "../../src/core/state-machine.ts";
 import type { CheckedCodec, Frame, Role } from "./codec.ts";
 import type { TraceDigest } from "./digest.ts";
 import type { EventQueue } from "./event-queue.ts";
@@ -28,9 +28,9 @@ export interface Endpoint {
   /** "" while unknown. Two processes with different ones refuse each other. */
   readonly genesisId: string;
   /** What it says of itself now; `undefined` of a client. */
-  introduce(): Introduction | undefined;
+  introduce(): NodeIdentity | undefined;
   /** Somebody called: of interest to a node that knows no cluster. */
-  called(by: Introduction): void;
+  called(by: NodeIdentity): void;
   /** A connection is ready for use. */
   opened(connection: Connection, side: SideIndex): void;
   received(connection: Connection, side: SideIndex, messages: readonly Message[]): void;
@@ -165,9 +165,9 @@ export class Connections {
    * Calls whoever listens at the address, and hangs up. `onAnswer` hears what that one said of itself, or
    * `undefined` when nobody answered. It is not called when the calling process ends first.
    */
-  call(caller: Endpoint, address: string, onAnswer: (who: Introduction | undefined) => void): void {
+  call(caller: Endpoint, address: string, onAnswer: (who: NodeIdentity | undefined) => void): void {
     const { epoch } = caller;
-    const answer = (who: Introduction | undefined, ms: number) => {
+    const answer = (who: NodeIdentity | undefined, ms: number) => {
       this.#queue.after(ms, () => {
         if (caller.epoch === epoch && caller.isRunning) onAnswer(who);
       });

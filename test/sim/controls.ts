@@ -1,11 +1,11 @@
 // Deliberately broken variants, made by wrapping: a campaign that does not catch them proves nothing. None of
 // them needs a hook in the code under test.
 
-import type { Effect, Input, Now } from "../../src/core/machine.ts";
 import type { FollowReply } from "../../src/core/messages/replies.ts";
 import type { ClearRequest, ClientRequest, WriteRequest } from "../../src/core/messages/requests.ts";
 import type { NodeCoreOptions } from "../../src/core/options.ts";
-import { settledEntry } from "../../src/core/replica/prepared.ts";
+import { settledEntry } from "../../src/core/replica/write-intents.ts";
+import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import { isPrepared, isRecordKey } from "../../src/core/store/entry.ts";
 import type { Store } from "../../src/core/store/store.ts";
 import type { ClientEffect, ClientInput, ClientMachine } from "./client-adapter.ts";

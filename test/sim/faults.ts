@@ -77,7 +77,7 @@ const NODES_MIN = 4;
 const NODES_MAX = 8;
 /**
  * Where two are cut off and evicted together, both their copies are given up; of so few only one may go
- * (membership/eviction.ts).
+ * (membership/member-eviction-rules.ts).
  */
 const NODES_MAX_EVICTING = 5;
 

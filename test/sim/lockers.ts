@@ -10,7 +10,7 @@
 // lower than theirs, and storage refuses it.
 
 import { LockMachine, type LockRequest } from "../../src/client/locks/lock-machine.ts";
-import type { Now } from "../../src/core/machine.ts";
+import type { Now } from "../../src/core/state-machine.ts";
 import { Callers } from "./callers.ts";
 import type { Settled } from "./client-adapter.ts";
 import type { ClientProcess } from "./client-process.ts";

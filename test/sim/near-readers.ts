@@ -6,11 +6,11 @@ import type { Hashes } from "../../src/base/hash.ts";
 import { slotOfKey } from "../../src/base/hash.ts";
 import { ClientCore } from "../../src/client/client-core.ts";
 import type { CallRequest, ClientInput as CoreInput } from "../../src/client/client-machine.ts";
-import { Follower } from "../../src/client/near/follower.ts";
+import { InvalidationPoller } from "../../src/client/near/invalidation-poller.ts";
 import { NearCache } from "../../src/client/near/near-cache.ts";
 import type { CallResult, Waiter } from "../../src/client/waiters.ts";
-import type { Now } from "../../src/core/machine.ts";
-import { bareValue } from "../../src/core/metadata.ts";
+import { bareValue } from "../../src/core/entry-metadata.ts";
+import type { Now } from "../../src/core/state-machine.ts";
 import { Callers } from "./callers.ts";
 import type { ClientEffect, ClientInput, ClientMachine, Settled } from "./client-adapter.ts";
 import { ClientProcess } from "./client-process.ts";
@@ -36,7 +36,7 @@ const decoder = new TextDecoder();
 class NearClient implements ClientMachine {
   readonly #core: ClientCore;
   readonly #near: NearCache;
-  readonly #follower: Follower;
+  readonly #follower: InvalidationPoller;
   readonly #waiters = new Map<number, Waiter>();
   #calls = 0;
   #now: Now;
@@ -49,7 +49,7 @@ class NearClient implements ClientMachine {
     this.#core = core;
     this.#now = now;
     this.#askAtMs = now.monoMs;
-    this.#follower = new Follower(staleMs, {
+    this.#follower = new InvalidationPoller(staleMs, {
       nowMs,
       ringId: () => view.ringId,
       call: (...call) => this.#start(...call),

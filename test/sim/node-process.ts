@@ -6,7 +6,6 @@ import type { Hashes } from "../../src/base/hash.ts";
 import type { MemberId, RingId } from "../../src/base/ids.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
-import type { ClientHandle, Effect, Input, Introduction, Machine, Now } from "../../src/core/machine.ts";
 import { type GossipMessage, isGossip } from "../../src/core/messages/members.ts";
 import type { Message, PeerMessage } from "../../src/core/messages/message.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
@@ -14,6 +13,14 @@ import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import type { NodeCore } from "../../src/core/node-core.ts";
 import type { NodeCoreInput, NodeCoreOptions } from "../../src/core/options.ts";
 import { resolveNodeCoreOptions } from "../../src/core/options.ts";
+import type {
+  ClientHandle,
+  Effect,
+  Input,
+  Machine,
+  NodeIdentity,
+  Now,
+} from "../../src/core/state-machine.ts";
 import type { NodeStatus } from "../../src/core/status.ts";
 import { ChangeLog } from "../../src/core/store/change-log.ts";
 import type { Store, StoreWatch } from "../../src/core/store/store.ts";
@@ -465,7 +472,7 @@ export class NodeProcess implements Endpoint {
   #look(at: readonly string[]): void {
     const { connections, queue, resolve } = this.#env;
     const sights = at.map((each) => {
-      return { at: each, met: [] as Introduction[], hasSelf: false, isWhole: this.founds };
+      return { at: each, met: [] as NodeIdentity[], hasSelf: false, isWhole: this.founds };
     });
     let left = 1;
     const ended = () => {
@@ -491,13 +498,13 @@ export class NodeProcess implements Endpoint {
     });
   }
 
-  introduce(): Introduction {
+  introduce(): NodeIdentity {
     const { generation = 0, address = "" } = this.options ?? {};
     const { id, genesisId, founds, isWarm } = this;
     return { id, generation, address, genesisId, founds, isWarm };
   }
 
-  called(by: Introduction): void {
+  called(by: NodeIdentity): void {
     if (this.genesisId === "") this.loop.accept(() => this.#step({ kind: "called", by }));
   }
 

@@ -4,7 +4,7 @@
 
 import type { Hashes } from "../../src/base/hash.ts";
 import type { Slot } from "../../src/base/ids.ts";
-import { bareValue, isBound } from "../../src/core/metadata.ts";
+import { bareValue, isEvictionExempt } from "../../src/core/entry-metadata.ts";
 import { SegmentStore, type SegmentStoreOptions } from "../../src/core/store/segment-store.ts";
 import {
   type HashedVersion,
@@ -33,7 +33,10 @@ export class ObservedStore extends SegmentStore {
       watches: () => true,
       changed(_slot, entry) {
         if (!isFiller(entry.key))
-          held.set(entry.key, { text: decoder.decode(bareValue(entry).value), isBound: isBound(entry) });
+          held.set(entry.key, {
+            text: decoder.decode(bareValue(entry).value),
+            isBound: isEvictionExempt(entry),
+          });
       },
       gone: (_slot, key) => {
         // Values that expire are gone too, and are not counted.

@@ -1,7 +1,7 @@
 // What node and client processes share: a machine with one armed tick, an inbox that fills while the process
 // is paused or its event loop stalls, and the order in which a driver catches up afterwards.
 
-import type { Now } from "../../src/core/machine.ts";
+import type { Now } from "../../src/core/state-machine.ts";
 import { HostClock, type Sleep } from "./clock.ts";
 import type { EventQueue } from "./event-queue.ts";
 import { Violation } from "./violation.ts";

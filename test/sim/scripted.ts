@@ -2,7 +2,7 @@
 // the simulator itself.
 
 import type { MemberId } from "../../src/base/ids.ts";
-import type { Effect, Input, Now } from "../../src/core/machine.ts";
+import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import type { NodeStatus } from "../../src/core/status.ts";
 import type { NodeFactory, NodeMachine } from "./node-process.ts";
 

@@ -3,7 +3,6 @@
 
 import type { Store } from "../../src/core/store/store.ts";
 import type { WarmStart } from "../../src/core/warm-start.ts";
-import { SlotLoader } from "../../src/disk/slot-loader.ts";
 import {
   FRAME,
   FRAME_HEADER_BYTES,
@@ -12,7 +11,8 @@ import {
   readFrameHeader,
   readSlot,
 } from "../../src/disk/snapshot-format.ts";
-import { StoreWalk } from "../../src/disk/store-walk.ts";
+import { SlotLoader } from "../../src/disk/snapshot-slot-loader.ts";
+import { StoreEncoder } from "../../src/disk/store-encoder.ts";
 
 /** Slots between two events of the node: some 16 steps for all. */
 const SLOTS_PER_STEP = 1_000;
@@ -36,12 +36,12 @@ export class SnapshotWriting {
   readonly #store: Store;
   readonly #about: About;
   readonly #frames = new FrameBuffer(64 * 1024);
-  readonly #walk: StoreWalk;
+  readonly #walk: StoreEncoder;
 
   constructor(store: Store, about: About) {
     this.#store = store;
     this.#about = about;
-    this.#walk = new StoreWalk(store, this.#frames);
+    this.#walk = new StoreEncoder(store, this.#frames);
   }
 
   /** Writes on; returns the file when it is whole. */

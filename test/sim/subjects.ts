@@ -2,15 +2,15 @@
 
 import { CacheError } from "../../src/base/errors.ts";
 import type { Hashes } from "../../src/base/hash.ts";
-import { allSlots, SlotWalk } from "../../src/client/bulk/slot-walk.ts";
+import { allSlots, ScanCursor } from "../../src/client/bulk/scan-cursor.ts";
 import { ClientCore } from "../../src/client/client-core.ts";
 import type { CallReply, CallRequest } from "../../src/client/client-machine.ts";
-import { answerIn, lockRequest } from "../../src/client/locks/ports.ts";
+import { answerIn, lockRequest } from "../../src/client/locks/lock-requests.ts";
 import type { ClientTiming } from "../../src/client/requests/timing.ts";
-import type { Now } from "../../src/core/machine.ts";
+import { asPinned, bareValue, withMetadata } from "../../src/core/entry-metadata.ts";
 import { type TransactionItem, VALUE_FORMAT } from "../../src/core/messages/values.ts";
-import { asPinned, bareValue, withMetadata } from "../../src/core/metadata.ts";
 import { NodeCore } from "../../src/core/node-core.ts";
+import type { Now } from "../../src/core/state-machine.ts";
 import { decodeFrame, encodeFrame } from "../../src/wire/codec.ts";
 import type {
   ClientEffect,
@@ -29,7 +29,7 @@ import type { ClientFactory, ClientSpec } from "./world.ts";
 
 /** Numbers of the calls that a walk over all slots consists of: above those of callers. */
 const PART_CALLS_FROM = 1e9;
-/** As in `client/bulk/sweep.ts`. */
+/** As in `client/bulk/scatter-gather.ts`. */
 const ROUND_PAUSE_MS = 20;
 const PAGE_KEYS = 5;
 /** One get in so many enters the core as those do that can be aborted: by itself. */
@@ -38,7 +38,7 @@ const CALLS_PER_LONE_GET = 4;
 /** A scan or count under way: one question after the other. */
 interface Walking {
   readonly call: number;
-  readonly walk: SlotWalk;
+  readonly walk: ScanCursor;
   readonly isScan: boolean;
   readonly deadlineMs: number;
   readonly keys: Set<string>;
@@ -57,7 +57,7 @@ const createWith =
     return new CoreClient(new ClientCore({ seeds, clientId, timing }, { hashes, prng }, now), hashes, pins);
   };
 
-/** One that sends its sets to all replicas itself (`client/requests/direct-sets.ts`). */
+/** One that sends its sets to all replicas itself (`client/requests/fast-path-writes.ts`). */
 export const createDirectClient = createWith({});
 const createFormerClient = createWith({ directBytesMax: 0 });
 /** One in four leaves all sets to coordinators, as clients of the release before do. */
@@ -115,7 +115,7 @@ export class CoreClient implements ClientMachine {
     } else if (isWalk(input.operation)) {
       const walking = {
         call: input.call,
-        walk: new SlotWalk(this.#core),
+        walk: new ScanCursor(this.#core),
         isScan: input.operation.f === "scan",
         deadlineMs: now.monoMs + input.timeoutMs,
         keys: new Set<string>(),

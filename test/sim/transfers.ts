@@ -4,7 +4,7 @@
 // and which agrees with real time.
 
 import { checkKey, type KeyOperation } from "../../cluster/linearizability.ts";
-import { recordKeyOf } from "../../src/core/replica/prepared.ts";
+import { recordKeyOf } from "../../src/core/replica/write-intents.ts";
 import { Callers } from "./callers.ts";
 import type { CommitItem, Operation, Settled } from "./client-adapter.ts";
 import type { ClientProcess } from "./client-process.ts";

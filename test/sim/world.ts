@@ -7,11 +7,11 @@
 
 import type { Hashes } from "../../src/base/hash.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
-import type { ClientHandle, Now } from "../../src/core/machine.ts";
 import type { Message } from "../../src/core/messages/message.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../src/core/messages/requests.ts";
 import type { NodeCoreInput } from "../../src/core/options.ts";
+import type { ClientHandle, Now } from "../../src/core/state-machine.ts";
 import type { NodeStatus } from "../../src/core/status.ts";
 import type { Store, StoreWatch } from "../../src/core/store/store.ts";
 import { AcknowledgementAuditor } from "./checkers/acknowledgements.ts";

@@ -1,7 +1,7 @@
 // The base of mutants of a node.
 
-import type { Effect, Input, Now } from "../../src/core/machine.ts";
 import type { NodeCoreOptions } from "../../src/core/options.ts";
+import type { Effect, Input, Now } from "../../src/core/state-machine.ts";
 import type { NodeMachine, NodePorts } from "./node-process.ts";
 import { createCoreNode } from "./subjects.ts";
 

@@ -1,6 +1,6 @@
 // The page of metrics of a node that has everything, for tests of the manual and of its format.
 
-import { EventFold } from "../../src/server/observability/events.ts";
+import { EventRecorder } from "../../src/server/observability/events.ts";
 import { metricsPage } from "../../src/server/observability/metrics.ts";
 import type { MetricsOptions } from "../../src/server/observability/prometheus.ts";
 import { RequestMetrics } from "../../src/server/observability/request-metrics.ts";
@@ -10,9 +10,9 @@ const recordNothing = { error() {}, warn() {}, info() {}, debug() {} };
 
 /** The page with everything on it: each event has happened, and the parts that can be missing are there. */
 export function fullMetricsPage(options: MetricsOptions = {}): string {
-  const events = new EventFold(recordNothing);
-  for (const event of Object.values(ONE_EVENT_OF_EACH_TYPE)) events.fold(event);
-  events.fold({ type: "clockOff", skewMs: 1, isOff: false });
+  const events = new EventRecorder(recordNothing);
+  for (const event of Object.values(ONE_EVENT_OF_EACH_TYPE)) events.record(event);
+  events.record({ type: "clockOff", skewMs: 1, isOff: false });
   const shell = {
     ...{ clients: 1, peerLinks: 2, messagesDroppedTotal: 0, deniedTotal: 0, loopLateMsMax: 0 },
     refusalsTotal: new Map([["ERR_UNAUTHORIZED", 1]]),

@@ -1,13 +1,13 @@
 // One client in a process of its own: of the released package or of the present one, or a Redis client at the
 // nodes' doors. It makes a load whose every call is judged, and keeps promises of its own to itself
-// (`promises.ts`). Its parent asks what has happened after each step, and at the end whether everything that
-// was acknowledged is there.
+// (`paxos-promises.ts`). Its parent asks what has happened after each step, and at the end whether everything
+// that was acknowledged is there.
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { Redis } from "ioredis6";
-import { LoadGenerator, type LoadTarget } from "../../src/benchmarks/traffic/load.ts";
+import { LoadGenerator, type LoadTarget } from "../../src/benchmarks/traffic/load-generator.ts";
 import type { Cache, CacheError, connect } from "../../src/index.ts";
 import { keepPromises } from "./promises.ts";
 

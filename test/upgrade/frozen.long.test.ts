@@ -6,7 +6,7 @@ import { pathToFileURL } from "node:url";
 import fc from "fast-check";
 import { beforeAll, describe, expect, test } from "vitest";
 import type * as errors from "../../src/base/errors.ts";
-import * as values from "../../src/client/values/values.ts";
+import * as values from "../../src/client/values/value-codec.ts";
 import type { Message } from "../../src/core/messages/message.ts";
 import * as codec from "../../src/wire/codec.ts";
 import * as handshake from "../../src/wire/handshake.ts";

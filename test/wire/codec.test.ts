@@ -5,7 +5,7 @@ import type { MemberId, RingId } from "../../src/base/ids.ts";
 import type { Message } from "../../src/core/messages/message.ts";
 import type { Replicate } from "../../src/core/messages/replicas.ts";
 import { decodeFrame, encodeFrame, FRAME_VERSION, packValue, releaseFrame } from "../../src/wire/codec.ts";
-import { columnsOf } from "../../src/wire/columns.ts";
+import { columnsOf } from "../../src/wire/columnar-messages.ts";
 import { allowedFrom, codeOf, costOf, packMessage, type Source } from "../../src/wire/schema.ts";
 import { MESSAGE_ARBITRARIES } from "./arbitraries.ts";
 import { isValidMessage } from "./valid-message.ts";

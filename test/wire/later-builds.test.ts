@@ -7,7 +7,7 @@ import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../src/base/ids.ts";
 import type { Message } from "../../src/core/messages/message.ts";
 import { decodeFrame, encodeFrame, FRAME_VERSION, packValue, unpackValue } from "../../src/wire/codec.ts";
-import { columnsOf } from "../../src/wire/columns.ts";
+import { columnsOf } from "../../src/wire/columnar-messages.ts";
 import {
   CAPABILITIES,
   decodeHandshake,

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { cpuMicrosOf } from "../../../src/benchmarks/load/cpu.ts";
+import { cpuMicrosOf } from "../../../src/benchmarks/load/cpu-time.ts";
 import { residentBytesOf } from "../../../src/io/os-process.ts";
 import { waitFor } from "../../../src/local/wait.ts";
 import { startServer } from "../../../src/server/node.ts";

@@ -3,9 +3,9 @@
 
 import { fork } from "node:child_process";
 import { commandFile } from "../../local/node-process.ts";
+import type { TargetSpec } from "./client-interface.ts";
 import { openTarget } from "./clients.ts";
-import type { TargetSpec } from "./target.ts";
-import { fill, type Measurement, measure, type Work } from "./work.ts";
+import { fill, type Measurement, measure, type Work } from "./workload.ts";
 
 /** The task of a client process. With `isFill` it writes the keys instead of measuring. */
 export interface ClientTask {
@@ -18,7 +18,7 @@ export interface ClientTask {
 const OVERRUN_MS_MAX = 60_000;
 
 /** Runs the task in a child process. @throws {Error} with the child's stderr output if it fails */
-export function runApart(task: ClientTask): Promise<Measurement> {
+export function runInChildProcess(task: ClientTask): Promise<Measurement> {
   const child = fork(commandFile(), ["bench", "client", JSON.stringify(task)], {
     stdio: ["ignore", "inherit", "pipe", "ipc"],
     execArgv: [],
@@ -49,7 +49,10 @@ export function runApart(task: ClientTask): Promise<Measurement> {
   });
 }
 
-/** Entry point of `ringhold bench client TASK`, which {@link runApart} starts. Exits when its parent does. */
+/**
+ * Entry point of `ringhold bench client TASK`, which {@link runInChildProcess} starts. Exits when its parent
+ * does.
+ */
 export async function runClient(task: string): Promise<void> {
   if (process.send === undefined)
     throw new Error("`ringhold bench client` is internal: only a benchmark can start it");

@@ -4,7 +4,7 @@
 import { createRequire } from "node:module";
 import { slotOfKey } from "../../base/hash.ts";
 import { connect } from "../../index.ts";
-import type { Target, TargetSpec } from "./target.ts";
+import type { Target, TargetSpec } from "./client-interface.ts";
 
 const require = createRequire(import.meta.url);
 

@@ -10,8 +10,8 @@ import { findFreePorts } from "../../local/free-port.ts";
 import { waitFor } from "../../local/wait.ts";
 import { connectIoredis, hasClient, type Ioredis } from "../load/clients.ts";
 import { killAll, spawnRedisClusterNode, versionOf } from "../peers/servers.ts";
-import type { LoadTarget } from "../traffic/load.ts";
-import type { Moved, Step, Subject, SubjectOptions } from "./subject.ts";
+import type { LoadTarget } from "../traffic/load-generator.ts";
+import type { Moved, Step, Subject, SubjectOptions } from "./system-under-test.ts";
 
 const run = promisify(execFile);
 
@@ -121,7 +121,7 @@ class RedisSubject implements Subject {
     };
   }
 
-  async untilTidy(): Promise<void> {}
+  async untilMovedKeysDropped(): Promise<void> {}
 
   async stop(): Promise<void> {
     this.#client?.disconnect();

@@ -14,7 +14,7 @@ import { loadHashes } from "../../io/hashes.ts";
 import { LocalCluster } from "../../local/local-cluster.ts";
 import { fetchNodeStatus } from "../../local/node-http.ts";
 import { waitFor } from "../../local/wait.ts";
-import type { Moved, Step, Subject, SubjectOptions } from "./subject.ts";
+import type { Moved, Step, Subject, SubjectOptions } from "./system-under-test.ts";
 
 /** `--dead-grace` is cut from its one-minute default, so that re-replication happens within the run. */
 const DEAD_GRACE_MS = 5_000;
@@ -132,7 +132,7 @@ class RingholdSubject implements Subject {
   }
 
   /** Waits until the nodes have dropped the keys that moved away. */
-  async untilTidy(): Promise<void> {
+  async untilMovedKeysDropped(): Promise<void> {
     const { keys } = this.#parts.options;
     const isTidy = async (): Promise<boolean> => {
       const statuses = [...(await this.#statuses()).values()];

@@ -14,14 +14,14 @@ import { writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
 import { commandFile } from "../../local/node-process.ts";
-import { oneOf, wholeFrom1 } from "../arguments.ts";
+import { oneOf, parsePositiveInteger } from "../arguments.ts";
 import { REBALANCE_USAGE } from "../usage.ts";
 import { svgChart, terminalChart } from "./chart.ts";
 import { startRedis, whyRedisUnavailable } from "./redis.ts";
 import { isClean, renderMoves, renderPhases, renderVerdicts } from "./report.ts";
 import { startRinghold } from "./ringhold.ts";
 import { runScenario, type SubjectResult } from "./scenario.ts";
-import { STEPS, type Step, type SubjectOptions } from "./subject.ts";
+import { STEPS, type Step, type SubjectOptions } from "./system-under-test.ts";
 
 const SUBJECTS = ["ringhold", "redis"] as const;
 type SubjectName = (typeof SUBJECTS)[number];
@@ -143,13 +143,13 @@ function readSettings(args: readonly string[]): Settings | undefined {
   try {
     const { values } = parseArgs({ args: [...args], options });
     return {
-      keys: wholeFrom1("keys", values.keys),
-      valueBytes: wholeFrom1("value-bytes", values["value-bytes"]),
-      nodes: wholeFrom1("nodes", values.nodes),
-      copies: wholeFrom1("copies", values.copies),
-      rate: wholeFrom1("rate", values.rate),
+      keys: parsePositiveInteger("keys", values.keys),
+      valueBytes: parsePositiveInteger("value-bytes", values["value-bytes"]),
+      nodes: parsePositiveInteger("nodes", values.nodes),
+      copies: parsePositiveInteger("copies", values.copies),
+      rate: parsePositiveInteger("rate", values.rate),
       steps: values.steps.split(",").map((step) => oneOf("steps", step.trim(), STEPS)),
-      quietMs: wholeFrom1("quiet-seconds", values["quiet-seconds"]) * 1000,
+      quietMs: parsePositiveInteger("quiet-seconds", values["quiet-seconds"]) * 1000,
       subjects: values.only.split(",").map((name) => oneOf("only", name.trim(), SUBJECTS)),
       svgFile: values.svg,
       isJson: values.json,

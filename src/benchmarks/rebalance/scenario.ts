@@ -3,8 +3,8 @@
 // is open loop (see `LoadGenerator`).
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { LoadGenerator, type LoadResult, type Verdict } from "../traffic/load.ts";
-import type { Moved, Step, Subject } from "./subject.ts";
+import { LoadGenerator, type LoadResult, type Verdict } from "../traffic/load-generator.ts";
+import type { Moved, Step, Subject } from "./system-under-test.ts";
 import { type Bucket, type SpanStats, Timeline } from "./timeline.ts";
 
 export interface ScenarioOptions {
@@ -79,7 +79,7 @@ export async function runScenario(subject: Subject, options: ScenarioOptions): P
     await phase("before", quietPeriod);
     for (const step of steps) {
       await phase(step, () => subject.take(step));
-      await subject.untilTidy();
+      await subject.untilMovedKeysDropped();
       await phase(`after ${step}`, quietPeriod);
     }
     const endMs = performance.now();

@@ -1,7 +1,7 @@
 // Records every benchmark call with its scheduled time, so that statistics can be computed afterwards for any
 // time span: phases for the table, short buckets for the charts. Costs about 20 bytes per call.
 
-import type { CallEnd, CallOutcome } from "../traffic/load.ts";
+import type { CallEnd, CallOutcome } from "../traffic/load-generator.ts";
 
 /** Call statistics for a time span. Latencies are in milliseconds from each call's scheduled time. */
 export interface SpanStats {

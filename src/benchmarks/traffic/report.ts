@@ -1,14 +1,14 @@
 // Formats the load generator's results as rows of a report. Pure.
 
-import { formatCount, formatShare } from "../../base/text-table.ts";
+import { formatCount, formatPercent } from "../../base/text-table.ts";
 import { formatDuration } from "../../base/units.ts";
-import type { LoadResult, Verdict } from "./load.ts";
+import type { LoadResult, Verdict } from "./load-generator.ts";
 import type { MovedKeys } from "./moved-keys.ts";
 
-export type Fact = readonly [label: string, value: string];
+export type ReportRow = readonly [label: string, value: string];
 
 /** Returns the rows for calls, failures, lost writes, latency and the longest stall. */
-export function loadFacts(result: LoadResult, verdict: Verdict): Fact[] {
+export function loadReportRows(result: LoadResult, verdict: Verdict): ReportRow[] {
   const kinds = Object.entries(result.callsByKind)
     .map(([kind, count]) => `${formatCount(count)} ${kind}`)
     .join(", ");
@@ -32,8 +32,8 @@ export function loadFacts(result: LoadResult, verdict: Verdict): Fact[] {
 }
 
 /** Returns the report row for the share of keys that a join moved, such as `16.9 % (ideal 16.7 %)`. */
-export function movedFact({ moved, ideal }: MovedKeys): Fact {
-  return ["keys moved by the new node", `${formatShare(moved)} (ideal ${formatShare(ideal)})`];
+export function movedKeysRow({ moved, ideal }: MovedKeys): ReportRow {
+  return ["keys moved by the new node", `${formatPercent(moved)} (ideal ${formatPercent(ideal)})`];
 }
 
 /** Formats a latency with two or three significant digits. */

@@ -7,7 +7,7 @@ import { DEFAULT_PORT, PORT_MAX } from "../../base/address.ts";
 import { monotonicMs } from "../../io/clock.ts";
 import type { LocalCluster } from "../../local/local-cluster.ts";
 import { STATE_DIRECTORY } from "../../local/state-directory.ts";
-import { EXIT, QuietExit, UsageError } from "../failure.ts";
+import { EXIT, QuietExit, UsageError } from "../errors.ts";
 import {
   checkSharedFlags,
   type SharedNodeFlags,
@@ -18,7 +18,7 @@ import { integer, option, withOptions } from "../options.ts";
 import { type ClusterView, collectLocalView, processesOf } from "../output/cluster-view.ts";
 import { redraw } from "../output/live-view.ts";
 import { renderMembers, renderVerdict, stateOf } from "../output/members-table.ts";
-import { paintFor, printJson, printLine, tell } from "../output/output.ts";
+import { paintFor, printJson, printLine, printMessage } from "../output/output.ts";
 import { untilInterrupted } from "../process/signals.ts";
 
 interface StartOptions extends SharedNodeFlags {
@@ -71,11 +71,11 @@ async function start(options: StartOptions): Promise<void> {
       secretFile: options.secretFile,
       dataDirectory: options.data,
       isDetached: options.detach === true,
-      onProgress: tell,
+      onProgress: printMessage,
       signal,
     }).catch((error: unknown) => {
       if (!signal.aborted) throw error;
-      tell("stopped before all nodes were ready");
+      printMessage("stopped before all nodes were ready");
       throw new QuietExit(EXIT.failed);
     });
     announce(cluster, options, monotonicMs() - startMs);
@@ -84,7 +84,7 @@ async function start(options: StartOptions): Promise<void> {
       await show(cluster, options, signal);
     } finally {
       await cluster.stop();
-      tell("all nodes stopped");
+      printMessage("all nodes stopped");
     }
   });
 }
@@ -118,9 +118,9 @@ function announce(cluster: LocalCluster, options: StartOptions, ms: number): voi
   if (first !== undefined) printLine(`Page: http://${first.address}/`);
   const isFoundHere = options.state === STATE_DIRECTORY;
   if (first !== undefined && first.port !== DEFAULT_PORT)
-    tell(`for other commands${isFoundHere ? " in other folders" : ""}: export RINGHOLD_URL=${url}`);
+    printMessage(`for other commands${isFoundHere ? " in other folders" : ""}: export RINGHOLD_URL=${url}`);
   const state = isFoundHere ? "" : ` --state ${options.state}`;
-  tell(
+  printMessage(
     options.detach
       ? `stop them with: ringhold cluster stop${state}`
       : `Ctrl-C stops them; in another terminal try: ringhold cluster kill node-3${state}`,

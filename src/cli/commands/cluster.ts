@@ -5,13 +5,13 @@ import { resolve } from "node:path";
 import { Command } from "commander";
 import type { LocalCluster } from "../../local/local-cluster.ts";
 import { STATE_DIRECTORY } from "../../local/state-directory.ts";
-import { namedCommand } from "../named-command.ts";
+import { namedCommand } from "../command-from-usage.ts";
 import { option } from "../options.ts";
 import { collectLocalView, processesOf } from "../output/cluster-view.ts";
 import { renderMembers } from "../output/members-table.ts";
-import { paintFor, printResult, tell } from "../output/output.ts";
-import { renderPlan } from "../output/ring-text.ts";
-import { type Simulated, simulate } from "../planning/simulate.ts";
+import { paintFor, printMessage, printResult } from "../output/output.ts";
+import { renderPlan } from "../output/ring-table.ts";
+import { type SimulatedChange, simulate } from "../planning/simulate-ring-change.ts";
 import { clusterStartCommand } from "./cluster-start.ts";
 
 interface StateOptions {
@@ -52,7 +52,7 @@ const PAST_TENSE = { kill: "killed", pause: "paused", resume: "resumed", restart
 function nodeAction(verb: keyof typeof PAST_TENSE, description: string): Command {
   return withState(`${verb} <name>`, description).action(async (name: string, options: StateOptions) => {
     const cluster = await openCluster(options);
-    await (verb === "restart" ? cluster.restart(name, { onProgress: tell }) : cluster[verb](name));
+    await (verb === "restart" ? cluster.restart(name, { onProgress: printMessage }) : cluster[verb](name));
     printDone(options, { [PAST_TENSE[verb]]: name });
   });
 }
@@ -88,7 +88,7 @@ async function add(options: ChangeOptions): Promise<void> {
   const cluster = await openCluster(options);
   if (options.dryRun)
     return showPlan(cluster, { verb: "add", count: 1, names: [cluster.nextName()] }, options);
-  const { name, address, pid } = await cluster.add({ onProgress: tell });
+  const { name, address, pid } = await cluster.add({ onProgress: printMessage });
   printDone(options, { added: name, address, pid });
 }
 
@@ -100,7 +100,11 @@ async function remove(name: string, options: ChangeOptions): Promise<void> {
 }
 
 /** Prints how much data a ring change would move, without applying the change. */
-async function showPlan(cluster: LocalCluster, change: Simulated, options: StateOptions): Promise<void> {
+async function showPlan(
+  cluster: LocalCluster,
+  change: SimulatedChange,
+  options: StateOptions,
+): Promise<void> {
   const plan = await simulate(await collectLocalView(cluster), change);
   printResult(options, plan, ...renderPlan(plan));
 }

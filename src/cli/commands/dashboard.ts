@@ -5,8 +5,8 @@ import { once } from "node:events";
 import { Command } from "commander";
 import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
 import { option } from "../options.ts";
-import { askAny } from "../output/cluster-view.ts";
-import { printResult, tell } from "../output/output.ts";
+import { fetchFirstStatus } from "../output/cluster-view.ts";
+import { printMessage, printResult } from "../output/output.ts";
 
 interface DashboardOptions extends ConnectionOptions {
   readonly print?: boolean;
@@ -26,13 +26,13 @@ export function dashboardCommand(): Command {
 
 async function open(options: DashboardOptions): Promise<void> {
   const http = httpOptions(options);
-  const { address } = await askAny(options.server.seeds, http);
+  const { address } = await fetchFirstStatus(options.server.seeds, http);
   const url = `${http.tls === undefined ? "http" : "https"}://${address}/`;
   printResult(options, { url }, url);
   if (options.json || options.print) return;
   if (http.secret !== undefined)
-    tell("log in as a user with the admin permission, or as `default` with the cluster's secret");
-  if (!(await opens(url))) tell("no browser could be opened here: open the address yourself");
+    printMessage("log in as a user with the admin permission, or as `default` with the cluster's secret");
+  if (!(await opens(url))) printMessage("no browser could be opened here: open the address yourself");
 }
 
 async function opens(url: string): Promise<boolean> {

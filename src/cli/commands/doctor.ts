@@ -6,18 +6,18 @@ import { monotonicMs } from "../../io/clock.ts";
 import { sleep } from "../../io/timers.ts";
 import type { NodeHttpOptions } from "../../local/node-http.ts";
 import { type ConnectionOptions, httpOptions } from "../connection.ts";
-import { diagnose, type Sample } from "../diagnose.ts";
+import { diagnose, type Sample } from "../health-checks.ts";
 import { option, timeout, withOptions } from "../options.ts";
 import { collectView } from "../output/cluster-view.ts";
 import { paintFor, printJson, printLine } from "../output/output.ts";
-import { dataCommand } from "./data.ts";
+import { clientCommand } from "./client-command.ts";
 
 interface DoctorOptions extends ConnectionOptions {
   readonly for: number;
 }
 
 export function doctorCommand(): Command {
-  return withOptions(dataCommand("doctor", "check the cluster for problems and risks, and suggest fixes"), [
+  return withOptions(clientCommand("doctor", "check the cluster for problems and risks, and suggest fixes"), [
     option("--for <duration>", "time between the two samples", {
       parse: timeout,
       fallback: 5_000,
@@ -56,8 +56,8 @@ async function takeSample({ server }: DoctorOptions, http: NodeHttpOptions): Pro
 
 /** Returns the node's worst event loop lag in ms since its metrics were last read; 0 if unavailable. */
 async function eventLoopLagMs(address: string, http: NodeHttpOptions): Promise<number> {
-  const { askNode } = await import("../../local/node-http.ts");
-  const page = await askNode(address, "/metrics", http).catch(() => undefined);
+  const { httpGet } = await import("../../local/node-http.ts");
+  const page = await httpGet(address, "/metrics", http).catch(() => undefined);
   const [, seconds = "0"] = /^ringhold_event_loop_late_seconds_max (\S+)$/m.exec(page?.body ?? "") ?? [];
   return 1_000 * Number(seconds);
 }

@@ -3,69 +3,73 @@
 import type { Command } from "commander";
 import { wallMs } from "../../io/clock.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
-import { EXIT, QuietExit, UsageError } from "../failure.ts";
+import { EXIT, QuietExit, UsageError } from "../errors.ts";
 import { finiteNumber, integer, lifetime, option, withOptions } from "../options.ts";
-import { printJson, printKey, printLine, printResult, tell, writeValue } from "../output/output.ts";
+import { printJson, printKey, printLine, printMessage, printResult, writeValue } from "../output/output.ts";
 import {
-  dataCommand,
-  given,
+  clientCommand,
   type ReadOptions,
   type WriteOptions,
+  withoutUndefined,
   withReadMode,
   withWriteMode,
-} from "./data.ts";
+} from "./client-command.ts";
 import { setCommand } from "./set.ts";
 
 /** Returns the commands in the order in which `--help` lists them. */
 export function keyCommands(): Command[] {
   return [
-    withReadMode(dataCommand("get <key>", "print a value; exit 1 when the key is absent")).action(get),
+    withReadMode(clientCommand("get <key>", "print a value; exit 1 when the key is absent")).action(get),
     setCommand(),
-    withWriteMode(dataCommand("del <key...>", "delete keys; print how many existed")).action(del),
-    withOptions(withWriteMode(dataCommand("incr <key>", "add to a number; print the new one")), [
+    withWriteMode(clientCommand("del <key...>", "delete keys; print how many existed")).action(del),
+    withOptions(withWriteMode(clientCommand("incr <key>", "add to a number; print the new one")), [
       option("--by <number>", "amount to add", { parse: finiteNumber, fallback: 1 }),
       option("--ttl <duration>", "TTL if this call creates the key; a bare number is milliseconds", {
         parse: lifetime,
       }),
     ]).action(increment),
     withReadMode(
-      dataCommand(
+      clientCommand(
         "ttl <key>",
         "print the milliseconds until a key expires, or none; exit 1 when it is absent",
       ),
     ).action(printTtl),
-    withWriteMode(dataCommand("touch <key>", "set a key's TTL; exit 1 when the key is absent"))
+    withWriteMode(clientCommand("touch <key>", "set a key's TTL; exit 1 when the key is absent"))
       .argument("<duration>", "30s, 5m, 2h; a bare number is milliseconds; none removes the TTL", (text) =>
         text === "none" ? Number.POSITIVE_INFINITY : lifetime(text),
       )
       .action(touch),
-    withReadMode(dataCommand("has <key>", "print whether a key exists; exit 1 when it does not")).action(has),
-    withOptions(dataCommand("keys", "print the keys, one per line"), [
+    withReadMode(clientCommand("has <key>", "print whether a key exists; exit 1 when it does not")).action(
+      has,
+    ),
+    withOptions(clientCommand("keys", "print the keys, one per line"), [
       option("--prefix <text>", "only keys with this prefix"),
       option("--limit <count>", "maximum number of keys", { parse: integer(1, Number.MAX_SAFE_INTEGER) }),
     ]).action(listKeys),
-    dataCommand("size", "print the approximate number of keys").action(size),
-    dataCommand("clear", "delete every key of the cluster")
+    clientCommand("size", "print the approximate number of keys").action(size),
+    clientCommand("clear", "delete every key of the cluster")
       .addOption(option("--yes", "confirm the deletion"))
       .action(clear),
-    dataCommand("locate <key>", "print a key's slot and the nodes that keep it, owner first").action(locate),
+    clientCommand("locate <key>", "print a key's slot and the nodes that keep it, owner first").action(
+      locate,
+    ),
   ];
 }
 
 /** Prints the key's value. The JSON output includes the entry's version, for `set --if-version`. */
 function get(key: string, options: ReadOptions): Promise<void> {
   return withCache(options, async (cache) => {
-    const entry = await cache.getEntry(key, given({ read: options.read }));
+    const entry = await cache.getEntry(key, withoutUndefined({ read: options.read }));
     if (options.json) printJson({ key, found: entry !== undefined, ...entry });
     else if (entry !== undefined) writeValue(entry.value);
-    else tell("(nil)");
+    else printMessage("(nil)");
     if (entry === undefined) throw new QuietExit(EXIT.failed);
   });
 }
 
 function del(keys: string[], options: WriteOptions): Promise<void> {
   return withCache(options, async (cache) => {
-    const deleted = await cache.deleteMany(keys, given({ write: options.write }));
+    const deleted = await cache.deleteMany(keys, withoutUndefined({ write: options.write }));
     printResult(options, { keys, deleted }, String(deleted));
   });
 }
@@ -73,32 +77,32 @@ function del(keys: string[], options: WriteOptions): Promise<void> {
 function increment(key: string, options: WriteOptions & { by: number; ttl?: number }): Promise<void> {
   return withCache(options, async (cache) => {
     const { by, ttl, write } = options;
-    const value = await cache.increment(key, by, given({ ttl, write }));
+    const value = await cache.increment(key, by, withoutUndefined({ ttl, write }));
     printResult(options, { key, value }, String(value));
   });
 }
 
 function printTtl(key: string, options: ReadOptions): Promise<void> {
   return withCache(options, async (cache) => {
-    const entry = await cache.getEntry(key, given({ read: options.read }));
+    const entry = await cache.getEntry(key, withoutUndefined({ read: options.read }));
     const isFound = entry !== undefined;
     const ttlMs = entry?.expiresAt === undefined ? null : Math.max(0, entry.expiresAt - wallMs());
     if (options.json) printJson({ key, found: isFound, ...(isFound ? { ttlMs } : {}) });
     else if (isFound) printLine(ttlMs === null ? "none" : String(Math.round(ttlMs)));
-    else tell("(nil)");
+    else printMessage("(nil)");
     if (!isFound) throw new QuietExit(EXIT.failed);
   });
 }
 
 function touch(key: string, ttl: number, options: WriteOptions): Promise<void> {
   return withCache(options, async (cache) =>
-    reportFound(key, await cache.touch(key, ttl, given({ write: options.write })), options),
+    reportFound(key, await cache.touch(key, ttl, withoutUndefined({ write: options.write })), options),
   );
 }
 
 function has(key: string, options: ReadOptions): Promise<void> {
   return withCache(options, async (cache) =>
-    reportFound(key, await cache.has(key, given({ read: options.read })), options),
+    reportFound(key, await cache.has(key, withoutUndefined({ read: options.read })), options),
   );
 }
 
@@ -111,7 +115,7 @@ function reportFound(key: string, isFound: boolean, options: ConnectionOptions):
 function listKeys(options: ConnectionOptions & { prefix?: string; limit?: number }): Promise<void> {
   return withCache(options, async (cache) => {
     let left = options.limit ?? Number.POSITIVE_INFINITY;
-    for await (const key of cache.keys(given({ prefix: options.prefix }))) {
+    for await (const key of cache.keys(withoutUndefined({ prefix: options.prefix }))) {
       if (options.json) printJson(key);
       else printKey(key);
       if (--left <= 0) break;

@@ -5,12 +5,12 @@ import type { Command } from "commander";
 import type { Lock } from "../../index.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
-import { QuietExit } from "../failure.ts";
+import { QuietExit } from "../errors.ts";
 import { lifetime, option, timeout, withOptions } from "../options.ts";
-import { tell } from "../output/output.ts";
+import { printMessage } from "../output/output.ts";
 import { ProcessGroup } from "../process/process-group.ts";
 import { exitCodeOfSignal, onSignals, untilInterrupted } from "../process/signals.ts";
-import { dataCommand, given } from "./data.ts";
+import { clientCommand, withoutUndefined } from "./client-command.ts";
 
 interface LockCommandOptions extends ConnectionOptions {
   readonly wait?: number;
@@ -27,7 +27,7 @@ const KILL_AFTER_SHARE = 0.2;
 
 export function lockCommand(): Command {
   return withOptions(
-    dataCommand("lock <name> <command...>", "run a command while holding a distributed lock"),
+    clientCommand("lock <name> <command...>", "run a command while holding a distributed lock"),
     [
       option("--wait <duration>", "how long to wait for the lock (default no waiting)", { parse: lifetime }),
       option("--lease <duration>", "how long the lock stays held after a crash (default 10s)", {
@@ -59,7 +59,7 @@ function runLocked(name: string, command: readonly string[], options: LockComman
   let group: ProcessGroup | undefined;
   const run = (stop: AbortSignal): Promise<void> =>
     withCache(options, async (cache) => {
-      await using lock = await cache.lock(name, { ...given({ wait, lease }), signal: stop });
+      await using lock = await cache.lock(name, { ...withoutUndefined({ wait, lease }), signal: stop });
       stop.throwIfAborted();
       const env = { ...process.env, RINGHOLD_LOCK_TOKEN: String(lock.token) };
       // Relay signals before the command starts, so that Ctrl-Z cannot pause only this process.
@@ -87,7 +87,7 @@ async function supervise(
   let killTimer: NodeJS.Timeout | undefined;
   const onStop = (): void => group.terminate();
   const onLost = (): void => {
-    tell(`error: ${(lock.signal.reason as Error).message}: stopping the command`);
+    printMessage(`error: ${(lock.signal.reason as Error).message}: stopping the command`);
     group.terminate();
     killTimer = setTimeout(() => group.signal("SIGKILL"), killAfterMs);
   };

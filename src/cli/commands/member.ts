@@ -5,14 +5,14 @@
 import { Command } from "commander";
 import { isZone } from "../../base/ids.ts";
 import { isInRing } from "../../core/messages/members.ts";
+import { namedCommand } from "../command-from-usage.ts";
 import { type ConnectionOptions, commandOptions, httpOptions, withConnectionOptions } from "../connection.ts";
-import { UsageError } from "../failure.ts";
-import { namedCommand } from "../named-command.ts";
+import { UsageError } from "../errors.ts";
 import { integer, option, withOptions } from "../options.ts";
 import { collectView } from "../output/cluster-view.ts";
 import { printResult } from "../output/output.ts";
-import { renderPlan } from "../output/ring-text.ts";
-import { simulate } from "../planning/simulate.ts";
+import { renderPlan } from "../output/ring-table.ts";
+import { simulate } from "../planning/simulate-ring-change.ts";
 
 interface SetOptions extends ConnectionOptions {
   readonly weight?: number;
@@ -49,7 +49,7 @@ async function setPlace(name: string, options: SetOptions): Promise<void> {
     const names = view.asked.members.map(({ id }) => id).join(", ");
     throw new UsageError(`${name} is not in the ring: the members are ${names}`);
   }
-  const { sendCommand } = await import("../../local/node-command.ts");
+  const { sendCommand } = await import("../../local/admin-command.ts");
   await sendCommand(member.address, { command: "place", zone, weight, ...commandOptions(options) });
   const place = { weight: weight ?? member.weight, zone: zone ?? member.zone };
   const text = `${name} asks for weight ${place.weight}${place.zone && ` in zone ${place.zone}`}: it takes effect after rebalancing (ringhold status --watch)`;

@@ -3,7 +3,7 @@
 // slots and leaves the ring. A second signal forces an immediate exit.
 
 import { Command, Option } from "commander";
-import { UsageError } from "../failure.ts";
+import { UsageError } from "../errors.ts";
 import { type NodeFlags, withSharedNodeFlags } from "../node-options.ts";
 import { address, addressList, integer, option, redisAddress, withOptions } from "../options.ts";
 

@@ -6,11 +6,11 @@ import { formatCount } from "../../base/text-table.ts";
 import { formatBytes } from "../../base/units.ts";
 import { MEMORY_BYTES_MAX } from "../../server/options.ts";
 import { type ConnectionOptions, httpOptions, withConnectionOptions } from "../connection.ts";
-import { UsageError } from "../failure.ts";
+import { UsageError } from "../errors.ts";
 import { amount, integer, option, size, withOptions } from "../options.ts";
 import { collectView } from "../output/cluster-view.ts";
-import { printJson, printLine, printResult, tell } from "../output/output.ts";
-import { type CallCosts, type Capacity, planCapacity, roomIn } from "../planning/capacity.ts";
+import { printJson, printLine, printMessage, printResult } from "../output/output.ts";
+import { type CallCosts, type Capacity, estimateFreeCapacity, planCapacity } from "../planning/capacity.ts";
 import { untilInterrupted } from "../process/signals.ts";
 
 interface PlanOptions extends ConnectionOptions {
@@ -50,7 +50,7 @@ export function planCommand(): Command {
 
 async function showRoom(options: PlanOptions): Promise<void> {
   const { asked, answers } = await collectView(options.server.seeds, httpOptions(options));
-  const room = roomIn(
+  const room = estimateFreeCapacity(
     [...answers.values()].map(({ store }) => store),
     asked.replicas,
   );
@@ -73,9 +73,9 @@ async function plan(options: PlanOptions): Promise<void> {
     throw new UsageError(`--memory is at most ${formatBytes(MEMORY_BYTES_MAX)}: no node can store more`);
   let costs = costsFor(options.value);
   if (options.measure) {
-    const { measureCosts } = await import("../planning/measure-costs.ts");
+    const { measureCosts } = await import("../planning/measure-cpu-cost.ts");
     await untilInterrupted(async (signal) => {
-      costs = await measureCosts(options.value, { signal, onProgress: tell });
+      costs = await measureCosts(options.value, { signal, onProgress: printMessage });
     });
   }
   const capacity = planCapacity({

@@ -6,9 +6,9 @@ import { type ConnectionOptions, httpOptions } from "../connection.ts";
 import { option, withOptions } from "../options.ts";
 import { type ClusterView, collectView } from "../output/cluster-view.ts";
 import { printResult } from "../output/output.ts";
-import { type RingRow, renderPlan, renderRing } from "../output/ring-text.ts";
-import { parseSimulated, ringMembersOf, simulate } from "../planning/simulate.ts";
-import { dataCommand } from "./data.ts";
+import { type RingRow, renderPlan, renderRing } from "../output/ring-table.ts";
+import { parseSimulated, ringMembersOf, simulate } from "../planning/simulate-ring-change.ts";
+import { clientCommand } from "./client-command.ts";
 
 interface RingOptions extends ConnectionOptions {
   /** A single string when the option comes from the environment, otherwise its words. */
@@ -16,7 +16,7 @@ interface RingOptions extends ConnectionOptions {
 }
 
 export function ringCommand(): Command {
-  return withOptions(dataCommand("ring", "show the ring's members and shares, or simulate a ring change"), [
+  return withOptions(clientCommand("ring", "show the ring's members and shares, or simulate a ring change"), [
     option(
       "--simulate <change...>",
       "estimate the data and time that `add COUNT` or `remove NAME` would take",

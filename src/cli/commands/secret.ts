@@ -6,11 +6,11 @@ import { existsSync } from "node:fs";
 import { Command } from "commander";
 import { readText } from "../../io/text-file.ts";
 import { readSecretFile, secretLines } from "../../server/security/secret.ts";
-import { UsageError } from "../failure.ts";
-import { namedCommand } from "../named-command.ts";
+import { namedCommand } from "../command-from-usage.ts";
+import { UsageError } from "../errors.ts";
 import { option } from "../options.ts";
 import { printResult } from "../output/output.ts";
-import { newSecret, replaceFile } from "../private-file.ts";
+import { newSecret, replaceFile } from "../write-secret-file.ts";
 
 export function secretCommand(): Command {
   const command = new Command("secret").description("make a secret file, and change the secret in it");

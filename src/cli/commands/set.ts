@@ -6,11 +6,11 @@ import { buffer } from "node:stream/consumers";
 import type { Command } from "commander";
 import { decodeText } from "../../io/text-file.ts";
 import { withCache } from "../connection.ts";
-import { EXIT, QuietExit, UsageError } from "../failure.ts";
+import { EXIT, QuietExit, UsageError } from "../errors.ts";
 import { integer, lifetime, option, withOptions } from "../options.ts";
-import { printJson, printLine, tell } from "../output/output.ts";
-import { parseJson, parseNumber } from "../value-text.ts";
-import { dataCommand, given, type WriteOptions, withWriteMode } from "./data.ts";
+import { printJson, printLine, printMessage } from "../output/output.ts";
+import { parseJson, parseNumber } from "../parse-value.ts";
+import { clientCommand, type WriteOptions, withoutUndefined, withWriteMode } from "./client-command.ts";
 
 interface SetOptions extends WriteOptions {
   readonly ttl?: number;
@@ -22,20 +22,23 @@ interface SetOptions extends WriteOptions {
 }
 
 export function setCommand(): Command {
-  return withOptions(withWriteMode(dataCommand("set <key> <value>", "store a value; VALUE - reads stdin")), [
-    option("--ttl <duration>", "TTL: 30s, 5m, 2h; a bare number is milliseconds", {
-      parse: lifetime,
-    }),
-    option("--pinned", "never evict the entry"),
-    option("--if-absent", "only when the key is absent"),
-    option("--if-present", "only when the key is present"),
-    option("--if-version <version>", "only when the entry has this version", {
-      parse: integer(1, Number.MAX_SAFE_INTEGER),
-    }),
-    option("--as <type>", "what VALUE is (default text, or bytes if stdin is not UTF-8)", {
-      choices: ["text", "json", "number", "bytes"],
-    }),
-  ]).action(set);
+  return withOptions(
+    withWriteMode(clientCommand("set <key> <value>", "store a value; VALUE - reads stdin")),
+    [
+      option("--ttl <duration>", "TTL: 30s, 5m, 2h; a bare number is milliseconds", {
+        parse: lifetime,
+      }),
+      option("--pinned", "never evict the entry"),
+      option("--if-absent", "only when the key is absent"),
+      option("--if-present", "only when the key is present"),
+      option("--if-version <version>", "only when the entry has this version", {
+        parse: integer(1, Number.MAX_SAFE_INTEGER),
+      }),
+      option("--as <type>", "what VALUE is (default text, or bytes if stdin is not UTF-8)", {
+        choices: ["text", "json", "number", "bytes"],
+      }),
+    ],
+  ).action(set);
 }
 
 async function set(key: string, text: string, options: SetOptions): Promise<void> {
@@ -45,11 +48,11 @@ async function set(key: string, text: string, options: SetOptions): Promise<void
     const isStored = await cache.set(
       key,
       value,
-      given({ ttl, pinned, ifAbsent, ifPresent, ifVersion, write }),
+      withoutUndefined({ ttl, pinned, ifAbsent, ifPresent, ifVersion, write }),
     );
     if (options.json) printJson({ key, stored: isStored });
     else if (isStored) printLine("OK");
-    else tell("not stored: the condition does not hold");
+    else printMessage("not stored: the condition does not hold");
     if (!isStored) throw new QuietExit(EXIT.failed);
   });
 }

@@ -3,13 +3,13 @@
 import type { Command } from "commander";
 import type { Cache } from "../../index.ts";
 import { type ConnectionOptions, withCache } from "../connection.ts";
+import { inOrder } from "../import-export/concurrent-map.ts";
 import { writeExport } from "../import-export/export-target.ts";
 import { isLockEntry } from "../import-export/lock-entry.ts";
-import { inOrder } from "../import-export/ordered-calls.ts";
 import { option } from "../options.ts";
-import { tell } from "../output/output.ts";
+import { printMessage } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
-import { dataCommand, given } from "./data.ts";
+import { clientCommand, withoutUndefined } from "./client-command.ts";
 
 /** Timeout for each exported entry. It is long because a read may queue behind reads of large values. */
 const READ_MS_MAX = 30_000;
@@ -29,7 +29,7 @@ interface ExportOptions extends ConnectionOptions {
 }
 
 export function exportCommand(): Command {
-  return dataCommand("export <file>", "write all entries as lines of JSON; - is stdout")
+  return clientCommand("export <file>", "write all entries as lines of JSON; - is stdout")
     .addOption(option("--prefix <text>", "only keys with this prefix"))
     .action(exportTo);
 }
@@ -54,14 +54,14 @@ async function exportTo(file: string, options: ExportOptions): Promise<void> {
       await write(batch);
     }),
   ).finally(() => progress.clear());
-  tell(`${count} entries written`);
+  printMessage(`${count} entries written`);
 }
 
 /** Yields one line per key, or `undefined` for a lock or a key that was removed after it was listed. */
 async function* exportedLines(cache: Cache, { prefix }: ExportOptions): AsyncGenerator<string | undefined> {
-  const { lineOf } = await import("../import-export/entry-lines.ts");
+  const { lineOf } = await import("../import-export/jsonl-format.ts");
   let recentBytes = FIRST_ENTRY_BYTES;
-  yield* inOrder(withoutRepeats(cache.keys(given({ prefix }))), {
+  yield* inOrder(withoutRepeats(cache.keys(withoutUndefined({ prefix }))), {
     bytesOf: () => Math.ceil(recentBytes),
     call: async (key) => {
       const found = await cache.getEntry(key, { timeout: READ_MS_MAX });

@@ -3,14 +3,14 @@
 
 import type { Command } from "commander";
 import { type ConnectionOptions, withCache } from "../connection.ts";
-import { EXIT } from "../failure.ts";
+import { EXIT } from "../errors.ts";
 import type { ImportPlan, LineOutcome } from "../import-export/entry-import.ts";
 import { ImportSource } from "../import-export/import-source.ts";
 import { integer, option, withOptions } from "../options.ts";
-import { note, printJson, printLine, tell } from "../output/output.ts";
+import { printJson, printLine, printMessage, printNote } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import { withCleanUp } from "../process/signals.ts";
-import { dataCommand } from "./data.ts";
+import { clientCommand } from "./client-command.ts";
 
 /** Limit on the bad lines and on the distinct notes that are printed. Further bad lines are only counted. */
 const REMARKS_MAX = 20;
@@ -18,7 +18,7 @@ const REMARKS_MAX = 20;
 type ImportOptions = ConnectionOptions & ImportPlan;
 
 export function importCommand(): Command {
-  return withOptions(dataCommand("import <file>", "store entries from lines of JSON; - is stdin"), [
+  return withOptions(clientCommand("import <file>", "store entries from lines of JSON; - is stdin"), [
     option("--skip <count>", "skip this many lines, to resume an interrupted import", {
       parse: integer(0, Number.MAX_SAFE_INTEGER),
       fallback: 0,
@@ -74,16 +74,17 @@ class ImportReport {
   stopped(): void {
     this.#progress.clear();
     const done = Math.max(this.#done, this.#skip);
-    if (done > 0) tell(`stopped near line ${done + 1}: resume with --skip ${done}`);
+    if (done > 0) printMessage(`stopped near line ${done + 1}: resume with --skip ${done}`);
   }
 
   finish(isJson: boolean): void {
     this.#progress.clear();
     const { stored, expired, bad, lock } = this.#counts;
-    if (this.#done === 0) note("the input is empty");
-    else if (this.#skip > this.#done) note(`--skip ${this.#skip} is beyond the last line, ${this.#done}`);
-    if (lock > 0) note(`${lock} locks of the exporting cluster were not stored`);
-    if (bad > REMARKS_MAX) tell(`${bad - REMARKS_MAX} more lines are left out`);
+    if (this.#done === 0) printNote("the input is empty");
+    else if (this.#skip > this.#done)
+      printNote(`--skip ${this.#skip} is beyond the last line, ${this.#done}`);
+    if (lock > 0) printNote(`${lock} locks of the exporting cluster were not stored`);
+    if (bad > REMARKS_MAX) printMessage(`${bad - REMARKS_MAX} more lines are left out`);
     if (bad > 0) process.exitCode = EXIT.failed;
     if (isJson) printJson({ stored, expired, bad });
     else printLine(`${stored} entries stored, ${expired} had expired, ${bad} lines left out`);
@@ -92,13 +93,13 @@ class ImportReport {
   #nameBadLine(number: number, reason: string): void {
     if (this.#counts.bad > REMARKS_MAX) return;
     this.#progress.clear();
-    tell(`line ${number} is left out: ${reason}`);
+    printMessage(`line ${number} is left out: ${reason}`);
   }
 
   #noteOnce(number: number, text: string): void {
     if (this.#notes.has(text) || this.#notes.size === REMARKS_MAX) return;
     this.#notes.add(text);
     this.#progress.clear();
-    note(`${text} (first on line ${number})`);
+    printNote(`${text} (first on line ${number})`);
   }
 }

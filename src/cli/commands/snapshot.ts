@@ -2,7 +2,7 @@
 
 import { Command } from "commander";
 import { type ConnectionOptions, commandOptions, httpOptions, withConnectionOptions } from "../connection.ts";
-import { EXIT } from "../failure.ts";
+import { EXIT } from "../errors.ts";
 import { collectView } from "../output/cluster-view.ts";
 import { printResult } from "../output/output.ts";
 import { exportCommand } from "./snapshot-export.ts";
@@ -22,7 +22,7 @@ export function snapshotCommand(): Command {
 
 async function writeAll(options: ConnectionOptions): Promise<void> {
   const view = await collectView(options.server.seeds, httpOptions(options));
-  const { sendCommand } = await import("../../local/node-command.ts");
+  const { sendCommand } = await import("../../local/admin-command.ts");
   const members = view.asked.members.filter(({ liveness }) => liveness === "alive");
   const answers = await Promise.all(
     members.map(async ({ id, address }) => {

@@ -3,29 +3,32 @@
 
 import type { Command } from "commander";
 import { type ConnectionOptions, httpOptions } from "../connection.ts";
-import { describeError } from "../failure.ts";
+import { describeError } from "../errors.ts";
 import { option } from "../options.ts";
-import { changeLine } from "../output/change-line.ts";
-import { askAny, type ClusterView, collectView } from "../output/cluster-view.ts";
+import { type ClusterView, collectView, fetchFirstStatus } from "../output/cluster-view.ts";
 import { redraw } from "../output/live-view.ts";
 import { renderMembers, renderVerdict } from "../output/members-table.ts";
 import { paintFor, printJson, printLine } from "../output/output.ts";
+import { changeLine } from "../output/rebalance-progress.ts";
 import { untilInterrupted } from "../process/signals.ts";
-import { dataCommand } from "./data.ts";
+import { clientCommand } from "./client-command.ts";
 
 interface StatusOptions extends ConnectionOptions {
   readonly watch?: boolean;
 }
 
 export function statusCommand(): Command {
-  return dataCommand("status", "show the members, and whether the cluster can lose a node without data loss")
+  return clientCommand(
+    "status",
+    "show the members, and whether the cluster can lose a node without data loss",
+  )
     .addOption(option("--watch", "refresh the output until Ctrl-C"))
     .action((options: StatusOptions) => (options.watch ? watch(options) : showOnce(options)));
 }
 
 async function showOnce(options: StatusOptions): Promise<void> {
   const http = httpOptions(options);
-  if (options.json) return printJson(await askAny(options.server.seeds, http));
+  if (options.json) return printJson(await fetchFirstStatus(options.server.seeds, http));
   const view = await collectView(options.server.seeds, http);
   for (const line of renderMembers(view, paintFor(process.stdout))) printLine(line);
 }
@@ -57,6 +60,8 @@ function plainLine(view: ClusterView): string {
   return change === undefined ? renderVerdict(view) : `${change}; ${renderVerdict(view)}`;
 }
 
-async function jsonLine(...asked: Parameters<typeof askAny>): Promise<string> {
-  return JSON.stringify(await askAny(...asked).catch((error: unknown) => ({ error: describeError(error) })));
+async function jsonLine(...asked: Parameters<typeof fetchFirstStatus>): Promise<string> {
+  return JSON.stringify(
+    await fetchFirstStatus(...asked).catch((error: unknown) => ({ error: describeError(error) })),
+  );
 }

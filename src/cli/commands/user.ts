@@ -4,16 +4,16 @@
 
 import { existsSync } from "node:fs";
 import { Command, Option } from "commander";
-import { COMMAND_CLASSES, type CommandClass } from "../../base/grants.ts";
+import { COMMAND_CLASSES, type CommandClass } from "../../base/acl-grants.ts";
 import { readText } from "../../io/text-file.ts";
 import { SECRET_BYTES_MIN, secretLines } from "../../server/security/secret.ts";
 import { isUserName, parseUsers, readUsersFile, userEntry } from "../../server/security/users.ts";
+import { namedCommand } from "../command-from-usage.ts";
 import { readFile, readSecrets } from "../connection.ts";
-import { UsageError } from "../failure.ts";
-import { namedCommand } from "../named-command.ts";
+import { UsageError } from "../errors.ts";
 import { option, withOptions } from "../options.ts";
 import { printJson, printLine, printResult } from "../output/output.ts";
-import { newSecret, replaceFile } from "../private-file.ts";
+import { newSecret, replaceFile } from "../write-secret-file.ts";
 
 interface FileFlags {
   readonly usersFile?: string;

@@ -3,11 +3,11 @@
 
 import type { Cache } from "../../index.ts";
 import { wallMs } from "../../io/clock.ts";
+import { inOrder } from "./concurrent-map.ts";
 import type { ExpiryOptions } from "./entry-expiry.ts";
-import { type LineEntry, parseLine } from "./entry-lines.ts";
+import { type LineEntry, parseLine } from "./jsonl-format.ts";
+import { type TextLine, textLines } from "./line-splitter.ts";
 import { isLockEntry } from "./lock-entry.ts";
-import { inOrder } from "./ordered-calls.ts";
-import { type TextLine, textLines } from "./text-lines.ts";
 
 /** Timeout for each imported entry. It is long because a write may queue behind writes of large values. */
 const WRITE_MS_MAX = 30_000;

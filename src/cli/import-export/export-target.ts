@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { existsSync, linkSync, lstatSync, renameSync, rmSync, statSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { UsageError } from "../failure.ts";
+import { UsageError } from "../errors.ts";
 import { withCleanUp } from "../process/signals.ts";
 
 /** Resolves when the destination has accepted the text. Calls must not overlap. */

@@ -1,7 +1,7 @@
 // The input of `ringhold snapshot import`: stdin, a file or a pipe, read once from start to end.
 
 import { open } from "node:fs/promises";
-import { UsageError } from "../failure.ts";
+import { UsageError } from "../errors.ts";
 
 const GZIP_MAGIC = Buffer.of(0x1f, 0x8b);
 

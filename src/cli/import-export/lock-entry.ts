@@ -2,7 +2,7 @@
 // its lock only in the old cluster, so a copy would block the lock in the new cluster.
 
 import { isLockState } from "../../client/locks/lock-state.ts";
-import type { LineEntry } from "./entry-lines.ts";
+import type { LineEntry } from "./jsonl-format.ts";
 
 /**
  * Returns whether the entry holds the state of a lock or a leader election. The value is checked too, because

@@ -30,7 +30,7 @@ export interface MemberProcess {
  */
 export async function collectView(servers: readonly string[], http: NodeHttpOptions): Promise<ClusterView> {
   const { fetchNodeStatus } = await import("../../local/node-http.ts");
-  const asked = await askAny(servers, http);
+  const asked = await fetchFirstStatus(servers, http);
   const alive = asked.members.filter((member) => member.liveness === "alive" && member.id !== asked.id);
   const timeoutMs = Math.min(OWN_ANSWER_TIMEOUT_MS, http.timeoutMs ?? OWN_ANSWER_TIMEOUT_MS);
   const own = await Promise.allSettled(
@@ -42,7 +42,10 @@ export async function collectView(servers: readonly string[], http: NodeHttpOpti
 }
 
 /** Fetches `/status` from the first server that answers. @throws {CacheError} ERR_UNREACHABLE if none does */
-export async function askAny(servers: readonly string[], http: NodeHttpOptions): Promise<NodeStatus> {
+export async function fetchFirstStatus(
+  servers: readonly string[],
+  http: NodeHttpOptions,
+): Promise<NodeStatus> {
   const { fetchNodeStatus } = await import("../../local/node-http.ts");
   const failures: string[] = servers.length === 0 ? ["none is running"] : [];
   for (const server of servers) {

@@ -3,11 +3,11 @@
 // Members, states and shares come from the queried node. Keys, memory and uptime come from each member's own
 // status, if the member answered.
 
-import { formatCount, formatShare, type Paint, plainPaint, renderTable } from "../../base/text-table.ts";
+import { formatCount, formatPercent, type Paint, plainPaint, renderTable } from "../../base/text-table.ts";
 import { formatBytes, formatDuration } from "../../base/units.ts";
 import type { MemberStatus, TrafficStatus } from "../../core/status.ts";
-import { changeLine } from "./change-line.ts";
 import type { ClusterView, MemberProcess } from "./cluster-view.ts";
+import { changeLine } from "./rebalance-progress.ts";
 
 const UNKNOWN = "-";
 
@@ -118,7 +118,7 @@ function memberRow(member: MemberStatus, view: ClusterView): string[] {
     member.zone === "" ? UNKNOWN : member.zone,
     formatCount(member.slotsOwned),
     formatCount(member.slotsReplicated),
-    formatShare(member.share),
+    formatPercent(member.share),
     own === undefined ? UNKNOWN : formatCount(own.store.entries),
     own === undefined ? UNKNOWN : `${formatBytes(own.store.bytes)} / ${formatBytes(own.store.bytesMax)}`,
     ...trafficCells(own?.traffic),
@@ -133,7 +133,7 @@ function trafficCells(traffic: TrafficStatus | undefined): string[] {
   const { callsPerSecond, hitRatio, p99Ms } = traffic ?? {};
   return [
     callsPerSecond === undefined ? UNKNOWN : formatCount(callsPerSecond),
-    hitRatio === undefined ? UNKNOWN : formatShare(hitRatio),
+    hitRatio === undefined ? UNKNOWN : formatPercent(hitRatio),
     p99Ms === undefined ? UNKNOWN : `${p99Ms.toFixed(p99Ms < 10 ? 1 : 0)} ms`,
   ];
 }

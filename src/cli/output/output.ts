@@ -3,8 +3,8 @@
 
 import { styleText } from "node:util";
 import { type Paint, plainPaint } from "../../base/text-table.ts";
-import { isFlagSet } from "../flags.ts";
-import { escapeControls, escapeWithinLines } from "./terminal-text.ts";
+import { isFlagSet } from "../env-flags.ts";
+import { escapeControls, escapeWithinLines } from "./escape-controls.ts";
 
 export function printLine(text: string): void {
   process.stdout.write(`${text}\n`);
@@ -26,7 +26,7 @@ export function printKey(key: string): void {
 }
 
 /** Writes a message to stderr. Messages quote keys and input, so control characters are escaped. */
-export function tell(text: string): void {
+export function printMessage(text: string): void {
   process.stderr.write(`${escapeWithinLines(text)}\n`);
 }
 
@@ -36,8 +36,8 @@ export function isJsonAsked(args: readonly string[] = process.argv): boolean {
 }
 
 /** Prints a warning on stderr, such as that the input may have been misinterpreted. */
-export function note(text: string): void {
-  tell(isJsonAsked() ? JSON.stringify({ note: text }) : `note: ${text}`);
+export function printNote(text: string): void {
+  printMessage(isJsonAsked() ? JSON.stringify({ note: text }) : `note: ${text}`);
 }
 
 /** Returns a function that colours text for the stream, or leaves it plain if it is not a terminal. */

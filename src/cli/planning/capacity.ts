@@ -3,7 +3,7 @@
 
 import { type Entry, VALUE_FORMAT } from "../../core/messages/values.ts";
 import { RING_MEMBERS_MAX } from "../../core/ring/ring.ts";
-import { entrySize, INLINE_BYTES_MAX } from "../../core/store/record.ts";
+import { entrySize, INLINE_BYTES_MAX } from "../../core/store/record-layout.ts";
 import type { StoreStats } from "../../core/store/store.ts";
 
 /** CPU time of one call, summed over all nodes, in microseconds. */
@@ -98,9 +98,9 @@ export function planCapacity(demand: Demand): Capacity | undefined {
   };
 }
 
-export type Filling = Pick<StoreStats, "entries" | "bytes" | "bytesMax">;
+export type MemoryUsage = Pick<StoreStats, "entries" | "bytes" | "bytesMax">;
 
-export interface Room {
+export interface FreeCapacity {
   /** Fraction of the cluster's total memory budget that is in use, 0 to 1. */
   readonly usedShare: number;
   /** Keys stored, and how many more of the same size fit before eviction starts. */
@@ -112,8 +112,11 @@ export interface Room {
 const USED_SHARE_MIN = 0.01;
 
 /** Returns the free capacity of a running cluster, or `undefined` if it holds too little for an estimate. */
-export function roomIn(nodes: readonly Filling[], replicas: number): Room | undefined {
-  const total = (read: (node: Filling) => number) => nodes.reduce((sum, node) => sum + read(node), 0);
+export function estimateFreeCapacity(
+  nodes: readonly MemoryUsage[],
+  replicas: number,
+): FreeCapacity | undefined {
+  const total = (read: (node: MemoryUsage) => number) => nodes.reduce((sum, node) => sum + read(node), 0);
   const copies = total(({ entries }) => entries);
   const [bytes, bytesMax] = [total((node) => node.bytes), total((node) => node.bytesMax)];
   if (copies === 0 || bytes < bytesMax * USED_SHARE_MIN) return undefined;

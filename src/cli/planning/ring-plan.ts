@@ -3,7 +3,7 @@
 
 import type { Hashes } from "../../base/hash.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
-import type { CopyPace } from "../../core/repair/copy.ts";
+import type { CopyPace } from "../../core/repair/slot-copy-job.ts";
 import { Ring, type RingMember, ringParameters } from "../../core/ring/ring.ts";
 import { idealMovedCopiesShare, movedCopiesShare, ringDiff } from "../../core/ring/ring-diff.ts";
 

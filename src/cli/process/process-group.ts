@@ -7,7 +7,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
-import { ignoreError } from "../../io/ignored-error.ts";
+import { ignoreError } from "../../io/ignore-socket-error.ts";
 import { identifyProcess } from "../../io/os-process.ts";
 import { sleep } from "../../io/timers.ts";
 import { exitCodeOfSignal } from "./signals.ts";

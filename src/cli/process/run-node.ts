@@ -9,8 +9,8 @@ import { clearInterval, setInterval, setTimeout } from "../../io/timers.ts";
 import { openServer, type RunningServer } from "../../server/node.ts";
 import type { NodeOptions } from "../../server/options.ts";
 import { readFile, readSecrets } from "../connection.ts";
-import { inFlagWords, type NodeFlags } from "../node-options.ts";
-import { printJson, printLine, tell } from "../output/output.ts";
+import { type NodeFlags, toUsageError } from "../node-options.ts";
+import { printJson, printLine, printMessage } from "../output/output.ts";
 
 /** Interval at which a node checks that the process named by `--owner-pid` is still alive. */
 const OWNER_CHECK_MS = 500;
@@ -24,7 +24,7 @@ const UNREAD_MS_MAX = 1_000;
  */
 export async function runNode(flags: NodeFlags): Promise<void> {
   const server = await openServer(nodeOptions(flags)).catch((error: unknown) => {
-    throw inFlagWords(error, flags.secretFile);
+    throw toUsageError(error, flags.secretFile);
   });
   const forget = [stopOnSignals(server, flags), stopWithOwner(server, flags.ownerPid)];
   server.ready.then(
@@ -78,13 +78,15 @@ function stopOnSignals(server: RunningServer, { ownerPid, leaveOnStop }: NodeFla
   let isStopping = false;
   const onSignal = (): void => {
     if (isStopping) {
-      tell("second signal received: exiting immediately");
+      printMessage("second signal received: exiting immediately");
       process.exit(1);
     }
     isStopping = true;
     if (leaveOnStop)
-      tell("leaving: transferring slots to the other nodes; a second signal exits immediately");
-    server.stop().catch((error: unknown) => tell(error instanceof Error ? error.message : String(error)));
+      printMessage("leaving: transferring slots to the other nodes; a second signal exits immediately");
+    server
+      .stop()
+      .catch((error: unknown) => printMessage(error instanceof Error ? error.message : String(error)));
   };
   const onInterrupt = ownerPid === undefined ? onSignal : () => {};
   process.on("SIGTERM", onSignal).on("SIGHUP", onSignal).on("SIGINT", onInterrupt);

@@ -2,7 +2,7 @@
 
 import { constants } from "node:os";
 import { monotonicMs } from "../../io/clock.ts";
-import { QuietExit } from "../failure.ts";
+import { QuietExit } from "../errors.ts";
 
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 

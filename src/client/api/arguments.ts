@@ -1,8 +1,8 @@
 // Option types and argument validation. Arguments are checked before anything is sent, so a call with a bad
 // argument changes nothing. Each error names the argument, the expected value and the received one.
 
+import { nearestName } from "../../base/did-you-mean.ts";
 import { CacheError } from "../../base/errors.ts";
-import { nearestName } from "../../base/suggest.ts";
 import { parseDurationMs } from "../../base/units.ts";
 import {
   type Condition,
@@ -11,11 +11,11 @@ import {
   WRITE_MODES,
   type WriteMode,
 } from "../../core/messages/values.ts";
-import { hasUtf8LengthWithin } from "../../wire/fields.ts";
+import { hasUtf8LengthWithin } from "../../wire/field-codecs.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
 import { READ_FROM, type ReadFrom } from "../client-machine.ts";
 import { amended } from "../driver/call-errors.ts";
-import { isWellFormed } from "../values/check.ts";
+import { isWellFormed } from "../values/validate-value.ts";
 
 /** Options that every call accepts. */
 export interface CallOptions {

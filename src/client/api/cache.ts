@@ -4,32 +4,32 @@
 import { type Applied, CacheError } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
+import { freshUntil, hasMetadata, isPinned, tagsOf } from "../../core/entry-metadata.ts";
 import { isInRing, type Liveness, type RingState } from "../../core/messages/members.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Want } from "../../core/messages/requests.ts";
 import type { Change, Outcome } from "../../core/messages/values.ts";
-import { freshUntil, hasMetadata, isPinned, tagsOf } from "../../core/metadata.ts";
+import { unlessAborted } from "../../io/abort-signals.ts";
 import { loadHashes } from "../../io/hashes.ts";
-import { unlessAborted } from "../../io/shared-signal.ts";
 import { nextTurn, sleep } from "../../io/timers.ts";
 import { RULES_MAX } from "../../wire/limits.ts";
-import type { BulkLimits } from "../bulk/bulk-window.ts";
-import { clearAll, readMany, writeMany } from "../bulk/many.ts";
-import { scanKeys, sweepSlots } from "../bulk/sweep.ts";
+import type { BulkLimits } from "../bulk/bulk-concurrency.ts";
+import { clearAll, readMany, writeMany } from "../bulk/bulk-operations.ts";
+import { scanKeys, sweepSlots } from "../bulk/scatter-gather.ts";
 import type { CallReply, CallRequest, GetOptions } from "../client-machine.ts";
 import type { Dial } from "../connections/connections.ts";
 import { amended, closedError } from "../driver/call-errors.ts";
 import { type CallLimits, ClientDriver } from "../driver.ts";
 import { counterMetadata, encodeKept } from "../load/encode.ts";
 import type { CacheStats } from "../load/load-stats.ts";
+import type { LoadContext } from "../load/loader-types.ts";
 import { checkTags, type KeepPlan, type LoadOptions, resolveKeep, resolveLoad } from "../load/options.ts";
-import type { LoadContext } from "../load/ports.ts";
 import { ReadThrough } from "../load/read-through.ts";
 import { Election } from "../locks/election.ts";
 import type { Lock } from "../locks/lock.ts";
 import { Locks } from "../locks/locks.ts";
 import { resolveCandidate, resolveLock } from "../locks/options.ts";
-import { type RunPorts, runTransaction } from "../transactions/run.ts";
+import { type RunPorts, runTransaction } from "../transactions/run-transaction.ts";
 import type { Transaction } from "../transactions/transaction.ts";
 import {
   decodedValue,
@@ -39,7 +39,7 @@ import {
   ValueWaiter,
   type Waiter,
 } from "../waiters.ts";
-import { type Caller, checkMany, listablePrefixes } from "./access.ts";
+import { type Caller, checkMany, listablePrefixes } from "./acl-checks.ts";
 import {
   type CallOptions,
   checkCondition,
@@ -72,7 +72,7 @@ import { CallerQueues } from "./caller-queues.ts";
 import { traceCalls } from "./diagnostics.ts";
 import { invalidate } from "./invalidate.ts";
 import { type CacheOptions, type ConnectTarget, resolveClientOptions } from "./options.ts";
-import { deleteOf, type ReadThenWritePorts, setKeepingTtl, take } from "./read-then-write.ts";
+import { deleteOf, type ReadThenWritePorts, setKeepingTtl, take } from "./read-modify-write.ts";
 
 type SetChange = Extract<Change, { type: "set" }>;
 

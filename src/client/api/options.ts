@@ -6,14 +6,14 @@ import { parseSeeds, SEEDS_MAX, splitLogin } from "../../base/address.ts";
 import { CacheError, invalidOption } from "../../base/errors.ts";
 import { parseBytes, parseDurationMs } from "../../base/units.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../../core/messages/values.ts";
+import { SECRETS_MAX, type SecretList } from "../../io/auth-proofs.ts";
 import type { TlsOptions } from "../../io/link.ts";
 import { isPem } from "../../io/pem.ts";
-import { SECRETS_MAX, type SecretRing } from "../../io/proofs.ts";
 import { READ_FROM, type ReadFrom } from "../client-machine.ts";
 import { type KeepPlan, NO_KEEP, resolveKeep } from "../load/options.ts";
 import type { NearOptions } from "../near/near-cache.ts";
 import { decodeWithBuffers } from "../values/buffers.ts";
-import { type Decode, decodeValue } from "../values/values.ts";
+import { type Decode, decodeValue } from "../values/value-codec.ts";
 import { type KeepOptions, TIMER_MS_MAX, type Ttl, unknownOptionText } from "./arguments.ts";
 
 /** Options of {@link connect}. All have defaults. */
@@ -97,7 +97,7 @@ export interface ResolvedClientOptions {
   readonly isTimeoutGiven: boolean;
   readonly connectTimeoutMs: number;
   /** Called for each new connection. A function, so that `inspect` and `JSON.stringify` show no secret. */
-  readonly secrets: () => SecretRing;
+  readonly secrets: () => SecretList;
   /** The user to authenticate as; "" to use the cluster's shared secret. */
   readonly user: string;
   readonly tls: TlsOptions | undefined;
@@ -256,16 +256,16 @@ function withoutLogin(texts: readonly string[]): { texts: readonly string[]; log
   }
 }
 
-const NO_SECRETS = (): SecretRing => [];
+const NO_SECRETS = (): SecretList => [];
 
-function resolveSecret(value: unknown): () => SecretRing {
+function resolveSecret(value: unknown): () => SecretList {
   if (value === undefined) return NO_SECRETS;
   if (typeof value === "function") return () => checkSecrets((value as () => unknown)());
   const secrets = checkSecrets(value);
   return () => secrets;
 }
 
-function checkSecrets(value: unknown): SecretRing {
+function checkSecrets(value: unknown): SecretList {
   const list: readonly unknown[] = Array.isArray(value) ? value : [value];
   const isRing = list.every((text) => typeof text === "string" && text !== "");
   if (isRing && list.length >= 1 && list.length <= SECRETS_MAX) return list as readonly string[];

@@ -4,13 +4,13 @@
 // Invariant: nothing is reported about a connection after it was dropped.
 
 import { randomInt } from "node:crypto";
+import type { Grants } from "../../base/acl-grants.ts";
 import { CacheError } from "../../base/errors.ts";
-import type { Grants } from "../../base/grants.ts";
 import type { Message } from "../../core/messages/message.ts";
 import type { ClientReply } from "../../core/messages/replies.ts";
 import type { ClientRequest } from "../../core/messages/requests.ts";
+import type { SecretList } from "../../io/auth-proofs.ts";
 import { clientIdentity, type DialOptions, type Link, type LinkHandlers } from "../../io/link.ts";
-import type { SecretRing } from "../../io/proofs.ts";
 import { queueMicrotask, sleep } from "../../io/timers.ts";
 import { resolveLinkLimits, VALUE_BYTES_MAX_DEFAULT } from "../../wire/limits.ts";
 import type { ResolvedClientOptions } from "../api/options.ts";
@@ -68,7 +68,7 @@ export class Connections {
     const connection: Connection = { abort: new AbortController(), link: undefined, isDropped: false };
     this.#connections.set(address, connection);
     const { user, tls, isUnref, cluster } = this.#options;
-    let secret: SecretRing;
+    let secret: SecretList;
     try {
       secret = this.#options.secrets();
     } catch (error) {

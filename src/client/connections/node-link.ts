@@ -1,16 +1,16 @@
-// The state of a client's link to one address: the connection phase, which `link-table.ts` changes, and the
-// load on the link, which the methods here change.
+// The state of a client's link to one address: the connection phase, which `connection-pool.ts` changes, and
+// the load on the link, which the methods here change.
 
 import type { ErrorCode } from "../../base/errors.ts";
 import type { RingId } from "../../base/ids.ts";
-import type { Now } from "../../core/machine.ts";
-import { changeBytes } from "../../core/replica/decide.ts";
+import { changeBytes } from "../../core/replica/write-rules.ts";
+import type { Now } from "../../core/state-machine.ts";
 import type { CallRequest, GetOptions } from "../client-machine.ts";
 import { CallQueue } from "../flow-control/call-queue.ts";
 import { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
-import { Window } from "../flow-control/window.ts";
+import { CongestionWindow } from "../flow-control/congestion-window.ts";
 import type { ClientTiming } from "../requests/timing.ts";
-import { ClockOffset, MeanLatency, SkewedAverage } from "./estimates.ts";
+import { ClockOffset, MeanLatency, SkewedAverage } from "./link-estimators.ts";
 
 /**
  * `unused` until a call needs it, `waiting` to be dialled, `dialling`, `greeting` (connected, first heartbeat
@@ -68,7 +68,7 @@ export class NodeLink {
   bytesInFlight = 0;
   /** Calls that wait for room in the congestion window. */
   readonly queue = new CallQueue();
-  readonly window = new Window();
+  readonly window = new CongestionWindow();
   readonly clock = new ClockOffset();
   /** Tail latency in ms, roughly p99. Timeouts count as samples, so a node that slows down gets more time. */
   readonly latency: SkewedAverage;

@@ -82,7 +82,7 @@ export class TopologyView {
   }
 
   /** Whether the member is alive and has finished warming. False for unknown members. */
-  isWell(id: MemberId): boolean {
+  isHealthy(id: MemberId): boolean {
     const member = this.#members.get(id);
     return member !== undefined && member.ringState !== "warming" && !this.#unhealthy.has(id);
   }

@@ -1,16 +1,17 @@
 // Request batching: consecutive reads of one task enter the core as one input, and increments are coalesced
-// (api/increments.ts). The driver flushes both before any other call starts, which preserves call order.
+// (api/increment-coalescing.ts). The driver flushes both before any other call starts, which preserves call
+// order.
 
-import type { Now } from "../../core/machine.ts";
+import type { Now } from "../../core/state-machine.ts";
 import { readNow } from "../../io/clock.ts";
 import { queueMicrotask } from "../../io/timers.ts";
-import { type IncrementRequest, Increments, type StartCall } from "../api/increments.ts";
+import { type IncrementRequest, Increments, type StartCall } from "../api/increment-coalescing.ts";
 import type { ClientCore } from "../client-core.ts";
 import type { ClientInput, GetOptions } from "../client-machine.ts";
 import { GROUP_READS_MAX } from "../requests/read-group.ts";
 import type { Waiter } from "../waiters.ts";
+import type { CoreRunner } from "./core-runner.ts";
 import type { PendingCalls } from "./pending-calls.ts";
-import type { Stepper } from "./stepper.ts";
 
 /** Consecutive reads that enter the core as one batch. */
 interface ReadBatch {
@@ -23,7 +24,7 @@ interface ReadBatch {
 export type ClientGets = Extract<ClientInput, { kind: "gets" }>;
 
 export interface BatchesPorts {
-  readonly stepper: Stepper;
+  readonly stepper: CoreRunner;
   readonly calls: PendingCalls;
   /** Starts the write of coalesced increments. */
   readonly startWrite: StartCall;
@@ -31,7 +32,7 @@ export interface BatchesPorts {
 
 export class Batches {
   readonly #core: ClientCore;
-  readonly #stepper: Stepper;
+  readonly #stepper: CoreRunner;
   readonly #calls: PendingCalls;
   readonly #increments: Increments;
   #readBatch: ReadBatch | undefined;

@@ -6,7 +6,7 @@ import { readNow } from "../../io/clock.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import type { ResolvedClientOptions } from "../api/options.ts";
 import type { ClientCore } from "../client-core.ts";
-import { NO_ANSWER_YET } from "../connections/link-table.ts";
+import { NO_ANSWER_YET } from "../connections/connection-pool.ts";
 import { describeFailures } from "../requests/call.ts";
 
 export interface FirstConnectionPorts {

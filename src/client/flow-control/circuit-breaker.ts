@@ -4,7 +4,7 @@
 // A timed-out attempt marks the node (opens the breaker) for two seconds, during which other nodes are tried
 // first. Then a single call probes it (half-open). A timely reply closes the breaker; a timeout, then or soon
 // after, doubles the period, up to eight seconds. A node that waits for a slow peer times out too, so only
-// the worst of the marked nodes are ejected (link-table.ts).
+// the worst of the marked nodes are ejected (connection-pool.ts).
 
 /** The first and the longest ejection period. */
 const EJECTED_MS_MIN = 2_000;
@@ -23,7 +23,7 @@ export class CircuitBreaker {
   #untilMs = Number.NEGATIVE_INFINITY;
 
   /** Whether the breaker is open. The router then prefers other nodes, unless too many breakers are open. */
-  isMarked(nowMs: number): boolean {
+  isOpen(nowMs: number): boolean {
     return nowMs < this.#untilMs;
   }
 

@@ -3,7 +3,7 @@
 
 import { type CacheError, cacheErrorWithoutStack } from "../../base/errors.ts";
 import type { CallRequest } from "../client-machine.ts";
-import type { LinkTable } from "../connections/link-table.ts";
+import type { ConnectionPool } from "../connections/connection-pool.ts";
 import type { NodeLink } from "../connections/node-link.ts";
 
 /**
@@ -17,12 +17,12 @@ const QUEUE_MS_MAX = 25;
 export const RETRY_AFTER_MS = 100;
 
 export class LoadShedding {
-  readonly #links: LinkTable;
+  readonly #links: ConnectionPool;
   readonly #calls: { readonly pending: number };
   /** Counts the frames received from all nodes, to tell whether any reply arrived since a call was queued. */
   frames = 0;
 
-  constructor(links: LinkTable, calls: { readonly pending: number }) {
+  constructor(links: ConnectionPool, calls: { readonly pending: number }) {
     this.#links = links;
     this.#calls = calls;
   }

@@ -1,8 +1,8 @@
 // Encodes a value with its entry metadata, such as tags and the stale-while-revalidate period.
 
 import type { Hashes } from "../../base/hash.ts";
-import { type Metadata, withMetadata } from "../../core/metadata.ts";
-import { type EncodedValue, encodeValue } from "../values/values.ts";
+import { type Metadata, withMetadata } from "../../core/entry-metadata.ts";
+import { type EncodedValue, encodeValue } from "../values/value-codec.ts";
 import { checkTagCount, type KeepPlan, NO_KEEP } from "./options.ts";
 
 const encoder = new TextEncoder();
@@ -38,7 +38,7 @@ export function encodeKept(
     loadMs: Math.round(origin.loadMs),
     since: origin.since,
     isPinned,
-    isNothing: origin.isNothing === true,
+    isNegative: origin.isNothing === true,
     tags: tags.map((tag) => ({ hash: hashes.hash32(tag), text: encoder.encode(tag) })),
   };
   const bytes = withMetadata(encoded.bytes, encoded.format, metadata);

@@ -2,13 +2,13 @@
 // version, and releases the load lease however the load ends.
 
 import { CacheError } from "../../base/errors.ts";
+import { withoutMetadata } from "../../core/entry-metadata.ts";
 import { ABANDONED_REST_MS } from "../../core/messages/requests.ts";
 import type { Change } from "../../core/messages/values.ts";
-import { withoutMetadata } from "../../core/metadata.ts";
-import { deleteOf } from "../api/read-then-write.ts";
+import { deleteOf } from "../api/read-modify-write.ts";
 import type { Claimed } from "../client-machine.ts";
-import { LoadStack } from "./load-stack.ts";
-import type { Copy, Encoded, LoadedValue, LoaderPorts, LoadPlan, Storable } from "./ports.ts";
+import type { Copy, Encoded, LoadedValue, LoaderPorts, LoadPlan, Storable } from "./loader-types.ts";
+import { RecursionGuard } from "./recursion-guard.ts";
 
 /** After a failed load, no client retries for this long while a stale value can be served. */
 const REST_MS = 500;
@@ -23,7 +23,7 @@ export interface ClaimedLoad {
 
 export class LoadRunner {
   readonly #ports: LoaderPorts;
-  readonly stack = new LoadStack();
+  readonly stack = new RecursionGuard();
 
   constructor(ports: LoaderPorts) {
     this.#ports = ports;

@@ -4,8 +4,9 @@
 //         \-> a load lease: load, answer, store
 //         \-> another client loads it: claim again, until it is there
 //
-// A stale value is returned immediately and refreshed in the background (`renewals.ts`). If the cache does
-// not answer in time, the value is loaded locally and not stored, so the application survives a cache outage.
+// A stale value is returned immediately and refreshed in the background (`background-refresh.ts`). If the
+// cache does not answer in time, the value is loaded locally and not stored, so the application survives a
+// cache outage.
 //
 // Callers of one key in this process share a fetch (single-flight), under these rules:
 // 1. Each gets its own copy of the value.
@@ -17,11 +18,11 @@
 import { CacheError } from "../../base/errors.ts";
 import { ABANDONED_REST_MS } from "../../core/messages/requests.ts";
 import type { Claimed } from "../client-machine.ts";
-import { claimOnce, claimUntilDecided, waitLimitOf } from "./claim.ts";
-import { Flight } from "./flight.ts";
+import { BackgroundRefresh } from "./background-refresh.ts";
+import { claimOnce, claimUntilDecided, waitLimitOf } from "./load-lease.ts";
 import { LoadRunner } from "./load-runner.ts";
-import type { Copy, LoaderPorts, LoadPlan } from "./ports.ts";
-import { Renewals } from "./renewals.ts";
+import type { Copy, LoaderPorts, LoadPlan } from "./loader-types.ts";
+import { Flight } from "./single-flight.ts";
 
 /** While callers share a load, the node is asked this often whether the load can still be stored. */
 const CHECK_MS = 400;
@@ -31,12 +32,12 @@ export class Loader {
   readonly #runner: LoadRunner;
   /** The fetches in progress that further callers may join, by key. */
   readonly #flights = new Map<string, Flight>();
-  readonly renewals: Renewals;
+  readonly renewals: BackgroundRefresh;
 
   constructor(ports: LoaderPorts) {
     this.#ports = ports;
     this.#runner = new LoadRunner(ports);
-    this.renewals = new Renewals(ports, this.#runner);
+    this.renewals = new BackgroundRefresh(ports, this.#runner);
   }
 
   isFetching(key: string): boolean {

@@ -2,8 +2,8 @@
 
 import { CacheError } from "../../base/errors.ts";
 import { parseDurationMs } from "../../base/units.ts";
-import { TAG_BYTES_MAX, TAGS_MAX } from "../../core/metadata.ts";
-import { hasUtf8LengthWithin } from "../../wire/fields.ts";
+import { TAG_BYTES_MAX, TAGS_MAX } from "../../core/entry-metadata.ts";
+import { hasUtf8LengthWithin } from "../../wire/field-codecs.ts";
 import {
   type CallOptions,
   checkDuration,
@@ -12,8 +12,8 @@ import {
   type KeepOptions,
   type Ttl,
 } from "../api/arguments.ts";
-import { isWellFormed } from "../values/check.ts";
-import type { LoadedValue } from "./ports.ts";
+import { isWellFormed } from "../values/validate-value.ts";
+import type { LoadedValue } from "./loader-types.ts";
 
 /** Options of {@link Cache.getOrSet}. */
 export interface LoadOptions extends KeepOptions, CallOptions {

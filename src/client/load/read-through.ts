@@ -9,19 +9,19 @@
 
 import { CacheError } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
+import { freshUntil, hasMetadata, isNegativeOrPlaceholder, loadMsOf } from "../../core/entry-metadata.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
-import { freshUntil, hasMetadata, loadMsOf, standsForNothing } from "../../core/metadata.ts";
-import { unlessAborted } from "../../io/shared-signal.ts";
+import { unlessAborted } from "../../io/abort-signals.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import type { CallReply } from "../client-machine.ts";
 import { closedError } from "../driver/call-errors.ts";
 import type { ClientDriver } from "../driver.ts";
-import type { Decode } from "../values/values.ts";
+import type { Decode } from "../values/value-codec.ts";
 import { SingleWaiter, type Waiter } from "../waiters.ts";
 import { encodeKept, type Origin } from "./encode.ts";
 import { LoadStats } from "./load-stats.ts";
 import { Loader } from "./loader.ts";
-import type { Copy, Encoded, LoadedValue, LoadPlan } from "./ports.ts";
+import type { Copy, Encoded, LoadedValue, LoadPlan } from "./loader-types.ts";
 
 interface ReadLimits {
   readonly signal: AbortSignal | undefined;
@@ -115,7 +115,7 @@ export class ReadThrough {
 
   #copyOf({ found, format, value }: Pick<GetReply, "found" | "format" | "value">): Copy | undefined {
     if (!found) return undefined;
-    return standsForNothing({ format, value }) ? NOTHING : () => this.decode(format, value);
+    return isNegativeOrPlaceholder({ format, value }) ? NOTHING : () => this.decode(format, value);
   }
 
   #encode(loaded: LoadedValue, origin: Origin): Encoded {

@@ -2,7 +2,7 @@
 
 import { CacheError } from "../../base/errors.ts";
 import { sleep } from "../../io/timers.ts";
-import type { AskOfLock, Lock } from "./lock.ts";
+import type { Lock, SendLockRequest } from "./lock.ts";
 import type { LockAnswer } from "./lock-machine.ts";
 import { goneAfterMs } from "./lock-state.ts";
 
@@ -10,7 +10,7 @@ import { goneAfterMs } from "./lock-state.ts";
 const POLL_MS = 250;
 
 interface ElectionPorts {
-  readonly ask: AskOfLock;
+  readonly ask: SendLockRequest;
   /** Waits for the lock until the signal aborts. */
   take(signal: AbortSignal | undefined): Promise<Lock>;
   wallMs(): number;

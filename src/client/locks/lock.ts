@@ -12,19 +12,19 @@ import {
 } from "./lock-machine.ts";
 
 /** Reads or replaces the state of one lock. Never rejects. */
-export type AskOfLock = (request: LockRequest) => Promise<LockAnswer>;
+export type SendLockRequest = (request: LockRequest) => Promise<LockAnswer>;
 
 /** Runs a lock machine: sends its requests and keeps its timer. */
 export class LockCall {
   readonly machine: LockMachine;
-  readonly #ask: AskOfLock;
+  readonly #ask: SendLockRequest;
   #phase: LockPhase = "asking";
   #timer: NodeJS.Timeout | undefined;
   #timerMs = Number.POSITIVE_INFINITY;
   #isStarted = false;
   readonly #listeners: ((phase: LockPhase) => void)[] = [];
 
-  constructor(ask: AskOfLock, parameters: LockParameters) {
+  constructor(ask: SendLockRequest, parameters: LockParameters) {
     this.#ask = ask;
     this.machine = new LockMachine(parameters, Math.random, monotonicMs());
   }

@@ -3,16 +3,16 @@
 
 import { randomUUID } from "node:crypto";
 import { CacheError } from "../../base/errors.ts";
+import { allowManyListeners } from "../../io/abort-signals.ts";
 import { preciseWallMs } from "../../io/clock.ts";
-import { shareSignal } from "../../io/shared-signal.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 import { TIMER_MS_MAX } from "../api/arguments.ts";
 import { CallerQueues } from "../api/caller-queues.ts";
 import { closedError } from "../driver/call-errors.ts";
 import type { ClientDriver } from "../driver.ts";
-import { type AskOfLock, Lock, LockCall } from "./lock.ts";
+import { Lock, LockCall, type SendLockRequest } from "./lock.ts";
 import type { LockMachine, LockParameters } from "./lock-machine.ts";
-import { askOfLock } from "./ports.ts";
+import { lockRequestSender } from "./lock-requests.ts";
 
 /** Waiters are ordered by the finer local clock while it is within this of the cluster's time. */
 const CLOCK_ERROR_MS_MAX = 50;
@@ -36,9 +36,9 @@ export class Locks {
     driver.beforeClose(() => Promise.all([...this.#calls].map((call) => call.leave())));
   }
 
-  askOf({ key, timeoutMs }: Pick<LockPlan, "key" | "timeoutMs">): AskOfLock {
+  askOf({ key, timeoutMs }: Pick<LockPlan, "key" | "timeoutMs">): SendLockRequest {
     const driver = this.#driver;
-    return askOfLock(key, driver.hashes, (request) => {
+    return lockRequestSender(key, driver.hashes, (request) => {
       const waitMs = request.kind === "queue" ? request.waitMs : 0;
       return driver.call(request, { deadlineMs: driver.nowMs() + timeoutMs + waitMs, isSubCall: true });
     });
@@ -61,7 +61,7 @@ export class Locks {
         if (phase === "held") resolve(new Lock(name, call));
         else if (phase === "over" && call.machine.token === 0) reject(this.#refusal(plan, call.machine));
       });
-      if (signal !== undefined) shareSignal(signal).addEventListener("abort", leave);
+      if (signal !== undefined) allowManyListeners(signal).addEventListener("abort", leave);
       if (waitMs === 0) call.start();
       else this.#startInTurn(call, plan);
     });

@@ -1,8 +1,8 @@
 // Near cache: an in-process LRU cache of recently read values.
 //
 // Bounded staleness: a value is served for `staleMs` from the start of the read that fetched it, and longer
-// only if its node confirms that it is unchanged (`changes.ts`). So the bound holds whatever happens to
-// links, nodes and the ring: without confirmations, entries expire.
+// only if its node confirms that it is unchanged (`change-log-cursors.ts`). So the bound holds whatever
+// happens to links, nodes and the ring: without confirmations, entries expire.
 //
 // Monotonic reads and read-your-writes: a key is not served while this client writes it. The order of
 // overlapping calls on one key is unknown, so a read's result is cached only if the read began after the last
@@ -13,16 +13,16 @@
 import { LRUCache } from "lru-cache";
 import { slotOfKey } from "../../base/hash.ts";
 import { NumberMap } from "../../base/number-map.ts";
+import { freshUntil } from "../../core/entry-metadata.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Want } from "../../core/messages/requests.ts";
-import { freshUntil } from "../../core/metadata.ts";
 import { PackedKeys } from "../../core/purge/packed-keys.ts";
 import type { CallRequest } from "../client-machine.ts";
 import type { NearStats } from "../load/load-stats.ts";
-import { type Decode, decodeValue } from "../values/values.ts";
+import { type Decode, decodeValue } from "../values/value-codec.ts";
 import type { CallResult, Waiter } from "../waiters.ts";
-import type { Changes, Source } from "./changes.ts";
-import { copyOf, isPlainTree } from "./copies.ts";
+import type { ChangeLogCursors, Source } from "./change-log-cursors.ts";
+import { copyOf, isPlainTree } from "./deep-copy.ts";
 
 /** The memory overhead of a near cache entry, in addition to its key and value. */
 const ENTRY_BYTES = 280;
@@ -46,7 +46,7 @@ export interface NearOptions {
 }
 
 export interface Following {
-  readonly changes: Changes;
+  readonly changes: ChangeLogCursors;
   /** The address of the first replica of the key. */
   firstOf(key: string): string | undefined;
   /** Converts a time on the cluster's wall clock to the local monotonic clock. */

@@ -6,18 +6,18 @@
 // Invariants:
 // 1. The attempts of one write share an operation ID and are numbered. Each carries a `notAfter` no later
 //    than its timeout, so an attempt that sat in a paused node cannot start after the client has retried.
-// 2. Backpressure: no link has more attempts in flight than its window (window.ts), though it always takes
-//    one. Further calls wait in the link's queue. Long polls (lock and load waits) are not counted, or they
-//    would block calls that the node could answer immediately. The node bounds them.
+// 2. Backpressure: no link has more attempts in flight than its window (congestion-window.ts), though it
+//    always takes one. Further calls wait in the link's queue. Long polls (lock and load waits) are not
+//    counted, or they would block calls that the node could answer immediately. The node bounds them.
 
-import type { Alarms } from "../../base/alarms.ts";
 import type { IdTable } from "../../base/id-table.ts";
-import type { Now } from "../../core/machine.ts";
+import type { Alarms } from "../../base/timer-wheel.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { ReadScope } from "../../core/messages/values.ts";
-import { needsCurrent } from "../../core/replica/decide.ts";
+import { needsCurrent } from "../../core/replica/write-rules.ts";
+import type { Now } from "../../core/state-machine.ts";
 import type { CallRequest, ClientEffect, GetOptions } from "../client-machine.ts";
-import type { LinkTable } from "../connections/link-table.ts";
+import type { ConnectionPool } from "../connections/connection-pool.ts";
 import {
   ATTEMPT_MS_PER_CALL_BEFORE,
   ATTEMPT_MS_TOTAL_MAX,
@@ -26,7 +26,7 @@ import {
 } from "../connections/node-link.ts";
 import type { TopologyView } from "../connections/topology-view.ts";
 import { type Attempt, buildRequest, type Call, scopeOf } from "./call.ts";
-import { DirectSet } from "./direct-sets.ts";
+import { DirectSet } from "./fast-path-writes.ts";
 import { ReadGroup } from "./read-group.ts";
 import type { Router } from "./router.ts";
 
@@ -46,7 +46,7 @@ const COMMIT_MS = 2_000;
 export interface AttemptsParts {
   readonly clientId: number;
   readonly view: TopologyView;
-  readonly links: LinkTable;
+  readonly links: ConnectionPool;
   readonly router: Router;
   readonly alarms: Alarms<Call | ReadGroup>;
   /** By request ID: the attempt, or the read group or direct write that the request belongs to. */

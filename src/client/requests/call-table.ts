@@ -1,22 +1,22 @@
 // The table of a client's open calls: starts, cancels and extends them. retry-policy.ts decides where each
 // call goes.
 
-import { Alarms } from "../../base/alarms.ts";
 import { CacheError } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import { IdTable } from "../../base/id-table.ts";
 import { NumberMap } from "../../base/number-map.ts";
 import type { Prng } from "../../base/prng.ts";
-import type { Now } from "../../core/machine.ts";
+import { Alarms } from "../../base/timer-wheel.ts";
 import type { ReadScope } from "../../core/messages/values.ts";
+import type { Now } from "../../core/state-machine.ts";
 import type { CallRequest, ClientEffect, ClientInput } from "../client-machine.ts";
-import type { LinkTable } from "../connections/link-table.ts";
+import type { ConnectionPool } from "../connections/connection-pool.ts";
 import type { TopologyView } from "../connections/topology-view.ts";
 import { LoadShedding } from "../flow-control/load-shedding.ts";
 import { HEDGES, RETRIES, RetryBudget } from "../flow-control/retry-budget.ts";
 import { Attempts, type ReadTimes } from "./attempts.ts";
 import { type Attempt, Call, scopeOf } from "./call.ts";
-import { type DirectSet, DirectSets, type FallbackReason } from "./direct-sets.ts";
+import { type DirectSet, DirectSets, type FallbackReason } from "./fast-path-writes.ts";
 import { ReadGroup } from "./read-group.ts";
 import { RetryPolicy } from "./retry-policy.ts";
 import type { Router } from "./router.ts";
@@ -26,7 +26,7 @@ export interface CallsParts {
   readonly clientId: number;
   readonly timing: ClientTiming;
   readonly view: TopologyView;
-  readonly links: LinkTable;
+  readonly links: ConnectionPool;
   readonly router: Router;
   readonly prng: Prng;
 }

@@ -4,7 +4,6 @@
 // that is unanswered, was on a broken link, or ended in "maybe", the write may have happened, or may still
 // happen until its `notAfter`.
 
-import type { Alarmed } from "../../base/alarms.ts";
 import {
   type Applied,
   CacheError,
@@ -13,12 +12,13 @@ import {
 } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
+import type { Alarmed } from "../../base/timer-wheel.ts";
 import { FOLLOW, INVALIDATE_UP_TO, LOADS, LOCK_QUEUES, PURGES } from "../../core/capabilities.ts";
-import { capabilityOfChange } from "../../core/change-capability.ts";
+import { hasMetadata } from "../../core/entry-metadata.ts";
 import type { ClientReply, Failure } from "../../core/messages/replies.ts";
 import type { ClientRequest } from "../../core/messages/requests.ts";
 import type { ReadMode, ReadScope } from "../../core/messages/values.ts";
-import { hasMetadata } from "../../core/metadata.ts";
+import { capabilityOfChange } from "../../core/write-capability.ts";
 import type { CallRequest, GetOptions } from "../client-machine.ts";
 import type { NodeLink } from "../connections/node-link.ts";
 import type { List, QueuedCall } from "../flow-control/call-queue.ts";

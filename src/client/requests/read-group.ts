@@ -7,7 +7,7 @@
 //
 // Invariant: a read is open in exactly one group, or is a separate call, or has ended.
 
-import type { Alarmed } from "../../base/alarms.ts";
+import type { Alarmed } from "../../base/timer-wheel.ts";
 import type { GetOptions } from "../client-machine.ts";
 import type { NodeLink } from "../connections/node-link.ts";
 

@@ -11,20 +11,20 @@
 // 3. The retry budget is charged only after a timeout or an overload rejection, and for each new round.
 // 4. Hedging sends a read to a second replica before its attempt times out, and does not affect that attempt.
 
-import type { Alarms } from "../../base/alarms.ts";
 import { CacheError } from "../../base/errors.ts";
 import type { Prng } from "../../base/prng.ts";
-import type { Now } from "../../core/machine.ts";
+import type { Alarms } from "../../base/timer-wheel.ts";
 import type { ClientReply, Failure, Overloaded } from "../../core/messages/replies.ts";
+import type { Now } from "../../core/state-machine.ts";
 import type { CallReply, ClientEffect } from "../client-machine.ts";
-import type { LinkTable } from "../connections/link-table.ts";
+import type { ConnectionPool } from "../connections/connection-pool.ts";
 import { type NodeLink, requestBytes } from "../connections/node-link.ts";
 import { type LoadShedding, RETRY_AFTER_MS } from "../flow-control/load-shedding.ts";
 import type { RetryBudget } from "../flow-control/retry-budget.ts";
 import { type Attempts, isConditionalWrite } from "./attempts.ts";
 import { type Attempt, type Call, capabilityOf, isReplyTo } from "./call.ts";
-import type { DirectSets, FallbackReason } from "./direct-sets.ts";
-import { Outage } from "./outage.ts";
+import type { DirectSets, FallbackReason } from "./fast-path-writes.ts";
+import { Outage } from "./outage-fail-fast.ts";
 import type { ReadGroup } from "./read-group.ts";
 import type { Router } from "./router.ts";
 import type { ClientTiming } from "./timing.ts";
@@ -36,7 +36,7 @@ const BUDGET_RETRY_MS = 50;
 
 export interface RetryPolicyParts {
   readonly timing: ClientTiming;
-  readonly links: LinkTable;
+  readonly links: ConnectionPool;
   readonly router: Router;
   readonly prng: Prng;
   readonly alarms: Alarms<Call | ReadGroup>;
@@ -52,7 +52,7 @@ export interface RetryPolicyParts {
 /** Drives each call through its attempts, in response to replies, timers and link changes. */
 export class RetryPolicy {
   readonly #parts: RetryPolicyParts;
-  readonly #links: LinkTable;
+  readonly #links: ConnectionPool;
   readonly #outage: Outage;
   /** The calls that wait for a link to come up. */
   readonly #waiting = new Set<Call>();

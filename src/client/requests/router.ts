@@ -11,7 +11,7 @@
 import type { MemberId, Slot } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { ReadScope } from "../../core/messages/values.ts";
-import type { LinkTable } from "../connections/link-table.ts";
+import type { ConnectionPool } from "../connections/connection-pool.ts";
 import type { NodeLink } from "../connections/node-link.ts";
 import type { TopologyView } from "../connections/topology-view.ts";
 import { type Call, scopeOf } from "./call.ts";
@@ -23,10 +23,10 @@ const EXPLORE_ONE_IN = 16;
 
 export class Router {
   readonly #view: TopologyView;
-  readonly #links: LinkTable;
+  readonly #links: ConnectionPool;
   readonly #prng: Prng;
 
-  constructor(view: TopologyView, links: LinkTable, prng: Prng) {
+  constructor(view: TopologyView, links: ConnectionPool, prng: Prng) {
     this.#view = view;
     this.#links = links;
     this.#prng = prng;
@@ -50,7 +50,7 @@ export class Router {
       const link = this.#linkTo(id, nowMs);
       if (link?.phase !== "up" || call.hasTried(link)) continue;
       if (!link.isResponsive) silent ??= link;
-      else if (!this.#view.isWell(id) || this.#links.isEjected(link, nowMs)) degraded ??= link;
+      else if (!this.#view.isHealthy(id) || this.#links.isEjected(link, nowMs)) degraded ??= link;
       else return link;
     }
     const fallback = degraded ?? this.#pickOther(call, list, nowMs);
@@ -65,7 +65,7 @@ export class Router {
     const list = this.#view.preferenceList(slot);
     if (read === "any") return this.#betterOfTwo(list, nowMs);
     const id = list[0];
-    if (id === undefined || !this.#view.isWell(id)) return undefined;
+    if (id === undefined || !this.#view.isHealthy(id)) return undefined;
     const link = this.#linkTo(id, nowMs);
     const isWell = link?.phase === "up" && link.isResponsive && !this.#links.isEjected(link, nowMs);
     return isWell ? link : undefined;
@@ -100,7 +100,7 @@ export class Router {
     for (const id of list) {
       const link = this.#linkTo(id, nowMs);
       if (link?.phase !== "up" || !link.isResponsive || this.#links.isEjected(link, nowMs)) continue;
-      if (this.#view.isWell(id) && call?.hasTried(link) !== true) links.push(link);
+      if (this.#view.isHealthy(id) && call?.hasTried(link) !== true) links.push(link);
     }
     if (links.length < 2) return links[0];
     const first = this.#prng.below(links.length);

@@ -34,7 +34,7 @@ export interface ClientTiming {
   readonly pendingMax: number;
   /** Bytes in flight per link (values sent plus expected reply sizes); further calls queue in the client. */
   readonly linkBytesMax: number;
-  /** The largest value that takes the fast path (direct-sets.ts); 0 disables it. */
+  /** The largest value that takes the fast path (fast-path-writes.ts); 0 disables it. */
   readonly directBytesMax: number;
 }
 

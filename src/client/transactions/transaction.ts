@@ -7,7 +7,7 @@
 import { CacheError } from "../../base/errors.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Change, TransactionItem } from "../../core/messages/values.ts";
-import { type Current, decide } from "../../core/replica/decide.ts";
+import { type Current, decide } from "../../core/replica/write-rules.ts";
 import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
 import {
   checkIncrement,
@@ -18,7 +18,7 @@ import {
   OPTION_NAMES,
   type Ttl,
 } from "../api/arguments.ts";
-import type { Decode } from "../values/values.ts";
+import type { Decode } from "../values/value-codec.ts";
 
 export interface TransactionPorts {
   /** The full key, with the view's prefix. @throws {CacheError} ERR_INVALID_ARGUMENT */

@@ -1,7 +1,7 @@
 // Option `buffers`: values whose bytes are Buffers.
 
 import type { ValueFormat } from "../../core/messages/values.ts";
-import { decodeValue } from "./values.ts";
+import { decodeValue } from "./value-codec.ts";
 
 /** As `decodeValue`, with a Buffer in place of every Uint8Array. */
 export function decodeWithBuffers(format: ValueFormat, bytes: Uint8Array): unknown {

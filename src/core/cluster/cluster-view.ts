@@ -18,9 +18,9 @@ export interface ClusterView {
   /** Whether the member is not dead and its data link answers. Always true for this node itself. */
   isUsable(member: MemberId): boolean;
   /** Whether the member has replied very recently. If not, this call schedules a heartbeat to it. */
-  answers(member: MemberId): boolean;
+  isResponsive(member: MemberId): boolean;
   /** Whether the member can be an in-sync replica: it is in the ring and not warming after a start. */
-  mayCount(member: MemberId): boolean;
+  mayBeInSync(member: MemberId): boolean;
   /** Members that gain the slot under the planned ring. Writes are copied to them in the meantime. */
   newcomers(slot: Slot): readonly MemberId[];
   /** Whether the member can still come back to this ring. False once it left, was evicted, or is unknown. */
@@ -38,7 +38,7 @@ export interface ClusterView {
    * Whether no ring member is known to lack the capability. A member that has not announced its capabilities
    * is assumed to have it: it may be unreachable for long, and nodes of one build must agree on this answer.
    */
-  canAll(capability: string): boolean;
+  allSupport(capability: string): boolean;
   /** Converts a local time to the member's monotonic clock, erring early; 0 if that clock is unknown. */
   toPeerMono(member: MemberId, monoMs: number): number;
 }

@@ -10,7 +10,7 @@
 // such a stamp was stored anyway (by a one-node cluster, or before all clocks were set back), later stamps of
 // that key exceed it, but the clock does not advance to it.
 
-import type { Now } from "../machine.ts";
+import type { Now } from "../state-machine.ts";
 
 const EPOCH_MS = 1_735_689_600_000; // 2025-01-01T00:00:00Z
 const STAMPS_PER_MS = 4_096;
@@ -56,7 +56,7 @@ export class HybridClock {
   }
 
   /** Whether new stamps would be too far ahead of the wall clock for other nodes to accept. */
-  isBeyondBelief(wallMs: number): boolean {
+  isImplausible(wallMs: number): boolean {
     return this.#last > this.#plausibleMax(wallMs);
   }
 

@@ -3,10 +3,10 @@
 
 import type { MemberId } from "../../base/ids.ts";
 import type { NodeEvent } from "../events.ts";
-import type { ClientHandle, Effect } from "../machine.ts";
 import type { GossipMessage } from "../messages/members.ts";
 import type { PeerMessage } from "../messages/message.ts";
 import type { ClientReply } from "../messages/replies.ts";
+import type { ClientHandle, Effect } from "../state-machine.ts";
 
 export class Outbox {
   /** Members that were sent a message other than a heartbeat while {@link notesReceivers} was set. */
@@ -46,7 +46,7 @@ export class Outbox {
   }
 
   /** Sends a reply that the call metrics skip, because another node replies too and records the call. */
-  replyInPart(client: ClientHandle, message: ClientReply): void {
+  replyUnmetered(client: ClientHandle, message: ClientReply): void {
     this.#effects.push({ kind: "reply", client, message, isPart: true });
   }
 

@@ -75,7 +75,7 @@ export class SlotStates {
     return this.#lostCount;
   }
 
-  counts(slot: Slot): boolean {
+  isInSync(slot: Slot): boolean {
     return this.#states[slot] === IN_SYNC;
   }
 
@@ -83,13 +83,13 @@ export class SlotStates {
    * Whether this node has been an in-sync replica of the slot since `sinceMs`. If not, it may not know of
    * writes that were overwritten before it copied the slot.
    */
-  countsSince(slot: Slot, sinceMs: number): boolean {
-    return this.counts(slot) && this.#inSyncSinceMs[slot]! <= sinceMs;
+  isInSyncSince(slot: Slot, sinceMs: number): boolean {
+    return this.isInSync(slot) && this.#inSyncSinceMs[slot]! <= sinceMs;
   }
 
   /** Whether the slot is in sync and came to this node by a ring change, not by refill after a restart. */
   isNewcomer(slot: Slot): boolean {
-    return this.counts(slot) && this.#gained[slot] === 1;
+    return this.isInSync(slot) && this.#gained[slot] === 1;
   }
 
   /** Whether this node has been refilling the slot after a restart ever since `sinceMs`, under one ring. */
@@ -99,7 +99,7 @@ export class SlotStates {
   }
 
   /** Whether the current ring took the slot from this node, and it had been in sync here since `sinceMs`. */
-  countedUntilLost(slot: Slot, sinceMs: number): boolean {
+  wasInSyncUntilLost(slot: Slot, sinceMs: number): boolean {
     return this.#heldSinceMs[slot]! <= sinceMs;
   }
 
@@ -130,12 +130,12 @@ export class SlotStates {
   }
 
   /** Whether the slot is in sync and needs no anti-entropy, so that reads need no other replica. */
-  isTrusted(slot: Slot): boolean {
+  canServeAlone(slot: Slot): boolean {
     return this.#states[slot] === IN_SYNC && this.#repairStates[slot] === 0;
   }
 
   /** Whether other nodes may copy the slot from this node: it is in sync, or a former replica. */
-  isEntitled(slot: Slot): boolean {
+  isCopySource(slot: Slot): boolean {
     return this.#states[slot] === IN_SYNC || this.#states[slot] === FORMER;
   }
 
@@ -207,8 +207,8 @@ export class SlotStates {
   }
 
   /** Resets the slot's in-sync time: this node can no longer tell whether an earlier write was applied. */
-  countAnew(slot: Slot, nowMs: number): void {
-    if (this.counts(slot)) this.#inSyncSinceMs[slot] = nowMs;
+  resetInSyncTime(slot: Slot, nowMs: number): void {
+    if (this.isInSync(slot)) this.#inSyncSinceMs[slot] = nowMs;
   }
 
   /** Flags the slot for anti-entropy. Does nothing unless this node is a replica of it. */

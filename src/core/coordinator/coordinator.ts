@@ -1,12 +1,12 @@
 // Reply dispatch for the requests that this node coordinates: it delivers peers' replies, timers and
 // membership changes to the tasks in flight. The requests themselves are handled by `write-router.ts` (which
-// has the table of write paths), `read/reads.ts`, `invalidation/removals.ts` and `write/direct-writes.ts`.
+// has the table of write paths), `read/reads.ts`, `invalidation/bulk-removals.ts` and
+// `write/direct-writes.ts`.
 
 import type { MemberId } from "../../base/ids.ts";
-import { Removals } from "../invalidation/removals.ts";
-import type { Now } from "../machine.ts";
-import type { Forward, Forwarded, ForwardedRequest } from "../messages/forwards.ts";
-import type { AbsenceReply } from "../messages/purges.ts";
+import { BulkRemovals } from "../invalidation/bulk-removals.ts";
+import type { AbsenceReply } from "../messages/eviction-notices.ts";
+import type { Forward, Forwarded, ForwardedRequest } from "../messages/forwarding.ts";
 import type {
   ClearReplicaReply,
   Invalidated,
@@ -15,13 +15,14 @@ import type {
   ReplicateReply,
 } from "../messages/replicas.ts";
 import type { WriteRequest } from "../messages/requests.ts";
-import { Forwards } from "../quorum/forwards.ts";
 import { Replies, type ReplyTo } from "../quorum/replies.ts";
 import { type Permissions, RequestContext } from "../quorum/request-context.ts";
+import { Forwards } from "../quorum/request-forwarding.ts";
 import { type Task, type TaskContext, Tasks } from "../quorum/tasks.ts";
 import { Reads } from "../read/reads.ts";
-import { SEVERAL_FROM } from "../store/entry.ts";
-import type { OwnReply, OwnRequest, Transactions } from "../transactions/transactions.ts";
+import type { Now } from "../state-machine.ts";
+import { BATCH_SEQ_MIN } from "../store/entry.ts";
+import type { OwnReply, OwnRequest, Transactions } from "../transactions/commit-participant.ts";
 import { DirectWrites } from "../write/direct-writes.ts";
 import { writeLoadPlaceholder } from "./load-placeholder.ts";
 import { WriteRouter } from "./write-router.ts";
@@ -32,7 +33,7 @@ export class Coordinator {
   readonly #requestContext: RequestContext;
   readonly #forwards: Forwards;
   readonly reads: Reads;
-  readonly removals: Removals;
+  readonly removals: BulkRemovals;
   readonly direct: DirectWrites;
   readonly #writes: WriteRouter;
 
@@ -64,7 +65,7 @@ export class Coordinator {
       call: (...own) => this.call(...own),
     });
     this.reads = new Reads(this.#requestContext);
-    this.removals = new Removals(this.#requestContext);
+    this.removals = new BulkRemovals(this.#requestContext);
     this.direct = new DirectWrites(this.#requestContext, (key) => this.#writes.isChanging(key));
   }
 
@@ -93,7 +94,7 @@ export class Coordinator {
       change: own.change,
       write: "quorum",
       opClient,
-      opSeq: opSeq - SEVERAL_FROM,
+      opSeq: opSeq - BATCH_SEQ_MIN,
       attempt: 1,
       isDecidedHere: false,
       notAfter: own.notAfter,
@@ -102,7 +103,7 @@ export class Coordinator {
     this.write(request, replyTo, false, now);
   }
 
-  mark(key: string, now: Now, then: (version: number | undefined, now: Now) => void): void {
+  writePlaceholder(key: string, now: Now, then: (version: number | undefined, now: Now) => void): void {
     writeLoadPlaceholder({ requestContext: this.#requestContext, writes: this.#writes }, key, now, then);
   }
 

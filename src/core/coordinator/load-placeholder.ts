@@ -2,11 +2,11 @@
 // compare against, so the node stores a placeholder first. The loaded value replaces it by compare-and-set.
 
 import { slotOfKey } from "../../base/hash.ts";
-import type { Now } from "../machine.ts";
-import { loadPlaceholder } from "../metadata.ts";
+import { loadPlaceholder } from "../entry-metadata.ts";
 import type { RequestContext } from "../quorum/request-context.ts";
-import { SEVERAL_FROM } from "../store/entry.ts";
-import { isSameValue } from "../write/no-paxos/earlier-attempts.ts";
+import type { Now } from "../state-machine.ts";
+import { BATCH_SEQ_MIN } from "../store/entry.ts";
+import { isSameValue } from "../write/no-paxos/retry-deduplication.ts";
 import type { WriteResult } from "../write/write-result.ts";
 import type { WriteRouter } from "./write-router.ts";
 
@@ -34,7 +34,7 @@ export function writeLoadPlaceholder(
   const value = loadPlaceholder(opSeq);
   const expiresAt = Math.ceil(now.wallMs + LOAD_MS_MAX);
   const change = { type: "put", value, format: 0, expiresAt, condition: "absent", ifVersion: 0 } as const;
-  const operation = { opClient, opSeq: opSeq - SEVERAL_FROM, attempt: 1, begunAt: now.monoMs };
+  const operation = { opClient, opSeq: opSeq - BATCH_SEQ_MIN, attempt: 1, begunAt: now.monoMs };
   const request = { kind: "write", id: 0, key, change, write: "quorum", ...operation } as const;
   const answer = (result: WriteResult, at: Now) => {
     requestContext.pending--;

@@ -12,7 +12,8 @@
 //   5 Paxos, prepare     first attempt of a conditional write at the acting     write/proposer.ts
 //     phase skipped      primary, with up to 3 replicas
 //   6 full Paxos         retries, conflicts and all other conditional writes    write/proposer.ts
-//   7 transaction        a commit: one write of path 5 or 6 for each key, and   transactions/transaction.ts
+//   7 transaction        a commit: one write of path 5 or 6 for each key, and
+//   transactions/commit-coordinator.ts
 //                        one for the decision
 //
 // A write can change paths. Unless it is `async`, an unconditional write uses Paxos if its key has Paxos
@@ -32,26 +33,26 @@ import type { MemberId, Slot } from "../../base/ids.ts";
 import { EXACT, PURGES, TRANSACTIONS, TURNS } from "../capabilities.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import { wallMsOf } from "../cluster/hybrid-clock.ts";
-import { isPinning, pinnedGrowth } from "../eviction/pinned-growth.ts";
-import type { Now } from "../machine.ts";
+import { hasMetadata } from "../entry-metadata.ts";
+import { isPinning, pinnedGrowth } from "../eviction/pinned-write-size.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import { isTaggedIncrement, type TransactionItem } from "../messages/values.ts";
-import { hasMetadata } from "../metadata.ts";
 import { isFromAhead, isTooLate } from "../quorum/deadlines.ts";
-import type { Forwards } from "../quorum/forwards.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
+import type { Forwards } from "../quorum/request-forwarding.ts";
 import type { TaskContext } from "../quorum/tasks.ts";
-import { changeBytes, needsCurrent } from "../replica/decide.ts";
+import { changeBytes, needsCurrent } from "../replica/write-rules.ts";
+import type { Now } from "../state-machine.ts";
 import { isPrepared, isRecordKey } from "../store/entry.ts";
-import { Transaction } from "../transactions/transaction.ts";
-import type { Transactions, TransactionsParts } from "../transactions/transactions.ts";
+import { Transaction } from "../transactions/commit-coordinator.ts";
+import type { Transactions, TransactionsParts } from "../transactions/commit-participant.ts";
 import { maybeWriteBlind } from "../write/blind-write.ts";
+import { type RunningWrite, RunningWrites } from "../write/in-flight-writes.ts";
 import { KeyQueues } from "../write/key-queues.ts";
 import { NoPaxosWrite } from "../write/no-paxos/no-paxos-write.ts";
 import { mayBeDone } from "../write/proposer.ts";
 import { QuorumWrite, type Recheck } from "../write/quorum-write.ts";
-import { type RunningWrite, RunningWrites } from "../write/running-writes.ts";
 import { failure, type WriteResult } from "../write/write-result.ts";
 
 /** Bound on tracked keys whose last write may lack a majority. Past it, every key is assumed to. */
@@ -178,11 +179,11 @@ export class WriteRouter {
     if (writer !== undefined) return writer;
     if (isReplica && (isForwarded || request.attempt > 1 || request.isDecidedHere)) return view.self;
     if (isForwarded) return undefined;
-    if (isReplica && slots.counts(slot) && !needsCurrent(request.change)) return view.self;
+    if (isReplica && slots.isInSync(slot) && !needsCurrent(request.change)) return view.self;
     const isCandidate = (member: MemberId) =>
-      view.isUsable(member) && view.mayCount(member) && member !== view.self;
+      view.isUsable(member) && view.mayBeInSync(member) && member !== view.self;
     if (!isReplica) return list.find(isCandidate) ?? list.find((member) => view.isUsable(member));
-    if (!slots.counts(slot)) return list.find(isCandidate) ?? view.self;
+    if (!slots.isInSync(slot)) return list.find(isCandidate) ?? view.self;
     // The acting primary: the first reachable replica in the preference list.
     return list.find((member) => member === view.self || isCandidate(member));
   }
@@ -213,7 +214,8 @@ export class WriteRouter {
     const needed =
       request.write === "all" ? list.length : request.write === "async" ? 1 : majorityOf(list.length);
     let able = 0;
-    for (const member of list) if (member === view.self ? slots.counts(slot) : view.isUsable(member)) able++;
+    for (const member of list)
+      if (member === view.self ? slots.isInSync(slot) : view.isUsable(member)) able++;
     return able >= needed;
   }
 
@@ -290,7 +292,7 @@ export class WriteRouter {
    */
   #usesPaxos(running: OwnWrite): boolean {
     const { change, key, write } = running.request;
-    if (!this.#context.view.canAll(EXACT)) return false;
+    if (!this.#context.view.allSupport(EXACT)) return false;
     if (write === "async") return needsCurrent(change) && this.#isHeldPrepared(running);
     return needsCurrent(change) || this.#queues.has(key) || mayBeDone(this.#context, running);
   }
@@ -327,7 +329,7 @@ export class WriteRouter {
       done?.();
       return;
     }
-    const hasPaxos = this.#context.view.canAll(EXACT);
+    const hasPaxos = this.#context.view.allSupport(EXACT);
     const contested = () => {
       running.wasSent = true;
       this.#queues.add(request.key, running);
@@ -373,7 +375,7 @@ export class WriteRouter {
   /** Whether this node is the slot's first reachable replica, is in sync, and is not catching up. */
   #isActingPrimary(slot: Slot): boolean {
     const { view, slots } = this.#context;
-    if (!slots.counts(slot) || this.#requestContext.state.isBehind()) return false;
+    if (!slots.isInSync(slot) || this.#requestContext.state.isBehind()) return false;
     const list = view.ring?.preferenceList(slot) ?? [];
     return list.find((member) => member === view.self || view.isUsable(member)) === view.self;
   }
@@ -389,7 +391,7 @@ export class WriteRouter {
     return (
       isFirst &&
       view.isSettled &&
-      slots.isTrusted(slot) &&
+      slots.canServeAlone(slot) &&
       !this.#requestContext.state.isBehind() &&
       !this.#isAllUncertain &&
       !this.#uncertain.has(key)

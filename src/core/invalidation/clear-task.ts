@@ -7,7 +7,7 @@
 //    higher, whatever this node's clock says.
 // 2. Every replica that has not acknowledged by the end gets a hint, or it would keep serving cleared
 //    entries. If this node is not a replica, the replicas that cleared also tell the others
-//    (`repair/hints.ts`).
+//    (`repair/hinted-handoff.ts`).
 // 3. This node clears its own copy of a slot last, after another replica has. Otherwise a fenced attempt
 //    could leave a clear that only this node knows, and that hides later writes.
 // 4. A retry reuses the version of an earlier attempt if any replica knows one, so later writes survive. As
@@ -15,7 +15,6 @@
 
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { majorityOf, toPeerBegunAt } from "../cluster/cluster-view.ts";
-import type { Now } from "../machine.ts";
 import type { ClearReplica, ClearReplicaReply } from "../messages/replicas.ts";
 import type { ClearReply } from "../messages/replies.ts";
 import type { ClearRequest } from "../messages/requests.ts";
@@ -23,6 +22,7 @@ import { isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
 import { ASK_AGAIN_MS, LAST_REPLICA_WAIT_MS } from "../quorum/read-round.ts";
 import type { Registration, Task, TaskContext } from "../quorum/tasks.ts";
 import { FIRST_REPLICA_MS } from "../quorum/write-round.ts";
+import type { Now } from "../state-machine.ts";
 
 /**
  * Coordinates one clear of whole slots. Calls `done` exactly once, with true when a majority has cleared each
@@ -251,7 +251,7 @@ export class ClearTask implements Task {
 
   /**
    * Stores a hint for every peer that has not cleared. Local copies need none: any that are left are cleared
-   * as soon as a hint is delivered (`repair/hints.ts`).
+   * as soon as a hint is delivered (`repair/hinted-handoff.ts`).
    */
   #keepHints(): void {
     const { view, hints } = this.#context;

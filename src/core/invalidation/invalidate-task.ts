@@ -13,14 +13,14 @@
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
-import type { Now } from "../machine.ts";
 import type { Invalidated } from "../messages/replicas.ts";
 import type { ClearReply, WriteReply } from "../messages/replies.ts";
 import type { InvalidateRequest, InvalidateUpToRequest } from "../messages/requests.ts";
 import { ASK_AGAIN_MS } from "../quorum/read-round.ts";
 import type { Registration, Task, TaskContext } from "../quorum/tasks.ts";
 import type { Ring } from "../ring/ring.ts";
-import type { InvalidationRules } from "../store/invalidations.ts";
+import type { Now } from "../state-machine.ts";
+import type { InvalidationRules } from "../store/invalidation-rules.ts";
 
 const NO_RULES: InvalidationRules = Object.freeze({ tags: [], prefixes: [], taggedVersion: 0 });
 

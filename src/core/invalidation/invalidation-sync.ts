@@ -33,7 +33,7 @@ export class InvalidationSync {
   }
 
   /** Sends the member the rules that it has not confirmed, if any. */
-  tell(member: MemberId): void {
+  sendUnconfirmed(member: MemberId): void {
     const { store, outbox, nextId } = this.#parts;
     const { seq } = store.invalidations;
     const confirmed = this.#confirmed.get(member) ?? 0;
@@ -49,7 +49,7 @@ export class InvalidationSync {
       this.#unconfirmed.delete(this.#unconfirmed.keys().next().value!);
   }
 
-  /** Records a confirmation. Returns whether it answers a message that {@link tell} sent. */
+  /** Records a confirmation. Returns whether it answers a message that {@link sendUnconfirmed} sent. */
   confirmed(member: MemberId, id: number): boolean {
     const told = this.#unconfirmed.get(id);
     if (told?.member !== member) return false;
@@ -61,7 +61,7 @@ export class InvalidationSync {
   /** Resends unconfirmed invalidations on a new link: messages on the previous link may be lost. */
   linked(member: MemberId): void {
     this.#forget(member);
-    this.tell(member);
+    this.sendUnconfirmed(member);
   }
 
   /** Forgets what the member has confirmed: it has restarted and lost all invalidations. */

@@ -18,11 +18,11 @@
 // Several clients may load for one placeholder. The first to store wins.
 
 import type { Outbox } from "../cluster/outbox.ts";
-import type { ClientHandle, Now } from "../machine.ts";
 import type { ClaimReply } from "../messages/replies.ts";
 import { ABANDONED_REST_MS, type ClaimRequest, type ReleaseRequest } from "../messages/requests.ts";
 import type { Entry } from "../messages/values.ts";
 import type { Found } from "../read/reads.ts";
+import type { ClientHandle, Now } from "../state-machine.ts";
 import { isFresh as isFreshAt } from "../store/entry.ts";
 
 /** A client that is silent for this long loses its leases. It sends four heartbeats in that time. */
@@ -43,7 +43,7 @@ export interface LoadLeasesParts {
    * Writes a load placeholder for a missing key and reports its version; `undefined` if the key has a value
    * by now, or the write fails.
    */
-  mark(key: string, now: Now, then: (version: number | undefined, now: Now) => void): void;
+  writePlaceholder(key: string, now: Now, then: (version: number | undefined, now: Now) => void): void;
   /** Reads the key in mode `one`, including a stale value. `then` gets `undefined` if the read fails. */
   find(key: string, now: Now, then: (found: Found | undefined, now: Now) => void): void;
 }
@@ -141,7 +141,7 @@ export class LoadLeases {
       this.#answer(client, request, "yours", entry, load.version);
       return;
     }
-    this.#parts.mark(key, now, (version, at) => {
+    this.#parts.writePlaceholder(key, now, (version, at) => {
       const isHeld = load.holder === holder;
       if (isHeld && version !== undefined) load.version = version;
       // If the placeholder could not be written, the reply is "taken" and the client claims again.

@@ -6,10 +6,10 @@
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { Outbox } from "../cluster/outbox.ts";
-import type { ClientHandle, Now } from "../machine.ts";
+import { bareValue, hasMetadata, tagHashesOf } from "../entry-metadata.ts";
 import type { AwaitRequest } from "../messages/requests.ts";
 import type { Entry } from "../messages/values.ts";
-import { bareValue, hasMetadata, tagHashesOf } from "../metadata.ts";
+import type { ClientHandle, Now } from "../state-machine.ts";
 import type { Store } from "../store/store.ts";
 
 /** Bound on waiting lock requests. Past it a new request is answered at once. */
@@ -67,7 +67,7 @@ export class LegacyLockWaiters {
         this.#answer(client, request, undefined);
   }
 
-  /** Removes and returns the key's waits that match `isOver`. */
+  /** Removes and returns the key's waits that match `isClusterDead`. */
   #end(key: string, isOver: (wait: Wait) => boolean): readonly Wait[] {
     const waits = this.#waits.get(key) ?? [];
     const over = waits.filter(isOver);

@@ -6,9 +6,9 @@
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { Outbox } from "../cluster/outbox.ts";
-import type { ClientHandle, Now } from "../machine.ts";
 import type { QueueReply } from "../messages/replies.ts";
 import type { QueueRequest } from "../messages/requests.ts";
+import type { ClientHandle, Now } from "../state-machine.ts";
 import type { Store } from "../store/store.ts";
 
 /** Bound on lock waiters. Past it a new waiter is answered at once, and falls back to polling. */

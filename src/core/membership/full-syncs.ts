@@ -1,11 +1,11 @@
 // Schedules full syncs, the anti-entropy of the member table: periodically with a random member, to repair
-// what gossip missed; sooner with lagging members (laggards.ts); and at once with unknown senders.
+// what gossip missed; sooner with lagging members (lagging-members.ts); and at once with unknown senders.
 
 import type { Prng } from "../../base/prng.ts";
 import type { MembershipOptions } from "../options.ts";
-import type { LaggingMembers } from "./laggards.ts";
+import type { Correspondent, GossipSender, Step } from "./gossip-sender.ts";
+import type { LaggingMembers } from "./lagging-members.ts";
 import type { MemberTable } from "./member-table.ts";
-import type { Correspondent, Messenger, Step } from "./messenger.ts";
 
 /** The shortest time between two full syncs with senders that are not in the member table. */
 const UNKNOWN_SPACING_MS = 100;
@@ -13,7 +13,7 @@ const UNKNOWN_SPACING_MS = 100;
 export interface FullSyncsParts {
   readonly options: MembershipOptions;
   readonly table: MemberTable;
-  readonly messenger: Messenger;
+  readonly messenger: GossipSender;
   readonly laggards: LaggingMembers;
   readonly prng: Prng;
 }

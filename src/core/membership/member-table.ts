@@ -5,8 +5,8 @@
 import { assert } from "../../base/assert.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
 import type { MemberRecord } from "../messages/members.ts";
-import { DepartedMembers } from "./departed.ts";
-import { isOut, isSameLiveness } from "./record.ts";
+import { DepartedMembers } from "./departed-members.ts";
+import { isOut, isSameLiveness } from "./record-merge.ts";
 import type { Suspicion } from "./suspicion.ts";
 
 /** The most members in the table. Records of further members are counted and ignored. */

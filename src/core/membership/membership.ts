@@ -1,26 +1,25 @@
 // Membership and failure detection: SWIM with Lifeguard, as one state machine. This file routes each input to
 // the part that handles it:
 //
-//   record.ts, member-table.ts      member records and their merge order
-//   view.ts, suspicion.ts           applying updates; suspicion timers
-//   messenger.ts, broadcasts.ts     dissemination
-//   probing.ts, prober.ts           probes; awareness.ts: local health
-//   full-syncs.ts, laggards.ts      anti-entropy of the member table
-//   finder.ts, contacts.ts          seed discovery and partition healing
-//   evictor.ts, eviction.ts         removing dead members from the ring
+//   record-merge.ts, member-table.ts      member records and their merge order
+//   membership-view.ts, suspicion.ts           applying updates; suspicion timers
+//   gossip-sender.ts, broadcast-queue.ts     dissemination
+//   failure-detector.ts, probe-scheduler.ts           probes; local-health.ts: local health
+//   full-syncs.ts, lagging-members.ts      anti-entropy of the member table
+//   discovery-runner.ts, discovery-schedule.ts          seed discovery and partition healing
+//   member-evictor.ts, member-eviction-rules.ts         removing dead members from the ring
 //
 // A member is *out* when its ring state is `left` or `evicted`.
 //
-// Invariants (those of the view are in view.ts):
+// Invariants (those of the view are in membership-view.ts):
 // 1. A ring member is never forgotten and always retried, so a partition of any duration heals. A member that
-//    is out is soon dropped, except for a tombstone with its generation (`departed.ts`).
+//    is out is soon dropped, except for a tombstone with its generation (`departed-members.ts`).
 // 2. Messages from a member that is out are ignored until its next generation. A node that is out itself
 //    accuses no member.
 // 3. Time during which this node was stalled never counts against another member.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
-import type { Effect, Introduction, Now, Sight } from "../machine.ts";
 import {
   type GossipMessage,
   isInRing,
@@ -33,21 +32,22 @@ import {
 } from "../messages/members.ts";
 import type { PlaceRequest } from "../messages/requests.ts";
 import type { MembershipOptions } from "../options.ts";
+import type { DiscoveryResult, Effect, NodeIdentity, Now } from "../state-machine.ts";
 import type { FormerMember } from "../warm-start.ts";
-import { Awareness } from "./awareness.ts";
-import { DiscoverySchedule } from "./contacts.ts";
-import { EvictionGuard } from "./eviction.ts";
-import { Evictor } from "./evictor.ts";
-import { DiscoveryRunner } from "./finder.ts";
-import { formerRecord, initialRecord } from "./first-records.ts";
+import { DiscoveryRunner } from "./discovery-runner.ts";
+import { DiscoverySchedule } from "./discovery-schedule.ts";
+import { FailureDetector } from "./failure-detector.ts";
 import { FullSyncs } from "./full-syncs.ts";
-import { LaggingMembers } from "./laggards.ts";
+import { type Correspondent, GossipSender, type Step, updateOf } from "./gossip-sender.ts";
+import { formerRecord, initialRecord } from "./initial-records.ts";
+import { LaggingMembers } from "./lagging-members.ts";
+import { Awareness } from "./local-health.ts";
+import { EvictionGuard } from "./member-eviction-rules.ts";
+import { Evictor } from "./member-evictor.ts";
 import { type Member, MemberTable } from "./member-table.ts";
-import { type Correspondent, Messenger, type Step, updateOf } from "./messenger.ts";
-import { Prober } from "./prober.ts";
-import { Probing } from "./probing.ts";
-import { isOut } from "./record.ts";
-import { View } from "./view.ts";
+import { View } from "./membership-view.ts";
+import { ProbeScheduler } from "./probe-scheduler.ts";
+import { isOut } from "./record-merge.ts";
 
 /** How often the table is swept for members to drop. */
 const SWEEP_MS = 60_000;
@@ -101,10 +101,10 @@ export interface MembershipCounters {
 export class Membership {
   readonly #options: MembershipOptions;
   readonly #table: MemberTable;
-  readonly #messenger: Messenger;
+  readonly #messenger: GossipSender;
   readonly #view: View;
-  readonly #prober: Prober;
-  readonly #probing: Probing;
+  readonly #prober: ProbeScheduler;
+  readonly #probing: FailureDetector;
   readonly #awareness: Awareness;
   readonly #contacts: DiscoverySchedule;
   readonly #finder: DiscoveryRunner;
@@ -114,7 +114,7 @@ export class Membership {
   #sweepAtMs: number;
   /** Caches {@link deadline}; `undefined` after any input. */
   #deadlineMs: number | undefined;
-  /** Caches {@link isOver} by table version. */
+  /** Caches {@link isClusterDead} by table version. */
   #over = { version: -1, isOver: false };
 
   constructor(config: MembershipConfig, prng: Prng, now: Now) {
@@ -125,8 +125,8 @@ export class Membership {
       if (former.id !== self.id) table.put(formerRecord(former), nowMs);
     const awareness = new Awareness(options.awarenessMax);
     const guard = new EvictionGuard(self.id, options, config.replicas);
-    const prober = new Prober(options, prng.fork("probe"), nowMs);
-    const messenger = new Messenger({ table, options, prng: prng.fork("gossip") }, startsInRing, nowMs);
+    const prober = new ProbeScheduler(options, prng.fork("probe"), nowMs);
+    const messenger = new GossipSender({ table, options, prng: prng.fork("gossip") }, startsInRing, nowMs);
     const { healIntervalMs } = options;
     const contacts = new DiscoverySchedule({ seeds, healIntervalMs }, prng.fork("heal"), nowMs);
     const view = new View({ options, table, messenger, prober, awareness, contacts, guard, outGeneration });
@@ -140,7 +140,7 @@ export class Membership {
     this.#messenger = messenger;
     this.#view = view;
     this.#prober = prober;
-    this.#probing = new Probing({ ...shared, prober, awareness });
+    this.#probing = new FailureDetector({ ...shared, prober, awareness });
     this.#awareness = awareness;
     this.#contacts = contacts;
     this.#finder = new DiscoveryRunner({ table, messenger, contacts });
@@ -174,7 +174,7 @@ export class Membership {
   }
 
   /** Whether the cluster that this node is joining has ended: no ring member in its table is alive. */
-  get isOver(): boolean {
+  get isClusterDead(): boolean {
     const { version, self } = this.#table;
     if (this.#over.version === version) return this.#over.isOver;
     const isLiving = ({ ringState, liveness }: MemberRecord) => isInRing(ringState) && liveness !== "dead";
@@ -283,7 +283,7 @@ export class Membership {
   }
 
   /** Ends a discovery round, and starts a full sync with each discovered member not known to be live. */
-  looked(sights: readonly Sight[], now: Now, out: Effect[]): void {
+  looked(sights: readonly DiscoveryResult[], now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
     this.#finder.looked();
     for (const { id, address, genesisId } of sights.flatMap(({ met }) => met)) {
@@ -294,13 +294,13 @@ export class Membership {
   }
 
   /** Records a node that dialled this node before this node had joined a cluster. */
-  called(by: Introduction, now: Now): void {
+  called(by: NodeIdentity, now: Now): void {
     this.#deadlineMs = undefined;
     this.#contacts.called(by, now.monoMs);
   }
 
   /** Starts the next discovery round at once. */
-  lookAgain(now: Now): void {
+  hurryDiscovery(now: Now): void {
     this.#deadlineMs = undefined;
     this.#contacts.hurry(now.monoMs);
   }
@@ -327,7 +327,7 @@ export class Membership {
    * Requests a new zone or weight for this node; `undefined` keeps the value. A joining node changes at once,
    * a ring member after the data has been pre-copied. Does nothing after leaving or eviction.
    */
-  wish({ zone, weight }: Pick<PlaceRequest, "zone" | "weight">, now: Now, out: Effect[]): void {
+  requestPlacement({ zone, weight }: Pick<PlaceRequest, "zone" | "weight">, now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
     const { self } = this;
     const asked = wantedPlace(self) ?? self;
@@ -359,7 +359,7 @@ export class Membership {
    * Commits a ring change. All updates are gossiped together, so that every member moves straight from one
    * ring to the next. Skips members that are unknown, have left or were evicted.
    */
-  enact(changes: readonly MemberChange[], now: Now, out: Effect[]): void {
+  commitRingChange(changes: readonly MemberChange[], now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
     const updates: Update[] = [];
     for (const { id, ringState, place } of changes) {

@@ -18,7 +18,7 @@ export interface Place {
   readonly weight: number;
 }
 
-/** The gossiped state of one member. `membership/record.ts` defines how two records merge. */
+/** The gossiped state of one member. `membership/record-merge.ts` defines how two records merge. */
 export interface MemberRecord {
   readonly id: MemberId;
   /** The member's advertised `host:port`. It does not affect slot placement. */

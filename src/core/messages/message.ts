@@ -2,10 +2,10 @@
 // are plain data. The wire layer encodes them, and validates every field when decoding, so the core may rely
 // on their types.
 
-import type { Forward, Forwarded } from "./forwards.ts";
+import type { PurgeMessage } from "./eviction-notices.ts";
+import type { Forward, Forwarded } from "./forwarding.ts";
 import type { GossipMessage } from "./members.ts";
-import type { About, ReportMessage, SafetyQuery, SafetyReply, Secrets } from "./nodes.ts";
-import type { PurgeMessage } from "./purges.ts";
+import type { About, ReportMessage, SafetyQuery, SafetyReply, Secrets } from "./node-info.ts";
 import type { RedisServerMessage } from "./redis-server.ts";
 import type { ReplicationMessage } from "./replicas.ts";
 import type { ClientReply, Pong } from "./replies.ts";

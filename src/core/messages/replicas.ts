@@ -3,7 +3,7 @@
 // that no quorum is ever collected across two rings.
 
 import type { RingId, Slot } from "../../base/ids.ts";
-import type { InvalidationRules } from "../store/invalidations.ts";
+import type { InvalidationRules } from "../store/invalidation-rules.ts";
 import type { Entry, Outcome } from "./values.ts";
 
 /** Reads a replica's entry for one key, including a tombstone or an expired entry. */

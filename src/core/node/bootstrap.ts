@@ -1,16 +1,16 @@
 // Cluster bootstrap: which cluster this node belongs to. The node founds one at startup, learns the ID from
-// the first member that it meets, or founds one when discovery finds none (membership/formation.ts). The
-// cluster ID (`genesisId`) keeps clusters of the same name apart, and never changes.
+// the first member that it meets, or founds one when discovery finds none (membership/founder-election.ts).
+// The cluster ID (`genesisId`) keeps clusters of the same name apart, and never changes.
 
 import type { Hashes } from "../../base/hash.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { Outbox } from "../cluster/outbox.ts";
-import type { Introduction, Now, Sight } from "../machine.ts";
-import { FounderElection } from "../membership/formation.ts";
+import { FounderElection } from "../membership/founder-election.ts";
 import { isInRing } from "../messages/members.ts";
 import type { NodeCoreOptions } from "../options.ts";
+import type { DiscoveryResult, NodeIdentity, Now } from "../state-machine.ts";
 import type { Cluster } from "./cluster.ts";
-import type { SnapshotData } from "./loaded-copies.ts";
+import type { SnapshotData } from "./snapshot-data.ts";
 
 /** How long the first node of a restarted cluster waits for former members. Later ones join as new. */
 const FORMER_MS_MAX = 10_000;
@@ -64,7 +64,7 @@ export class Bootstrap {
   review(now: Now): void {
     if (now.monoMs >= this.#formerUntilMs) this.#giveUpFormer(now);
     const { cluster, options, outbox } = this.#parts;
-    if (!cluster.membership.isOver || now.monoMs < this.#mayLeaveAtMs) return;
+    if (!cluster.membership.isClusterDead || now.monoMs < this.#mayLeaveAtMs) return;
     this.#mayLeaveAtMs = now.monoMs + OVER_SPACING_MS;
     this.#id = "";
     outbox.effects.push({ kind: "unlink" });
@@ -72,18 +72,18 @@ export class Bootstrap {
     cluster.begin(now, { isFounder: false, seeds });
   }
 
-  called(by: Introduction, now: Now): void {
+  called(by: NodeIdentity, now: Now): void {
     if (this.#id !== "") return;
     this.#formation.called(by);
     this.#parts.cluster.membership.called(by, now);
   }
 
-  looked(sights: readonly Sight[], now: Now): void {
+  looked(sights: readonly DiscoveryResult[], now: Now): void {
     const { cluster, outbox } = this.#parts;
     cluster.membership.looked(sights, now, outbox.effects);
     if (this.#id !== "") return;
     const verdict = this.#formation.looked(sights, now.monoMs);
-    if (verdict === "look again") cluster.membership.lookAgain(now);
+    if (verdict === "look again") cluster.membership.hurryDiscovery(now);
     if (verdict === "found") this.#found(now);
   }
 

@@ -17,7 +17,7 @@
 // Before the first comparison there is no trusted time to keep: the jump may be correcting a wrong clock. The
 // time is then unknown for that second.
 
-import type { Now } from "../machine.ts";
+import type { Now } from "../state-machine.ts";
 
 /** A larger change of the wall clock against the monotonic clock between two steps counts as a jump. */
 const JUMP_MS_MIN = 100;

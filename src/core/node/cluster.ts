@@ -12,12 +12,12 @@ import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
-import type { Now } from "../machine.ts";
 import { Membership } from "../membership/membership.ts";
 import { isInRing, type MemberRecord, wantedPlace } from "../messages/members.ts";
 import type { NodeCoreOptions } from "../options.ts";
 import { planOf, type RingPlan } from "../rebalance/ring-change.ts";
 import { computeRingId, RING_MEMBERS_MAX, Ring, type RingMember, ringParameters } from "../ring/ring.ts";
+import type { Now } from "../state-machine.ts";
 import type { FormerMember } from "../warm-start.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 
@@ -79,7 +79,9 @@ export class Cluster implements ClusterView {
   #seen = new Map<MemberId, MemberRecord>();
   /** Each member's capabilities, from its latest handshake; `"all"` if it has all of this node's. */
   readonly #capabilities = new Map<MemberId, readonly string[] | "all">();
-  /** Cached results of {@link lacking} and {@link canAll}, cleared when a ring or a connection changes. */
+  /**
+   * Cached results of {@link lacking} and {@link allSupport}, cleared when a ring or a connection changes.
+   */
   readonly #lacking = new Map<string, readonly MemberId[]>();
   readonly #canAll = new Map<string, boolean>();
 
@@ -142,11 +144,11 @@ export class Cluster implements ClusterView {
     return this.#membership.get(member)?.liveness !== "dead" && this.#parts.heartbeats.isReachable(member);
   }
 
-  answers(member: MemberId): boolean {
+  isResponsive(member: MemberId): boolean {
     return member === this.self || this.#parts.heartbeats.answers(member);
   }
 
-  mayCount(member: MemberId): boolean {
+  mayBeInSync(member: MemberId): boolean {
     const state = this.#membership.get(member)?.ringState;
     return state === "active" || state === "leaving";
   }
@@ -188,7 +190,7 @@ export class Cluster implements ClusterView {
     return lacking;
   }
 
-  canAll(capability: string): boolean {
+  allSupport(capability: string): boolean {
     let canAll = this.#canAll.get(capability);
     if (canAll === undefined) {
       canAll = this.ringMemberIds().every((member) => this.can(member, capability));

@@ -20,8 +20,8 @@
 
 import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
-import type { Now } from "../machine.ts";
 import type { Pong } from "../messages/replies.ts";
+import type { Now } from "../state-machine.ts";
 
 /** The heartbeat interval. Half would double idle traffic; double would detect silence too late. */
 export const HEARTBEAT_MS = 250;

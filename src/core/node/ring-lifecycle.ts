@@ -1,19 +1,19 @@
 // This node's lifecycle in the ring: joining, becoming active, committing ring changes as the arbiter,
 // leaving, and releasing the process.
 //
-// The rules are in ring-change.ts (state transitions) and abort-rules.ts (when to abort a change). This file
-// applies them to this node's record whenever their inputs change.
+// The rules are in ring-change.ts (state transitions) and join-leave-timeouts.ts (when to abort a change).
+// This file applies them to this node's record whenever their inputs change.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
-import type { Now } from "../machine.ts";
 import { isInRing, type RingState } from "../messages/members.ts";
-import { JoinPatience, LeavePatience } from "../rebalance/abort-rules.ts";
+import { JoinTimeout, LeaveTimeout } from "../rebalance/join-leave-timeouts.ts";
 import { changesToEnact, hasMajority, ownNextState } from "../rebalance/ring-change.ts";
-import type { CopyCounts } from "../repair/copy.ts";
-import type { Fill } from "../repair/fill.ts";
-import type { Hints } from "../repair/hints.ts";
+import type { CopyScheduler } from "../repair/copy-scheduler.ts";
+import type { Hints } from "../repair/hinted-handoff.ts";
+import type { CopyCounts } from "../repair/slot-copy-job.ts";
+import type { Now } from "../state-machine.ts";
 import type { Cluster } from "./cluster.ts";
 
 /** How long a node that left waits for others to take over its slots. Then it relies on other replicas. */
@@ -24,7 +24,7 @@ const UNREACHABLE_PATIENCE_MS = 30_000;
 
 export interface RingLifecycleParts {
   readonly cluster: Cluster;
-  readonly fill: Fill;
+  readonly fill: CopyScheduler;
   readonly hints: Hints;
   readonly slots: SlotStates;
   readonly outbox: Outbox;
@@ -35,8 +35,8 @@ export interface RingLifecycleParts {
 /** Moves this node through its ring states. */
 export class RingLifecycle {
   readonly #parts: RingLifecycleParts;
-  readonly #joinPatience = new JoinPatience();
-  readonly #leavePatience = new LeavePatience();
+  readonly #joinPatience = new JoinTimeout();
+  readonly #leavePatience = new LeaveTimeout();
   #isLeaving = false;
   #leftMs = Number.POSITIVE_INFINITY;
   #isReleased = false;
@@ -46,7 +46,7 @@ export class RingLifecycle {
   #lastInputs = { viewVersion: -1, preparedRingId: "", isFilled: false };
 
   /** These two callbacks are allocated once, because every {@link advance} needs them. */
-  readonly #isReachable = (member: MemberId) => this.#parts.cluster.answers(member);
+  readonly #isReachable = (member: MemberId) => this.#parts.cluster.isResponsive(member);
   readonly #isGone = (member: MemberId) => this.#parts.cluster.membership.isGone(member);
 
   constructor(parts: RingLifecycleParts) {
@@ -83,7 +83,7 @@ export class RingLifecycle {
     if (next !== undefined) this.#enter(next, now);
     const changes = changesToEnact(view);
     if (changes.length > 0) {
-      cluster.membership.enact(changes, now, outbox.effects);
+      cluster.membership.commitRingChange(changes, now, outbox.effects);
       cluster.refresh(now);
     } else if (next === undefined) {
       this.#gossipProgress(now);
@@ -149,7 +149,7 @@ export class RingLifecycle {
     const preCopy = ringState === "joining" ? fill.preCopyProgress : undefined;
     const isInFlight = preCopy !== undefined && preCopy.slotsDone < preCopy.slotsTotal;
     const progress = `${cluster.plannedRingId} ${preCopy?.slotsDone} ${copied.entriesTotal}`;
-    const next = this.#joinPatience.look(isInFlight ? progress : undefined, now.monoMs);
+    const next = this.#joinPatience.nextAction(isInFlight ? progress : undefined, now.monoMs);
     if (next === "withdraw") this.#enter("left", now);
     else if (next === "return" && !this.#isLeaving) cluster.startOver(now);
     const records = cluster.membership.records();

@@ -7,8 +7,8 @@
 import type { MemberId } from "../../base/ids.ts";
 import { SAFETY } from "../capabilities.ts";
 import type { Outbox } from "../cluster/outbox.ts";
-import type { Now } from "../machine.ts";
-import type { SafetyReply } from "../messages/nodes.ts";
+import type { SafetyReply } from "../messages/node-info.ts";
+import type { Now } from "../state-machine.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 

@@ -9,24 +9,24 @@
 // Two rules prevent that:
 // 1. A heartbeat counts from when it was *sent*, so time in a socket or in a paused process never extends a
 //    lease.
-// 2. A heartbeat from a member that is held dead is not answered (`node/peers.ts`), so after a partition a
-//    node learns its status before it regains a lease. A member that has left does answer. But it announces
-//    its departure in the same step, and syncs with each member until it exits, so a member whose ring still
-//    includes it learns of the departure with the answer.
+// 2. A heartbeat from a member that is held dead is not answered (`node/peer-dispatcher.ts`), so after a
+//    partition a node learns its status before it regains a lease. A member that has left does answer. But it
+//    announces its departure in the same step, and syncs with each member until it exits, so a member whose
+//    ring still includes it learns of the departure with the answer.
 //
 // The bound: a node partitioned at T coordinates no quorum operation from T + `leaseMs` on, whatever its
 // failure detector says. The others cannot evict it earlier: they find it dead after T, and then wait
 // `leaseMs`. Half of the ring is enough, because the rest is then no strict majority.
 //
 // A leaving member that is dead is no exception. One that leaves while partitioned, and is not yet found
-// dead, is waited for (`repair/warming.ts`).
+// dead, is waited for (`repair/replica-warm-up.ts`).
 //
 // In a healthy cluster of any size, every member is pinged within one lease (heartbeats.ts), so half of the
 // ring has answered within half a lease.
 // Source: leases counted from the sending of a heartbeat, as in Raft (Ongaro, 6.4.1).
 
 import type { MemberId } from "../../base/ids.ts";
-import type { Now } from "../machine.ts";
+import type { Now } from "../state-machine.ts";
 
 export interface ViewLeaseParts {
   readonly self: MemberId;

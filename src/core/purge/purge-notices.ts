@@ -10,8 +10,8 @@ import { PURGES } from "../capabilities.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
-import type { Now } from "../machine.ts";
-import type { PurgeAck, Purged } from "../messages/purges.ts";
+import type { PurgeAck, Purged } from "../messages/eviction-notices.ts";
+import type { Now } from "../state-machine.ts";
 import type { Store } from "../store/store.ts";
 import { PACKED_ITEMS_MAX, packVersions, unpackVersions } from "./packed-keys.ts";
 import type { PurgeLog } from "./purge-log.ts";
@@ -55,7 +55,7 @@ export class PurgeNotices {
     const { log, view, mayBeStale } = this.#parts;
     if (log.end === 1) return;
     for (const [peer, slots] of log.takeOverflowed()) for (const slot of slots) mayBeStale(peer, slot, now);
-    if (!view.canAll(PURGES)) return;
+    if (!view.allSupport(PURGES)) return;
     const formers = view.isSettled ? [] : (view.previousRing?.members ?? []);
     for (const { id } of [...(view.ring?.members ?? []), ...formers])
       if (id !== view.self && view.isUsable(id)) this.#send(id, now);

@@ -3,7 +3,7 @@
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
-import { rememberByLists } from "../ring/list-pairs.ts";
+import { rememberByLists } from "../ring/memoize-list-pairs.ts";
 import type { Ring } from "../ring/ring.ts";
 
 const NONE: readonly MemberId[] = Object.freeze([]);

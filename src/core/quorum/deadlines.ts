@@ -1,7 +1,7 @@
 // A request's start time and deadline, in the receiving node's monotonic clock. After the deadline the
 // request must not take effect.
 
-import type { Now } from "../machine.ts";
+import type { Now } from "../state-machine.ts";
 
 /** How long ago a write is assumed to have begun when its client does not know this node's clock yet. */
 const BEGUN_MS_MAX = 2_000;

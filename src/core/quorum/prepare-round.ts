@@ -15,14 +15,13 @@ import { mix32 } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { PURGES } from "../capabilities.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
-import type { Now } from "../machine.ts";
 import type { Decide, DecidedOperation, RepeatedOperation } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
-import { NO_OPERATION } from "../replica/operations.ts";
-import { PROMISE_MS } from "../replica/promises.ts";
+import { NO_OPERATION } from "../replica/deduplication-table.ts";
+import { PROMISE_MS } from "../replica/paxos-promises.ts";
+import type { Now } from "../state-machine.ts";
 import { isKept, isSameVersion } from "../store/entry.ts";
-import { CheckedRead } from "./checked-read.ts";
-import { attemptAbove, type DeadVersions, newestAlive } from "./dead-versions.ts";
+import { PurgeAwareRead } from "./purge-aware-read.ts";
 import {
   type Answer,
   holdersOf,
@@ -31,6 +30,7 @@ import {
   type ReadRoundSuccess,
 } from "./read-round.ts";
 import { isReplaced, type RetryOutcome, retryOutcomeOf } from "./retry-outcome.ts";
+import { attemptAbove, type DeadVersions, newestAlive } from "./superseded-versions.ts";
 import type { Registration, Task, TaskContext } from "./tasks.ts";
 import { WriteRound, type WriteRoundOwner } from "./write-round.ts";
 
@@ -43,7 +43,7 @@ const PAUSE_MS = 2;
 const PAUSE_TRIES_MAX = 8;
 
 /** Retried operations whose outcome the round looks up. Their earlier attempts are fenced. */
-export interface Asked {
+export interface RetriedOperations {
   readonly operations: readonly RepeatedOperation[];
   /** When the oldest of the operations began, by this node's monotonic clock. */
   readonly begunAt: number;
@@ -61,10 +61,10 @@ export interface PreparePlan {
   readonly key: string;
   readonly slot: Slot;
   readonly deadlineMs: number;
-  readonly asked: Asked | undefined;
+  readonly asked: RetriedOperations | undefined;
   /** Whether other writes wait for this round. If so, it does not wait for replicas to recall retries. */
   readonly hasWaiters?: () => boolean;
-  /** Versions to ignore (`dead-versions.ts`). The entry that they hide is written back above them. */
+  /** Versions to ignore (`superseded-versions.ts`). The entry that they hide is written back above them. */
   readonly dead?: DeadVersions;
   /**
    * For read repair: writes the value back under a new version if a replica's purge floor rejects the old.
@@ -169,7 +169,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
       ...(asked === undefined || wantsAll ? {} : { othersWaitMs: LAST_REPLICA_WAIT_MS }),
     } as const;
     const plan = { request, dead: this.#dead, isRepair: this.#plan.isRepair === true };
-    new CheckedRead(this.#context, plan, (result, needsNewVersion, at) => {
+    new PurgeAwareRead(this.#context, plan, (result, needsNewVersion, at) => {
       this.#needsNewVersion = needsNewVersion;
       this.#promised(result, wantsAll, at);
     }).start(now);
@@ -198,7 +198,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
     const replicas = list.length;
     const holders = newest === undefined ? [] : holdersOf(newest, answers);
     const isHeld = holders.length >= majorityOf(replicas);
-    const isUnchecked = !view.canAll(PURGES);
+    const isUnchecked = !view.allSupport(PURGES);
     const isForgotten = isUnchecked && newest !== undefined && !isHeld && mayBeForgotten(newest, answers);
     const isFirstLacking = answers.some(
       (answer) => answer.member === list[0] && answer.reply.counts && !holders.includes(answer),

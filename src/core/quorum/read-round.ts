@@ -24,9 +24,9 @@
 
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { majorityOf, toPeerBegunAt } from "../cluster/cluster-view.ts";
-import type { Now } from "../machine.ts";
 import type { PromiseReply, PromiseRequest, ReadReplicaReply } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
+import type { Now } from "../state-machine.ts";
 import { compareVersions, type EntryVersion, isSameVersion, isTombstone } from "../store/entry.ts";
 import type { Registration, Task, TaskContext } from "./tasks.ts";
 

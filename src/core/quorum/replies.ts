@@ -4,9 +4,9 @@
 import type { ErrorCode } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
-import type { ClientHandle, Now } from "../machine.ts";
-import type { Forwarded } from "../messages/forwards.ts";
+import type { Forwarded } from "../messages/forwarding.ts";
 import type { ClientReply } from "../messages/replies.ts";
+import type { ClientHandle, Now } from "../state-machine.ts";
 
 /** How long a client is asked to wait after its request was shed. */
 const RETRY_AFTER_MS = 100;

@@ -2,9 +2,9 @@
 // node is currently allowed to do.
 
 import { LOADS } from "../capabilities.ts";
-import type { Now } from "../machine.ts";
-import type { Forwards } from "./forwards.ts";
+import type { Now } from "../state-machine.ts";
 import type { Replies, ReplyTo } from "./replies.ts";
+import type { Forwards } from "./request-forwarding.ts";
 import type { TaskContext } from "./tasks.ts";
 
 /** The checks that decide whether this node may serve a request now. */
@@ -62,7 +62,7 @@ export class RequestContext {
     const { view } = this.context;
     const members = view.lacking(capability);
     if (members.length === 0) return undefined;
-    const elsewhere = view.canAll(capability);
+    const elsewhere = view.allSupport(capability);
     const who = members.join(", ");
     const why = elsewhere ? `nothing has been heard of ${who} yet` : `${who} must be upgraded first`;
     return { code: "ERR_UNSUPPORTED", message: `Cannot ${what}: ${why}`, elsewhere } as const;

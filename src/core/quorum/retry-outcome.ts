@@ -15,8 +15,8 @@ import type { MemberId } from "../../base/ids.ts";
 import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
 import type { DecidedOperation, RepeatedOperation } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
-import { rememberedOfAny } from "../replica/acceptor.ts";
-import { isOf, isSameVersion } from "../store/entry.ts";
+import { rememberedOfAny } from "../replica/paxos-acceptor.ts";
+import { isSameVersion, isWrittenBy } from "../store/entry.ts";
 import type { Answer, ReadRoundSuccess } from "./read-round.ts";
 
 /**
@@ -47,8 +47,8 @@ export function retryOutcomeOf(
   const { answers, newest, formers } = index === 0 ? result : aboutOther(result, index - 1);
   const isKnowing = (answer: Answer) => knowsOperation(answer, asked);
   const remembered = recordedResults([...answers, ...formers], asked);
-  const inNewest = operations.find((each) => isOf(each, asked));
-  if (isOf(newest, asked) || inNewest !== undefined) return [inNewest?.number ?? 0, ...remembered];
+  const inNewest = operations.find((each) => isWrittenBy(each, asked));
+  if (isWrittenBy(newest, asked) || inNewest !== undefined) return [inNewest?.number ?? 0, ...remembered];
   const inSync = answers.filter(({ reply }) => reply.counts);
   const isDoneBy = (majority: number, among: readonly Answer[]) => {
     const versions = among.filter(isKnowing).map(({ reply }) => versionOf(reply, asked));
@@ -103,7 +103,7 @@ function aboutOther(result: ReadRoundSuccess, index: number): ReadRoundSuccess {
 
 /** Whether the replica has stored the operation, even if it was overwritten since. */
 export function knowsOperation({ reply }: Answer, operation: OperationId): boolean {
-  return reply.known !== undefined || isOf(reply.entry, operation);
+  return reply.known !== undefined || isWrittenBy(reply.entry, operation);
 }
 
 /**
@@ -116,12 +116,12 @@ export function recordedResults(answers: readonly Answer[], operation: Operation
   return replies
     .filter((reply) => versionOf(reply, operation) === newest)
     .map(({ entry, known }) => {
-      const inEntry = entry !== undefined && isOf(entry, operation) ? rememberedOfAny(entry) : 0;
+      const inEntry = entry !== undefined && isWrittenBy(entry, operation) ? rememberedOfAny(entry) : 0;
       return inEntry || Number(known?.outcome ?? 0);
     });
 }
 
 /** The version under which the replica stored the operation. */
 function versionOf({ entry, known }: Answer["reply"], operation: OperationId): number {
-  return entry !== undefined && isOf(entry, operation) ? entry.version : (known?.version ?? 0);
+  return entry !== undefined && isWrittenBy(entry, operation) ? entry.version : (known?.version ?? 0);
 }

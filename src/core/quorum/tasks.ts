@@ -2,16 +2,15 @@
 // state machines; this file routes replies to them by message id, wakes them when their timer is due, and
 // tells them about lost members and new rings.
 
-import { type Alarmed, Alarms } from "../../base/alarms.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { NumberMap } from "../../base/number-map.ts";
+import { type Alarmed, Alarms } from "../../base/timer-wheel.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { HybridClock } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import type { PinnedQuota } from "../eviction/pinned-quota.ts";
-import type { Now } from "../machine.ts";
-import type { AbsenceReply } from "../messages/purges.ts";
+import type { AbsenceReply } from "../messages/eviction-notices.ts";
 import type {
   ClearReplicaReply,
   Invalidated,
@@ -20,11 +19,12 @@ import type {
   ReplicateReply,
 } from "../messages/replicas.ts";
 import type { ReplicationOptions } from "../options.ts";
-import type { PurgeHistory } from "../purge/purge-history.ts";
-import type { Hints } from "../repair/hints.ts";
-import type { Acceptor } from "../replica/acceptor.ts";
-import type { PreparedValues } from "../replica/prepared-values.ts";
+import type { PurgeHistory } from "../purge/missing-key-causes.ts";
+import type { Hints } from "../repair/hinted-handoff.ts";
+import type { Acceptor } from "../replica/paxos-acceptor.ts";
 import type { Replica } from "../replica/replica.ts";
+import type { PreparedValues } from "../replica/write-intent-resolver.ts";
+import type { Now } from "../state-machine.ts";
 import type { Store } from "../store/store.ts";
 
 /** A state machine that waits for other nodes. Each method may end the task. */

@@ -14,9 +14,9 @@
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { majorityOf } from "../cluster/cluster-view.ts";
 import { MemberSet } from "../cluster/member-set.ts";
-import type { Now } from "../machine.ts";
 import type { Decide, Replicate, ReplicateReply } from "../messages/replicas.ts";
 import type { Entry, WriteMode } from "../messages/values.ts";
+import type { Now } from "../state-machine.ts";
 import { askAgainMs } from "./read-round.ts";
 import type { Registration, Task, TaskContext } from "./tasks.ts";
 
@@ -177,7 +177,7 @@ export class WriteRound implements Task {
     const own = { from: view.self, slot: this.#plan.slot };
     const message = this.#messageTo(view.self);
     const verdict =
-      message.kind === "decide" ? acceptor.judge(message, own, now) : replica.judge(message, own, now);
+      message.kind === "decide" ? acceptor.check(message, own, now) : replica.check(message, own, now);
     if (verdict.status === "newer") {
       this.#owner.overtaken(verdict.heldVersion, now);
       this.#owner.outdated(now);

@@ -3,24 +3,24 @@
 // A read of mode `one` is answered from the local copy only if that keeps the mode's guarantee: this node is
 // first in the key's preference list, is in sync for the slot, is not catching up, and the slot does not need
 // anti-entropy. A read of scope `any` is answered locally by any in-sync replica that is not catching up. All
-// other reads ask the replicas (`read-task.ts`).
+// other reads ask the replicas (`quorum-read.ts`).
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
-import type { Now } from "../machine.ts";
+import { isLoadPlaceholder } from "../entry-metadata.ts";
 import type { CountRequest, GetRequest, ScanRequest } from "../messages/requests.ts";
 import type { Entry, ReadScope } from "../messages/values.ts";
-import { isLoadPlaceholder } from "../metadata.ts";
-import { SuspectKeys } from "../purge/suspect-keys.ts";
+import { SuspectKeys } from "../purge/read-repair-queue.ts";
 import { isTooLate } from "../quorum/deadlines.ts";
 import type { ReplyTo } from "../quorum/replies.ts";
 import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
 import type { TaskContext } from "../quorum/tasks.ts";
-import type { Standing } from "../store/change-log.ts";
+import type { Now } from "../state-machine.ts";
+import type { PollState } from "../store/change-log.ts";
 import { isKept, isLive, isPrepared } from "../store/entry.ts";
-import { type ReadResult, ReadTask } from "./read-task.ts";
-import { scanSlots } from "./slot-queries.ts";
+import { scanSlots } from "./key-scan.ts";
+import { type ReadResult, ReadTask } from "./quorum-read.ts";
 
 /** How long a background read repair waits for the slowest replica. */
 const REPAIR_WAIT_MS = 1_000;
@@ -160,7 +160,7 @@ export class Reads {
    * replicas may acknowledge a write while this node is unreachable. It finds out by their next heartbeat
    * reply: writes that they sent arrive before the reply, and the reply reports any that they could not send.
    */
-  standing(now: Now): Standing {
+  freshness(now: Now): PollState {
     const { view, slots, transactions } = this.#context;
     const isWhole = slots.repairCount === 0 && slots.warmingCount === 0 && this.suspects.size === 0;
     const { state } = this.#requestContext;
@@ -182,10 +182,10 @@ export class Reads {
   #mayAnswerAlone(slot: Slot, read: ReadScope): boolean {
     const { view, slots } = this.#context;
     const { ring } = view;
-    if (read === "any" && slots.counts(slot)) return !this.#requestContext.state.isBehind();
+    if (read === "any" && slots.isInSync(slot)) return !this.#requestContext.state.isBehind();
     return (
       ring?.ownerOf(slot) === view.self &&
-      slots.isTrusted(slot) &&
+      slots.canServeAlone(slot) &&
       !this.#requestContext.state.isBehind() &&
       (read !== "quorum" || ring.preferenceList(slot).length === 1)
     );
@@ -218,7 +218,7 @@ export class Reads {
     const { slots, store } = this.#context;
     const isFit = this.#unavailableReason(now) === undefined;
     const mayAnswer = (slot: Slot) =>
-      isFit && (request.isAlone ? this.#mayListAlone(slot, now) : slots.counts(slot));
+      isFit && (request.isAlone ? this.#mayListAlone(slot, now) : slots.isInSync(slot));
     const found = scanSlots(request, { store, wallMs: now.wallMs }, mayAnswer);
     if (found === undefined) this.#fail(replyTo, "ERR_NO_QUORUM", "This node's slot copy may be stale");
     else this.#requestContext.replies.send(replyTo, { kind: "scanned", id: replyTo.id, ...found });
@@ -232,7 +232,7 @@ export class Reads {
     const { view } = this.#context;
     const list = view.ring?.preferenceList(slot) ?? [];
     if (this.#isFloorAhead(slot, now) || this.suspects.size > 0) return false;
-    return this.#mayAnswerAlone(slot, "one") && list.every((member) => view.answers(member));
+    return this.#mayAnswerAlone(slot, "one") && list.every((member) => view.isResponsive(member));
   }
 
   /** Counts the local live entries of the slots, whether or not this node is in sync for them. */
@@ -257,11 +257,11 @@ export class Reads {
   suspect(key: string): void {
     const { slots } = this.#context;
     const slot = slotOfKey(key);
-    if (slots.counts(slot) && !this.suspects.add(key)) slots.flagForRepair(slot);
+    if (slots.isInSync(slot) && !this.suspects.add(key)) slots.flagForRepair(slot);
   }
 
   #repairSuspect(key: string, now: Now, then: (isRepaired: boolean, now: Now) => void): void {
-    if (this.#context.slots.counts(slotOfKey(key)))
+    if (this.#context.slots.isInSync(slotOfKey(key)))
       this.#readAll(key, now, ({ status }, at) => then(status === "ok", at));
     else then(true, now);
   }

@@ -24,15 +24,15 @@
 // - Dead members that stay, until they know the current ring or are removed. A member that missed a ring
 //   would consider itself in sync for slots that it lost there, if the next ring gave them back.
 // - Members that are filling their slots, except before evictions: they may be waiting for the very members
-//   that are to be evicted. (The next ring does not change their sources: `repair/former-holders.ts`.)
+//   that are to be evicted. (The next ring does not change their sources: `repair/former-replicas.ts`.)
 //
 // Ring states of a member:
 //   joining --enacted--> warming --all slots in sync--> active
 //   active --leave asked--> leaving --enacted--> left
 //   active --dead for long--> condemned --enacted--> evicted
 //
-// A joining node whose pre-copy is stuck withdraws and returns later (`abort-rules.ts`). A restart is not a
-// ring change: the node comes back as `warming` at once.
+// A joining node whose pre-copy is stuck withdraws and returns later (`join-leave-timeouts.ts`). A restart is
+// not a ring change: the node comes back as `warming` at once.
 
 import { compareIds, type MemberId, type RingId } from "../../base/ids.ts";
 import {

@@ -8,14 +8,14 @@
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { sourcesNeeded } from "../cluster/cluster-view.ts";
-import type { Now } from "../machine.ts";
 import type { Ring } from "../ring/ring.ts";
-import { Copy, type CopyParts } from "./copy.ts";
-import type { FormerHolders } from "./former-holders.ts";
+import type { Now } from "../state-machine.ts";
+import type { FormerReplicas } from "./former-replicas.ts";
+import { Copy, type CopyParts } from "./slot-copy-job.ts";
 
 export class AntiEntropy {
   readonly #parts: CopyParts;
-  readonly #holders: FormerHolders;
+  readonly #holders: FormerReplicas;
   /** The copy job in progress, if any. */
   copy: Copy | undefined;
   /** Per member: the slots compared while it was unreachable. Bounded by members times slots. */
@@ -23,7 +23,7 @@ export class AntiEntropy {
   /** Slots that were compared before the ring had settled. */
   readonly #early = new Set<Slot>();
 
-  constructor(parts: CopyParts, holders: FormerHolders) {
+  constructor(parts: CopyParts, holders: FormerReplicas) {
     this.#parts = parts;
     this.#holders = holders;
   }
@@ -41,7 +41,7 @@ export class AntiEntropy {
       this.#early.clear();
     }
     const isDue = (this.copy?.isStuck ?? true) && slots.repairCount > 0;
-    const wanted = isDue ? slots.where((slot) => slots.needsRepair(slot) && slots.counts(slot)) : [];
+    const wanted = isDue ? slots.where((slot) => slots.needsRepair(slot) && slots.isInSync(slot)) : [];
     // Newly flagged slots do not wait for a job that is stuck on unavailable sources.
     const isNew = this.copy === undefined || wanted.some((slot) => !slots.isCompared(slot));
     if (ring !== undefined && isNew && wanted.length > 0) {

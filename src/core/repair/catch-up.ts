@@ -12,8 +12,8 @@
 import type { MemberId } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Outbox } from "../cluster/outbox.ts";
-import type { Now } from "../machine.ts";
 import type { CatchUpReply } from "../messages/replicas.ts";
+import type { Now } from "../state-machine.ts";
 
 const ASK_SPACING_MS = 50;
 /** After a peer has been unreachable for this long, this node stops waiting for its hints. */

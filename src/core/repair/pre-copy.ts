@@ -5,16 +5,16 @@
 import { slotOfKey } from "../../base/hash.ts";
 import type { RingId, Slot } from "../../base/ids.ts";
 import { sourcesNeeded } from "../cluster/cluster-view.ts";
-import type { Now } from "../machine.ts";
 import type { Entry } from "../messages/values.ts";
 import type { Ring } from "../ring/ring.ts";
-import { Copy, type CopyParts, type FillProgress } from "./copy.ts";
-import type { FormerHolders } from "./former-holders.ts";
+import type { Now } from "../state-machine.ts";
+import type { FormerReplicas } from "./former-replicas.ts";
+import { Copy, type CopyParts, type FillProgress } from "./slot-copy-job.ts";
 
 /** Runs the copy job for a planned ring, and stores the writes that arrive for its slots meanwhile. */
 export class PreCopy {
   readonly #parts: CopyParts;
-  readonly #holders: FormerHolders;
+  readonly #holders: FormerReplicas;
   /** The copy job in progress, if any. */
   copy: Copy | undefined;
   #ring: Ring | undefined;
@@ -24,7 +24,7 @@ export class PreCopy {
   #sinceMs = 0;
   #preparedRingId: RingId | "" = "";
 
-  constructor(parts: CopyParts, holders: FormerHolders) {
+  constructor(parts: CopyParts, holders: FormerReplicas) {
     this.#parts = parts;
     this.#holders = holders;
   }
@@ -67,7 +67,7 @@ export class PreCopy {
     // Slots that are warming under the current ring are copied anyway.
     const wanted = ring
       .replicaSlots(view.self)
-      .filter((slot) => !slots.counts(slot) && !slots.isWarming(slot));
+      .filter((slot) => !slots.isInSync(slot) && !slots.isWarming(slot));
     this.#slots = wanted.length;
     this.#sinceMs = now.monoMs;
     this.copy = new Copy(this.#parts, {

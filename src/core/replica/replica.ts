@@ -28,8 +28,7 @@ import type { ClusterView } from "../cluster/cluster-view.ts";
 import { type HybridClock, isTooFarAhead, stampOf } from "../cluster/hybrid-clock.ts";
 import type { Outbox } from "../cluster/outbox.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
-import type { Now } from "../machine.ts";
-import type { AbsenceCause } from "../messages/purges.ts";
+import type { AbsenceCause } from "../messages/eviction-notices.ts";
 import type {
   ClearReplica,
   ClearReplicaReply,
@@ -40,13 +39,14 @@ import type {
   ReplicateStatus,
 } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
-import type { AbsenceQuestion, PurgeHistory } from "../purge/purge-history.ts";
-import { compareVersions, isOf, isOfSeveral } from "../store/entry.ts";
+import type { AbsenceQuestion, PurgeHistory } from "../purge/missing-key-causes.ts";
+import type { Now } from "../state-machine.ts";
+import { compareVersions, isBatched, isWrittenBy } from "../store/entry.ts";
 import type { EntryHead, Store } from "../store/store.ts";
-import { rememberedOf } from "./decide.ts";
-import { ABOVE_HELD, type KnownOperation, type OperationTable, PLAIN } from "./operations.ts";
-import type { PreparedValues } from "./prepared-values.ts";
-import type { Promises } from "./promises.ts";
+import { ABOVE_HELD, type KnownOperation, type OperationTable, PLAIN } from "./deduplication-table.ts";
+import type { Promises } from "./paxos-promises.ts";
+import type { PreparedValues } from "./write-intent-resolver.ts";
+import { rememberedOf } from "./write-rules.ts";
 
 export interface ReplicaParts {
   readonly store: Store;
@@ -60,7 +60,7 @@ export interface ReplicaParts {
   readonly clockSkewMsMax: number;
   /** Whether this node's clock can be trusted. It cannot in the first moments after a start. */
   isTimeKnown(now: Now): boolean;
-  readonly transactions: Pick<PreparedValues, "keeps">;
+  readonly transactions: Pick<PreparedValues, "blocks">;
   /** Called when a write is accepted, including a duplicate of a write that was stored earlier. */
   onStored(entry: Entry, now: Now): void;
 }
@@ -103,13 +103,13 @@ export class Replica {
     if (entry?.value !== undefined) store.countUse(slot, store.hashOf(request.key));
     const knowledge = known.version > 0 ? { version: known.version, outcome: known.number } : undefined;
     if (isFormer) {
-      const counts = slots.countedUntilLost(slot, request.begunAt);
+      const counts = slots.wasInSyncUntilLost(slot, request.begunAt);
       return { ...reply, status: "notReplica", counts, entry, known: knowledge };
     }
-    const isKnown = request.opClient === 0 || known.isCounted || isOf(entry, request);
-    const canTell = isKnown || slots.countsSince(slot, request.begunAt);
+    const isKnown = request.opClient === 0 || known.wasInSync || isWrittenBy(entry, request);
+    const canTell = isKnown || slots.isInSyncSince(slot, request.begunAt);
     const isNewcomer = !canTell && slots.isNewcomer(slot);
-    const counts = canTell ? slots.counts(slot) : isNewcomer;
+    const counts = canTell ? slots.isInSync(slot) : isNewcomer;
     const clearedVersion = store.clearedVersion(slot);
     return {
       kind: "readReply",
@@ -153,11 +153,11 @@ export class Replica {
   copied(entry: Entry, slot: Slot, now: Now): void {
     const { operations, slots } = this.#parts;
     const { version, opClient, opSeq, opAttempt: attempt } = entry;
-    if (!mayBeRepeated(version, now) || opClient === 0 || !slots.counts(slot)) return;
+    if (!mayBeRepeated(version, now) || opClient === 0 || !slots.isInSync(slot)) return;
     // A batch's entry does not list its operations, so this replica can no longer rule out any earlier write.
-    if (isOfSeveral(entry)) slots.countAnew(slot, now.monoMs);
+    if (isBatched(entry)) slots.resetInSyncTime(slot, now.monoMs);
     else if (operations.find(opClient, opSeq).version === 0)
-      operations.record(opClient, opSeq, { version, attempt, number: rememberedOf(entry), isCounted: false });
+      operations.record(opClient, opSeq, { version, attempt, number: rememberedOf(entry), wasInSync: false });
   }
 
   /** Stores a replicated write unless it must be refused. `now` must carry cluster wall time. */
@@ -167,7 +167,7 @@ export class Replica {
     now: Now,
     slot = slotOfKey(request.entry.key),
   ): ReplicateReply {
-    const reply = this.judge(request, { from, slot }, now);
+    const reply = this.check(request, { from, slot }, now);
     const { store, operations, clock, slots, promises, purges } = this.#parts;
     const { entry } = request;
     // Another replica may store a version that is refused here as older or fenced. This node's later writes
@@ -187,7 +187,7 @@ export class Replica {
         slots.flagForRepair(slot);
       // A read repair must learn that a newer version exists, so only a client write is answered "stored".
       const known = operations.find(opClient, opSeq);
-      const isKept = request.purpose === "client" && wasStored(entry, known, slots.counts(slot));
+      const isKept = request.purpose === "client" && wasStored(entry, known, slots.isInSync(slot));
       if (!isKept) return { ...reply, status: "newer", heldVersion: merged.heldVersion };
       operations.record(opClient, opSeq, { ...known, attempt });
       this.#parts.onStored(entry, now);
@@ -195,8 +195,8 @@ export class Replica {
     }
     if (isHeldAsFloor) purges.purged({ slot, hash: store.hashOf(entry.key), version, origin: entry.origin });
     promises.stored(entry.key, version);
-    const isCounted = slots.counts(slot);
-    const stored = { version, attempt, number: rememberedOf(entry), isCounted };
+    const wasInSync = slots.isInSync(slot);
+    const stored = { version, attempt, number: rememberedOf(entry), wasInSync };
     operations.record(opClient, opSeq, stored, marksOf(request, from));
     if (request.purpose !== "client") this.copied(entry, slot, now);
     this.#parts.onStored(entry, now);
@@ -207,7 +207,7 @@ export class Replica {
    * The reply that {@link replicate} would give, computed without changing the store. The store may still
    * turn `stored` into `newer` or `full`.
    */
-  judge(
+  check(
     request: Replicate,
     { from, slot }: { readonly from: MemberId; readonly slot: Slot },
     now: Now,
@@ -216,7 +216,7 @@ export class Replica {
     const { entry, purpose, id } = request;
     // A repair is stored under any ring. It counts for the sender's majority only under the same one
     // (invariant 2).
-    const counts = slots.counts(slot) && request.ringId === view.ring?.id;
+    const counts = slots.isInSync(slot) && request.ringId === view.ring?.id;
     const reply = { kind: "replicated", id, status: "stored", counts, heldVersion: entry.version } as const;
     const known = operations.find(entry.opClient, entry.opSeq);
     const held = store.head(slot, entry.key);
@@ -231,7 +231,7 @@ export class Replica {
     // A write decided on an absent key (`over` is 0) survives a later clear: the key is still absent.
     const heldVersion = held?.version ?? (request.over > 0 ? store.clearedVersion(slot) : 0);
     const isSame = held !== undefined && (isSameWrite(held, entry) || isEarlierRound(held, entry));
-    const isKept = wasStored(entry, known, slots.counts(slot)) && !isHidden(entry, held);
+    const isKept = wasStored(entry, known, slots.isInSync(slot)) && !isHidden(entry, held);
     if (!isSame && !isKept && purpose === "client") {
       if (heldVersion > request.over) return { ...reply, status: "newer", heldVersion };
       // A write that follows an invalidation must have a higher version, even if its coordinator has not
@@ -239,7 +239,7 @@ export class Replica {
       const invalidated = store.invalidations.versionFor(entry.key, entry.format, entry.value);
       if (invalidated >= entry.version) return { ...reply, status: "newer", heldVersion: invalidated };
     }
-    if (!isKept && (!this.#mayStore(slot, entry, held) || transactions.keeps(held, entry, now))) {
+    if (!isKept && (!this.#mayStore(slot, entry, held) || transactions.blocks(held, entry, now))) {
       // The sender of a hint or repair retries. By then the pending write is stored, or another proposer has
       // to decide it.
       if (purpose !== "client") return { ...reply, status: "ring" };
@@ -318,7 +318,7 @@ export class Replica {
     } else {
       // A repeated clear does not scan the slot again.
       for (const slot of slots) if (version > store.clearedVersion(slot)) store.clear(slot, version);
-      operations.record(opClient, opSeq, { version, attempt, number: 0, isCounted: true });
+      operations.record(opClient, opSeq, { version, attempt, number: 0, wasInSync: true });
     }
     return { kind: "clearReplicaReply", id: request.id, status: "ok", counts, newest, known };
   }
@@ -332,7 +332,7 @@ export class Replica {
     const isTold = version > 0 || known > 0;
     return slots.map((slot) => {
       const canTell = isTold || (attempt <= 1 && !states.isNewcomer(slot));
-      return canTell ? states.counts(slot) : states.countsSince(slot, begunAt);
+      return canTell ? states.isInSync(slot) : states.isInSyncSince(slot, begunAt);
     });
   }
 }
@@ -394,7 +394,7 @@ function otherVersionOf(
  * older than the entries copied since, and other replicas may refuse it for that.
  */
 export function wasStored({ version }: Entry, known: KnownOperation, countsNow: boolean): boolean {
-  return known.version === version && (known.isCounted || !countsNow);
+  return known.version === version && (known.wasInSync || !countsNow);
 }
 
 /**
@@ -402,7 +402,7 @@ export function wasStored({ version }: Entry, known: KnownOperation, countsNow: 
  * is acknowledged the newer version is dead, and the hidden entry is not stored here.
  */
 function isHidden(entry: Entry, held: EntryHead | undefined): boolean {
-  return held !== undefined && isOf(held, entry) && held.version > entry.version;
+  return held !== undefined && isWrittenBy(held, entry) && held.version > entry.version;
 }
 
 /** Whether another replica may store a version that this replica answers with `status`. */
@@ -415,7 +415,7 @@ const COLD = Object.freeze({ cold: true });
 
 /** Whether version and operation ID both match. A node whose clock was set back may reuse a version. */
 function isSameWrite(held: EntryHead, entry: Entry): boolean {
-  return isOf(held, entry) && compareVersions(held, entry) === 0;
+  return isWrittenBy(held, entry) && compareVersions(held, entry) === 0;
 }
 
 /**

@@ -8,18 +8,18 @@
 // R2. Every slot has min(replicas, members) distinct replicas, its owner first.
 // R3. No member owns more slots than its cap: 104 % of its share, rounded up.
 // R4. A join or leave moves at most 2 % of the slots between members that are in both rings, up to 100
-//     members (4 % where a weight is over the limit of `shares.ts`).
-// R5. Copies are in distinct zones where the zone rule says so (`preference.ts`).
+//     members (4 % where a weight is over the limit of `weighted-shares.ts`).
+// R5. Copies are in distinct zones where the zone rule says so (`preference-lists.ts`).
 // R6. Golden tables are committed, so that the function cannot drift.
 
 import { assert } from "../../base/assert.ts";
 import { type Hashes, mix32 } from "../../base/hash.ts";
 import { compareIds, type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
-import { interned } from "../../base/interned.ts";
+import { interned } from "../../base/string-interning.ts";
 import { internLists } from "./intern-lists.ts";
-import { computeReplicaTable, computeZoneRule, type ZoneRule } from "./preference.ts";
-import { computeCaps, computeShares, type Shares } from "./shares.ts";
-import { computeSlotTable, countByMember } from "./slot-table.ts";
+import { computeReplicaTable, computeZoneRule, type ZoneRule } from "./preference-lists.ts";
+import { computeSlotTable, countByMember } from "./slot-owners.ts";
+import { computeCaps, computeShares, type Shares } from "./weighted-shares.ts";
 
 /** Version of the placement algorithm: raise it if placement changes. The handshake rejects a mismatch. */
 export const HASH_VERSION = 1;
@@ -144,7 +144,7 @@ export class Ring {
 
   /**
    * The member's fair share of slots, 0 to 1; 0 for non-members. It is its weight over the total weight, but
-   * at most 1 / copies (`shares.ts`).
+   * at most 1 / copies (`weighted-shares.ts`).
    */
   idealShare(id: MemberId): number {
     const index = this.#indexes.get(id);

@@ -21,7 +21,7 @@ const REPLY_CHANGES_MAX = 16_384;
 const AGE_MS_MAX = 60_000;
 
 /** The node state that the reply to a near cache's poll depends on, besides the change log. */
-export interface Standing {
+export interface PollState {
   readonly ringId: RingId | "";
   /** Time since this node last knew it had every change to the slots that it owns; may be `Infinity`. */
   readonly ageMs: number;
@@ -40,7 +40,7 @@ export class ChangeLog implements StoreWatch {
   /** The total number of changes logged, which is also the position of the next change. */
   #count = 0;
   #polledAt = 0;
-  #isFirst: Standing["isFirst"] = () => false;
+  #isFirst: PollState["isFirst"] = () => false;
 
   /** @param term The log's initial epoch number. Must differ from that of the node's previous process. */
   constructor(hashes: Hashes, term: number) {
@@ -48,7 +48,7 @@ export class ChangeLog implements StoreWatch {
     this.#term = term;
   }
 
-  answer({ id, ringId, term, next }: FollowRequest, standing: Standing): FollowReply {
+  answer({ id, ringId, term, next }: FollowRequest, standing: PollState): FollowReply {
     if (this.#changes.length === 0) this.#changes = new Uint32Array(CHANGES_MAX);
     this.#isFirst = standing.isFirst;
     this.#polledAt = this.#count;

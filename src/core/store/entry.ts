@@ -1,15 +1,15 @@
 // Pure functions on a single entry: its order among the versions of its key, and whether it is live. The
 // store and the replication code share them, so that all replicas decide alike.
 
+import { freshUntil, isEvictionExempt, isNegativeOrPlaceholder } from "../entry-metadata.ts";
 import type { Entry } from "../messages/values.ts";
-import { freshUntil, isBound, standsForNothing } from "../metadata.ts";
 
 /** The part of an entry that orders it among the versions of its key. */
 export type EntryVersion = Pick<Entry, "version" | "origin">;
 
 /**
- * The `expiresAt` that marks an entry as prepared by a transaction (`replica/prepared.ts`). No real expiry
- * reaches it: a ttl is at most 2^48 milliseconds.
+ * The `expiresAt` that marks an entry as prepared by a transaction (`replica/write-intents.ts`). No real
+ * expiry reaches it: a ttl is at most 2^48 milliseconds.
  */
 export const PREPARED_UNTIL = Number.MAX_SAFE_INTEGER - 1;
 
@@ -26,18 +26,18 @@ export function isRecordKey(key: string): boolean {
 
 /** Whether the entry is exempt from eviction: it is pinned, a lock, or part of a transaction. */
 export function isUnevictable(entry: Pick<Entry, "key" | "format" | "value" | "expiresAt">): boolean {
-  return isBound(entry) || isPrepared(entry) || isRecordKey(entry.key);
+  return isEvictionExempt(entry) || isPrepared(entry) || isRecordKey(entry.key);
 }
 
 /**
  * Operation sequence numbers from this value on identify batched writes. Nodes assign these numbers; clients
  * count from 1.
  */
-export const SEVERAL_FROM = 2 ** 52;
+export const BATCH_SEQ_MIN = 2 ** 52;
 
 /** Whether the entry is the result of several client operations that were batched into one write. */
-export function isOfSeveral(entry: Pick<Entry, "opSeq">): boolean {
-  return entry.opSeq >= SEVERAL_FROM;
+export function isBatched(entry: Pick<Entry, "opSeq">): boolean {
+  return entry.opSeq >= BATCH_SEQ_MIN;
 }
 
 /** Orders writes by version, then origin: negative if `a` is older, 0 for the same write, else positive. */
@@ -53,7 +53,7 @@ export function isSameVersion(a: EntryVersion, b: EntryVersion): boolean {
 type OperationId = Pick<Entry, "opClient" | "opSeq">;
 
 /** Whether this client operation wrote the entry. */
-export function isOf(entry: OperationId | undefined, { opClient, opSeq }: OperationId): boolean {
+export function isWrittenBy(entry: OperationId | undefined, { opClient, opSeq }: OperationId): boolean {
   return entry !== undefined && entry.opClient === opClient && entry.opSeq === opSeq;
 }
 
@@ -74,7 +74,7 @@ export function isKept(entry: Pick<Entry, "value" | "expiresAt">, wallMs: number
 
 /** Whether an ordinary read at `wallMs` returns the entry: it has a value that is not stale or expired. */
 export function isLive(entry: Pick<Entry, "value" | "expiresAt" | "format">, wallMs: number): boolean {
-  return entry.value !== undefined && isFresh(entry, wallMs) && !standsForNothing(entry);
+  return entry.value !== undefined && isFresh(entry, wallMs) && !isNegativeOrPlaceholder(entry);
 }
 
 /** Whether the entry is not stale yet, so that it needs no reload. Also applies to negative-cache entries. */

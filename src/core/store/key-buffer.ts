@@ -4,7 +4,7 @@
 
 import type { Hashes } from "../../base/hash.ts";
 import type { PackedEntry } from "./packed-entry.ts";
-import { KEY_BYTES_MAX } from "./record.ts";
+import { KEY_BYTES_MAX } from "./record-layout.ts";
 import { utf8Length, writeUtf8 } from "./utf8.ts";
 
 /** Mask of the highest bit of each byte in a word. Any such bit marks a non-ASCII byte. */

@@ -8,12 +8,10 @@
 //    being moved there.
 
 import { assert } from "../../base/assert.ts";
+import { METADATA_BYTES_MAX } from "../entry-metadata.ts";
 import type { Entry } from "../messages/values.ts";
-import { METADATA_BYTES_MAX } from "../metadata.ts";
 import { compareVersions, type EntryVersion, isPrepared, isSameVersion, tombstoneOf } from "./entry.ts";
 import type { KeyBuffer } from "./key-buffer.ts";
-import { copyWords, ValueBuffers } from "./lender.ts";
-import { FIRST_OFFSET, Log, MAIN, type Queue } from "./log.ts";
 import { copyValue, type PackedEntry } from "./packed-entry.ts";
 import {
   assertHeader,
@@ -51,12 +49,14 @@ import {
   versionAt,
   writeChunkHeader,
   writeHeader,
-} from "./record.ts";
+} from "./record-layout.ts";
+import { FIRST_OFFSET, Log, MAIN, type Queue } from "./segment-log.ts";
 import type { SegmentPool } from "./segment-pool.ts";
+import { SlotCounters } from "./slot-counters.ts";
 import { SlotIndex } from "./slot-index.ts";
-import { SlotLedger } from "./slot-ledger.ts";
 import type { EntryHead, HashedVersion } from "./store.ts";
 import { readUtf8 } from "./utf8.ts";
+import { copyWords, ValueBuffers } from "./value-buffers.ts";
 
 /** Values above this share of a segment are split into chunks, to limit waste at the end of segments. */
 const INLINE_SHARE = 1 / 16;
@@ -80,7 +80,7 @@ export interface Put {
 export class RecordTable {
   readonly log: Log;
   readonly index: SlotIndex;
-  readonly ledger = new SlotLedger();
+  readonly ledger = new SlotCounters();
   readonly #pool: SegmentPool;
   readonly lender = new ValueBuffers();
   readonly #inlineBytesMax: number;

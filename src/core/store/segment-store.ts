@@ -2,10 +2,11 @@
 // garbage collector sees a few thousand buffers however many entries there are, so entries add no GC pauses
 // or work.
 //
-// The parts: `segment-pool.ts` allocates memory, `log.ts` appends records to queues of segments,
-// `slot-index.ts` has a hash table per slot, `slot-ledger.ts` has counts, digests and floors per slot,
-// `record-table.ts` keeps these four consistent, `reclaimer.ts` compacts and evicts, and `sweeper.ts`
-// expires. This file implements the Store interface on top of them, by the rules in store.ts.
+// The parts: `segment-pool.ts` allocates memory, `segment-log.ts` appends records to queues of segments,
+// `slot-index.ts` has a hash table per slot, `slot-counters.ts` has counts, digests and floors per slot,
+// `record-table.ts` keeps these four consistent, `segment-reclaimer.ts` compacts and evicts, and
+// `expiry-sweeper.ts` expires. This file implements the Store interface on top of them, by the rules in
+// store.ts.
 //
 // Invariants, besides those rules:
 // 1. Between calls, the segments in use plus the ghost table fit in the budget.
@@ -18,26 +19,22 @@ import { assert } from "../../base/assert.ts";
 import { invalidOption } from "../../base/errors.ts";
 import type { Hashes } from "../../base/hash.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import {
+  dataVersionOf,
+  freshUntil,
+  hasMetadata,
+  isEvictionExempt,
+  isNegativeOrPlaceholder,
+  mayBeEvictionExempt,
+} from "../entry-metadata.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
 import { type Entry, VALUE_FORMAT } from "../messages/values.ts";
-import { freshUntil, hasMetadata, isBound, madeAt, mayBeBound, standsForNothing } from "../metadata.ts";
 import { compareVersions, isExpired, isPrepared, isUnevictable, tombstoneOf } from "./entry.ts";
-import { Ghosts } from "./ghosts.ts";
-import { type InvalidationRules, Invalidations } from "./invalidations.ts";
+import { Sweeper } from "./expiry-sweeper.ts";
+import { GhostQueue } from "./ghost-queue.ts";
+import { type InvalidationRules, Invalidations } from "./invalidation-rules.ts";
 import { KeyBuffer } from "./key-buffer.ts";
-import {
-  FIRST_OFFSET,
-  type Log,
-  MAIN,
-  NONE,
-  PINNED,
-  type Queue,
-  SMALL,
-  TOMBSTONES,
-  TRANSACTIONS,
-} from "./log.ts";
 import { PackedEntry } from "./packed-entry.ts";
-import { Reclaimer } from "./reclaimer.ts";
 import {
   countUseAt,
   DEAD,
@@ -53,12 +50,24 @@ import {
   USES_MAX,
   usesAt,
   versionAt,
-} from "./record.ts";
+} from "./record-layout.ts";
 import { RecordTable } from "./record-table.ts";
+import {
+  FIRST_OFFSET,
+  type Log,
+  MAIN,
+  NONE,
+  PINNED,
+  type Queue,
+  SMALL,
+  TOMBSTONES,
+  TRANSACTIONS,
+} from "./segment-log.ts";
 import { type AllocateMemory, SegmentPool } from "./segment-pool.ts";
+import { Reclaimer } from "./segment-reclaimer.ts";
 import {
   type EntryHead,
-  type EntryTaker,
+  type EntrySink,
   type HashedVersion,
   headOf,
   type MergeOptions,
@@ -71,7 +80,6 @@ import {
   type StoreStats,
   type StoreWatch,
 } from "./store.ts";
-import { Sweeper } from "./sweeper.ts";
 
 /** The largest store: record addresses have 32 bits and count in units of 8 bytes. */
 const BYTES_MAX = 2 ** 35;
@@ -434,7 +442,7 @@ export class SegmentStore implements Store {
     }
   }
 
-  pack(slot: Slot, taker: EntryTaker): number {
+  pack(slot: Slot, taker: EntrySink): number {
     let count = 0;
     for (const refs of this.#recordTable.index.refsByTable(slot)) {
       for (let index = 0; index < refs.length; index++) {
@@ -463,7 +471,7 @@ export class SegmentStore implements Store {
     const { format, value } = this.#recordTable.valuePrefixOf(ref);
     if (!hasMetadata(format, value)) return head;
     const expiresAt = freshUntil({ expiresAt: head.expiresAt, format, value });
-    return { ...head, expiresAt, size: standsForNothing({ format, value }) ? undefined : head.size };
+    return { ...head, expiresAt, size: isNegativeOrPlaceholder({ format, value }) ? undefined : head.size };
   }
 
   count(slot: Slot): number {
@@ -547,7 +555,7 @@ export class SegmentStore implements Store {
   }
 
   #isInvalidated(slot: Slot, { key, version, format, value }: Entry): boolean {
-    const made = madeAt({ format, value, version });
+    const made = dataVersionOf({ format, value, version });
     if (made < version && made <= this.#recordTable.ledger.cleared(slot)) return true;
     return this.invalidations.seq > 0 && this.invalidations.versionFor(key, format, value) >= made;
   }
@@ -670,7 +678,7 @@ export class SegmentStore implements Store {
   /** Limits the pool to the budget minus the ghost table's expected size and the reserved bytes. */
   #limitPool(): void {
     const { ghosts } = this.#reclaimer;
-    const ghostBytes = Math.max(ghosts.bytes, Ghosts.bytesFor(this.#recordTable.ledger.total));
+    const ghostBytes = Math.max(ghosts.bytes, GhostQueue.bytesFor(this.#recordTable.ledger.total));
     const bytesMax = this.#options.bytesMax - ghostBytes - this.#reservedBytes;
     this.#pool.setLimit(Math.floor(bytesMax / this.#pool.segmentBytes));
   }
@@ -694,7 +702,7 @@ export class SegmentStore implements Store {
     const { version } = this.#recordTable.versionOf(ref);
     return this.#recordTable.isTombstone(ref)
       ? version
-      : madeAt({ version, ...this.#recordTable.valuePrefixOf(ref) });
+      : dataVersionOf({ version, ...this.#recordTable.valuePrefixOf(ref) });
   }
 
   #notifyGone(ref: number): void {
@@ -726,12 +734,12 @@ export class SegmentStore implements Store {
 /** The queue for an entry that is exempt from eviction; `undefined` for other entries. */
 function unevictablePlaceOf(entry: Entry): Place | undefined {
   if (!isUnevictable(entry)) return undefined;
-  return { queue: isBound(entry) ? PINNED : TRANSACTIONS, uses: 0 };
+  return { queue: isEvictionExempt(entry) ? PINNED : TRANSACTIONS, uses: 0 };
 }
 
 function isUnevictablePacked(entry: PackedEntry): boolean {
   const { view, keyAt, valueAt, valueBytes = 0 } = entry;
-  return isPrepared(entry) || view.getUint8(keyAt) === 0 || mayBeBound(view, valueAt, valueBytes);
+  return isPrepared(entry) || view.getUint8(keyAt) === 0 || mayBeEvictionExempt(view, valueAt, valueBytes);
 }
 
 /** Fills in the defaults. Throws ERR_INVALID_OPTION, naming the field and the value received. */

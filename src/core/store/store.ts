@@ -11,7 +11,7 @@
 // 4. An expired entry is a miss from its instant on. It is kept as a tombstone, without its bytes, because
 //    its version still has to win.
 // 5. Bytes, tombstones included, stay within the budget; tombstones within their share of it.
-// 6. An invalidated entry (invalidations.ts) is treated as expired, even if it arrives after the rule.
+// 6. An invalidated entry (invalidation-rules.ts) is treated as expired, even if it arrives after the rule.
 // 7. The store owns its bytes. It copies its input, and a value that it returns stays unchanged for as long
 //    as the caller holds it.
 
@@ -19,7 +19,7 @@ import type { Slot } from "../../base/ids.ts";
 import type { SlotDigest } from "../messages/replicas.ts";
 import type { Entry } from "../messages/values.ts";
 import type { EntryVersion } from "./entry.ts";
-import type { InvalidationRules, Invalidations } from "./invalidations.ts";
+import type { InvalidationRules, Invalidations } from "./invalidation-rules.ts";
 import type { PackedEntry } from "./packed-entry.ts";
 
 /** The largest share of the memory budget that {@link Store.reserve} sets aside. */
@@ -142,7 +142,7 @@ export function watchBoth(one: StoreWatch, other: StoreWatch): StoreWatch {
 }
 
 /** Receives the entries of {@link Store.pack}. An argument is valid only during the call. */
-export interface EntryTaker {
+export interface EntrySink {
   /** Whether the receiver accepts no more entries. */
   readonly isFull: boolean;
   packed(entry: PackedEntry): void;
@@ -209,7 +209,7 @@ export interface Store {
    * Zero-copy alternative to {@link Store.entries}, many times faster: passes entries to `taker` in the order
    * of {@link Store.heads} until it is full, and returns how many. Does not apply invalidation rules.
    */
-  pack?(slot: Slot, taker: EntryTaker): number;
+  pack?(slot: Slot, taker: EntrySink): number;
   /** Presizes the slot for `count` entries that are about to arrive. */
   expect?(slot: Slot, count: number): void;
   /**

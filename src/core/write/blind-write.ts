@@ -1,9 +1,9 @@
 // Blind write (path 2 in `coordinator/write-router.ts`): the first attempt of an unconditional write gets a
 // version and is replicated without a read. `quorum-write.ts` replicates it and handles rejections.
 
-import type { Now } from "../machine.ts";
 import type { TaskContext } from "../quorum/tasks.ts";
-import { decide, needsCurrent } from "../replica/decide.ts";
+import { decide, needsCurrent } from "../replica/write-rules.ts";
+import type { Now } from "../state-machine.ts";
 import type { QuorumWrite, Replaced } from "./quorum-write.ts";
 
 const UNREAD: Replaced = Object.freeze({ heldVersion: undefined, isBlind: true });
@@ -24,5 +24,5 @@ export function maybeWriteBlind(context: TaskContext, write: QuorumWrite, now: N
  * slot must read first, because another such replica may not reject an old version.
  */
 function isInformed({ slots }: TaskContext, { request, plan }: QuorumWrite): boolean {
-  return request.write === "async" || slots.counts(plan.slot);
+  return request.write === "async" || slots.isInSync(plan.slot);
 }

@@ -3,10 +3,10 @@
 // replica missed it and holds the previous one.
 
 import type { Slot } from "../../base/ids.ts";
-import type { Now } from "../machine.ts";
 import { LAST_REPLICA_WAIT_MS, ReadRound, type ReadRoundResult } from "../quorum/read-round.ts";
 import type { TaskContext } from "../quorum/tasks.ts";
-import { NO_OPERATION } from "../replica/operations.ts";
+import { NO_OPERATION } from "../replica/deduplication-table.ts";
+import type { Now } from "../state-machine.ts";
 
 /** What the replicas hold. `maybeValue`: one has a value, even an expired one, or did not reply. */
 export type Probed = "nothing" | "tombstones" | "maybeValue";

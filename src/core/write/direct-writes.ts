@@ -1,6 +1,6 @@
 // Replica side of the fast path (direct writes). The client assigns the version of an unconditional `set`,
 // sends it to all replicas of the key at once, and counts their acknowledgements
-// (`client/requests/direct-sets.ts`). That takes one round trip instead of two.
+// (`client/requests/fast-path-writes.ts`). That takes one round trip instead of two.
 //
 // A replica handles a direct write like a coordinator's `Replicate`, and also makes the coordinator's checks:
 // it may accept writes, holds its lease, all members support direct writes, no planned ring change adds
@@ -21,15 +21,15 @@ import { mix32, slotOfKey } from "../../base/hash.ts";
 import type { Slot } from "../../base/ids.ts";
 import { DIRECT } from "../capabilities.ts";
 import { isTooFarAhead, stampOf } from "../cluster/hybrid-clock.ts";
-import type { ClientHandle, Now } from "../machine.ts";
 import type { Replicate, ReplicateReply } from "../messages/replicas.ts";
 import type { ConfirmRequest } from "../messages/requests.ts";
 import type { Entry } from "../messages/values.ts";
 import type { RequestContext } from "../quorum/request-context.ts";
-import { ORIGIN_MAX } from "../replica/prepared.ts";
 import { NO_MEMBER } from "../replica/replica.ts";
-import { isOfSeveral, isPrepared } from "../store/entry.ts";
-import { Unconfirmed } from "./unconfirmed.ts";
+import { ORIGIN_MAX } from "../replica/write-intents.ts";
+import type { ClientHandle, Now } from "../state-machine.ts";
+import { isBatched, isPrepared } from "../store/entry.ts";
+import { Unconfirmed } from "./unconfirmed-writes.ts";
 
 /** A direct write that its client has not confirmed by then becomes hints. Clients confirm far sooner. */
 const CONFIRMED_MS_MAX = 1_000;
@@ -77,7 +77,7 @@ export class DirectWrites {
     }
     if (reply.status === "stored") this.#remember(client, entry, now);
     if (isFirst) outbox.reply(client, reply);
-    else outbox.replyInPart(client, reply);
+    else outbox.replyUnmetered(client, reply);
   }
 
   /**
@@ -89,7 +89,7 @@ export class DirectWrites {
     const { view, options } = context;
     const skewMsMax = options.clockSkewMsMax;
     if (state.writeObstacle(now) !== undefined || !state.hasLease(now)) return "ring";
-    if (!view.canAll(DIRECT) || view.newcomers(slot).length > 0) return "ring";
+    if (!view.allSupport(DIRECT) || view.newcomers(slot).length > 0) return "ring";
     if (isTooFarAhead(entry.version, { wallMs: now.wallMs, skewMsMax, held: 0 })) return "ring";
     if (entry.expiresAt > 0 && entry.version < stampOf(now.wallMs - BEHIND_MS_MAX)) return "ring";
     return this.#isChanging(entry.key) ? "newer" : undefined;
@@ -158,7 +158,7 @@ export function originOfClient(clientId: number): number {
 
 /** Whether a direct write has fields that no Ringhold client would send (invariant 1). */
 function isForged({ entry, purpose, over }: Replicate): boolean {
-  const isOwn = entry.opClient > 0 && entry.opAttempt === 1 && !isOfSeveral(entry);
+  const isOwn = entry.opClient > 0 && entry.opAttempt === 1 && !isBatched(entry);
   const isPlain = entry.value !== undefined && !isPrepared(entry);
   const isOrderly = purpose === "client" && over === entry.version - 1;
   return !isOwn || !isPlain || !isOrderly || entry.origin !== originOfClient(entry.opClient);

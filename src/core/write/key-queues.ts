@@ -3,8 +3,8 @@
 // conditional write without Paxos takes its turn in the same queue, alone.
 
 import type { Slot } from "../../base/ids.ts";
-import type { Now } from "../machine.ts";
 import type { TaskContext } from "../quorum/tasks.ts";
+import type { Now } from "../state-machine.ts";
 import { type Change, isPreparing, mayBeDone, Proposer } from "./proposer.ts";
 
 /** The wire format allows no more changes in a batch (`DECIDED_OPERATIONS_MAX`). The rest form the next. */

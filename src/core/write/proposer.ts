@@ -26,28 +26,28 @@
 import { assert } from "../../base/assert.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import type { RingId, Slot } from "../../base/ids.ts";
-import type { Now } from "../machine.ts";
+import { isFromLoader } from "../entry-metadata.ts";
 import type { Decide } from "../messages/replicas.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { Entry, WriteMode } from "../messages/values.ts";
-import { isLoaded } from "../metadata.ts";
 import { isTooLate, knownBegunAt } from "../quorum/deadlines.ts";
 import {
-  type Asked,
   baseOf,
   type Contention,
   type PrepareResult,
   PrepareRound,
   type PrepareSuccess,
+  type RetriedOperations,
 } from "../quorum/prepare-round.ts";
 import type { RetryOutcome } from "../quorum/retry-outcome.ts";
 import type { TaskContext } from "../quorum/tasks.ts";
 import { type WriteBasis, WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
-import { ReadTask } from "../read/read-task.ts";
-import { needsCurrent, outcomeOf } from "../replica/decide.ts";
-import { PROMISE_MS } from "../replica/promises.ts";
-import { isOfSeveral, isPrepared } from "../store/entry.ts";
-import { type ChangeOutcome, type DecidedTogether, decideTogether } from "./decide-together.ts";
+import { ReadTask } from "../read/quorum-read.ts";
+import { PROMISE_MS } from "../replica/paxos-promises.ts";
+import { needsCurrent, outcomeOf } from "../replica/write-rules.ts";
+import type { Now } from "../state-machine.ts";
+import { isBatched, isPrepared } from "../store/entry.ts";
+import { type AppliedBatch, applyBatch, type ChangeOutcome } from "./apply-batch.ts";
 import { type Probed, probeBeforeDelete } from "./delete-probe.ts";
 import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";
 
@@ -164,18 +164,18 @@ export class Proposer implements WriteRoundOwner {
    * Fails the changes whose deadline has passed, and applies the rest to `held`. Returns `undefined` when
    * none is left, or a transaction has prepared the key.
    */
-  #decide(held: Entry | undefined, now: Now): DecidedTogether | undefined {
+  #decide(held: Entry | undefined, now: Now): AppliedBatch | undefined {
     if (!this.#failExpired(now)) return undefined;
     if (held !== undefined && isPrepared(held)) {
       this.#waitForTransaction(held, now);
       return undefined;
     }
     const requests = this.#changes.map(({ request }) => request);
-    return decideTogether(requests, held, {
+    return applyBatch(requests, held, {
       wallMs: now.wallMs,
       alwaysWritesTombstone: this.#alwaysWritesTombstone,
       isInvalidated: (change) => {
-        if (change.type !== "put" || change.condition !== "version" || !isLoaded(change)) return false;
+        if (change.type !== "put" || change.condition !== "version" || !isFromLoader(change)) return false;
         const { invalidations } = this.#context.store;
         return invalidations.versionFor(this.#plan.key, change.format, change.value) >= change.ifVersion;
       },
@@ -248,7 +248,7 @@ export class Proposer implements WriteRoundOwner {
   }
 
   /** The operations that the prepare phase must ask about: the batch's own, or those of retried changes. */
-  #asked(now: Now): Asked | undefined {
+  #asked(now: Now): RetriedOperations | undefined {
     const begunAts = this.#changes.map(({ request }) => knownBegunAt(request.begunAt, now));
     const begunAt = Math.min(now.monoMs, ...begunAts);
     if (this.#batchOperation !== undefined)
@@ -350,7 +350,7 @@ export class Proposer implements WriteRoundOwner {
    * With nothing to write, stores the current entry again under the new ballot, to supersede any version that
    * an earlier try left behind (rule 5).
    */
-  #seal({ entry, operations, version }: PrepareSuccess, decided: DecidedTogether, now: Now): void {
+  #seal({ entry, operations, version }: PrepareSuccess, decided: AppliedBatch, now: Now): void {
     const { key } = this.#plan;
     const { origin } = this.#context;
     const sealed = entry ?? { key, expiresAt: 0, format: 0, value: undefined, ...NO_WRITER };
@@ -363,7 +363,7 @@ export class Proposer implements WriteRoundOwner {
   }
 
   #store(
-    decided: DecidedTogether,
+    decided: AppliedBatch,
     version: number,
     basis: Decide["basis"],
     held: Entry | undefined,
@@ -374,7 +374,7 @@ export class Proposer implements WriteRoundOwner {
     const { key, expiresAt, format, value } = decided.content!; // checked by the caller
     const { origin } = this.#context;
     const entry = { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt };
-    const operations = isOfSeveral(entry) ? decided.operations : [];
+    const operations = isBatched(entry) ? decided.operations : [];
     const { baseVersion, baseOrigin, hadValue } = baseOf(held, now);
     const writeBasis = { basis, baseVersion, baseOrigin, hadValue, operations };
     this.#mayBeStored = true;
@@ -399,7 +399,7 @@ export class Proposer implements WriteRoundOwner {
     return { opAttempt: this.#sent.length, ...this.#batchOperation };
   }
 
-  #outcomesOf({ outcomes }: DecidedTogether): Outcomes {
+  #outcomesOf({ outcomes }: AppliedBatch): Outcomes {
     return new Map(this.#changes.map((change, index) => [change, outcomes[index]!]));
   }
 

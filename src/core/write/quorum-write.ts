@@ -10,13 +10,13 @@
 
 import type { ErrorCode } from "../../base/errors.ts";
 import type { RingId, Slot } from "../../base/ids.ts";
-import type { Now } from "../machine.ts";
 import type { WriteRequest } from "../messages/requests.ts";
 import type { Entry, Outcome } from "../messages/values.ts";
 import { isTooLate } from "../quorum/deadlines.ts";
 import type { TaskContext } from "../quorum/tasks.ts";
 import { WriteRound, type WriteRoundOwner } from "../quorum/write-round.ts";
-import { type Decision, needsCurrent } from "../replica/decide.ts";
+import { type Decision, needsCurrent } from "../replica/write-rules.ts";
+import type { Now } from "../state-machine.ts";
 import { isPrepared } from "../store/entry.ts";
 import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";
 

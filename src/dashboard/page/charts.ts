@@ -1,9 +1,9 @@
 // Small charts of the last 15 minutes, one per metric.
 
-import { type Figures, figuresOf } from "../figures.ts";
+import { metricsOf, type SampleMetrics } from "../metrics.ts";
 import type { Sample } from "../report.ts";
 import { make, setText } from "./dom.ts";
-import { formats } from "./words.ts";
+import { formats } from "./formats.ts";
 
 const SPAN_MS = 15 * 60_000;
 const [WIDTH, HEIGHT] = [300, 56];
@@ -12,10 +12,10 @@ const GAP_MS = 10_000;
 
 interface Kind {
   readonly title: string;
-  pick(figures: Figures): number | undefined;
+  pick(figures: SampleMetrics): number | undefined;
   word(value: number | undefined): string;
   /** A fixed maximum for the y axis. By default the axis scales to the data. */
-  readonly top?: (figures: Figures) => number;
+  readonly top?: (figures: SampleMetrics) => number;
 }
 
 const numeric = (word: (value: number) => string) => (value: number | undefined) =>
@@ -58,7 +58,7 @@ export class Charts {
   }
 
   show(samples: readonly Sample[], boundsMs: readonly number[], nowMs: number): void {
-    const points = samples.map((sample) => ({ atMs: sample.atMs, figures: figuresOf(sample, boundsMs) }));
+    const points = samples.map((sample) => ({ atMs: sample.atMs, figures: metricsOf(sample, boundsMs) }));
     const last = points.at(-1)?.figures;
     for (const { kind, now, most, line, area } of this.#charts) {
       const values = points.map(({ figures }) => kind.pick(figures));

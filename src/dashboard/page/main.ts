@@ -4,17 +4,17 @@
 import { SLOT_COUNT } from "../../base/ids.ts";
 import { isInRing } from "../../core/messages/members.ts";
 import type { MemberStatus } from "../../core/status.ts";
-import { type Change, stepsFor } from "../commands.ts";
+import { verdictOf } from "../health-banner.ts";
 import { History, type Line } from "../history.ts";
+import { type Change, stepsFor } from "../operator-commands.ts";
 import type { ClusterReport, Move, NodeReport } from "../report.ts";
-import { verdictOf } from "../verdict.ts";
 import { Charts } from "./charts.ts";
 import { Colours } from "./colours.ts";
 import { byId, fill, make, setOptions, setText } from "./dom.ts";
-import { showCensus, startLookup } from "./keys.ts";
-import { NodeTable, stateOf } from "./nodes.ts";
+import { formats } from "./formats.ts";
+import { showCensus, startLookup } from "./keys-panel.ts";
+import { NodeTable, stateOf } from "./node-table.ts";
 import { RingView } from "./ring-view.ts";
-import { formats } from "./words.ts";
 
 const ASK_MS_MAX = 5_000;
 const AGAIN_MS = 1_000;

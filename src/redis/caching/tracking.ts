@@ -1,6 +1,6 @@
 // Client-side caching (CLIENT TRACKING): sends invalidation messages when a cached key changes, through any
-// client on any node. `slot-watch.ts` receives the changes, `read-table.ts` records which client read which
-// key, and this file notifies the clients.
+// client on any node. `slot-subscriptions.ts` receives the changes, `tracking-table.ts` records which client
+// read which key, and this file notifies the clients.
 //
 // Guarantee: a client never keeps a stale value indefinitely. An invalidation always follows the reply that
 // the client may have cached. A read whose changes cannot be watched is invalidated immediately. If changes
@@ -18,8 +18,8 @@ import type { Answer, CoreKeyspace, Keyspace, Waiter } from "../keyspace.ts";
 import { PushReply, type Reply } from "../protocol/reply.ts";
 import { keyBytes } from "../protocol/values.ts";
 import { isSubscriber, type Session, type Tracking } from "../session.ts";
-import { ReadTable } from "./read-table.ts";
-import type { SlotWatch } from "./slot-watch.ts";
+import type { SlotWatch } from "./slot-subscriptions.ts";
+import { ReadTable } from "./tracking-table.ts";
 
 /** Limit on the BCAST prefixes of one tracking connection; more are refused. */
 export const PREFIXES_MAX = 1_000;

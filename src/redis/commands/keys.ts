@@ -11,7 +11,7 @@ import { type ExpiryUnit, instantOf } from "../protocol/expiry.ts";
 import { parseInt64 } from "../protocol/numbers.ts";
 import { ErrorReply, OK, type Reply, Simple } from "../protocol/reply.ts";
 import { keyOf, typeName } from "../protocol/values.ts";
-import { editAnyType, type StoredEntry } from "./edit.ts";
+import { editAnyType, type StoredEntry } from "./read-modify-write.ts";
 
 /** A key that is repeated in the request is deleted and counted once. */
 const del: KeyHandler = (call) => {

@@ -1,19 +1,19 @@
 // EVAL, EVALSHA, their read-only forms, and SCRIPT. A script runs on a snapshot of its keys, and its writes
-// are committed atomically (`atomic/atomic.ts`). A script that fails halfway writes nothing, whereas Redis
-// would keep its earlier writes.
+// are committed atomically (`atomic/optimistic-commit.ts`). A script that fails halfway writes nothing,
+// whereas Redis would keep its earlier writes.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
-import { runAtomically } from "../atomic/atomic.ts";
-import { KeyView } from "../atomic/key-view.ts";
+import { runAtomically } from "../atomic/optimistic-commit.ts";
+import { KeyView } from "../atomic/transaction-view.ts";
 import { ask, type Call } from "../call.ts";
 import type { Context, Handler } from "../context.ts";
 import { CommandError, errorOf } from "../protocol/errors.ts";
 import { ErrorReply, OK, RawReply, type Reply } from "../protocol/reply.ts";
 import { keyOf } from "../protocol/values.ts";
-import type { ScriptRun } from "../scripts/job.ts";
-import { errorLine } from "../scripts/lines.ts";
+import { errorLine } from "../scripts/line-replies.ts";
 import type { Script } from "../scripts/script-cache.ts";
+import type { ScriptRun } from "../scripts/worker-messages.ts";
 
 /** Limit on a script's runs. The script is run again each time that it reads a key not declared in KEYS. */
 const DISCOVERIES_MAX = 100;

@@ -1,6 +1,6 @@
 // Server management commands: INFO, CONFIG, TIME, WAIT, DBSIZE, FLUSHALL.
 
-import { mayUse } from "../../base/grants.ts";
+import { mayUse } from "../../base/acl-grants.ts";
 import { type Context, type Handler, newCounters, type Services } from "../context.ts";
 import { CommandError, SYNTAX_ERROR } from "../protocol/errors.ts";
 import { checkPattern, matchesGlob } from "../protocol/glob.ts";

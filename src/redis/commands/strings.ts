@@ -1,5 +1,5 @@
 // The string commands: GET, SET and their family. A simple command is one operation of the core. One that
-// needs Redis-specific logic on the current value is a read-modify-write (edit.ts).
+// needs Redis-specific logic on the current value is a read-modify-write (read-modify-write.ts).
 
 import { type Change, VALUE_FORMAT } from "../../core/messages/values.ts";
 import { type Call, callAll, failureOf, forAll } from "../call.ts";
@@ -18,7 +18,7 @@ import { deadlineOf, type ExpiryUnit, expiryUnit } from "../protocol/expiry.ts";
 import { addDecimals, formatDecimal, isInt64, parseDecimal, parseInt64 } from "../protocol/numbers.ts";
 import { bytesOf, ErrorReply, OK, REPLY_BYTES_MAX, type Reply } from "../protocol/reply.ts";
 import { formatOf, keyOf, NO_BYTES, stringOf } from "../protocol/values.ts";
-import { edit, editAnyType, keepingTtl, type StoredEntry } from "./edit.ts";
+import { edit, editAnyType, keepingTtl, type StoredEntry } from "./read-modify-write.ts";
 
 function setOf(value: Uint8Array, ttlMs = 0, condition: "none" | "absent" | "present" = "none"): Change {
   return { type: "set", value, format: formatOf(value), ttlMs, condition, ifVersion: 0 };

@@ -1,6 +1,7 @@
 // MULTI, EXEC, DISCARD and WATCH. Guarantees and limits:
-// - A transaction is atomic (`atomic/atomic.ts`). WATCH gives Redis' optimistic locking, across the cluster.
-//   Side effects (PUBLISH, ...) run once, after the commit, because an attempt may be retried or abandoned.
+// - A transaction is atomic (`atomic/optimistic-commit.ts`). WATCH gives Redis' optimistic locking, across
+//   the cluster. Side effects (PUBLISH, ...) run once, after the commit, because an attempt may be retried or
+//   abandoned.
 // - A transaction that writes more keys than the core can commit together, or flushes all keys, is not
 //   atomic. Its commands run in order with no other command of the connection in between, and other clients
 //   may see partial results. If it watches keys, it is refused.
@@ -10,7 +11,7 @@
 import { slotOfKey } from "../../base/hash.ts";
 import { readNow } from "../../io/clock.ts";
 import { setImmediate } from "../../io/timers.ts";
-import { canWriteSeveral, runAtomically, versionsOf } from "../atomic/atomic.ts";
+import { canWriteSeveral, runAtomically, versionsOf } from "../atomic/optimistic-commit.ts";
 import { Call, type CallListener } from "../call.ts";
 import type { Context, Handler } from "../context.ts";
 import type { Keyspace } from "../keyspace.ts";

@@ -1,6 +1,6 @@
 // The output of `cmsgpack.pack` and `struct.pack`. It lies outside Lua's memory, so it has its own bound.
 
-import { SCRIPT_BYTES_MAX } from "./bounds.ts";
+import { SCRIPT_BYTES_MAX } from "./limits.ts";
 import { LuaBroken } from "./lua-stack.ts";
 
 /** Small enough to come from Node's buffer pool. */

@@ -2,7 +2,7 @@
 // invalid UTF-8 survives a round trip.
 
 import { LUA_NULL, LuaError, type LuaTable, type LuaValue, TOO_DEEP } from "./lua.ts";
-import { formatNumber } from "./numbers.ts";
+import { formatNumber } from "./number-format.ts";
 
 const DIGITS = 14;
 

@@ -2,15 +2,15 @@
 // instruction limit. Work that the limit does not count, such as a pattern match with a billion backtracking
 // steps, is stopped by a timeout that terminates and replaces the thread.
 //
-// A run is a pure function of its job (`job.ts`), so the jobs queued behind a terminated one are simply sent
-// to the next thread.
+// A run is a pure function of its job (`worker-messages.ts`), so the jobs queued behind a terminated one are
+// simply sent to the next thread.
 //
 // The thread starts, and loads Lua, with the first script. A node that runs no scripts pays for neither.
 
 import { Worker } from "node:worker_threads";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
-import { KILLED, SCRIPT_BYTES_MAX } from "./bounds.ts";
-import type { ScriptJob, ScriptResult } from "./job.ts";
+import { KILLED, SCRIPT_BYTES_MAX } from "./limits.ts";
+import type { ScriptJob, ScriptResult } from "./worker-messages.ts";
 
 /** Time limit for one script. The worker thread is terminated when a script exceeds it. */
 export const SCRIPT_MS_MAX = 1_000;

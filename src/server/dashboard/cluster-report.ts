@@ -5,7 +5,7 @@
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
-import type { ReportMessage } from "../../core/messages/nodes.ts";
+import type { ReportMessage } from "../../core/messages/node-info.ts";
 import type { NodeStatus } from "../../core/status.ts";
 import {
   type ClusterReport,
@@ -124,7 +124,7 @@ export class ClusterReports {
   }
 
   /** Handles a peer's report request or report. */
-  hear(from: MemberId, message: ReportMessage): void {
+  onPeerMessage(from: MemberId, message: ReportMessage): void {
     if (message.kind === "askReport") {
       const text = Buffer.from(packReport(this.#ports.own(message.sinceMs)));
       this.#ports.tell(from, { kind: "report", text });

@@ -3,7 +3,7 @@
 import { readNow } from "../../io/clock.ts";
 import { type ClusterReportPorts, ClusterReports } from "./cluster-report.ts";
 import { KeyLookup, type KeyLookupPorts } from "./key-lookup.ts";
-import { OwnReport, type OwnReportPorts } from "./own-report.ts";
+import { OwnReport, type OwnReportPorts } from "./node-report.ts";
 import type { PageSources } from "./routes.ts";
 
 export type DashboardApiPorts = OwnReportPorts &

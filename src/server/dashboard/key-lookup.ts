@@ -2,10 +2,10 @@
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
-import type { Input } from "../../core/machine.ts";
+import { bareValue, freshUntil, hasMetadata, tagsOf } from "../../core/entry-metadata.ts";
 import type { ClientReply, GetReply } from "../../core/messages/replies.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
-import { bareValue, freshUntil, hasMetadata, tagsOf } from "../../core/metadata.ts";
+import type { Input } from "../../core/state-machine.ts";
 import type { KeyReport } from "../../dashboard/report.ts";
 import { clearTimeout, setTimeout } from "../../io/timers.ts";
 

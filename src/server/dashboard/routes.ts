@@ -1,7 +1,7 @@
 // The dashboard's HTTP routes: the page at `/`, and its API under `/page/`. All are read-only, so cross-site
 // request forgery (CSRF) through a logged-in browser can change nothing.
 
-import { mayUseKey } from "../../base/grants.ts";
+import { mayUseKey } from "../../base/acl-grants.ts";
 import type { KeyReport } from "../../dashboard/report.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
 import type { Answer, PageRequest } from "../observability/http.ts";

@@ -4,16 +4,16 @@
 
 import { NumberMap } from "../../base/number-map.ts";
 import { TOPOLOGY_NEWS } from "../../core/capabilities.ts";
-import type { ClientHandle, Input } from "../../core/machine.ts";
 import type { Message } from "../../core/messages/message.ts";
 import type { ClientReply, Failure, Overloaded } from "../../core/messages/replies.ts";
 import type { ClientRequest } from "../../core/messages/requests.ts";
+import type { ClientHandle, Input } from "../../core/state-machine.ts";
 import type { Access, Link, LinkHandlers } from "../../io/link.ts";
 import type { PublishEffect } from "../driver.ts";
 import type { RequestKind, RequestMetrics } from "../observability/request-metrics.ts";
-import { objectionTo, visible } from "../security/access.ts";
+import { denialReason, filterScanReply } from "../security/authorization.ts";
 import { failuresOf, notApplied } from "./failures.ts";
-import { asKnownTo } from "./legacy-peers.ts";
+import { downgradeFor } from "./legacy-peers.ts";
 
 export interface ClientLinksPorts {
   /** Feeds an input to the core. Must process it synchronously, unless called within a step. */
@@ -249,7 +249,7 @@ export class ClientLinks {
     return received.filter((request) => {
       const reason = isForged(request)
         ? "A direct write must carry the client ID of its connection"
-        : objectionTo(request, access);
+        : denialReason(request, access);
       if (reason === undefined || request.kind === "ping") return true;
       link.send(notApplied(request.id, { code: "ERR_FORBIDDEN", message: reason }));
       this.#ports.metrics.observe(kindOf(request), "ERR_FORBIDDEN", 0);
@@ -286,8 +286,8 @@ export class ClientLinks {
 
 /** Filters a reply by the user's ACL, or downgrades it for an older client. */
 function asSeenBy(link: Link, message: ClientReply): ClientReply {
-  if (message.kind === "scanned") return visible(message, link.remote.access);
-  return asKnownTo(link, message);
+  if (message.kind === "scanned") return filterScanReply(message, link.remote.access);
+  return downgradeFor(link, message);
 }
 
 const REQUEST_OF = {

@@ -1,11 +1,11 @@
 // Routes client traffic within a node. Requests go to the core, except those for a snapshot. The core's
 // replies go to the client links, the Redis server or the dashboard, according to their client handle.
 
-import type { ClientHandle, Input } from "../../core/machine.ts";
 import type { ClientReply, CommandReply } from "../../core/messages/replies.ts";
+import type { ClientHandle, Input } from "../../core/state-machine.ts";
 import { readNow } from "../../io/clock.ts";
+import { REDIS_CLIENT_HANDLE } from "../../redis/client-handle.ts";
 import type { RedisServerHandle } from "../../redis/redis-server.ts";
-import { REDIS_HANDLE } from "../../redis/server-handle.ts";
 import type { DashboardApi } from "../dashboard/dashboard-api.ts";
 import { DASHBOARD_HANDLE } from "../dashboard/key-lookup.ts";
 import type { Driver, PublishEffect } from "../driver.ts";
@@ -44,7 +44,7 @@ export class ClientRouter {
   reply(client: ClientHandle, message: ClientReply, atMs: number, isPart?: boolean): void {
     const ports = this.#ports;
     if (client === DASHBOARD_HANDLE) ports.dashboard.lookup.reply(message);
-    else if (client !== REDIS_HANDLE) ports.clients.reply(client, message, atMs, isPart);
+    else if (client !== REDIS_CLIENT_HANDLE) ports.clients.reply(client, message, atMs, isPart);
     else if (message.kind === "topology") ports.redis()?.clusterChanged();
     else if (message.kind !== "overloaded") ports.redis()?.reply(message);
     else for (const failure of failuresOf(message)) ports.redis()?.reply(failure);

@@ -2,14 +2,14 @@
 // for part of the value.
 
 import { LOADS } from "../../core/capabilities.ts";
+import { asHeldWithoutMetadata, bareValue, freshUntil, hasMetadata } from "../../core/entry-metadata.ts";
 import type { Message } from "../../core/messages/message.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Entry } from "../../core/messages/values.ts";
-import { asHeldWithoutMetadata, bareValue, freshUntil, hasMetadata } from "../../core/metadata.ts";
 import type { Link } from "../../io/link.ts";
 
 /** Downgrades the message for the peer if needed; otherwise returns the same object. */
-export function asKnownTo<M extends Message>({ remote }: Link, message: M): M {
+export function downgradeFor<M extends Message>({ remote }: Link, message: M): M {
   if (!carriesMetadata(message) || remote.capabilities.includes(LOADS)) return message;
   return withoutMetadata(message) as M;
 }
@@ -33,7 +33,7 @@ function carriesMetadata(message: Message): boolean {
 function withoutMetadata(message: Message): Message {
   switch (message.kind) {
     case "got":
-      return inPlainValue(message);
+      return replyWithoutMetadata(message);
     case "forwarded":
       return { ...message, reply: withoutMetadata(message.reply) as typeof message.reply };
     case "replicate":
@@ -48,7 +48,7 @@ function withoutMetadata(message: Message): Message {
 }
 
 /** Strips the entry metadata from a read reply. The entry must be fresh, so that it has a value. */
-export function inPlainValue(reply: GetReply): GetReply {
+export function replyWithoutMetadata(reply: GetReply): GetReply {
   if (!hasMetadata(reply.format, reply.value)) return reply;
   return { ...bareValue(reply), expiresAt: reply.expiresAt === 0 ? 0 : freshUntil(reply) };
 }

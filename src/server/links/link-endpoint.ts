@@ -19,7 +19,7 @@ import { type LinkLimits, resolveLinkLimits } from "../../wire/limits.ts";
 import type { NodeLogger } from "../observability/logger.ts";
 import type { ResolvedNodeOptions } from "../options.ts";
 import type { Credentials } from "../security/credentials.ts";
-import { ConnectionGate } from "./connection-gate.ts";
+import { ConnectionGate } from "./connection-limiter.ts";
 
 /** Timeout for DNS lookup, TCP, TLS and handshake together: six round trips of 300 ms. */
 const DIAL_TIMEOUT_MS = 2_000;
@@ -77,7 +77,7 @@ export class LinkEndpoint {
       // A reload may replace the certificates but never removes them, so `tls` stays defined.
       nodeAuthorities: options.tls === undefined ? undefined : () => this.#credentials.tls!.ca,
       onLink: this.#whileValid((link) => {
-        this.gate.proved(link.remoteAddress);
+        this.gate.markAuthenticated(link.remoteAddress);
         return ports.accept(link);
       }),
       onRefused: (refused) => this.#onRefused(refused),
@@ -149,7 +149,7 @@ export class LinkEndpoint {
   }
 
   #onRefused({ path, remoteAddress, code, reason }: Refusal): void {
-    if (code === "ERR_UNAUTHORIZED") this.gate.failed(remoteAddress);
+    if (code === "ERR_UNAUTHORIZED") this.gate.recordAuthFailure(remoteAddress);
     this.#countRefusal(code);
     this.#logger.debug({ path, remoteAddress, code, reason }, "connection refused");
   }

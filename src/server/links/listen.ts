@@ -4,7 +4,7 @@ import { isIP, type Server, type Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import { type Address, formatAddress } from "../../base/address.ts";
 import { CacheError } from "../../base/errors.ts";
-import { ignoreError } from "../../io/ignored-error.ts";
+import { ignoreError } from "../../io/ignore-socket-error.ts";
 import { isWildcardHost } from "../options.ts";
 
 /** Advice for common bind errors. */

@@ -20,18 +20,18 @@ import { assert } from "../../base/assert.ts";
 import { CacheError } from "../../base/errors.ts";
 import { isMemberId, type MemberId } from "../../base/ids.ts";
 import type { NodeEvent } from "../../core/events.ts";
-import type { Input, Introduction } from "../../core/machine.ts";
 import { isGossip } from "../../core/messages/members.ts";
 import type { Message, PeerMessage } from "../../core/messages/message.ts";
-import type { About, ReportMessage, Secrets } from "../../core/messages/nodes.ts";
+import type { About, ReportMessage, Secrets } from "../../core/messages/node-info.ts";
 import type { RedisServerMessage } from "../../core/messages/redis-server.ts";
 import type { Failure } from "../../core/messages/replies.ts";
+import type { Input, NodeIdentity } from "../../core/state-machine.ts";
 import { type Access, type Link, type LinkHandlers, NO_HANDLERS } from "../../io/link.ts";
 import { setTimeout } from "../../io/timers.ts";
 import { FORMATION, IS_WARM, ONE_LINK } from "../../wire/handshake.ts";
 import type { SendEffect } from "../driver.ts";
-import { Channel, mayReceive, type NodeMessage } from "./channel.ts";
 import { notApplied } from "./failures.ts";
+import { Channel, mayReceive, type NodeMessage } from "./peer-channel.ts";
 
 /** The two kinds of link between nodes: `peer` carries data, and `gossip` carries membership messages. */
 export type NodePath = "peer" | "gossip";
@@ -132,9 +132,9 @@ export class PeerLinks {
    *
    * @throws {CacheError} when the address is unreachable or the peer is rejected
    */
-  async meet(address: string, ip: string): Promise<Introduction> {
+  async dialSeed(address: string, ip: string): Promise<NodeIdentity> {
     let rejection: Rejection | undefined;
-    let met: Introduction | undefined;
+    let met: NodeIdentity | undefined;
     const onLink = (link: Link): LinkHandlers => {
       met = introductionOf(link);
       rejection = this.#rejectionOf(link, true);
@@ -411,7 +411,7 @@ function permanent(reason: string): Rejection {
 const CLUSTERLESS = temporary("knows no cluster yet");
 const TOO_EARLY = temporary("connected before this node had joined a cluster");
 
-function introductionOf({ remote }: Link): Introduction {
+function introductionOf({ remote }: Link): NodeIdentity {
   const { id, generation, address, genesisId, capabilities } = remote;
   const founds = capabilities.includes(FORMATION);
   const isWarm = capabilities.includes(IS_WARM);

@@ -2,15 +2,15 @@
 // these components, build names are recorded here, and the rest goes to the core.
 
 import type { MemberId } from "../../base/ids.ts";
-import type { Input } from "../../core/machine.ts";
 import type { RedisServerMessage } from "../../core/messages/redis-server.ts";
+import type { Input } from "../../core/state-machine.ts";
 import type { MemberStatus } from "../../core/status.ts";
 import type { RedisServerHandle } from "../../redis/redis-server.ts";
 import type { DashboardApi } from "../dashboard/dashboard-api.ts";
 import type { Driver } from "../driver.ts";
-import { BUILD } from "../observability/build.ts";
+import { BUILD } from "../observability/build-name.ts";
 import type { CredentialRotation } from "../security/credential-rotation.ts";
-import type { SlotWatchers } from "../slot-watchers.ts";
+import type { SlotWatchers } from "../slot-change-notifications.ts";
 import { isForRedisServer, isReport, type PeerLinks } from "./peer-links.ts";
 
 export interface PeerRouterPorts {
@@ -44,7 +44,7 @@ export class PeerRouter {
       if (isForRedisServer(message)) this.#onRedisMessage(from, message);
       else if (message.kind === "secrets") rotation.noteSecrets(from, message.fingerprints);
       else if (message.kind === "about") this.#builds.set(from, message.build);
-      else if (isReport(message)) dashboard.reports.hear(from, message);
+      else if (isReport(message)) dashboard.reports.onPeerMessage(from, message);
       else driver.feed(input);
       return;
     }
@@ -83,6 +83,6 @@ export class PeerRouter {
 
   #onRedisMessage(from: MemberId, message: RedisServerMessage): void {
     if (message.kind === "watch") this.tell(from, this.#ports.watchers.take(from, message));
-    else this.#ports.redis()?.heard(from, message);
+    else this.#ports.redis()?.handleMessage(from, message);
   }
 }

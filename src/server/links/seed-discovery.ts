@@ -14,7 +14,7 @@ import {
   parseAddress,
 } from "../../base/address.ts";
 import { CacheError } from "../../base/errors.ts";
-import type { Input, Introduction, Sight } from "../../core/machine.ts";
+import type { DiscoveryResult, Input, NodeIdentity } from "../../core/state-machine.ts";
 import type { NodeStatus } from "../../core/status.ts";
 import { lookUp } from "./dns.ts";
 
@@ -27,13 +27,13 @@ export interface SeedDiscoveryPorts {
   /** Whether this node has a cluster ID. */
   hasCluster(): boolean;
   /** The members that are not dead, by `host:port`. */
-  liveMembers(): ReadonlyMap<string, Introduction>;
+  liveMembers(): ReadonlyMap<string, NodeIdentity>;
   /**
    * Dials one IP address of the seed `at`. Resolves to the peer's identity; `undefined` for this node itself.
    *
    * @throws {CacheError} when the address is unreachable or the peer is rejected
    */
-  meet(at: string, ip: string): Promise<Introduction | undefined>;
+  meet(at: string, ip: string): Promise<NodeIdentity | undefined>;
   feed(input: Input): void;
   /** Resolves a DNS name to all its addresses. @default the system's resolver */
   readonly lookUp?: (host: string) => Promise<readonly string[]>;
@@ -42,17 +42,17 @@ export interface SeedDiscoveryPorts {
 /** The result for one IP address; `who` is `undefined` for this node itself. */
 interface Answer {
   readonly ip: string;
-  readonly who: Introduction | Error | undefined;
+  readonly who: NodeIdentity | Error | undefined;
 }
 
 interface Round {
-  readonly live: ReadonlyMap<string, Introduction>;
+  readonly live: ReadonlyMap<string, NodeIdentity>;
   readonly hadCluster: boolean;
   /** The dials of this round by IP address and port, so that names with a common address share one dial. */
   readonly calls: Map<string, Promise<Answer>>;
 }
 
-interface SeedResult extends Sight {
+interface SeedResult extends DiscoveryResult {
   readonly problem: Error | undefined;
 }
 
@@ -154,7 +154,7 @@ export class SeedDiscovery {
 }
 
 /** The members that are not dead, by address; empty while this node has no cluster. */
-export function liveMembers(genesisId: string, { members }: NodeStatus): ReadonlyMap<string, Introduction> {
+export function liveMembers(genesisId: string, { members }: NodeStatus): ReadonlyMap<string, NodeIdentity> {
   const live = members.filter(({ liveness }) => liveness !== "dead");
   const rest = { generation: 0, genesisId, founds: true };
   return new Map(genesisId === "" ? [] : live.map(({ id, address }) => [address, { id, address, ...rest }]));
@@ -169,7 +169,7 @@ function isRefusal(error: Error): error is CacheError {
   return error instanceof CacheError && (error.code === "ERR_UNAUTHORIZED" || error.code === "ERR_PROTOCOL");
 }
 
-function clusterless(at: string, met: readonly Introduction[]): CacheError {
+function clusterless(at: string, met: readonly NodeIdentity[]): CacheError {
   const names = met.map(({ id }) => id).join(", ");
   return new CacheError("ERR_UNREACHABLE", `${at} (${names}) knows no cluster yet`);
 }

@@ -158,7 +158,7 @@ function detailsOf(event: NodeEvent): Partial<EventDescription> | undefined {
 }
 
 /** Logs events and passes them to a listener. Counts them by metric name and label value, a bounded set. */
-export class EventFold {
+export class EventRecorder {
   readonly #logger: NodeLogger;
   readonly #listener: ((event: NodeEvent) => void) | undefined;
   readonly #counters = new Map<string, { help: string; samples: Map<string, CounterSample> }>();
@@ -173,7 +173,7 @@ export class EventFold {
    *
    * @param more Additional fields for the log line.
    */
-  fold(event: NodeEvent, more?: object): void {
+  record(event: NodeEvent, more?: object): void {
     const description = describe(event);
     this.#count(description);
     const { type: _, ...facts } = event;

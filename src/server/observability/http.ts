@@ -11,8 +11,8 @@ import {
   type ServerResponse,
 } from "node:http";
 import { createServer as createTlsServer } from "node:https";
+import { mayUse } from "../../base/acl-grants.ts";
 import { isLoopbackHost, parseAddress } from "../../base/address.ts";
-import { mayUse } from "../../base/grants.ts";
 import { hasTooManyHeaders, targetOf } from "../../io/http-request.ts";
 import { type Access, OPEN_ACCESS } from "../../io/link.ts";
 import { type NodeTls, tlsServerOptions } from "../security/tls.ts";
@@ -111,7 +111,7 @@ export interface HttpGuard {
   /** Called when the client at `host:port` sent wrong credentials. */
   onWrongSecret?(remoteAddress: string): void;
   /** Called when the client at `host:port` has authenticated, or needs no authentication. */
-  onEntitled?(remoteAddress: string): void;
+  onAuthenticated?(remoteAddress: string): void;
 }
 
 /** Serves `pages`, with authentication if a secret is set. Unauthenticated connections get no keep-alive. */
@@ -121,7 +121,7 @@ export function servePages(server: Server, pages: HttpPages, guard: HttpGuard): 
     // One read may hold thousands of pipelined requests. The response to the first closes the connection.
     if (ending.has(request.socket)) return;
     const access = guard.isSecured ? accessIn(request.headers.authorization, guard) : OPEN_ACCESS;
-    if (access !== undefined) guard.onEntitled?.(remoteOf(request));
+    if (access !== undefined) guard.onAuthenticated?.(remoteOf(request));
     // Count a failed login on any path, because the response reveals whether the credentials were right.
     else if (request.headers.authorization !== undefined) guard.onWrongSecret?.(remoteOf(request));
     const answer = answerTo(pages, guard, request, access);

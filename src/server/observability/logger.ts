@@ -40,7 +40,7 @@ export function createLogger(
 }
 
 /** Wraps a logger and swallows its exceptions, which some throw on a full disk. */
-export function harmless(logger: NodeLogger): NodeLogger {
+export function neverThrowing(logger: NodeLogger): NodeLogger {
   const log =
     (level: "error" | "warn" | "info" | "debug") =>
     (facts: object, text: string): void => {

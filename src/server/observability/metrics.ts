@@ -2,7 +2,7 @@
 
 import type { Liveness } from "../../core/messages/members.ts";
 import type { NodeStatus, SnapshotsStatus } from "../../core/status.ts";
-import type { EventFold } from "./events.ts";
+import type { EventRecorder } from "./events.ts";
 import { type MetricsOptions, MetricWriter } from "./prometheus.ts";
 import type { RequestMetrics } from "./request-metrics.ts";
 
@@ -25,7 +25,7 @@ export interface ShellCounts {
 const LIVENESS: readonly Liveness[] = ["alive", "suspect", "dead"];
 
 export function metricsPage(
-  parts: { readonly events: EventFold; readonly requests: RequestMetrics } & MetricsOptions,
+  parts: { readonly events: EventRecorder; readonly requests: RequestMetrics } & MetricsOptions,
   status: NodeStatus,
   shell: ShellCounts,
 ): string {

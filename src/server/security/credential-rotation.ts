@@ -4,7 +4,7 @@
 import type { Server } from "node:http";
 import type { Server as SecureServer } from "node:https";
 import type { MemberId } from "../../base/ids.ts";
-import type { Secrets } from "../../core/messages/nodes.ts";
+import type { Secrets } from "../../core/messages/node-info.ts";
 import type { MemberStatus, NodeStatus, SecretsStatus } from "../../core/status.ts";
 import type { Access } from "../../io/link.ts";
 import type { RedisServerHandle } from "../../redis/redis-server.ts";
@@ -12,7 +12,7 @@ import type { ClientLinks } from "../links/client-links.ts";
 import type { PeerLinks } from "../links/peer-links.ts";
 import type { NodeLogger } from "../observability/logger.ts";
 import type { CredentialPart, Credentials } from "./credentials.ts";
-import { SecretSharing } from "./secret-sharing.ts";
+import { SecretRotationTracker } from "./secret-rotation-tracker.ts";
 import { secureContext } from "./tls.ts";
 
 export interface CredentialRotationPorts {
@@ -28,13 +28,13 @@ export interface CredentialRotationPorts {
 export class CredentialRotation {
   readonly #credentials: Credentials;
   readonly #ports: CredentialRotationPorts;
-  readonly #tracker: SecretSharing;
+  readonly #tracker: SecretRotationTracker;
   #behindLogged = "[]";
 
   constructor(self: MemberId, credentials: Credentials, ports: CredentialRotationPorts) {
     this.#credentials = credentials;
     this.#ports = ports;
-    this.#tracker = new SecretSharing(self);
+    this.#tracker = new SecretRotationTracker(self);
   }
 
   /** Starts to watch the credentials for changes. */
@@ -59,7 +59,7 @@ export class CredentialRotation {
 
   /** Logs the members whose secrets differ from the majority's, when that set changes. */
   noteSecrets(member: MemberId, fingerprints: readonly string[]): void {
-    this.#tracker.heard(member, fingerprints);
+    this.#tracker.record(member, fingerprints);
     const behind = this.#ports.status().secrets?.behind ?? [];
     const text = JSON.stringify(behind);
     if (text === this.#behindLogged) return;

@@ -1,17 +1,17 @@
 // A node's credentials: secrets, users and certificates. Those from files are hot-reloaded when the files
 // change. An invalid file is logged once, and the previous credentials stay in force.
 
+import { equalGrants, equalLists } from "../../base/acl-grants.ts";
 import { CacheError } from "../../base/errors.ts";
-import { equalGrants, equalLists } from "../../base/grants.ts";
-import type { Access } from "../../io/link.ts";
 import {
   fingerprint,
   keyFingerprint,
-  type SecretRing,
-  secretsLike,
+  matchingSecrets,
+  type SecretList,
   type User,
   userKeyOf,
-} from "../../io/proofs.ts";
+} from "../../io/auth-proofs.ts";
+import type { Access } from "../../io/link.ts";
 import type { NodeLogger } from "../observability/logger.ts";
 import { FileWatch } from "./file-watch.ts";
 import { readSecretFile, type Secret } from "./secret.ts";
@@ -73,7 +73,7 @@ export class Credentials {
   }
 
   /** The accepted secrets, the active one first; empty when authentication is off. */
-  get secrets(): SecretRing {
+  get secrets(): SecretList {
     return this.#secret?.ring() ?? [];
   }
 
@@ -95,7 +95,7 @@ export class Credentials {
   accessOf(name: string, secret: Uint8Array): Access | undefined {
     const user = this.#users.get(name);
     const key = userKeyOf(user, name, secret);
-    const proved = secretsLike(this.secrets, secret);
+    const proved = matchingSecrets(this.secrets, secret);
     if (name === DEFAULT_USER && proved.length > 0)
       return { user: "", grants: undefined, provedBy: proved.map(fingerprint) };
     return user !== undefined && key !== undefined

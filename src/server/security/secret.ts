@@ -5,7 +5,7 @@
 // accepted). In a secret file that is: append a line, move it to the top, delete the other.
 
 import { CacheError } from "../../base/errors.ts";
-import { fingerprint, SECRETS_MAX, type SecretRing } from "../../io/proofs.ts";
+import { fingerprint, SECRETS_MAX, type SecretList } from "../../io/auth-proofs.ts";
 import { readText, UNREADABLE } from "../../io/text-file.ts";
 
 /** Minimum secret length: 128 bits if random. A shorter secret can be guessed from a recorded handshake. */
@@ -27,7 +27,7 @@ export class Secret {
   }
 
   /** Returns all accepted secrets, the active one first. */
-  ring(): SecretRing {
+  ring(): SecretList {
     return this.#texts;
   }
 

@@ -4,18 +4,19 @@
 // {"users": [{"name": "api", "keys": ["ringhold-1:..."], "classes": ["read", "write"], "prefixes":
 // ["api:"]}]}
 //
-// `keys` are derived one-way from the user's secret (`ringhold user`; see `io/proofs.ts`). A user has two
-// during rotation. `prefixes` limit the cache keys that it may use, "" for all. Unknown fields are errors, so
-// that a mistyped restriction is not silently ignored. A file with any error is rejected as a whole.
+// `keys` are derived one-way from the user's secret (`ringhold user`; see `io/auth-proofs.ts`). A user has
+// two during rotation. `prefixes` limit the cache keys that it may use, "" for all. Unknown fields are
+// errors, so that a mistyped restriction is not silently ignored. A file with any error is rejected as a
+// whole.
 
-import { CacheError } from "../../base/errors.ts";
 import {
   COMMAND_CLASSES,
   type CommandClass,
   type Grants,
   PREFIX_BYTES_MAX,
   PREFIXES_MAX,
-} from "../../base/grants.ts";
+} from "../../base/acl-grants.ts";
+import { CacheError } from "../../base/errors.ts";
 import {
   deriveUserKey,
   PROOF_BYTES,
@@ -23,7 +24,7 @@ import {
   USER_KEYS_MAX,
   type User,
   type UserKey,
-} from "../../io/proofs.ts";
+} from "../../io/auth-proofs.ts";
 import { UNREADABLE } from "../../io/text-file.ts";
 import { readTextFile } from "./secret.ts";
 

@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { ExpiryOptions } from "../../../src/cli/import-export/entry-expiry.ts";
-import { parseLine } from "../../../src/cli/import-export/entry-lines.ts";
+import { parseLine } from "../../../src/cli/import-export/jsonl-format.ts";
 
 const NOW_MS = Date.UTC(2027, 0, 1);
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { slotOfKey } from "../../../src/base/hash.ts";
 import { amount } from "../../../src/cli/options.ts";
-import { type Demand, planCapacity, roomIn } from "../../../src/cli/planning/capacity.ts";
+import { type Demand, estimateFreeCapacity, planCapacity } from "../../../src/cli/planning/capacity.ts";
 import { VALUE_FORMAT } from "../../../src/core/messages/values.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
@@ -12,13 +12,17 @@ const DEMAND: Demand = {
   ...{ survive: 1, memoryBytesMax: 16 * GIB, costs: { readMicros: 10, writeMicros: 100 } },
 };
 
-test("roomIn says how many more keys like those that are there a running cluster holds", () => {
+test("estimateFreeCapacity says how many more keys like those that are there a running cluster holds", () => {
   const node = { entries: 1_000, bytes: 250_000, bytesMax: 1_000_000 };
 
-  expect(roomIn([node, node, node], 3)).toEqual({ usedShare: 0.25, keys: 1_000, moreKeys: 3_000 });
-  expect(roomIn([node], 3)).toMatchObject({ keys: 1_000, moreKeys: 3_000 });
-  expect(roomIn([{ ...node, bytes: 1_100_000 }], 1)?.moreKeys).toBe(0);
-  expect(roomIn([{ ...node, entries: 0 }], 1)).toBeUndefined();
+  expect(estimateFreeCapacity([node, node, node], 3)).toEqual({
+    usedShare: 0.25,
+    keys: 1_000,
+    moreKeys: 3_000,
+  });
+  expect(estimateFreeCapacity([node], 3)).toMatchObject({ keys: 1_000, moreKeys: 3_000 });
+  expect(estimateFreeCapacity([{ ...node, bytes: 1_100_000 }], 1)?.moreKeys).toBe(0);
+  expect(estimateFreeCapacity([{ ...node, entries: 0 }], 1)).toBeUndefined();
 });
 
 describe("planCapacity", () => {

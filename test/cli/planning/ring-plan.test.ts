@@ -3,9 +3,9 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../../src/base/ids.ts";
-import { renderPlan } from "../../../src/cli/output/ring-text.ts";
+import { renderPlan } from "../../../src/cli/output/ring-table.ts";
 import { type MemberLoad, planChange, type RingPlanInput } from "../../../src/cli/planning/ring-plan.ts";
-import { parseSimulated } from "../../../src/cli/planning/simulate.ts";
+import { parseSimulated } from "../../../src/cli/planning/simulate-ring-change.ts";
 import { Ring, type RingMember, ringParameters } from "../../../src/core/ring/ring.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 

@@ -1,7 +1,7 @@
 import { runInNewContext } from "node:vm";
 import { describe, expect, test } from "vitest";
 import { resolveClientOptions } from "../../../src/client/api/options.ts";
-import { decodeValue } from "../../../src/client/values/values.ts";
+import { decodeValue } from "../../../src/client/values/value-codec.ts";
 
 describe("resolveClientOptions", () => {
   test.each([

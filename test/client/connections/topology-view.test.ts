@@ -61,7 +61,7 @@ describe("TopologyView", () => {
 
     expect(view.ringId).toBe(ABCD.ringId);
     expect(view.members.map(({ id }) => id)).toEqual(["a", "b", "c", "d"]);
-    expect(view.isWell("a" as MemberId)).toBe(false);
+    expect(view.isHealthy("a" as MemberId)).toBe(false);
   });
 
   test("keeps its ring when news do not lead to the one they name, and goes on when the rest has come", () => {

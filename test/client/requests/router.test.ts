@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId, Slot } from "../../../src/base/ids.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import type { LinkTable } from "../../../src/client/connections/link-table.ts";
+import type { ConnectionPool } from "../../../src/client/connections/connection-pool.ts";
 import type { NodeLink } from "../../../src/client/connections/node-link.ts";
 import type { TopologyView } from "../../../src/client/connections/topology-view.ts";
 import { Router } from "../../../src/client/requests/router.ts";
@@ -28,7 +28,7 @@ function routerWith(first: Partial<typeof WELL>): { readonly router: Router; rea
     reach: (address: string) => links[Number(address)],
     isEjected: (link: NodeLink) => states[links.indexOf(link as never)]!.isEjected,
   };
-  const router = new Router(view as unknown as TopologyView, table as unknown as LinkTable, new Prng(1));
+  const router = new Router(view as unknown as TopologyView, table as unknown as ConnectionPool, new Prng(1));
   return { router, links };
 }
 

@@ -84,8 +84,8 @@ describe("HybridClock", () => {
     const clock = new HybridClock(500);
     clock.next(NOW + 3_600_000);
 
-    expect(clock.isBeyondBelief(NOW)).toBe(true);
-    expect(clock.isBeyondBelief(NOW + 3_600_000)).toBe(false);
+    expect(clock.isImplausible(NOW)).toBe(true);
+    expect(clock.isImplausible(NOW + 3_600_000)).toBe(false);
   });
 
   test("stamps stay safe integers for decades", () => {

@@ -33,7 +33,7 @@ describe("SlotStates", () => {
     const gained = slots.adopt(ringOf("a"), SELF, true);
 
     expect(gained).toEqual([]);
-    expect(slots.counts(0 as Slot)).toBe(true);
+    expect(slots.isInSync(0 as Slot)).toBe(true);
     expect(slots.warmingCount).toBe(0);
   });
 
@@ -46,9 +46,9 @@ describe("SlotStates", () => {
 
     slots.settle(0 as Slot, 1_000);
 
-    expect(slots.countsSince(0 as Slot, 999)).toBe(false);
+    expect(slots.isInSyncSince(0 as Slot, 999)).toBe(false);
     expect(slots.isNewcomer(0 as Slot)).toBe(isChange);
-    expect(slots.countsSince(0 as Slot, 1_000)).toBe(true);
+    expect(slots.isInSyncSince(0 as Slot, 1_000)).toBe(true);
   });
 
   test("warms what it holds for the first time, until settled", () => {
@@ -57,10 +57,10 @@ describe("SlotStates", () => {
     const gained = slots.adopt(ringOf("a", "b", "c"), SELF, false);
 
     expect(gained).toHaveLength(16_384);
-    expect(slots.counts(3 as Slot)).toBe(false);
-    expect(slots.isEntitled(3 as Slot)).toBe(false);
+    expect(slots.isInSync(3 as Slot)).toBe(false);
+    expect(slots.isCopySource(3 as Slot)).toBe(false);
     slots.settle(3 as Slot, 0);
-    expect(slots.counts(3 as Slot)).toBe(true);
+    expect(slots.isInSync(3 as Slot)).toBe(true);
     expect(slots.warmingCount).toBe(16_383);
   });
 
@@ -75,14 +75,14 @@ describe("SlotStates", () => {
 
     slots.adopt(six, SELF, false);
 
-    expect(slots.counts(lost)).toBe(false);
-    expect(slots.isEntitled(lost)).toBe(true);
-    expect(slots.counts(kept)).toBe(true);
+    expect(slots.isInSync(lost)).toBe(false);
+    expect(slots.isCopySource(lost)).toBe(true);
+    expect(slots.isInSync(kept)).toBe(true);
     expect(slots.lostCount).toBe(16_384 - six.replicaSlots(SELF).length);
     slots.adopt(seven, SELF, false);
-    expect(slots.isEntitled(lost)).toBe(true);
+    expect(slots.isCopySource(lost)).toBe(true);
     slots.releaseFormer(lost);
-    expect(slots.isEntitled(lost)).toBe(false);
+    expect(slots.isCopySource(lost)).toBe(false);
   });
 
   test("is no source for a slot that it gained and lost again before it counted", () => {
@@ -92,7 +92,7 @@ describe("SlotStates", () => {
 
     slots.adopt(six, SELF, false, true);
 
-    expect(slots.isEntitled(slotWith(three, six, SELF, true, false))).toBe(false);
+    expect(slots.isCopySource(slotWith(three, six, SELF, true, false))).toBe(false);
     expect(slots.lostCount).toBe(0);
   });
 
@@ -102,12 +102,12 @@ describe("SlotStates", () => {
 
     slots.flagForRepair(5 as Slot);
 
-    expect(slots.counts(5 as Slot)).toBe(true);
-    expect(slots.isTrusted(5 as Slot)).toBe(false);
+    expect(slots.isInSync(5 as Slot)).toBe(true);
+    expect(slots.canServeAlone(5 as Slot)).toBe(false);
     expect(slots.repairCount).toBe(1);
     slots.compare(5 as Slot);
     slots.settle(5 as Slot, 0);
-    expect(slots.isTrusted(5 as Slot)).toBe(true);
+    expect(slots.canServeAlone(5 as Slot)).toBe(true);
     expect(slots.repairCount).toBe(0);
   });
 
@@ -120,7 +120,7 @@ describe("SlotStates", () => {
     slots.flagForRepair(5 as Slot);
     slots.settle(5 as Slot, 0);
 
-    expect(slots.isTrusted(5 as Slot)).toBe(false);
+    expect(slots.canServeAlone(5 as Slot)).toBe(false);
     expect(slots.repairCount).toBe(1);
   });
 
@@ -131,8 +131,8 @@ describe("SlotStates", () => {
     slots.flagForRepair(5 as Slot);
     slots.settle(5 as Slot, 0);
 
-    expect(slots.counts(5 as Slot)).toBe(true);
-    expect(slots.isTrusted(5 as Slot)).toBe(false);
+    expect(slots.isInSync(5 as Slot)).toBe(true);
+    expect(slots.canServeAlone(5 as Slot)).toBe(false);
   });
 
   test("doubt does nothing to a slot of others", () => {

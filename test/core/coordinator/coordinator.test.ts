@@ -4,10 +4,10 @@ import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
 import { slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
-import type { Forward } from "../../../src/core/messages/forwards.ts";
+import { withMetadata } from "../../../src/core/entry-metadata.ts";
+import type { Forward } from "../../../src/core/messages/forwarding.ts";
 import type { WriteRequest } from "../../../src/core/messages/requests.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
-import { withMetadata } from "../../../src/core/metadata.ts";
 import { NOT_ALONE } from "../../../src/core/read/reads.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { FIRST_TRY } from "../../first-try.ts";
@@ -342,7 +342,7 @@ describe("Coordinator.write", () => {
     trio.held.add("b").add("c");
     const first = trio.write(key, increment, operation);
     const third = trio.write(key, increment, { ...operation, attempt: 3 });
-    const done = { version: version(-1), attempt: 2, number: 1, isCounted: true };
+    const done = { version: version(-1), attempt: 2, number: 1, wasInSync: true };
     for (const member of ["b", "c"]) trio.node(member).operations.record(7, 900, done);
 
     trio.release("b");

@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { Outbox } from "../../../src/core/cluster/outbox.ts";
+import { withMetadata } from "../../../src/core/entry-metadata.ts";
 import { LoadLeases } from "../../../src/core/loading/load-leases.ts";
-import type { Now } from "../../../src/core/machine.ts";
 import type { ClaimReply } from "../../../src/core/messages/replies.ts";
 import type { ClaimRequest } from "../../../src/core/messages/requests.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
-import { withMetadata } from "../../../src/core/metadata.ts";
+import type { Now } from "../../../src/core/state-machine.ts";
 import { value } from "../../contract/store-contract.ts";
 
 const T0 = 1_700_000_000_000;
@@ -44,7 +44,7 @@ describe("LoadLeases", () => {
     outbox = new Outbox(() => undefined);
     loads = new LoadLeases({
       outbox,
-      mark: (_key, now, then) => then(++version, now),
+      writePlaceholder: (_key, now, then) => then(++version, now),
       find: (_key, now, then) => then(isKnown ? { entry: held } : undefined, now),
     });
   });

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { Outbox } from "../../../src/core/cluster/outbox.ts";
+import { withMetadata } from "../../../src/core/entry-metadata.ts";
 import { LegacyLockWaiters } from "../../../src/core/locks/legacy-lock-waiters.ts";
-import type { ClientHandle } from "../../../src/core/machine.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
-import { withMetadata } from "../../../src/core/metadata.ts";
+import type { ClientHandle } from "../../../src/core/state-machine.ts";
 import type { Store } from "../../../src/core/store/store.ts";
 
 const [ADA, BOB] = [1 as ClientHandle, 2 as ClientHandle];

@@ -4,8 +4,8 @@
 
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Prng } from "../../../src/base/prng.ts";
-import type { Introduction, Sight } from "../../../src/core/machine.ts";
-import type { FounderElection } from "../../../src/core/membership/formation.ts";
+import type { FounderElection } from "../../../src/core/membership/founder-election.ts";
+import type { DiscoveryResult, NodeIdentity } from "../../../src/core/state-machine.ts";
 
 const STEPS_MAX = 600;
 
@@ -92,7 +92,7 @@ export class FormationModel {
   #look(process: Process): void {
     if (!this.#isUp(process)) return;
     const others = this.#addresses.filter((address) => address !== process.address);
-    const sights: Sight[] = [];
+    const sights: DiscoveryResult[] = [];
     for (const at of others)
       this.#call(process, at, (met) => {
         sights.push({ at, met: met === undefined ? [] : [met], isWhole: met !== undefined });
@@ -104,8 +104,8 @@ export class FormationModel {
    * Each says who it is when the connection opens; the callee hears the call later, and the caller the answer
    * after that.
    */
-  #call(caller: Process, at: string, onAnswer: (met: Introduction | undefined) => void): void {
-    const answer = (met: Introduction | undefined) =>
+  #call(caller: Process, at: string, onAnswer: (met: NodeIdentity | undefined) => void): void {
+    const answer = (met: NodeIdentity | undefined) =>
       this.#later(() => {
         if (this.#isUp(caller)) onAnswer(met);
       });
@@ -121,7 +121,7 @@ export class FormationModel {
     });
   }
 
-  #looked(process: Process, sights: readonly Sight[]): void {
+  #looked(process: Process, sights: readonly DiscoveryResult[]): void {
     this.#later(() => this.#look(process));
     if (process.genesisId !== "") return;
     const member = sights.flatMap(({ met }) => met).find(({ genesisId }) => genesisId !== "");
@@ -129,7 +129,7 @@ export class FormationModel {
     if (process.formation.looked(sights, 0) === "found") this.#found(process);
   }
 
-  #join(process: Process, { address, generation, genesisId }: Introduction): void {
+  #join(process: Process, { address, generation, genesisId }: NodeIdentity): void {
     const member = this.#running.get(address);
     if (process.genesisId !== "" || member?.generation !== generation || member.genesisId !== genesisId)
       return;
@@ -148,6 +148,6 @@ export class FormationModel {
   }
 }
 
-function introductionOf({ id, generation, address, genesisId }: Process): Introduction {
+function introductionOf({ id, generation, address, genesisId }: Process): NodeIdentity {
   return { id, generation, address, genesisId, founds: true };
 }

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { addWitness, MemberTable } from "../../../src/core/membership/member-table.ts";
-import { isOut, mergeRecords } from "../../../src/core/membership/record.ts";
+import { isOut, mergeRecords } from "../../../src/core/membership/record-merge.ts";
 import type { MemberRecord } from "../../../src/core/messages/members.ts";
 import { anyRecord, GENERATION, recordOf } from "./records.ts";
 

@@ -2,10 +2,10 @@ import { describe, expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { NodeEvent } from "../../../src/core/events.ts";
-import type { Effect } from "../../../src/core/machine.ts";
 import { Membership } from "../../../src/core/membership/membership.ts";
 import type { GossipMessage, MemberRecord, RingState, Update } from "../../../src/core/messages/members.ts";
 import { MEMBERSHIP_DEFAULTS } from "../../../src/core/options.ts";
+import type { Effect } from "../../../src/core/state-machine.ts";
 import { GENERATION, recordOf } from "./records.ts";
 
 const id = (name: string) => name as MemberId;
@@ -65,7 +65,7 @@ class Node {
   }
 
   wish(place: { zone: string | undefined; weight: number | undefined }): readonly Effect[] {
-    return this.#call((out) => this.membership.wish(place, this.now, out));
+    return this.#call((out) => this.membership.requestPlacement(place, this.now, out));
   }
 
   stalled(ms: number): readonly Effect[] {
@@ -82,7 +82,7 @@ class Node {
 
   enact(...changes: readonly [string, RingState][]): readonly Effect[] {
     return this.#call((out) =>
-      this.membership.enact(
+      this.membership.commitRingChange(
         changes.map(([member, ringState]) => ({ id: id(member), ringState })),
         this.now,
         out,

@@ -7,10 +7,10 @@ import { Heap } from "../../../src/base/heap.ts";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { NodeEvent } from "../../../src/core/events.ts";
-import type { Effect, Now, Sight } from "../../../src/core/machine.ts";
 import { Membership, type SelfPatch } from "../../../src/core/membership/membership.ts";
 import type { GossipMessage, MemberRecord, RingState } from "../../../src/core/messages/members.ts";
 import { MEMBERSHIP_DEFAULTS, type MembershipOptions } from "../../../src/core/options.ts";
+import type { DiscoveryResult, Effect, Now } from "../../../src/core/state-machine.ts";
 
 const WALL_START_MS = 1_700_000_000_000;
 /**
@@ -352,7 +352,7 @@ export class SwimSim {
   #look(from: SimNode, at: readonly string[]): void {
     const boots = from.boots;
     this.at(this.nowMs + this.#delayMs(), () => {
-      const sights = at.map((address): Sight => {
+      const sights = at.map((address): DiscoveryResult => {
         const who = this.#byAddress.get(address);
         if (who === from) return { at: address, met: [], isWhole: true };
         const isCut = this.#cuts.has(`${from.id}>${who?.id}`) || this.#cuts.has(`${who?.id}>${from.id}`);

@@ -199,7 +199,7 @@ describe("ReadRound", () => {
       const { trio, key } = changedRing({ hasPaxos: false });
       trio
         .node("d")
-        .operations.record(7, 50, { version: version(1), attempt: 1, number: 0, isCounted: true });
+        .operations.record(7, 50, { version: version(1), attempt: 1, number: 0, wasInSync: true });
       trio.put("a", entry({ key, version: version(2) }));
 
       const id = trio.write(key, setTo("again"), again);
@@ -221,7 +221,7 @@ describe("ReadRound", () => {
       for (const member of ["b", "c"])
         trio
           .node(member)
-          .operations.record(7, 50, { version: version(1), attempt: 2, number: 1, isCounted: true });
+          .operations.record(7, 50, { version: version(1), attempt: 2, number: 1, wasInSync: true });
       for (const member of ["d", "e"])
         trio.put(
           member,
@@ -245,7 +245,7 @@ describe("ReadRound", () => {
       goOnUnder(trio, key, ["c", "d", "e"]);
       trio
         .node("a")
-        .operations.record(7, 50, { version: version(1), attempt: 1, number: 0, isCounted: true });
+        .operations.record(7, 50, { version: version(1), attempt: 1, number: 0, wasInSync: true });
 
       trio.coordinator.ringChanged(trio.now);
       trio.release("c");

@@ -5,7 +5,7 @@ import type { Hashes } from "../../../src/base/hash.ts";
 import { slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId, RingId } from "../../../src/base/ids.ts";
 import type { Replicate } from "../../../src/core/messages/replicas.ts";
-import { SEVERAL_FROM } from "../../../src/core/store/entry.ts";
+import { BATCH_SEQ_MIN } from "../../../src/core/store/entry.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { at, entry, makeFixture, SELF, version } from "../fixture.ts";
 
@@ -86,7 +86,7 @@ describe("Replica.replicate", () => {
       counts: false,
       known: { version: first.version },
     });
-    expect(operations.find(7, 1).isCounted).toBe(false);
+    expect(operations.find(7, 1).wasInSync).toBe(false);
   });
 
   test("does not take another operation's write for the same one when a restarted node gave both the same stamp", () => {
@@ -151,12 +151,12 @@ describe("Replica.replicate", () => {
   ])("has its slot in doubt after it refused a write for $name: $isDoubtful (6)", ({ over, needsRepair }) => {
     const { replica, replicate, slots } = makeFixture(hashes);
     replica.replicate(replicate(), FROM, at(0));
-    expect(slots.isTrusted(SLOT)).toBe(true);
+    expect(slots.canServeAlone(SLOT)).toBe(true);
 
     const reply = replica.replicate(replicate(over), FROM, at(10));
 
     expect(reply.status).not.toBe("stored");
-    expect(slots.isTrusted(SLOT)).toBe(!needsRepair);
+    expect(slots.canServeAlone(SLOT)).toBe(!needsRepair);
   });
 
   test("refuses earlier attempts once a later one asked (3)", () => {
@@ -313,7 +313,7 @@ describe("Replica.read", () => {
   test("knows of a write that came with a copy, also when it was overwritten", () => {
     const { replica, store, ring } = makeFixture(hashes);
     const copied = entry({ opClient: 7, opSeq: 1, version: version(1) });
-    const several = entry({ opClient: 9, opSeq: SEVERAL_FROM, version: version(2) });
+    const several = entry({ opClient: 9, opSeq: BATCH_SEQ_MIN, version: version(2) });
     const read = { kind: "read", id: 1, ringId: ring.id, key: "k", attempt: 2, begunAt: 1 } as const;
     for (const each of [copied, several]) {
       store.merge(SLOT, each, at(10).wallMs);

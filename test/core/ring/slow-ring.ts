@@ -3,7 +3,7 @@
 // members.
 
 import { SLOT_COUNT } from "../../../src/base/ids.ts";
-import { computeZoneRule } from "../../../src/core/ring/preference.ts";
+import { computeZoneRule } from "../../../src/core/ring/preference-lists.ts";
 import type { RingMember } from "../../../src/core/ring/ring.ts";
 
 /** How much `slot` wants `member`, an index. */

@@ -1,8 +1,8 @@
 import { beforeAll, expect, it } from "vitest";
 import { type Hashes, slotOfKey } from "../../../src/base/hash.ts";
+import { withMetadata } from "../../../src/core/entry-metadata.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
-import { withMetadata } from "../../../src/core/metadata.ts";
-import { recordKeyOf } from "../../../src/core/replica/prepared.ts";
+import { recordKeyOf } from "../../../src/core/replica/write-intents.ts";
 import { PREPARED_UNTIL } from "../../../src/core/store/entry.ts";
 import { SegmentStore } from "../../../src/core/store/segment-store.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
@@ -20,7 +20,12 @@ function entry(key: string, over: Partial<Entry> = {}): Entry {
 
 it("SegmentStore never evicts what locks and transactions go by, and counts no records", () => {
   const store = new SegmentStore({ bytesMax: 256 * 1024 }, hashes);
-  const lock = withMetadata(new Uint8Array(10), 2, { staleMs: 0, loadMs: 0, tags: [], isBound: true });
+  const lock = withMetadata(new Uint8Array(10), 2, {
+    staleMs: 0,
+    loadMs: 0,
+    tags: [],
+    isEvictionExempt: true,
+  });
   const bound = [
     entry("lock", { value: lock, format: 0 }),
     entry("prepared", { expiresAt: PREPARED_UNTIL }),

@@ -128,7 +128,7 @@ describe("clears", () => {
     const isCleared = trio.reply(id)?.kind === "cleared";
     const { store, slots } = trio.node("b");
     const isShown =
-      slots.isTrusted(slotOfKey(key)) && store.get(slotOfKey(key), key, trio.now.wallMs) !== undefined;
+      slots.canServeAlone(slotOfKey(key)) && store.get(slotOfKey(key), key, trio.now.wallMs) !== undefined;
     expect({ isCleared, isShown }).not.toEqual({ isCleared: true, isShown: true });
   });
 

@@ -6,7 +6,7 @@ import { slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Replicate } from "../../../src/core/messages/replicas.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
-import { PREPARED_UNTIL, SEVERAL_FROM } from "../../../src/core/store/entry.ts";
+import { BATCH_SEQ_MIN, PREPARED_UNTIL } from "../../../src/core/store/entry.ts";
 import { originOfClient } from "../../../src/core/write/direct-writes.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { entry, version } from "../fixture.ts";
@@ -90,7 +90,7 @@ describe("DirectWrites.take", () => {
   test.each<[string, Partial<Entry>, Partial<Replicate>]>([
     ["in the name of a node", { origin: 1 }, {}],
     ["of no client", { opClient: 0, origin: originOfClient(0) }, {}],
-    ["that stands for several", { opSeq: SEVERAL_FROM }, {}],
+    ["that stands for several", { opSeq: BATCH_SEQ_MIN }, {}],
     ["of a later attempt", { opAttempt: 2 }, {}],
     ["that is prepared for a transaction", { expiresAt: PREPARED_UNTIL }, {}],
     ["without a value", { value: undefined }, {}],

@@ -6,12 +6,12 @@ import type { Hashes } from "../../../src/base/hash.ts";
 import { slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { stampOf } from "../../../src/core/cluster/hybrid-clock.ts";
+import { withMetadata } from "../../../src/core/entry-metadata.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";
-import { withMetadata } from "../../../src/core/metadata.ts";
-import { PROMISE_MS } from "../../../src/core/replica/promises.ts";
+import { PROMISE_MS } from "../../../src/core/replica/paxos-promises.ts";
 import { Ring, ringParameters } from "../../../src/core/ring/ring.ts";
-import { SEVERAL_FROM } from "../../../src/core/store/entry.ts";
+import { BATCH_SEQ_MIN } from "../../../src/core/store/entry.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { entry, version } from "../fixture.ts";
 import { setTo, Trio } from "../trio.ts";
@@ -211,7 +211,7 @@ describe("a change that depends on what is there", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     const operations = [901, 902].map((opSeq) => ({ opClient: 7, opSeq, attempt: 1, number: 0 }));
-    const several = number("2", 2, { key, opClient: 5, opSeq: SEVERAL_FROM });
+    const several = number("2", 2, { key, opClient: 5, opSeq: BATCH_SEQ_MIN });
     const base = { basis: "again", baseVersion: 0, baseOrigin: 0, hadValue: false, notAfter: 0 } as const;
     for (const member of ["b", "c"]) {
       const { acceptor, view } = trio.node(member);
@@ -441,7 +441,7 @@ describe("a change that another node has done before the ring changed", () => {
       if (before.has(id as MemberId)) slots.adopt(before, id as MemberId, true);
       Object.assign(view, { ring: before });
     }
-    const repeated = { version: version(2), attempt: 2, number: 1, isCounted: true };
+    const repeated = { version: version(2), attempt: 2, number: 1, wasInSync: true };
     for (const id of ["d", "e"]) trio.node(id).operations.record(7, 902, repeated);
     return {
       trio,
@@ -587,7 +587,7 @@ describe("a hot key", () => {
     const trio = exactTrio();
     const key = trio.keyOf("a");
     trio.lose("c");
-    trio.node("b").slots.countAnew(slotOfKey(key), trio.now.monoMs);
+    trio.node("b").slots.resetInSyncTime(slotOfKey(key), trio.now.monoMs);
     const retry = trio.write(key, increment, { attempt: 2, begunAt: trio.now.monoMs - 100 });
     const next = trio.write(key, increment);
 

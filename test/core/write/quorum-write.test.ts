@@ -35,7 +35,7 @@ const withoutPaxos = () => new Trio(hashes, undefined, { hasPaxos: false });
 /** One replica knows the write, and all hold what replaced it; another one cannot tell. */
 function replaced(why: "cannot be asked" | "lost its memory", hasPaxos: boolean): Trio {
   const trio = new Trio(hashes, undefined, { hasPaxos });
-  const known = { version: version(500), attempt: 1, number: 0, isCounted: true };
+  const known = { version: version(500), attempt: 1, number: 0, wasInSync: true };
   trio.node("b").operations.record(7, 77, known);
   for (const member of ["a", "b", "c"]) trio.put(member, entry({ version: version(600) }));
   const { slots, ring } = trio.node("c");
@@ -320,7 +320,7 @@ describe.each([{ hasPaxos: true }, { hasPaxos: false }])("A write (Paxos: $hasPa
       for (const member of ["b", "c"]) {
         trio
           .node(member)
-          .operations.record(7, 77, { version: version(500), attempt: 1, number: 8, isCounted: true });
+          .operations.record(7, 77, { version: version(500), attempt: 1, number: 8, wasInSync: true });
         trio.put(member, entry({ version: version(600) }));
       }
 
@@ -650,7 +650,7 @@ describe("A write without Paxos", () => {
 
     test("is done only when what replaced it is on a majority: one that is left would show what was there before", () => {
       const trio = withoutPaxos();
-      const known = { version: version(500), attempt: 1, number: 0, isCounted: true };
+      const known = { version: version(500), attempt: 1, number: 0, wasInSync: true };
       trio.node("b").operations.record(7, 77, known);
       trio.put("a", entry({ version: version(400) }));
       trio.put("b", entry({ version: version(600) }));

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { ClusterView } from "../../../src/core/cluster/cluster-view.ts";
-import type { ReportMessage } from "../../../src/core/messages/nodes.ts";
+import type { ReportMessage } from "../../../src/core/messages/node-info.ts";
 import type { NodeStatus } from "../../../src/core/status.ts";
 import { type ClusterReport, packReport, parseReport } from "../../../src/dashboard/report.ts";
 import { ClusterReports } from "../../../src/server/dashboard/cluster-report.ts";
@@ -50,7 +50,7 @@ function answer(name = "n2"): void {
   const { message } = asked.at(-1)!;
   if (message.kind !== "askReport") throw new Error("it was not asked");
   const text = Buffer.from(packReport(reportOf(name, message.sinceMs)));
-  reports.hear(IDS[1]!, { kind: "report", text });
+  reports.onPeerMessage(IDS[1]!, { kind: "report", text });
 }
 
 describe("ClusterReports", () => {
@@ -140,7 +140,7 @@ describe("ClusterReports", () => {
   });
 
   test("tells another node's page of this node", () => {
-    reports.hear(IDS[1]!, { kind: "askReport", sinceMs: 5 });
+    reports.onPeerMessage(IDS[1]!, { kind: "askReport", sinceMs: 5 });
 
     expect(asked.map(({ to, message }) => [to, message.kind])).toEqual([["n2", "report"]]);
   });

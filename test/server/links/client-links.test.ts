@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import type { RingId } from "../../../src/base/ids.ts";
-import type { Input } from "../../../src/core/machine.ts";
 import type { Failure } from "../../../src/core/messages/replies.ts";
 import type { ClientRequest } from "../../../src/core/messages/requests.ts";
+import type { Input } from "../../../src/core/state-machine.ts";
 import { ClientLinks, CONNECTION_PENDING_MAX } from "../../../src/server/links/client-links.ts";
 import { MetricWriter } from "../../../src/server/observability/prometheus.ts";
 import { RequestMetrics } from "../../../src/server/observability/request-metrics.ts";

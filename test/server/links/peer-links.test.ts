@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { NodeEvent } from "../../../src/core/events.ts";
-import type { Input } from "../../../src/core/machine.ts";
-import type { Forward } from "../../../src/core/messages/forwards.ts";
+import type { Forward } from "../../../src/core/messages/forwarding.ts";
 import type { Departed, Gossip, Sync } from "../../../src/core/messages/members.ts";
 import type { Failure } from "../../../src/core/messages/replies.ts";
 import type { Ping } from "../../../src/core/messages/requests.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
+import type { Input } from "../../../src/core/state-machine.ts";
 import type { Link, LinkHandlers } from "../../../src/io/link.ts";
 import { PeerLinks } from "../../../src/server/links/peer-links.ts";
 import { CAPABILITIES } from "../../../src/wire/handshake.ts";
@@ -263,7 +263,7 @@ describe("PeerLinks", () => {
   test("calls the address that it is told, and says who answered", async () => {
     const { dials, inputs, links } = setUp("");
 
-    const met = links.meet("s:1", "10.0.0.1");
+    const met = links.dialSeed("s:1", "10.0.0.1");
     await dials[0]!.answer(new FakeLink("gossip", { genesisId: "g7" }));
 
     expect(dials).toMatchObject([{ address: "s:1", path: "gossip", ip: "10.0.0.1" }]);
@@ -274,7 +274,7 @@ describe("PeerLinks", () => {
   test("belongs to the cluster of the member that first tells it its table, and hears nothing before", async () => {
     const { dials, inputs, links } = setUp("");
     const link = new FakeLink("gossip", { genesisId: "g7" });
-    void links.meet("s:1", "10.0.0.1");
+    void links.dialSeed("s:1", "10.0.0.1");
     await dials[0]!.answer(link);
 
     link.receive(GOSSIP);
@@ -290,7 +290,7 @@ describe("PeerLinks", () => {
   test("cuts who turns out to be of another cluster", async () => {
     const { dials, inputs, links, self } = setUp("");
     const link = new FakeLink("gossip", { genesisId: "g7" });
-    void links.meet("s:1", "10.0.0.1");
+    void links.dialSeed("s:1", "10.0.0.1");
     await dials[0]!.answer(link);
     self.genesisId = "g8";
 
@@ -328,7 +328,7 @@ describe("PeerLinks", () => {
     const { dials, links, inputs } = setUp();
     const link = new FakeLink("gossip", remote);
 
-    const met = expect(links.meet("s:1", "10.0.0.1")).rejects.toMatchObject({
+    const met = expect(links.dialSeed("s:1", "10.0.0.1")).rejects.toMatchObject({
       code,
       message: expect.stringContaining(text),
     });
@@ -343,7 +343,7 @@ describe("PeerLinks", () => {
     const { dials, links, inputs } = setUp("");
     const link = new FakeLink("gossip", { genesisId: "", capabilities: [] });
 
-    const met = links.meet("s:1", "10.0.0.1");
+    const met = links.dialSeed("s:1", "10.0.0.1");
     await dials[0]!.answer(link);
 
     expect(await met).toMatchObject({ id: "n2", genesisId: "", founds: false });

@@ -2,15 +2,15 @@ import { hostname } from "node:os";
 import { describe, expect, test } from "vitest";
 import { CacheError } from "../../../src/base/errors.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
-import type { Input, Introduction, Sight } from "../../../src/core/machine.ts";
+import type { DiscoveryResult, Input, NodeIdentity } from "../../../src/core/state-machine.ts";
 import { SeedDiscovery, type SeedDiscoveryPorts } from "../../../src/server/links/seed-discovery.ts";
 
-function introductionOf(id: string, genesisId = ""): Introduction {
+function introductionOf(id: string, genesisId = ""): NodeIdentity {
   return { id: id as MemberId, generation: 1, address: `${id}:1`, genesisId, founds: true };
 }
 
 /** Who answers, by `ip:port`; `undefined` is this node itself. Others refuse the connection. */
-type There = Readonly<Record<string, Introduction | undefined>>;
+type There = Readonly<Record<string, NodeIdentity | undefined>>;
 
 const NAMES: Readonly<Record<string, readonly string[]>> = {
   all: ["10.0.0.1", "10.0.0.2", "10.0.0.3"],
@@ -40,7 +40,7 @@ function setUp(there: There = {}, ports: Partial<SeedDiscoveryPorts> = {}) {
     },
     ...ports,
   });
-  const look = async (...at: string[]): Promise<readonly Sight[]> => {
+  const look = async (...at: string[]): Promise<readonly DiscoveryResult[]> => {
     await seedDiscovery.look(at);
     const input = inputs.at(-1);
     return input?.kind === "looked"

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { NodeEvent } from "../../../src/core/events.ts";
-import { describe as describeEvent, EventFold } from "../../../src/server/observability/events.ts";
+import { describe as describeEvent, EventRecorder } from "../../../src/server/observability/events.ts";
 import { createLogger, type NodeLogger } from "../../../src/server/observability/logger.ts";
 import { metricsPage } from "../../../src/server/observability/metrics.ts";
 import { MetricWriter } from "../../../src/server/observability/prometheus.ts";
@@ -17,7 +17,7 @@ function recordingLogger(): { readonly logger: NodeLogger; readonly lines: Line[
   return { logger: { error: at("error"), warn: at("warn"), info: at("info"), debug: at("debug") }, lines };
 }
 
-function counters(fold: EventFold): string {
+function counters(fold: EventRecorder): string {
   const writer = new MetricWriter();
   fold.write(writer);
   return writer.toString();
@@ -68,14 +68,14 @@ describe("describe", () => {
   });
 });
 
-describe("EventFold", () => {
+describe("EventRecorder", () => {
   test("logs an event's fields as facts, counts it and tells the listener", () => {
     const { logger, lines } = recordingLogger();
     const told: NodeEvent[] = [];
-    const fold = new EventFold(logger, (event) => told.push(event));
+    const fold = new EventRecorder(logger, (event) => told.push(event));
 
-    fold.fold(ONE_EVENT_OF_EACH_TYPE.hintsDropped);
-    fold.fold(ONE_EVENT_OF_EACH_TYPE.hintsDropped);
+    fold.record(ONE_EVENT_OF_EACH_TYPE.hintsDropped);
+    fold.record(ONE_EVENT_OF_EACH_TYPE.hintsDropped);
 
     const facts = { target: "n2", count: 4, reason: "overflow" };
     expect(lines[0]).toEqual(["warn", facts, "hints dropped, their slots will be synced instead"]);
@@ -86,7 +86,7 @@ describe("EventFold", () => {
   test("adds facts that the core does not know to the log line only", () => {
     const { logger, lines } = recordingLogger();
 
-    new EventFold(logger).fold(ONE_EVENT_OF_EACH_TYPE.waitingForSeeds, {
+    new EventRecorder(logger).record(ONE_EVENT_OF_EACH_TYPE.waitingForSeeds, {
       reasons: { "a:1": "nothing listens there" },
     });
 
@@ -95,11 +95,11 @@ describe("EventFold", () => {
 
   test("survives a listener that throws, and says so", () => {
     const { logger, lines } = recordingLogger();
-    const fold = new EventFold(logger, () => {
+    const fold = new EventRecorder(logger, () => {
       throw new Error("mine");
     });
 
-    fold.fold(ONE_EVENT_OF_EACH_TYPE.leaving);
+    fold.record(ONE_EVENT_OF_EACH_TYPE.leaving);
 
     expect(lines.map(([level]) => level)).toEqual(["info", "error"]);
   });
@@ -137,8 +137,8 @@ describe("metricsPage", () => {
   };
 
   test("is well-formed: one head per metric, right before its samples, and numbers only", () => {
-    const events = new EventFold(recordingLogger().logger);
-    for (const event of Object.values(ONE_EVENT_OF_EACH_TYPE)) events.fold(event);
+    const events = new EventRecorder(recordingLogger().logger);
+    for (const event of Object.values(ONE_EVENT_OF_EACH_TYPE)) events.record(event);
     const requests = new RequestMetrics();
     requests.observe("get", "ERR_TIMEOUT", 3);
 
@@ -158,7 +158,7 @@ describe("metricsPage", () => {
   });
 
   test("shows the status, the shell's counts and the process", () => {
-    const events = new EventFold(recordingLogger().logger);
+    const events = new EventRecorder(recordingLogger().logger);
     const page = metricsPage({ events, requests: new RequestMetrics() }, aStatus({ isSafe: false }), shell);
 
     for (const line of [

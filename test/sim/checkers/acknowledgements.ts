@@ -8,11 +8,11 @@
 
 import { slotOfKey } from "../../../src/base/hash.ts";
 import type { RingId } from "../../../src/base/ids.ts";
-import type { ClientHandle } from "../../../src/core/machine.ts";
 import type { Decide } from "../../../src/core/messages/replicas.ts";
 import type { ClientReply } from "../../../src/core/messages/replies.ts";
 import type { ClientRequest, WriteRequest } from "../../../src/core/messages/requests.ts";
 import type { Entry, WriteMode } from "../../../src/core/messages/values.ts";
+import type { ClientHandle } from "../../../src/core/state-machine.ts";
 import type { EntryVersion } from "../../../src/core/store/entry.ts";
 import type { NodeProcess } from "../node-process.ts";
 import { Violation } from "../violation.ts";

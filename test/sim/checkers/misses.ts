@@ -33,7 +33,7 @@ export class EvictedValues {
  * The operations of one key without the misses that an eviction explains: the checkers of registers know only
  * deletes.
  *
- * @param isBound Whether a read must see every acknowledged write
+ * @param isEvictionExempt Whether a read must see every acknowledged write
  * @throws {Violation} at the first such read that misses without a cause
  */
 export function withoutEvictedMisses(

@@ -11,26 +11,26 @@ export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> 
   // More than a seed makes. The real table is most of the memory that a seed takes, and has to give back.
   "src/core/options.ts": { OPERATIONS_MAX: 16_384 },
   // Copies take many questions, answers stop in the middle of a slot, and drops take many rounds.
-  "src/core/repair/copy-source.ts": { SLOTS_START: 8, SLOTS_MAX: 24 },
-  "src/core/repair/pull-source.ts": { ANSWER_ENTRIES_MAX: 5 },
-  "src/core/node/foreign-slots.ts": { DROPS_PER_ROUND: 32 },
+  "src/core/repair/pull-queue.ts": { SLOTS_START: 8, SLOTS_MAX: 24 },
+  "src/core/repair/pull-handler.ts": { ANSWER_ENTRIES_MAX: 5 },
+  "src/core/node/moved-slot-cleanup.ts": { DROPS_PER_ROUND: 32 },
   // As in a cluster of forty: it takes some seconds until everybody was asked.
   "src/core/node/heartbeats.ts": { TURNS_MIN: 1 },
   // Bounds that a test of seconds never meets otherwise.
   "src/core/coordinator/write-router.ts": { UNCERTAIN_KEYS_MAX: 4 },
   "src/core/read/reads.ts": { REPAIRS_MAX: 4 },
-  "src/core/repair/hints.ts": { CLEAR_SLOTS_MAX: 16 },
+  "src/core/repair/hinted-handoff.ts": { CLEAR_SLOTS_MAX: 16 },
   "src/core/write/direct-writes.ts": { UNCONFIRMED_MAX: 16 },
   // A node that is away for some seconds loses purge notices, and a batch of them is soon full.
   "src/core/purge/purge-log.ts": { PURGES_MAX: 256 },
   "src/core/purge/packed-keys.ts": { PACKED_ITEMS_MAX: 32 },
-  "src/core/purge/suspect-keys.ts": { SUSPECTS_MAX: 8, SUSPECT_REPAIRS_MAX: 2 },
-  "src/core/purge/unmatched-values.ts": { QUERIES_IN_FLIGHT_MAX: 2 },
+  "src/core/purge/read-repair-queue.ts": { SUSPECTS_MAX: 8, SUSPECT_REPAIRS_MAX: 2 },
+  "src/core/purge/stale-value-check.ts": { QUERIES_IN_FLIGHT_MAX: 2 },
 
   // Calls wait for room.
-  "src/client/flow-control/window.ts": { START: 2, SIZE_MIN: 1 },
+  "src/client/flow-control/congestion-window.ts": { START: 2, SIZE_MIN: 1 },
   "src/client/requests/read-group.ts": { GROUP_READS_MAX: 3 },
-  "src/client/requests/direct-sets.ts": {
+  "src/client/requests/fast-path-writes.ts": {
     CONFIRM_SETS_MAX: 8,
     LACKING_MAX: 2,
     CONTESTED_MS: 100,

@@ -1,7 +1,7 @@
 // One node answers its heartbeats and serves badly. Nothing is wrong enough for anybody to be declared dead,
 // so callers have to be led around it: a gray failure is measured by what they feel.
 
-import { Window } from "../../../src/client/flow-control/window.ts";
+import { CongestionWindow } from "../../../src/client/flow-control/congestion-window.ts";
 import { finish } from "../judge.ts";
 import type { Heal } from "../network.ts";
 import type { Scenario } from "../run-seed.ts";
@@ -62,7 +62,7 @@ function checkCallers(world: World, fromMs: number): void {
   const failed = operations.filter(({ type }) => type !== "ok").length;
   world.trace("scenario", () => `${operations.length} calls, ${failed} failed, p99 ${Math.round(p99Ms)} ms`);
   // The scaled-down build sends two calls at a time on a link, which 50 ms more make a queue of.
-  const isQueueing = world.seed % FAULTS.length === 0 && new Window().size <= 2;
+  const isQueueing = world.seed % FAULTS.length === 0 && new CongestionWindow().size <= 2;
   if (p99Ms > P99_MS_MAX && !isQueueing)
     throw new Violation("availability", `p99 of ${Math.round(p99Ms)} ms`);
   if (failed > FAILED_SHARE_MAX * operations.length)

@@ -3,14 +3,13 @@
 // is still copying the slot, or it was rejected after a replica may have stored it and cannot move to Paxos.
 //
 // - ask: a retry, or a write that waited through a ring change, first asks a majority whether they know the
-//   operation, which also fences its earlier attempts; `earlier-attempts.ts` interprets the replies. A
+//   operation, which also fences its earlier attempts; `retry-deduplication.ts` interprets the replies. A
 //   conditional write is based on a value that a majority holds, never on a version that might be lost.
-// - decide: `replica/decide.ts`.
+// - decide: `replica/write-rules.ts`.
 // - replicate: `write/quorum-write.ts`. If replicas reject the version, the write is decided again.
 
 import type { RingId, Slot } from "../../../base/ids.ts";
 import { wallMsOf } from "../../cluster/hybrid-clock.ts";
-import type { Now } from "../../machine.ts";
 import type { WriteRequest } from "../../messages/requests.ts";
 import type { Entry, Outcome } from "../../messages/values.ts";
 import { knownBegunAt } from "../../quorum/deadlines.ts";
@@ -21,7 +20,7 @@ import {
   type ReadRoundResult,
 } from "../../quorum/read-round.ts";
 import type { TaskContext } from "../../quorum/tasks.ts";
-import { isNothing, type ReadResult, ReadTask } from "../../read/read-task.ts";
+import { isNothing, type ReadResult, ReadTask } from "../../read/quorum-read.ts";
 import {
   currentFor,
   decide,
@@ -29,12 +28,13 @@ import {
   needsCurrent,
   outcomeOf,
   rememberedOf,
-} from "../../replica/decide.ts";
-import { compareVersions, isLive, isOf, isPrepared } from "../../store/entry.ts";
+} from "../../replica/write-rules.ts";
+import type { Now } from "../../state-machine.ts";
+import { compareVersions, isLive, isPrepared, isWrittenBy } from "../../store/entry.ts";
 import { type Probed, probeBeforeDelete } from "../delete-probe.ts";
 import type { QuorumWrite, Recheck } from "../quorum-write.ts";
 import { REASONS } from "../write-result.ts";
-import { judgeEarlierAttempts, leftNewerBehind } from "./earlier-attempts.ts";
+import { judgeEarlierAttempts, leftNewerBehind } from "./retry-deduplication.ts";
 
 /** A delete's decision when it found no value but another replica may hold one. */
 const TOMBSTONE = Object.freeze({
@@ -134,7 +134,7 @@ export class NoPaxosWrite {
       this.#write.fail("ERR_NO_QUORUM", REASONS.noMajority, now);
     } else if (result.entry !== undefined && isPrepared(result.entry) && contested !== undefined) {
       contested();
-    } else if (result.entry !== undefined && isOf(result.entry, this.#request)) {
+    } else if (result.entry !== undefined && isWrittenBy(result.entry, this.#request)) {
       this.#haveReadOwn(result.entry, now);
     } else if (this.#askedRingId !== this.#context.view.ring?.id) {
       // Another attempt may have run meanwhile. It fenced this one only on the previous ring's replicas.

@@ -1,0 +1,89 @@
+// Fixed-window counters for the rate limiters. A window starts with its first call and ends when its entry
+// expires.
+
+import type { Cache } from "../../index.ts";
+import { nameOf } from "./long-key-hashing.ts";
+import { boundedTtl } from "./ttl.ts";
+
+export interface Window {
+  readonly count: number;
+  /** Unix time in milliseconds at which the rate limit window ends; 0 if it never ends. */
+  readonly endsAt: number;
+}
+
+/** An application's key generator may return a number, such as a user id. */
+type Key = string | number;
+
+/** Counters for keys of any length. A `windowMs` of 0 means that the window never ends. */
+export class Counters {
+  readonly #cache: Cache;
+
+  constructor(cache: Cache) {
+    this.#cache = cache;
+  }
+
+  /** Increments the counter, and starts a new window if none is active. */
+  async add(key: Key, { by, windowMs }: { readonly by: number; readonly windowMs: number }): Promise<Window> {
+    const name = this.#nameOf(key);
+    // The two requests are pipelined. The read may run before the increment and so see no current window.
+    const [count, entry] = await Promise.all([
+      this.#cache.increment(name, by, { ttl: ttlOf(windowMs) }),
+      this.#cache.getEntry<number>(name),
+    ]);
+    const isNew = entry === undefined || (entry.expiresAt ?? Number.POSITIVE_INFINITY) <= Date.now();
+    return { count, endsAt: isNew ? newEnd(windowMs) : (entry.expiresAt ?? 0) };
+  }
+
+  /** Starts a new window with this count. */
+  async set(
+    key: Key,
+    { count, windowMs }: { readonly count: number; readonly windowMs: number },
+  ): Promise<Window> {
+    await this.#cache.set(this.#nameOf(key), count, { ttl: ttlOf(windowMs) });
+    return { count, endsAt: newEnd(windowMs) };
+  }
+
+  /** Returns the current window, `undefined` for none. Bypasses the near cache: other processes count too. */
+  async read(key: Key): Promise<Window | undefined> {
+    const entry = await this.#cache.getEntry<number>(this.#nameOf(key), { near: false });
+    return entry === undefined ? undefined : { count: entry.value, endsAt: entry.expiresAt ?? 0 };
+  }
+
+  /** Decrements the counter by one. Does nothing if no window is active or the count is 0. */
+  async refund(key: Key, windowMs: number): Promise<Window | undefined> {
+    const window = await this.read(key);
+    if (window === undefined || window.count <= 0) return window;
+    const name = this.#nameOf(key);
+    const options = { ttl: ttlOf(windowMs) };
+    const count = await this.#cache.increment(name, -1, options);
+    // Undo the decrement: since the read, the window has ended or another refund brought the count to 0.
+    if (count < 0) await this.#cache.increment(name, 1, options);
+    return { ...window, count: Math.max(0, count) };
+  }
+
+  /** Makes the current window end `windowMs` from now. */
+  async extend(key: Key, windowMs: number): Promise<void> {
+    await this.#cache.touch(this.#nameOf(key), ttlOf(windowMs));
+  }
+
+  delete(key: Key): Promise<boolean> {
+    return this.#cache.delete(this.#nameOf(key));
+  }
+
+  #nameOf(key: Key): string {
+    return nameOf(this.#cache, String(key));
+  }
+}
+
+/** Returns the milliseconds left in a window. */
+export function msLeft({ endsAt }: Window): number {
+  return Math.max(0, endsAt - Date.now());
+}
+
+function ttlOf(windowMs: number): number {
+  return windowMs > 0 ? boundedTtl(windowMs) : Number.POSITIVE_INFINITY;
+}
+
+function newEnd(windowMs: number): number {
+  return windowMs > 0 ? Date.now() + ttlOf(windowMs) : 0;
+}

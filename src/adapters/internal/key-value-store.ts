@@ -1,0 +1,152 @@
+// Wraps a cache with the semantics that key-value libraries expect: any string is a key, and a ttl that has
+// already passed deletes the entry. An entry whose key had to be hashed stores its key beside its
+// value, so that listing returns the key that the library wrote.
+
+import type { Cache, Ttl } from "../../index.ts";
+import { headOf, isHashed, nameOf } from "./long-key-hashing.ts";
+import { boundedTtl } from "./ttl.ts";
+
+/** Page size for reading or deleting listed keys, which bounds the values held in memory. */
+const PAGE_KEYS_MAX = 100;
+
+export interface StoreEntry {
+  readonly key: string;
+  readonly value: unknown;
+  /** Defaults to the cache's own ttl. */
+  readonly ttl?: Ttl | undefined;
+}
+
+/** The stored value of a hashed key. The original key is JSON-encoded to preserve unpaired surrogates. */
+type KeyedValue = readonly [keyJson: string, value: unknown];
+
+/** The cache operations that adapters need, for keys of any length. Cache errors pass through unchanged. */
+export class LibraryStore {
+  readonly #cache: Cache;
+
+  constructor(cache: Cache) {
+    this.#cache = cache;
+  }
+
+  async get<T>(key: string): Promise<T | undefined> {
+    const name = this.#nameOf(key);
+    return valueIn<T>(name, await this.#cache.get(name));
+  }
+
+  async getMany<T>(keys: readonly string[]): Promise<(T | undefined)[]> {
+    const names = keys.map((key) => this.#nameOf(key));
+    const stored = await this.#cache.getMany(names);
+    return names.map((name, index) => valueIn<T>(name, stored[index]));
+  }
+
+  async take<T>(key: string): Promise<T | undefined> {
+    const name = this.#nameOf(key);
+    return valueIn<T>(name, await this.#cache.take(name));
+  }
+
+  has(key: string): Promise<boolean> {
+    return this.#cache.has(this.#nameOf(key));
+  }
+
+  async set(entry: StoreEntry): Promise<void> {
+    const { key, value, ttl } = this.#storedForm(entry);
+    if (hasPassed(ttl)) await this.#cache.delete(key);
+    else await this.#cache.set(key, value, { ttl });
+  }
+
+  /** If a key occurs twice, its last entry wins. */
+  async setMany(entries: readonly StoreEntry[]): Promise<void> {
+    const last = [...new Map(entries.map((entry) => [entry.key, entry])).values()];
+    const passed = last.filter(({ ttl }) => hasPassed(ttl)).map(({ key }) => key);
+    const live = last.filter(({ ttl }) => !hasPassed(ttl));
+    await this.#cache.setMany(live.map((entry) => this.#storedForm(entry)));
+    if (passed.length > 0) await this.deleteMany(passed);
+  }
+
+  touch(key: string, ttl: Ttl): Promise<boolean> {
+    if (hasPassed(ttl)) return this.delete(key);
+    return this.#cache.touch(this.#nameOf(key), typeof ttl === "number" ? boundedTtl(ttl) : ttl);
+  }
+
+  delete(key: string): Promise<boolean> {
+    return this.#cache.delete(this.#nameOf(key));
+  }
+
+  /** Returns how many of the keys existed. */
+  deleteMany(keys: readonly string[]): Promise<number> {
+    return this.#cache.deleteMany(keys.map((key) => this.#nameOf(key)));
+  }
+
+  /** Deletes the keys that begin with `prefix`. A prefix of over 128 code points needs a key scan. */
+  async clear(prefix = ""): Promise<void> {
+    if (prefix === "") return this.#cache.clear();
+    if (headOf(prefix) === prefix) return this.#cache.view(prefix).clear();
+    for await (const names of this.#pages(prefix)) await this.deleteMany(await this.#keysOf(names, prefix));
+  }
+
+  /** Returns the keys that begin with `prefix`, in no order. Reads only the entries with hashed names. */
+  async keys(prefix = ""): Promise<string[]> {
+    const keys: string[] = [];
+    for await (const names of this.#pages(prefix)) keys.push(...(await this.#keysOf(names, prefix)));
+    return keys;
+  }
+
+  /** Yields the entries whose keys begin with `prefix`, in no order. */
+  async *entries<T>(prefix = ""): AsyncGenerator<[key: string, value: T], void> {
+    for await (const names of this.#pages(prefix)) {
+      yield* (await this.#read<T>(names)).filter(([key]) => key.startsWith(prefix));
+    }
+  }
+
+  /** Yields pages of the cluster keys that match `prefix`. For a long prefix, some may not match in full. */
+  async *#pages(prefix: string): AsyncGenerator<readonly string[], void> {
+    let names: string[] = [];
+    for await (const name of this.#cache.keys({ prefix: headOf(prefix) })) {
+      if (names.push(name) < PAGE_KEYS_MAX) continue;
+      yield names;
+      names = [];
+    }
+    if (names.length > 0) yield names;
+  }
+
+  async #keysOf(names: readonly string[], prefix: string): Promise<string[]> {
+    const hashed = await this.#read(names.filter(isHashed));
+    const keys = [...names.filter((name) => !isHashed(name)), ...hashed.map(([key]) => key)];
+    return keys.filter((key) => key.startsWith(prefix));
+  }
+
+  /** Reads the original key and the value for each cluster key. Skips entries that no longer exist. */
+  async #read<T>(names: readonly string[]): Promise<[key: string, value: T][]> {
+    const stored = await this.#cache.getMany(names);
+    return names.flatMap((name, index): [string, T][] => {
+      const value = stored[index];
+      if (!isHashed(name)) return value === undefined ? [] : [[name, value as T]];
+      return isKeyedValue(value) ? [[JSON.parse(value[0]) as string, value[1] as T]] : [];
+    });
+  }
+
+  #storedForm({ key, value, ttl }: StoreEntry): StoreEntry {
+    const name = this.#nameOf(key);
+    return {
+      key: name,
+      value: isHashed(name) ? ([JSON.stringify(key), value] satisfies KeyedValue) : value,
+      ttl: typeof ttl === "number" ? boundedTtl(ttl) : ttl,
+    };
+  }
+
+  #nameOf(key: string): string {
+    return nameOf(this.#cache, key);
+  }
+}
+
+function hasPassed(ttl: Ttl | undefined): boolean {
+  return typeof ttl === "number" && ttl <= 0;
+}
+
+function valueIn<T>(name: string, stored: unknown): T | undefined {
+  if (!isHashed(name)) return stored as T | undefined;
+  return isKeyedValue(stored) ? (stored[1] as T) : undefined;
+}
+
+function isKeyedValue(stored: unknown): stored is KeyedValue {
+  return Array.isArray(stored) && stored.length === 2 && typeof stored[0] === "string";
+}

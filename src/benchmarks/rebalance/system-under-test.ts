@@ -1,0 +1,51 @@
+// The system under test in the rebalance benchmark: a cluster whose nodes can be added and removed, and a
+// client for it. Implemented for Ringhold and for Redis Cluster.
+
+import type { LoadTarget } from "../traffic/load-generator.ts";
+
+export interface SubjectOptions {
+  readonly nodes: number;
+  readonly keys: number;
+  readonly valueBytes: number;
+  /** Replication factor: `--replicas` for Ringhold; for Redis Cluster, the replicas per master plus one. */
+  readonly copies: number;
+  readonly callTimeoutMs: number;
+}
+
+/** The steps of a scenario. `kill` sends a node SIGKILL and waits until its data is re-replicated. */
+export const STEPS = ["add", "remove", "kill"] as const;
+export type Step = (typeof STEPS)[number];
+
+/** The data moved by one step (adding, removing or killing a node), and how long the move took. */
+export interface Moved {
+  /** The node that was added or removed. */
+  readonly node: string;
+  /** Time before keys start to move: until a new process answers or a dead node's eviction begins; else 0. */
+  readonly startMs: number;
+  /** Time from the start of the move until every key is on all its new replicas. */
+  readonly moveMs: number;
+  /** Key copies that nodes received, including repeats, and the bytes of their keys and values. */
+  readonly keysMoved: number;
+  readonly bytesMoved: number;
+  /** Key copies that must move according to the rings before and after, and the theoretical minimum. */
+  readonly keysPlanned: number;
+  readonly keysIdeal: number;
+}
+
+/** A cluster under test. */
+export interface Subject {
+  readonly name: string;
+  /** Versions and relevant settings, for the report. */
+  readonly description: string;
+  /** The replication factor. */
+  readonly copies: number;
+  readonly target: LoadTarget;
+  /** Whether this system supports the step. Redis Cluster without replicas does not support `kill`. */
+  can(step: Step): boolean;
+  /** Adds, removes or kills a node, and resolves when rebalancing has finished. */
+  take(step: Step): Promise<Moved>;
+  /** Waits, with a time limit, until nodes have dropped the keys that the last step moved away. */
+  untilMovedKeysDropped(): Promise<void>;
+  /** Stops the client and all servers. Idempotent. */
+  stop(): Promise<void>;
+}

@@ -1,0 +1,35 @@
+// Helpers for commands that contact a cluster: the connection flags, `--read` and `--write`.
+
+import type { Command } from "commander";
+import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../../core/messages/values.ts";
+import { namedCommand } from "../command-from-usage.ts";
+import { type ConnectionOptions, withConnectionOptions } from "../connection.ts";
+import { option } from "../options.ts";
+
+/** Builds a command that has the connection flags, such as `--server` and `--timeout`. */
+export function clientCommand(nameAndArguments: string, description: string): Command {
+  return withConnectionOptions(namedCommand(nameAndArguments, description));
+}
+
+export function withWriteMode(command: Command): Command {
+  return command.addOption(option("--write <mode>", "write consistency level", { choices: WRITE_MODES }));
+}
+
+export function withReadMode(command: Command): Command {
+  return command.addOption(option("--read <mode>", "read consistency level", { choices: READ_MODES }));
+}
+
+export interface WriteOptions extends ConnectionOptions {
+  readonly write?: WriteMode;
+}
+
+export interface ReadOptions extends ConnectionOptions {
+  readonly read?: ReadMode;
+}
+
+/** Drops the `undefined` properties: the public API's option types expect absent properties instead. */
+export function withoutUndefined<T extends object>(options: T): { [K in keyof T]: Exclude<T[K], undefined> } {
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as {
+    [K in keyof T]: Exclude<T[K], undefined>;
+  };
+}

@@ -1,0 +1,134 @@
+// The JSON Lines format of exports and imports, one entry per line:
+//
+//   {"key":"user:1","value":{"name":"Ada"},"expiresAt":"2027-01-01T00:00:00.000Z","tags":["users"]}
+//
+// JSON cannot represent every cached value. Bytes are written as base64 in `bytes` instead of `value`. Values
+// that would not survive a JSON round trip (a Map, a Date, an integer beyond 2^53) go into `packed`, which
+// only Ringhold reads.
+//
+// `packed` has two formats. Format 1 is V8's serialization, which every release reads. It drops the
+// properties of errors, so a value that it would change is written in the cache's own msgpack encoding, and
+// its line says `"packedFormat":2`.
+
+import { isDeepStrictEqual } from "node:util";
+import { deserialize, serialize } from "node:v8";
+import { decodeValue, encodeValue } from "../../client/values/value-codec.ts";
+import { VALUE_FORMAT } from "../../core/messages/values.ts";
+import { escapeControls } from "../output/escape-controls.ts";
+import { parseJson } from "../parse-value.ts";
+import { type ExpiryOptions, expiryOf, isLifetimeField, shown } from "./entry-expiry.ts";
+
+/** Size limit for a value as JSON or V8 serialization. Larger values use msgpack, to fit the line limit. */
+const READABLE_MAX = 32 * 1024 * 1024;
+const CONTENT_NAMES = ["value", "bytes", "packed"] as const;
+/** Fields that are imported without a warning. `found` and `version` come from `ringhold get --json`. */
+const KNOWN_NAMES: ReadonlySet<string> = new Set([
+  ...CONTENT_NAMES,
+  ...["key", "packedFormat", "tags", "pinned", "found", "version"],
+]);
+
+/** A cache entry as read from, or written to, one line of an export file. */
+export interface LineEntry {
+  readonly key: string;
+  readonly value: unknown;
+  /** Unix time in milliseconds; `undefined` if the entry never expires. */
+  readonly expiresAt?: number | undefined;
+  readonly tags?: readonly string[] | undefined;
+  readonly pinned?: boolean | undefined;
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** Formats the entry as one line of JSON, escaping every character that could be read as a line break. */
+export function lineOf({ key, value, expiresAt, tags, pinned }: LineEntry): string {
+  const until = expiresAt === undefined ? undefined : new Date(expiresAt).toISOString();
+  return escapeControls(JSON.stringify({ key, ...contentOf(value), expiresAt: until, tags, pinned }));
+}
+
+function contentOf(value: unknown): object {
+  if (value instanceof Uint8Array) return { bytes: base64Of(value) };
+  if (isPlain(value)) return { value };
+  const own = encodedOf(value);
+  const packed = serialize(value);
+  const isFaithful =
+    packed.length <= READABLE_MAX && Buffer.compare(encodedOf(deserialize(packed)), own) === 0;
+  return isFaithful ? { packed: base64Of(packed) } : { packed: base64Of(own), packedFormat: 2 };
+}
+
+function isPlain(value: unknown): boolean {
+  try {
+    const json = JSON.stringify(value);
+    return json.length <= READABLE_MAX && isDeepStrictEqual(parseJson(json), value);
+  } catch {
+    // The value has no JSON form, such as `undefined` or a bigint.
+    return false;
+  }
+}
+
+/** Encodes the value as the client does, prefixed with one byte that identifies the value format. */
+function encodedOf(value: unknown): Buffer {
+  const { format, bytes } = encodeValue(value, Number.POSITIVE_INFINITY);
+  return Buffer.concat([Uint8Array.of(format), bytes]);
+}
+
+function base64Of({ buffer, byteOffset, length }: Uint8Array): string {
+  return Buffer.from(buffer, byteOffset, length).toString("base64");
+}
+
+/** Parses one line of an import into an entry. @throws {Error} describing why the line is invalid */
+export function parseLine(line: string, options: ExpiryOptions = {}): LineEntry {
+  if (line.trimStart().startsWith("["))
+    throw new Error(
+      "the line is a JSON array, not an object: convert the file to one object per line with jq -c '.[]'",
+    );
+  const raw = parseJson(line, "the line");
+  if (typeof raw !== "object" || raw === null) throw new Error("the line is not a JSON object");
+  const fields = raw as Fields;
+  const { key } = fields;
+  const tags = fields.tags ?? undefined;
+  const pinned = fields.pinned ?? undefined;
+  if (typeof key !== "string" || key === "") throw new Error('"key" must be a non-empty string');
+  if (tags !== undefined && !(Array.isArray(tags) && tags.every((tag) => typeof tag === "string")))
+    throw new Error('"tags" must be an array of strings');
+  if (pinned !== undefined && typeof pinned !== "boolean")
+    throw new Error('"pinned" is neither true nor false');
+  const value = valueIn(fields);
+  const others = Object.entries(fields).filter(([name]) => !KNOWN_NAMES.has(name));
+  const lifetimes = others.filter(([name]) => isLifetimeField(name));
+  const expiresAt = expiryOf(lifetimes, options);
+  for (const [name] of others) if (!isLifetimeField(name)) options.onNote?.(`${shown(name)} is ignored`);
+  return { key, value, expiresAt, tags: tags as string[] | undefined, pinned };
+}
+
+function valueIn(fields: Fields): unknown {
+  const [name, second] = CONTENT_NAMES.filter((each) => each in fields);
+  if (name === undefined || second !== undefined)
+    throw new Error('the line must have exactly one of "value", "bytes" and "packed"');
+  const content = fields[name];
+  if (name === "value") return content;
+  if (typeof content !== "string" || !isBase64(content)) throw new Error(`"${name}" is not valid base64`);
+  const bytes = Buffer.from(content, "base64");
+  return name === "bytes" ? new Uint8Array(bytes) : unpack(bytes, fields.packedFormat ?? 1);
+}
+
+/** Validates base64 or base64url, with optional padding. `Buffer.from` would silently skip invalid input. */
+function isBase64(text: string): boolean {
+  const padding = text.endsWith("==") ? 2 : Number(text.endsWith("="));
+  const digits = text.slice(0, text.length - padding);
+  return !/[^\w+/-]/.test(digits) && digits.length % 4 !== 1;
+}
+
+function unpack(bytes: Buffer, packedFormat: unknown): unknown {
+  if (packedFormat !== 1 && packedFormat !== 2)
+    throw new Error(
+      `"packedFormat" ${shown(packedFormat)} is unknown: import it with the release that wrote it`,
+    );
+  try {
+    if (packedFormat === 1) return deserialize(bytes);
+    const format = Object.values(VALUE_FORMAT).find((each) => each === bytes[0]);
+    if (format === undefined) throw new RangeError(`Unknown value format ${bytes[0]}`);
+    return decodeValue(format, bytes.subarray(1));
+  } catch (cause) {
+    throw new Error('"packed" is damaged', { cause });
+  }
+}

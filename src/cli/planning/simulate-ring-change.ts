@@ -1,0 +1,108 @@
+// Turns node statuses and a hypothetical ring change into a plan. Used by `ringhold ring --simulate` and by
+// `--dry-run` of `ringhold cluster add`, `ringhold cluster remove` and `ringhold member set`.
+
+import type { MemberId } from "../../base/ids.ts";
+import { isInRing } from "../../core/messages/members.ts";
+import type { CopyPace } from "../../core/repair/slot-copy-job.ts";
+import type { RingMember } from "../../core/ring/ring.ts";
+import type { MemberStatus } from "../../core/status.ts";
+import { UsageError } from "../errors.ts";
+import type { ClusterView } from "../output/cluster-view.ts";
+import type { ChangePlan, MemberLoad } from "./ring-plan.ts";
+
+export const SIMULATED_NODES_MAX = 256;
+
+/** The change to simulate: adding nodes, removing one, or changing a node's weight or zone. */
+export type SimulatedChange =
+  | { readonly verb: "add"; readonly count: number; readonly names?: readonly string[] }
+  | { readonly verb: "remove"; readonly name: string }
+  | {
+      readonly verb: "set";
+      readonly name: string;
+      /** `undefined` leaves a property unchanged. */
+      readonly zone: string | undefined;
+      readonly weight: number | undefined;
+    };
+
+/** Parses `add 2` or `remove node-3`. @throws {UsageError} for any other text */
+export function parseSimulated(words: readonly string[]): SimulatedChange {
+  const [verb, what, ...more] = words.join(" ").trim().split(/\s+/);
+  if (verb === "remove" && what !== undefined && more.length === 0) return { verb, name: what };
+  const count = Number(what ?? "1");
+  if (verb === "add" && more.length === 0 && Number.isInteger(count) && count >= 1) {
+    if (count <= SIMULATED_NODES_MAX) return { verb, count };
+  }
+  throw new UsageError(
+    `--simulate must be \`add COUNT\` (1 to ${SIMULATED_NODES_MAX}) or \`remove NAME\`, received ${words.join(" ")}`,
+  );
+}
+
+/** Returns the members that are in the ring, according to the queried node. */
+export function ringMembersOf(view: ClusterView): readonly MemberStatus[] {
+  return view.asked.members.filter(({ ringState }) => isInRing(ringState));
+}
+
+/**
+ * Computes how much data a ring change would move. New nodes have weight 1 and no zone.
+ *
+ * @throws {UsageError} if the named node is not in the ring, or the change would remove the only node
+ */
+export async function simulate(view: ClusterView, change: SimulatedChange): Promise<ChangePlan> {
+  const members = ringMembersOf(view);
+  if (members.length === 0)
+    throw new UsageError(`${view.asked.id} is not in a ring yet: ask again in a moment`);
+  if (change.verb !== "add") checkPresence(members, change.name);
+  if (change.verb === "remove" && members.length === 1)
+    throw new UsageError(`${change.name} is the only node in the ring: no other node could take its slots`);
+  const [{ planChange }, { noCopies }, { loadHashes }] = await Promise.all([
+    import("./ring-plan.ts"),
+    import("../../core/repair/slot-copy-job.ts"),
+    import("../../io/hashes.ts"),
+  ]);
+  return planChange(
+    {
+      members: members.map(({ id, weight, zone }) => ({ id, weight, zone })),
+      replicas: view.asked.replicas,
+      add: membersToAdd(view, change),
+      remove: change.verb === "add" ? [] : [change.name as MemberId],
+      loads: loadsOf(view, noCopies().largest),
+    },
+    await loadHashes(),
+  );
+}
+
+function checkPresence(members: readonly MemberStatus[], name: string): void {
+  if (members.some(({ id }) => id === name)) return;
+  const names = members.map(({ id }) => id).join(", ");
+  throw new UsageError(`${name} is not in the ring: its members are ${names}`);
+}
+
+/** Returns the members to add: new nodes, or the changed node with its new weight and zone. */
+function membersToAdd(view: ClusterView, change: SimulatedChange): readonly RingMember[] {
+  if (change.verb === "remove") return [];
+  if (change.verb === "add") return newNames(view, change).map((id) => ({ id, weight: 1, zone: "" }));
+  return ringMembersOf(view)
+    .filter(({ id }) => id === change.name)
+    .map(({ id, weight, zone }) => ({ id, weight: change.weight ?? weight, zone: change.zone ?? zone }));
+}
+
+/** Returns the given names, or else the next names that a local cluster would use: `node-4`, `node-5`, ... */
+function newNames(
+  view: ClusterView,
+  { count, names }: Extract<SimulatedChange, { verb: "add" }>,
+): MemberId[] {
+  if (names !== undefined) return names.map((name) => name as MemberId);
+  const taken = new Set<string>(view.asked.members.map(({ id }) => id));
+  const numbers = [...taken].map((id) => Number(/-(\d+)$/.exec(id)?.[1] ?? 0));
+  const first = 1 + Math.max(0, ...numbers.filter(Number.isSafeInteger));
+  return Array.from({ length: count }, (_, index) => `node-${first + index}` as MemberId);
+}
+
+/** Returns each node's stored data and transfer rate. Older nodes report no rate, and get `unknown`. */
+function loadsOf(view: ClusterView, unknown: CopyPace): Map<MemberId, MemberLoad> {
+  const loads = new Map<MemberId, MemberLoad>();
+  for (const { id, store, copied } of view.answers.values()) {
+    loads.set(id, { entries: store.entries, bytes: store.bytes, pace: copied?.largest ?? unknown });
+  }
+  return loads;
+}

@@ -1,0 +1,41 @@
+// Writes secret and users files, which only their owner may read. A file is replaced atomically, so a node
+// that reads it sees either the old or the new contents.
+
+import { randomBytes } from "node:crypto";
+import { chmodSync, chownSync, existsSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { UsageError } from "./errors.ts";
+
+/** Generates a secret: 256 random bits in hexadecimal. */
+export function newSecret(): string {
+  return randomBytes(32).toString("hex");
+}
+
+/**
+ * Replaces the file atomically, keeping its mode and owner. A new file is readable by its owner only.
+ * @throws {UsageError}
+ */
+export function replaceFile(file: string, text: string): void {
+  const temporary = join(dirname(file), `.ringhold-${randomBytes(6).toString("hex")}`);
+  try {
+    writeFileSync(temporary, text, { mode: 0o600, flag: "wx" });
+    if (existsSync(file)) copyPermissions(file, temporary);
+    renameSync(temporary, file);
+  } catch (error) {
+    rmSync(temporary, { force: true });
+    throw new UsageError(
+      `${file} cannot be written (${(error as NodeJS.ErrnoException).code ?? "unknown reason"})`,
+    );
+  }
+}
+
+/**
+ * Copies owner and mode, so that a node that runs as another user can still read the file. `chmod` is needed
+ * because the umask restricts the mode at creation.
+ */
+function copyPermissions(file: string, other: string): void {
+  const { mode, uid, gid } = statSync(file);
+  const own = statSync(other);
+  if (own.uid !== uid || own.gid !== gid) chownSync(other, uid, gid);
+  chmodSync(other, mode & 0o777);
+}

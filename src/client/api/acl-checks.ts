@@ -1,0 +1,42 @@
+// Client-side ACL checks: reject a bulk call before any part is sent, and list keys only under granted
+// prefixes. The nodes enforce access; these checks only avoid partly applied calls.
+
+import {
+  type CommandClass,
+  type Grants,
+  hasGrantedPrefix,
+  mayUse,
+  mayUseKey,
+} from "../../base/acl-grants.ts";
+import { CacheError } from "../../base/errors.ts";
+
+export interface Caller {
+  readonly user: string;
+  /** `undefined` for unrestricted access. */
+  readonly grants: Grants | undefined;
+}
+
+/** @throws {CacheError} ERR_FORBIDDEN naming the first key that the user has no grant for */
+export function checkMany(
+  { user, grants }: Caller,
+  commandClass: CommandClass,
+  keys: readonly string[],
+): void {
+  if (grants === undefined) return;
+  const denied = keys.find((key) => !mayUseKey(grants, commandClass, key));
+  if (denied === undefined) return;
+  const message = `User ${user} may not ${commandClass} ${JSON.stringify(denied)}: nothing was done`;
+  throw new CacheError("ERR_FORBIDDEN", message, { details: { key: denied }, applied: "no" });
+}
+
+/**
+ * Returns the prefixes to scan so that each readable key under `prefix` is listed once: `prefix` itself if it
+ * is fully granted, otherwise the granted prefixes within it.
+ *
+ * @throws {CacheError} ERR_FORBIDDEN when no key may be listed at all
+ */
+export function listablePrefixes({ user, grants }: Caller, prefix: string): readonly string[] {
+  if (!mayUse(grants, "read")) throw new CacheError("ERR_FORBIDDEN", `User ${user} may not list keys`);
+  if (hasGrantedPrefix(grants, prefix)) return [prefix];
+  return grants?.prefixes.filter((granted) => granted.startsWith(prefix)) ?? [];
+}

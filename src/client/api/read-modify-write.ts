@@ -1,0 +1,81 @@
+// Read-modify-write operations built on compare-and-set: `set` with `keepTtl`, and `take`. Nodes have no such
+// writes, so the client reads the entry, replaces exactly that version, and retries on a conflict. This works
+// with nodes of every release and costs an extra read.
+
+import { CacheError } from "../../base/errors.ts";
+import { freshUntil, hasMetadata, staleMsOf } from "../../core/entry-metadata.ts";
+import type { GetReply } from "../../core/messages/replies.ts";
+import type { Change, ReadMode } from "../../core/messages/values.ts";
+import { sleep } from "../../io/timers.ts";
+import { amended } from "../driver/call-errors.ts";
+
+/** Compare-and-set attempts made without backoff. More conflicts than this mean a contended key. */
+const ROUNDS_WITHOUT_BACKOFF = 3;
+const PAUSE_MS_MAX = 50;
+
+type Put = Extract<Change, { type: "put" }>;
+type Set = Extract<Change, { type: "set" }>;
+
+const DELETE_IF_ABSENT: Put = Object.freeze({ ...deleteOf(0), condition: "absent" });
+
+/** The read and the conditional write of one key. The call's deadline ends the retry loop. */
+export interface ReadThenWritePorts {
+  read(mode: ReadMode | undefined): Promise<GetReply>;
+  /** Sends a conditional write, and returns whether its condition held. */
+  write(change: Set | Put): Promise<boolean>;
+}
+
+/**
+ * Stores a value but keeps the existing entry's expiry; `change.ttlMs` applies only if the key is absent.
+ * Returns `false` when the condition of `change` did not hold.
+ */
+export async function setKeepingTtl(change: Set, { read, write }: ReadThenWritePorts): Promise<boolean> {
+  const { condition, ifVersion } = change;
+  for (let round = 0; ; round++) {
+    // The first replica is fast but may lag, so only a quorum read may conclude that the condition fails.
+    const isQuorumRead = round > 0;
+    const held = await read(isQuorumRead ? "quorum" : undefined).catch(nothingWritten);
+    const isMet = condition === "version" ? held.found && held.version === ifVersion : held.found;
+    if (isMet) {
+      if (await write(over(held, change))) return true;
+    } else if (condition === "none") {
+      if (await write({ ...change, condition: "absent" })) return true;
+    } else if (isQuorumRead) {
+      return false;
+    }
+    await pauseAfter(round);
+  }
+}
+
+/** Deletes the entry and returns it; no other caller gets the same one. `undefined` on a miss. */
+export async function take({ read, write }: ReadThenWritePorts): Promise<GetReply | undefined> {
+  for (let round = 0; ; round++) {
+    const held = await read(round === 0 ? undefined : "quorum").catch(nothingWritten);
+    // On a miss, still send a delete: it cancels a running load of the key and removes a stale value.
+    if (await write(held.found ? deleteOf(held.version) : DELETE_IF_ABSENT))
+      return held.found ? held : undefined;
+    await pauseAfter(round);
+  }
+}
+
+/** Builds a write that deletes the entry only if it still has this version. */
+export function deleteOf(ifVersion: number): Put {
+  return { type: "put", value: undefined, format: 0, expiresAt: 0, condition: "version", ifVersion };
+}
+
+async function pauseAfter(round: number): Promise<void> {
+  if (round >= ROUNDS_WITHOUT_BACKOFF) await sleep(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** round));
+}
+
+/** Builds a compare-and-set that replaces the entry that was read, and keeps its expiry. */
+function over(held: GetReply, { value, format }: Set): Put {
+  const freshMs = freshUntil(held);
+  const staleMs = hasMetadata(format, value) ? staleMsOf(value) : 0;
+  const expiresAt = freshMs === 0 ? 0 : freshMs + staleMs;
+  return { type: "put", value, format, expiresAt, condition: "version", ifVersion: held.version };
+}
+
+/** Rethrows the error of the preliminary read with `applied: "no"`. */
+function nothingWritten(error: unknown): never {
+  throw error instanceof CacheError ? amended(error, { applied: "no" }) : error;
+}

@@ -1,0 +1,74 @@
+// The bulk operations of the cache, and the errors that summarise their partial failures.
+
+import { CacheError } from "../../base/errors.ts";
+import type { GetReply } from "../../core/messages/replies.ts";
+import type { CallReply, CallRequest, GetOptions } from "../client-machine.ts";
+import { amended } from "../driver/call-errors.ts";
+import type { ClientDriver } from "../driver.ts";
+import { type BulkLimits, callMany, getMany } from "./bulk-concurrency.ts";
+import { allSlots } from "./scan-cursor.ts";
+
+/**
+ * Slots per clear request, and such requests in flight. Each costs as much as hundreds of writes; with more
+ * at once, all would be slow and get retried.
+ */
+const CLEARED_TOGETHER = 256;
+const CLEARS = 8;
+
+/** Returns the replies in key order. Throws the first error without waiting for the other reads. */
+export async function readMany(
+  driver: ClientDriver,
+  keys: readonly string[],
+  get: GetOptions,
+  limits: BulkLimits,
+): Promise<readonly GetReply[]> {
+  try {
+    return (await getMany(driver, keys, get, limits)) as readonly GetReply[];
+  } catch (error) {
+    if (!isOutOfTime(error) || keys.length === 1) throw error;
+    const text = `Not all of ${keys.length} keys were read ${timeOf(limits)}; the first failure: ${error.message}`;
+    throw amended(error, { message: text });
+  }
+}
+
+/** Returns the replies in order. After all writes end, throws the first error with the failure count. */
+export async function writeMany(
+  driver: ClientDriver,
+  requests: readonly CallRequest[],
+  limits: BulkLimits,
+): Promise<readonly CallReply[]> {
+  const results = await callMany(driver, requests, limits);
+  const errors = results.filter((result) => result instanceof CacheError);
+  const [first] = errors;
+  if (first === undefined) return results as readonly CallReply[];
+  const isCertain = errors.length === results.length && errors.every(({ applied }) => applied === "no");
+  const [failed, total] = [errors.length, results.length];
+  const problem = isOutOfTime(first) ? `were not acknowledged ${timeOf(limits)}` : "failed";
+  const message =
+    total === 1 ? first.message : `${failed} of ${total} writes ${problem}; the first: ${first.message}`;
+  throw amended(first, { message, applied: isCertain ? "no" : "maybe", details: { failed, total } });
+}
+
+/** Clears all slots. After all requests end, throws the first error with the count of cleared slots. */
+export async function clearAll(driver: ClientDriver, limits: BulkLimits): Promise<void> {
+  const slots = allSlots();
+  const requests: CallRequest[] = [];
+  for (let from = 0; from < slots.length; from += CLEARED_TOGETHER)
+    requests.push({ kind: "clear", slots: slots.slice(from, from + CLEARED_TOGETHER) });
+  const results = await callMany(driver, requests, limits, CLEARS);
+  const errors = results.filter((result) => result instanceof CacheError);
+  const [first] = errors;
+  if (first === undefined) return;
+  const slotsCleared = (results.length - errors.length) * CLEARED_TOGETHER;
+  const isCertain = slotsCleared === 0 && errors.every(({ applied }) => applied === "no");
+  throw amended(first, { applied: isCertain ? "no" : "maybe", details: { slotsCleared } });
+}
+
+/** Describes the timeout of the whole bulk call, because a late request's own timeout would confuse users. */
+function timeOf({ timeoutMs, isTotalTimeout }: BulkLimits): string {
+  return isTotalTimeout ? `within ${timeoutMs} ms` : `in time: no progress for ${timeoutMs} ms`;
+}
+
+function isOutOfTime(error: unknown): error is CacheError {
+  return error instanceof CacheError && (error.code === "ERR_TIMEOUT" || error.code === "ERR_UNREACHABLE");
+}

@@ -1,0 +1,157 @@
+// The cursor of a key scan over all slots: which node to ask next, and about which slots. Pure: the caller
+// sends the requests and keeps the time.
+//
+// One replica of three may briefly lack an acknowledged write. So a slot is scanned on its first replica,
+// which knows whether it may answer alone (as for reads of mode `one`, and in contact with all other
+// replicas). Otherwise the slot is scanned on N - W + 1 in-sync replicas, one of which has each acknowledged
+// write, and duplicate keys are dropped. Writes acknowledged during a partition that the first replica has
+// not yet noticed may be missed.
+
+import { batchesOf } from "../../base/batches.ts";
+import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import { sourcesNeeded } from "../../core/cluster/cluster-view.ts";
+import { SLOTS_MAX } from "../../wire/limits.ts";
+import type { ClientCore } from "../client-core.ts";
+
+/** The most keys remembered to drop duplicates between replicas. Beyond it, a scan may repeat a key. */
+const SEEN_MAX = 1_000_000;
+
+/** Slots to request from one node. */
+export interface SlotBatch {
+  readonly address: string;
+  /** In ascending order; at most 1,024 slots. */
+  readonly slots: readonly Slot[];
+}
+
+/** The next request of a scan: a batch whose first slot resumes after the key `after` ("" for its start). */
+export interface ScanRequest extends SlotBatch {
+  readonly after: string;
+  /** Whether this node is the only one asked about these slots. */
+  readonly isAlone: boolean;
+}
+
+export type SlotRouting = Pick<ClientCore, "view" | "isConnected" | "connected">;
+
+export function allSlots(): Slot[] {
+  return Array.from({ length: SLOT_COUNT }, (_, slot) => slot as Slot);
+}
+
+/** The state of one scan. It ends when no request is left, and is bounded by the replicas of all slots. */
+export class ScanCursor {
+  readonly #routing: SlotRouting;
+  readonly #avoided = new Set<string>();
+  #batches: (SlotBatch & { readonly isAlone: boolean })[];
+  /** For slots that are scanned on several replicas: the addresses chosen so far. */
+  readonly #chosen = new Map<Slot, Set<string>>();
+  /** The keys already returned from slots that another replica may be asked about. */
+  readonly #seen = new Set<string>();
+  #after = "";
+
+  constructor(routing: SlotRouting) {
+    this.#routing = routing;
+    const batches = planSlots(routing, allSlots(), this.#avoided);
+    this.#batches = batches.map((batch) => ({ ...batch, isAlone: true }));
+  }
+
+  /** The next scan request; `undefined` when the scan is complete. */
+  get question(): ScanRequest | undefined {
+    const batch = this.#batches[0];
+    return batch === undefined ? undefined : { ...batch, after: this.#after };
+  }
+
+  /**
+   * Returns the keys of a reply that were not returned before. Call it before {@link ScanCursor.answered}.
+   */
+  unseen({ keys, slotsDone }: { readonly keys: readonly string[]; readonly slotsDone: number }): string[] {
+    const unseen = keys.filter((key) => !this.#seen.has(key));
+    // The slots of earlier answers are done, and no other node is asked about them.
+    if (this.#batches[0]?.isAlone === true && slotsDone > 0) this.#seen.clear();
+    for (const key of unseen) if (this.#seen.size < SEEN_MAX) this.#seen.add(key);
+    return unseen;
+  }
+
+  /** Advances the cursor past `slotsDone` slots, and to the key `after` within the next slot. */
+  answered({ slotsDone, after }: { readonly slotsDone: number; readonly after: string }): void {
+    const batch = this.#batches.shift();
+    if (batch === undefined) return;
+    this.#after = after;
+    if (slotsDone < batch.slots.length)
+      this.#batches.unshift({ ...batch, slots: batch.slots.slice(slotsDone) });
+  }
+
+  /** Reassigns the current request's slots to enough other replicas. A partly scanned slot restarts. */
+  failed(): void {
+    const batch = this.#batches.shift();
+    if (batch === undefined) return;
+    this.#after = "";
+    this.#avoided.add(batch.address);
+    for (const slot of batch.slots) this.#chosen.get(slot)?.delete(batch.address);
+    const rounds = Math.max(1, ...batch.slots.map((slot) => this.#needed(slot)));
+    for (let round = 0; round < rounds; round++) {
+      const open = batch.slots.filter((slot) => (this.#chosen.get(slot)?.size ?? 0) < this.#needed(slot));
+      const batches = slotBatches(open, (slot) => this.#choose(slot));
+      this.#batches.unshift(...batches.map((each) => ({ ...each, isAlone: false })));
+    }
+  }
+
+  /** How many replicas to scan for the slot. At least 1, so that a slot without replicas yields an error. */
+  #needed(slot: Slot): number {
+    return Math.max(1, sourcesNeeded(this.#routing.view.preferenceList(slot).length));
+  }
+
+  /** Picks another replica. If none is usable, the request to the returned address reports the error. */
+  #choose(slot: Slot): string {
+    const chosen = this.#chosen.get(slot) ?? new Set();
+    this.#chosen.set(slot, chosen);
+    const replicas = this.#routing.view.preferenceList(slot);
+    const address = chooseAddress(this.#routing, replicas, this.#avoided, chosen);
+    chosen.add(address);
+    return address;
+  }
+}
+
+/**
+ * Assigns each slot to its first replica that is connected, not avoided and not warming, if there is one. The
+ * batches are ordered by their first slots.
+ */
+export function planSlots(
+  routing: SlotRouting,
+  slots: readonly Slot[],
+  avoided: ReadonlySet<string>,
+): readonly SlotBatch[] {
+  // Equal preference lists share one array, so the choice can be memoised by identity.
+  const chosen = new Map<readonly string[], string>();
+  return slotBatches(slots, (slot) => {
+    const list = routing.view.preferenceList(slot);
+    const address = chosen.get(list) ?? chooseAddress(routing, list, avoided, NO_ADDRESSES);
+    chosen.set(list, address);
+    return address;
+  });
+}
+
+const NO_ADDRESSES: ReadonlySet<string> = new Set();
+
+function slotBatches(slots: readonly Slot[], addressOf: (slot: Slot) => string): readonly SlotBatch[] {
+  return batchesOf(slots, addressOf, SLOTS_MAX).map(({ to, items }) => ({ address: to, slots: items }));
+}
+
+function chooseAddress(
+  routing: SlotRouting,
+  list: ReturnType<SlotRouting["view"]["preferenceList"]>,
+  avoided: ReadonlySet<string>,
+  except: ReadonlySet<string>,
+): string {
+  const members = list
+    .flatMap((id) => routing.view.member(id) ?? [])
+    .filter(({ address }) => !except.has(address));
+  const connected = members.filter(({ address }) => routing.isConnected(address));
+  const fresh = connected.filter(({ address }) => !avoided.has(address));
+  return (
+    fresh.find(({ ringState }) => ringState !== "warming")?.address ??
+    fresh[0]?.address ??
+    connected[0]?.address ??
+    members[0]?.address ??
+    routing.connected[0] ??
+    ""
+  );
+}

@@ -1,0 +1,175 @@
+// Scatter-gather over all slots, for `size` and `keys`: asks one replica per slot, batched by node. Slots
+// whose node fails are retried on their other replicas until the deadline.
+
+import { CacheError } from "../../base/errors.ts";
+import type { Slot } from "../../base/ids.ts";
+import { sleep } from "../../io/timers.ts";
+import { SCAN_KEYS_MAX } from "../../wire/limits.ts";
+import type { CallLimits, ClientDriver } from "../driver.ts";
+import { describeFailures } from "../requests/call.ts";
+import { allSlots, planSlots, ScanCursor, type ScanRequest, type SlotBatch } from "./scan-cursor.ts";
+
+/** The pause between retry rounds: long enough to notice a broken link or to reconnect. */
+const ROUND_PAUSE_MS = 20;
+/** How long to wait for the next link to open. Within a data centre each takes a few milliseconds. */
+const OPENING_MS_MAX = 500;
+const FIRST_SLOT = 0 as Slot;
+/** The polling interval while waiting for links or a ring. */
+const POLL_MS = 2;
+
+/**
+ * Calls `ask` for batches that cover all slots, in parallel per node, and retries failed batches on other
+ * replicas. `close` waits for the sweep, so `ask` must mark its call with `isSubCall`.
+ *
+ * @throws the last error at the deadline, or the first error that another replica would also return
+ */
+export async function sweepSlots(
+  driver: ClientDriver,
+  limits: CallLimits,
+  ask: (batch: SlotBatch) => Promise<void>,
+): Promise<void> {
+  const release = driver.hold();
+  try {
+    await sweepInRounds(driver, limits, ask);
+  } finally {
+    release();
+  }
+}
+
+async function sweepInRounds(...[driver, limits, ask]: Parameters<typeof sweepSlots>): Promise<void> {
+  await awaitRing(driver, limits);
+  const avoided = new Set<string>();
+  let left: readonly Slot[] = allSlots();
+  for (;;) {
+    await awaitAnyLink(driver, limits);
+    await awaitAllLinks(driver, limits);
+    const failed: Slot[] = [];
+    let problem: unknown;
+    const tries = planSlots(driver.core, left, avoided).map(async (batch) => {
+      try {
+        checkConnected(driver, batch);
+        await ask(batch);
+      } catch (error) {
+        if (!isRetryableElsewhere(error)) throw error;
+        problem = error;
+        avoided.add(batch.address);
+        failed.push(...batch.slots);
+      }
+    });
+    // Wait for all requests before throwing, so that none is left running.
+    for (const result of await Promise.allSettled(tries))
+      if (result.status === "rejected") throw result.reason;
+    if (failed.length === 0) return;
+    if (driver.nowMs() + ROUND_PAUSE_MS >= limits.deadlineMs) throw withAllAddresses(driver, problem);
+    await sleep(ROUND_PAUSE_MS);
+    limits.signal?.throwIfAborted();
+    left = failed.sort((a, b) => a - b);
+  }
+}
+
+/** Whether a request that failed with this error may succeed on another replica. */
+function isRetryableElsewhere(error: unknown): boolean {
+  if (!(error instanceof CacheError)) return false;
+  return error.code === "ERR_UNREACHABLE" || error.details.elsewhere === true;
+}
+
+/** If no node is reachable, replaces a single node's error with one that lists all addresses. */
+function withAllAddresses({ core }: ClientDriver, error: unknown): unknown {
+  const isUnreachable = error instanceof CacheError && error.code === "ERR_UNREACHABLE";
+  if (!isUnreachable || core.connected.length > 0) return error;
+  const { failures } = core;
+  const message = `No node could be reached (${describeFailures(failures)})`;
+  return new CacheError("ERR_UNREACHABLE", message, { details: { ...error.details, failures } });
+}
+
+export interface ScanOptions {
+  readonly prefix: string;
+  /** The timeout for each page of keys. */
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** Yields all keys a page at a time, unordered. A key that exists throughout the scan is yielded once. */
+export async function* scanKeys(driver: ClientDriver, options: ScanOptions): AsyncGenerator<string[]> {
+  const { timeoutMs, signal } = options;
+  const setupLimits = { deadlineMs: driver.nowMs() + timeoutMs, signal };
+  await awaitRing(driver, setupLimits);
+  await awaitAllLinks(driver, setupLimits);
+  let deadlineMs = driver.nowMs() + timeoutMs;
+  const walk = new ScanCursor(driver.core);
+  for (let question = walk.question; question !== undefined; question = walk.question) {
+    await awaitAnyLink(driver, { deadlineMs, signal });
+    try {
+      checkConnected(driver, question);
+      const page = await scanPage(driver, question, { deadlineMs, options });
+      const keys = walk.unseen(page);
+      walk.answered(page);
+      if (keys.length > 0) yield keys;
+      // Restart the timeout: the consumer may have been slow.
+      deadlineMs = driver.nowMs() + timeoutMs;
+    } catch (error) {
+      const isOutOfTime = driver.nowMs() + ROUND_PAUSE_MS >= deadlineMs;
+      if (!isRetryableElsewhere(error) || isOutOfTime) throw withAllAddresses(driver, error);
+      await sleep(ROUND_PAUSE_MS);
+      walk.failed();
+    }
+  }
+}
+
+/**
+ * If no node is connected, waits for one by sending a trivial request, so that outage-fail-fast.ts applies.
+ */
+async function awaitAnyLink(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
+  if (driver.core.connected.length > 0) return;
+  const request = { kind: "count", target: "", slots: [FIRST_SLOT] } as const;
+  await driver.call(request, { deadlineMs, signal, isSubCall: true });
+}
+
+/**
+ * Waits for the ring. An embedded node's reopened cache does not know it yet, and a node that lacks a slot
+ * would count it as empty.
+ */
+async function awaitRing(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
+  if (driver.core.view.ring !== undefined) return;
+  // A tick makes the core dial, in case no call has done so yet.
+  driver.feed({ kind: "tick" });
+  const isWaiting = () => driver.core.view.ring === undefined && driver.nowMs() < deadlineMs;
+  while (isWaiting() && signal?.aborted !== true) await sleep(POLL_MS);
+}
+
+/**
+ * Waits briefly for links to all members. Only a slot's first replica can list it alone, and only a replica
+ * can count it, but a new client, or one in a large cluster, is connected to only some nodes.
+ */
+async function awaitAllLinks(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
+  const { core } = driver;
+  const isMissing = core.reachAll(driver.nowMs());
+  if (isMissing) driver.feed({ kind: "tick" });
+  let sinceMs = isMissing ? driver.nowMs() : driver.firstConnection.firstRingMs;
+  let count = core.connected.length;
+  while (core.isOpening && driver.nowMs() < Math.min(deadlineMs, sinceMs + OPENING_MS_MAX)) {
+    await sleep(POLL_MS);
+    if (signal?.aborted === true) return;
+    if (core.connected.length > count) sinceMs = driver.nowMs();
+    count = core.connected.length;
+  }
+}
+
+/** Throws ERR_UNREACHABLE, because a request to a disconnected node would wait instead of failing over. */
+function checkConnected({ core }: ClientDriver, { address }: SlotBatch): void {
+  if (!core.isConnected(address)) throw new CacheError("ERR_UNREACHABLE", `${address} is not connected`);
+}
+
+async function scanPage(
+  driver: ClientDriver,
+  { address, slots, after, isAlone }: ScanRequest,
+  { deadlineMs, options }: { readonly deadlineMs: number; readonly options: ScanOptions },
+): Promise<{ readonly keys: readonly string[]; readonly slotsDone: number; readonly after: string }> {
+  const reply = await driver.call(
+    { kind: "scan", target: address, slots, after, isAlone, prefix: options.prefix, limit: SCAN_KEYS_MAX },
+    { deadlineMs, signal: options.signal },
+  );
+  const isPage = reply.kind === "scanned" && reply.slotsDone <= slots.length;
+  if (isPage && (reply.slotsDone > 0 || reply.after > after)) return reply;
+  throw new CacheError("ERR_PROTOCOL", `${address} made no progress in a scan`);
+}

@@ -1,0 +1,411 @@
+// A client's connection pool: which addresses it keeps links to, their heartbeats, and reconnection.
+//
+// The pool holds links to the members of the view. It also holds links to the seeds while no member is up: at
+// the start, after a full outage, and permanently if members advertise addresses that this client cannot
+// reach.
+//
+// With up to `standingLinksMax` members, all links are persistent (standing): opened immediately, redialled
+// when lost, and monitored by heartbeats. In a larger cluster only that many are. The others are opened on
+// demand (the call uses another node meanwhile) and closed after a minute without calls. In such a cluster a
+// link with nothing in flight also rests: it sends heartbeats less often.
+//
+// Invariants:
+// 1. A link is in `up`, sorted by address, exactly while its phase is `up`.
+// 2. A link that is up, not resting, and silent for `silenceMsMax` is dropped: TCP takes seconds to notice.
+// 3. Only persistent links are dialled without a call that needs them.
+
+import { compareIds } from "../../base/ids.ts";
+import type { Prng } from "../../base/prng.ts";
+import { interned } from "../../base/string-interning.ts";
+import type { Pong } from "../../core/messages/replies.ts";
+import type { Now } from "../../core/state-machine.ts";
+import type { ClientEffect } from "../client-machine.ts";
+import type { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
+import type { ClientTiming } from "../requests/timing.ts";
+import { type LinkFailure, NodeLink } from "./node-link.ts";
+
+/** Is notified when a link becomes usable for calls, and when it is lost. */
+export interface LinkObserver {
+  linkUp(link: NodeLink, now: Now, out: ClientEffect[]): void;
+  linkDown(link: NodeLink, now: Now, out: ClientEffect[]): void;
+}
+
+/** The most addresses that an error lists. */
+const FAILURES_MAX = 16;
+/** The reason given for an address whose first dial has not ended. */
+export const NO_ANSWER_YET = "not answered yet";
+/** The most seeds that are dialled; further seeds are ignored. */
+const SEEDS_MAX = 64;
+/**
+ * If the first heartbeat takes longer than this, a second one is sent before the link carries calls. A
+ * starting program is busy and reads the reply late, so it underestimates the node's clock, and the node
+ * would reject its writes as late. Half of the minimum attempt timeout.
+ */
+const FIRST_ANSWER_MS_MAX = 60;
+
+/** An address that is not connected, with the reason. */
+export interface UnreachableAddress extends LinkFailure {
+  readonly address: string;
+}
+
+export class ConnectionPool {
+  readonly #seeds: readonly string[];
+  readonly #timing: ClientTiming;
+  readonly #prng: Prng;
+  readonly #observer: LinkObserver;
+  readonly #links = new Map<string, NodeLink>();
+  readonly #up: NodeLink[] = [];
+  #members: ReadonlySet<string> = new Set();
+  #persistent: readonly string[] = [];
+  #deadlineMs = Number.NEGATIVE_INFINITY;
+  #usualLatencyMs = Number.POSITIVE_INFINITY;
+  #outageSinceMs = Number.POSITIVE_INFINITY;
+
+  constructor(seeds: readonly string[], timing: ClientTiming, prng: Prng, observer: LinkObserver) {
+    this.#seeds = seeds.slice(0, SEEDS_MAX).map(interned);
+    this.#timing = timing;
+    this.#prng = prng;
+    this.#observer = observer;
+  }
+
+  get up(): readonly NodeLink[] {
+    return this.#up;
+  }
+
+  get(address: string): NodeLink | undefined {
+    return this.#links.get(address);
+  }
+
+  /** Returns the link to an address, and schedules a dial if it is a closed on-demand link. */
+  reach(address: string, nowMs: number): NodeLink | undefined {
+    const link = this.#links.get(address);
+    if (link?.phase === "unused") this.#open(link, nowMs);
+    return link;
+  }
+
+  /** Opens the links to all members. Returns whether any was missing. */
+  reachAll(nowMs: number): boolean {
+    let isMissing = false;
+    for (const link of this.#links.values())
+      if (link.phase === "unused" && this.#open(link, nowMs)) isMissing = true;
+    return isMissing;
+  }
+
+  /** Whether some link has neither come up nor failed yet. */
+  get isOpening(): boolean {
+    for (const { phase, failure } of this.#links.values())
+      if (phase !== "up" && phase !== "unused" && failure === undefined) return true;
+    return false;
+  }
+
+  /** When {@link tick} is next due; may be early. */
+  get deadlineMs(): number {
+    return this.#deadlineMs;
+  }
+
+  /** The median of the connected nodes' tail latencies, as of the last tick. */
+  get usualLatencyMs(): number {
+    return this.#usualLatencyMs;
+  }
+
+  /** When the current outage (no link up) began; `Infinity` while a link is up and before the first dial. */
+  get outageSinceMs(): number {
+    return this.#outageSinceMs;
+  }
+
+  /** When the most recent unfinished dial began; `-Infinity` if there is none. */
+  get lastDialMs(): number {
+    let latestMs = Number.NEGATIVE_INFINITY;
+    for (const { phase, dialledMs } of this.#links.values())
+      if (phase === "dialling" || phase === "greeting") latestMs = Math.max(latestMs, dialledMs);
+    return latestMs;
+  }
+
+  /** The known reasons why addresses are not connected; at most 16. */
+  get failures(): readonly UnreachableAddress[] {
+    const failures = [];
+    for (const link of this.#links.values()) {
+      if (link.phase === "up" || (link.phase === "unused" && link.failure === undefined)) continue;
+      if (failures.length === FAILURES_MAX) break;
+      const { reason, code } = link.failure ?? { reason: NO_ANSWER_YET, code: "ERR_UNREACHABLE" };
+      failures.push({ address: link.address, reason, code });
+    }
+    return failures;
+  }
+
+  /** When the next dial is due; `Infinity` if no link is waiting to be dialled. */
+  get nextDialMs(): number {
+    let soonestMs = Number.POSITIVE_INFINITY;
+    for (const { phase, nextMs } of this.#links.values())
+      if (phase === "waiting") soonestMs = Math.min(soonestMs, nextMs);
+    return soonestMs;
+  }
+
+  /**
+   * Whether a slow node is ejected, so that others are tried first. At most a third of the nodes are: if more
+   * are slow, the cause is the load or this process.
+   */
+  isEjected(link: NodeLink, nowMs: number): boolean {
+    const { circuitBreaker } = link;
+    if (!circuitBreaker.isOpen(nowMs)) return false;
+    const isWorse = (other: CircuitBreaker): boolean =>
+      other.isOpen(nowMs) && other.isWorseThan(circuitBreaker);
+    const worse = this.#up.filter((other) => other !== link && isWorse(other.circuitBreaker)).length;
+    return (worse + 1) * 3 <= this.#up.length;
+  }
+
+  /** Replaces the members' addresses. The first `standingLinksMax` get persistent links. */
+  setMembers(addresses: readonly string[], now: Now, out: ClientEffect[]): void {
+    this.#members = new Set(addresses);
+    this.#persistent = addresses.slice(0, this.#timing.standingLinksMax);
+    this.reconcile(now, out);
+  }
+
+  /** Dials links that are due, sends heartbeats, and drops silent links. */
+  tick(now: Now, out: ClientEffect[]): void {
+    if (now.monoMs < this.#deadlineMs) return;
+    for (const link of [...this.#links.values()]) {
+      // Handling an earlier link may have removed this one.
+      if (this.#links.get(link.address) !== link) continue;
+      if (link.phase === "waiting") this.#maybeDial(link, now, out);
+      else if (link.phase === "up") this.#checkHeartbeat(link, now, out);
+      else if (link.phase !== "unused" && link.nextMs <= now.monoMs)
+        this.#giveUp(link, `no answer within ${this.#timing.dialMsMax} ms`, now, out);
+    }
+    const latencies = this.#up.map((link) => link.latency.value).sort((a, b) => a - b);
+    this.#usualLatencyMs = latencies[latencies.length >> 1] ?? Number.POSITIVE_INFINITY;
+    this.reconcile(now, out);
+  }
+
+  /** Handles a successful dial by sending a first heartbeat. The link carries calls once that is answered. */
+  opened(address: string, capabilities: NodeLink["capabilities"], now: Now, out: ClientEffect[]): void {
+    const link = this.#links.get(address);
+    if (link?.phase !== "dialling") {
+      // The dial was given up meanwhile, so close the connection.
+      out.push({ kind: "drop", address });
+      return;
+    }
+    link.phase = "greeting";
+    link.capabilities = capabilities;
+    this.#sendFirstPing(link, now, out);
+  }
+
+  #sendFirstPing(link: NodeLink, now: Now, out: ClientEffect[]): void {
+    link.nextMs = now.monoMs + this.#timing.silenceMsMax;
+    link.lastHeardMs = now.monoMs;
+    this.#ping(link, now, out);
+    this.#dueAt(link.nextMs);
+  }
+
+  /** Handles a failed dial or a closed connection. Does nothing if the link was already dropped. */
+  closed(address: string, failure: LinkFailure, now: Now, out: ClientEffect[]): void {
+    const link = this.#links.get(address);
+    if (link !== undefined && isConnecting(link)) this.#lost(link, failure, now, out);
+  }
+
+  heard(link: NodeLink, now: Now): void {
+    link.lastHeardMs = now.monoMs;
+    link.isResponsive = true;
+  }
+
+  pong(link: NodeLink, message: Pong, now: Now, out: ClientEffect[]): void {
+    const isImprecise = !link.clock.isKnown && now.monoMs - message.sentMs > FIRST_ANSWER_MS_MAX;
+    link.clock.sample(message.monoMs, { sentMs: message.sentMs, receivedMs: now.monoMs });
+    if (link.phase !== "greeting") return;
+    if (isImprecise) {
+      this.#sendFirstPing(link, now, out);
+      return;
+    }
+    link.phase = "up";
+    link.backoffMs = this.#timing.redialMsMin;
+    link.failure = undefined;
+    link.nextMs = now.monoMs + this.#timing.pingIntervalMs;
+    this.#dueAt(link.nextMs);
+    this.#up.push(link);
+    this.#up.sort((a, b) => compareIds(a.address, b.address));
+    this.reconcile(now, out);
+    if (link.phase === "up") this.#observer.linkUp(link, now, out);
+  }
+
+  /** Reconnects an idle link, which makes the node send its full topology again. */
+  renew(link: NodeLink, now: Now, out: ClientEffect[]): void {
+    if (link.phase !== "up" || !isFree(link)) return;
+    this.#hangUp(link, "waiting", out);
+    link.nextMs = now.monoMs;
+    this.#maybeDial(link, now, out);
+    this.reconcile(now, out);
+  }
+
+  /** Dials all disconnected addresses for a waiting call, each at most once per `redialMsMin`. */
+  dialSoon(now: Now, out: ClientEffect[]): void {
+    for (const link of this.#links.values()) {
+      if (link.phase !== "waiting") continue;
+      link.nextMs = Math.min(link.nextMs, Math.max(now.monoMs, link.failedMs + this.#timing.redialMsMin));
+      this.#maybeDial(link, now, out);
+    }
+  }
+
+  /** Excludes a pause of this process from each link's silence: replies may be unread in the sockets. */
+  discountPause(ms: number, now: Now): void {
+    for (const link of this.#up) link.lastHeardMs = Math.min(now.monoMs, link.lastHeardMs + ms);
+  }
+
+  /** Drops all links permanently. */
+  close(out: ClientEffect[]): void {
+    for (const link of this.#links.values()) {
+      if (isConnecting(link)) out.push({ kind: "drop", address: link.address });
+    }
+    this.#links.clear();
+    this.#up.length = 0;
+    this.#deadlineMs = Number.POSITIVE_INFINITY;
+  }
+
+  /** Adds and removes links to match the members and seeds. */
+  reconcile(now: Now, out: ClientEffect[]): void {
+    this.#outageSinceMs =
+      this.#up.length > 0 ? Number.POSITIVE_INFINITY : Math.min(this.#outageSinceMs, now.monoMs);
+    const isMemberUp = this.#up.some(({ address }) => this.#members.has(address));
+    const standing = new Set(isMemberUp ? this.#persistent : [...this.#persistent, ...this.#seeds]);
+    for (const address of [...standing, ...this.#members])
+      if (!this.#links.has(address))
+        this.#links.set(address, new NodeLink(address, this.#timing, now.monoMs));
+    for (const link of [...this.#links.values()]) {
+      link.isPersistent = standing.has(link.address);
+      const isWanted = link.isPersistent || this.#members.has(link.address);
+      // An unwanted link is removed only after its calls have ended.
+      if (!isWanted && isFree(link)) this.#remove(link, out);
+      else if (link.isPersistent && link.phase === "unused") {
+        link.phase = "waiting";
+        this.#maybeDial(link, now, out);
+      }
+    }
+    this.#recomputeDeadline();
+  }
+
+  /** Schedules a dial, unless the link is in backoff after a failure. Returns whether it did. */
+  #open(link: NodeLink, nowMs: number): boolean {
+    if (link.nextMs > nowMs) return false;
+    link.phase = "waiting";
+    link.nextMs = nowMs;
+    link.usedMs = nowMs;
+    this.#dueAt(nowMs);
+    return true;
+  }
+
+  #maybeDial(link: NodeLink, now: Now, out: ClientEffect[]): void {
+    if (link.nextMs <= now.monoMs) {
+      link.phase = "dialling";
+      link.dialledMs = now.monoMs;
+      link.nextMs = now.monoMs + this.#timing.dialMsMax;
+      out.push({ kind: "dial", address: link.address });
+    }
+    this.#dueAt(link.nextMs);
+  }
+
+  #checkHeartbeat(link: NodeLink, now: Now, out: ClientEffect[]): void {
+    if (link.nextMs <= now.monoMs && this.#mayRest(link, now.monoMs)) {
+      const isIdle = now.monoMs - link.usedMs >= this.#timing.linkIdleMsMax;
+      link.isResting = true;
+      link.nextMs = this.#nextCheckMs(now.monoMs);
+      if (isIdle && !link.isPersistent) this.#hangUp(link, "unused", out);
+      return;
+    }
+    if (link.isResting) {
+      if (link.nextMs > now.monoMs) return;
+      link.isResting = false;
+      link.lastHeardMs = now.monoMs;
+    }
+    // Use the same sum as the deadline: a difference may round the other way, and the tick would spin
+    // forever.
+    if (now.monoMs >= link.lastHeardMs + this.#timing.silenceMsMax) {
+      this.#giveUp(link, `no answer to heartbeats for ${this.#timing.silenceMsMax} ms`, now, out);
+    } else if (link.nextMs <= now.monoMs) {
+      link.nextMs = this.#nextCheckMs(now.monoMs);
+      this.#ping(link, now, out);
+    }
+  }
+
+  #isLarge(): boolean {
+    return this.#members.size > this.#timing.standingLinksMax;
+  }
+
+  /** When to check a link next. In a large cluster all checks are aligned, since most links need nothing. */
+  #nextCheckMs(nowMs: number): number {
+    const { pingIntervalMs } = this.#timing;
+    if (!this.#isLarge()) return nowMs + pingIntervalMs;
+    return (Math.floor(nowMs / pingIntervalMs) + 1) * pingIntervalMs;
+  }
+
+  /**
+   * Whether an idle link may skip heartbeats. Not after a load lease: nodes revoke silent clients' leases.
+   */
+  #mayRest(link: NodeLink, nowMs: number): boolean {
+    const { linkIdleMsMax, restMsMax } = this.#timing;
+    if (!this.#isLarge() || !isFree(link) || !link.isResponsive) return false;
+    if (nowMs - link.leaseGrantedMs < linkIdleMsMax) return false;
+    return link.lastHeardMs > link.pingedMs && nowMs < link.pingedMs + restMsMax;
+  }
+
+  /** Closes the connection of an idle link without counting it as a failure. */
+  #hangUp(link: NodeLink, phase: "unused" | "waiting", out: ClientEffect[]): void {
+    out.push({ kind: "drop", address: link.address });
+    this.#up.splice(this.#up.indexOf(link), 1);
+    link.phase = phase;
+    link.disconnected();
+  }
+
+  #ping(link: NodeLink, now: Now, out: ClientEffect[]): void {
+    link.pingedMs = now.monoMs;
+    const message = { kind: "ping", sentMs: Math.floor(now.monoMs) } as const;
+    out.push({ kind: "send", address: link.address, message });
+  }
+
+  #giveUp(link: NodeLink, reason: string, now: Now, out: ClientEffect[]): void {
+    out.push({ kind: "drop", address: link.address });
+    this.#lost(link, { code: "ERR_UNREACHABLE", reason }, now, out);
+  }
+
+  #lost(link: NodeLink, failure: LinkFailure, now: Now, out: ClientEffect[]): void {
+    const wasUp = link.phase === "up";
+    if (wasUp) this.#up.splice(this.#up.indexOf(link), 1);
+    link.phase = link.isPersistent ? "waiting" : "unused";
+    link.failure = failure;
+    link.failedMs = now.monoMs;
+    link.isResponsive = true;
+    link.disconnected();
+    // Jitter of 0.5 to 1, so that clients that lost the same node do not reconnect together.
+    link.nextMs = now.monoMs + link.backoffMs * (0.5 + this.#prng.float() / 2);
+    link.backoffMs = Math.min(this.#timing.redialMsMax, link.backoffMs * 2);
+    if (wasUp) this.#observer.linkDown(link, now, out);
+    this.reconcile(now, out);
+  }
+
+  #remove(link: NodeLink, out: ClientEffect[]): void {
+    if (link.phase === "up") this.#up.splice(this.#up.indexOf(link), 1);
+    if (isConnecting(link)) out.push({ kind: "drop", address: link.address });
+    this.#links.delete(link.address);
+  }
+
+  #dueAt(ms: number): void {
+    if (ms < this.#deadlineMs) this.#deadlineMs = ms;
+  }
+
+  #recomputeDeadline(): void {
+    this.#deadlineMs = Number.POSITIVE_INFINITY;
+    for (const link of this.#links.values()) {
+      if (link.phase === "unused") continue;
+      const isExpected = link.phase === "up" && !link.isResting;
+      const silentMs = isExpected ? link.lastHeardMs + this.#timing.silenceMsMax : Number.POSITIVE_INFINITY;
+      this.#dueAt(Math.min(link.nextMs, silentMs));
+    }
+  }
+}
+
+/** Whether the link is connected or being dialled. */
+function isConnecting({ phase }: NodeLink): boolean {
+  return phase !== "unused" && phase !== "waiting";
+}
+
+function isFree({ bytesInFlight, queue }: NodeLink): boolean {
+  return bytesInFlight === 0 && queue.size === 0;
+}

@@ -1,0 +1,128 @@
+// Steps a client's core in real time: feeds it one input at a time, executes the effects, and arms the timer
+// for its deadline. connections.ts owns the sockets.
+//
+// Invariants:
+// 1. A step's effects are executed before the next step, even when an effect causes an input.
+// 2. After a process stall, pending I/O is read before overdue timers are handled, so that unread replies do
+//    not count as timeouts. Node runs expired timers before it polls.
+
+import { assertNever } from "../../base/assert.ts";
+import type { ClientReply } from "../../core/messages/replies.ts";
+import type { Now } from "../../core/state-machine.ts";
+import { readNow } from "../../io/clock.ts";
+import type { TickScheduler } from "../../io/tick-scheduler.ts";
+import type { ClientCore } from "../client-core.ts";
+import type { ClientEffect, ClientInput } from "../client-machine.ts";
+import type { Connections } from "../connections/connections.ts";
+import type { FirstConnection } from "./first-connection.ts";
+import type { PendingCalls } from "./pending-calls.ts";
+
+/** Bounds the inputs that one step's effects may queue. Exceeding it indicates an infinite loop. */
+const PENDING_MAX = 1_000_000;
+/** A timer this late means that the process was paused. */
+const LATE_MS_MAX = 50;
+
+export interface StepperPorts {
+  readonly connections: Connections;
+  readonly scheduler: TickScheduler;
+  readonly calls: PendingCalls;
+  readonly firstConnection: FirstConnection;
+}
+
+export class CoreRunner {
+  readonly #core: ClientCore;
+  readonly #ports: StepperPorts;
+  readonly #inputs: ClientInput[] = [];
+  #isStepping = false;
+  /** Set just before the core's last step, so that connections are flushed before they close. */
+  #isLeaving = false;
+  #isOver = false;
+
+  constructor(core: ClientCore, ports: StepperPorts) {
+    this.#core = core;
+    this.#ports = ports;
+  }
+
+  get isStepping(): boolean {
+    return this.#isStepping;
+  }
+
+  /** Whether the core has been closed and accepts no more inputs. */
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  /**
+   * Feeds one input to the core, at the current time unless `now` is given. An input caused by an effect is
+   * queued until that step's effects are done.
+   */
+  feed(input: ClientInput, now?: Now): void {
+    if (this.#isOver) return;
+    if (!this.#isStepping) this.run(input, now ?? readNow());
+    else if (this.#inputs.push(input) > PENDING_MAX)
+      throw new Error("Infinite loop in the client: handling one event keeps queueing more events");
+  }
+
+  /** Like {@link CoreRunner.feed}, without its checks: the stepper must be neither stepping nor closed. */
+  run(first: ClientInput, firstNow: Now): void {
+    this.#ports.scheduler.enterTurn(firstNow.monoMs);
+    this.#isStepping = true;
+    this.#ports.calls.beginStep("callId" in first ? first.callId : Number.POSITIVE_INFINITY);
+    let now = firstNow;
+    try {
+      let input: ClientInput | undefined = first;
+      while (input !== undefined) {
+        for (const effect of this.#core.step(input, now)) this.#carryOut(effect);
+        input = this.#inputs.shift();
+        if (input !== undefined) now = readNow();
+      }
+    } finally {
+      this.#isStepping = false;
+    }
+    this.#ports.firstConnection.check();
+    this.#ports.scheduler.arm(now.monoMs);
+  }
+
+  receive(address: string, replies: readonly ClientReply[]): void {
+    const ownMs = this.#ports.scheduler.ownMs(readNow().monoMs);
+    if (replies.length === 1) this.feed({ kind: "message", address, message: replies[0]!, ownMs });
+    else this.feed({ kind: "messages", address, messages: replies, ownMs });
+  }
+
+  /** Feeds a tick to the core. After a process stall, defers it until pending I/O is read (invariant 2). */
+  tick(lateMs: number): void {
+    if (lateMs > LATE_MS_MAX) this.#ports.scheduler.hold();
+    else this.feed({ kind: "tick" });
+  }
+
+  /** Makes the core's last step, which drops its connections. */
+  close(): void {
+    this.#isLeaving = true;
+    this.feed({ kind: "close" });
+    this.#isOver = true;
+    this.#ports.firstConnection.check();
+  }
+
+  #carryOut(effect: ClientEffect): void {
+    switch (effect.kind) {
+      case "send":
+        this.#ports.connections.send(effect.address, effect.message);
+        break;
+      case "settle":
+        this.#ports.calls.settle(effect.callId, effect.result, effect.address);
+        break;
+      case "dial":
+        this.#ports.connections.open(effect.address);
+        break;
+      case "drop":
+        this.#ports.connections.drop(effect.address, this.#isLeaving);
+        break;
+      case "topology":
+        this.#ports.firstConnection.noteRing();
+        this.#ports.connections.adoptLimits(this.#core.view.valueBytesMax);
+        break;
+      default:
+        assertNever(effect);
+    }
+  }
+}

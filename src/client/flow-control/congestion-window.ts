@@ -1,0 +1,128 @@
+// Backpressure: a congestion window that limits the calls in flight on one link to what the node answers
+// promptly. Other calls queue in the client, where no attempt timer runs. Attempts that queue at the node
+// would time out and be retried, which adds load.
+//
+// Additive increase, multiplicative decrease (AIMD; Jacobson, "Congestion avoidance and control", 1988), with
+// three congestion signals: an overload rejection, an attempt timeout, and latency far above the unloaded
+// baseline (as in TCP Vegas, delay comes before loss). Queueing delay is proportional to the window, so the
+// delay tells how far to shrink it. The window shrinks at most once per round trip: attempts sent before the
+// last decrease say nothing about the new size.
+
+/** The initial window: more than a closed loop of a few hundred callers has in flight on one node. */
+const START = 1_024;
+/**
+ * Slow start: a second limit that begins here and grows by one per prompt reply. A node that has just started
+ * answers hundreds of concurrent calls too late, and their retries keep it from catching up. The window
+ * itself starts higher, or one decrease would throttle a distant node for a long time.
+ */
+const SLOW_START_SIZE = 32;
+/** The smallest window: enough calls to make a frame worth sending. The node's own limits apply below it. */
+const SIZE_MIN = 16;
+/** The largest window: half of the requests that a node allows in flight on one connection. */
+export const WINDOW_MAX = 8_192;
+/** Decrease factors: after a rejection or timeout, and the range for a decrease because of delay. */
+const AFTER_REFUSAL = 0.7;
+const AFTER_DELAY_MAX = 0.85;
+const AFTER_DELAY_MIN = 0.3;
+/** Delay above the baseline that signals congestion; below the minimum attempt timeout of 120 ms. */
+const DELAY_MS = 80;
+/** Delay above the baseline at which the window stops growing. */
+const GROWTH_MS = 40;
+/** Additive increase: after its first decrease, the window grows by this many calls per round trip. */
+const INCREASE = 8;
+/** The baseline is the lowest latency in the current period of this length and the previous one. */
+const BASE_LIFE_MS = 30_000;
+/** The cap on the baseline, so that a long overload is not mistaken for network distance. */
+const BASE_MS_MAX = 200;
+/** The number of replies over which latency is averaged. */
+const ANSWERS_REMEMBERED = 64;
+/** The link counts as overloaded for this long after a congestion signal. */
+const OVERLOAD_MS = 500;
+
+/** The congestion window of one link. Times are monotonic milliseconds. */
+export class CongestionWindow {
+  #size = START;
+  #slowStartSize = SLOW_START_SIZE;
+  /** Slow-start threshold: the window grows by 1 per reply below it, by `INCREASE` per round trip above. */
+  #threshold = WINDOW_MAX;
+  #grownMs = Number.NEGATIVE_INFINITY;
+  #cutMs = Number.NEGATIVE_INFINITY;
+  #congestedMs = Number.NEGATIVE_INFINITY;
+  #baseMs = Number.POSITIVE_INFINITY;
+  #olderBaseMs = Number.POSITIVE_INFINITY;
+  #baseSinceMs = Number.NEGATIVE_INFINITY;
+  #answerMs = 1;
+
+  /** Calls that may be in flight, from 16 to 8,192. */
+  get size(): number {
+    return Math.floor(this.#room());
+  }
+
+  #room(): number {
+    return Math.min(this.#size, this.#slowStartSize);
+  }
+
+  /** The baseline (unloaded) latency, at most 200 ms. */
+  get baseMs(): number {
+    return Math.min(this.#baseMs, this.#olderBaseMs, BASE_MS_MAX);
+  }
+
+  /** Whether there was a recent congestion signal. */
+  isOverloaded(nowMs: number): boolean {
+    return nowMs - this.#congestedMs < OVERLOAD_MS;
+  }
+
+  /** Estimates the milliseconds needed to answer this many calls at the current rate. */
+  drainMs(calls: number, nowMs: number): number {
+    const windows = calls / this.#room();
+    const isDoubling = this.#room() < this.#threshold && nowMs - this.#grownMs < this.baseMs + GROWTH_MS;
+    return this.#answerMs * (isDoubling ? Math.log2(1 + windows) : windows);
+  }
+
+  /** Adjusts the window for a reply. `ownMs` is the latency that a busy client may have caused itself. */
+  answered(sentMs: number, inFlight: number, nowMs: number, ownMs = 0): void {
+    const ms = nowMs - sentMs;
+    this.#answerMs += (ms - this.#answerMs) / ANSWERS_REMEMBERED;
+    if (nowMs - this.#baseSinceMs > BASE_LIFE_MS) {
+      this.#olderBaseMs = this.#baseMs;
+      this.#baseMs = ms;
+      this.#baseSinceMs = nowMs;
+    } else if (ms < this.#baseMs) {
+      this.#baseMs = ms;
+    }
+    const excessMs = ms - this.baseMs;
+    const nodeDelayMs = excessMs - ownMs;
+    // The client's own delay is not a congestion signal, but it is no reason to grow the window either.
+    if (nodeDelayMs > DELAY_MS) {
+      this.#cut(sentMs, Math.max(AFTER_DELAY_MIN, Math.min(AFTER_DELAY_MAX, DELAY_MS / nodeDelayMs)), nowMs);
+    } else if (excessMs < GROWTH_MS) this.#grow(inFlight, nowMs);
+  }
+
+  /** Shrinks the window after the node rejected a call as overloaded. */
+  refused(sentMs: number, nowMs: number): void {
+    this.#cut(sentMs, AFTER_REFUSAL, nowMs);
+  }
+
+  /** Shrinks the window after an attempt timed out. */
+  timedOut(sentMs: number, nowMs: number): void {
+    this.#cut(sentMs, AFTER_REFUSAL, nowMs);
+  }
+
+  #grow(inFlight: number, nowMs: number): void {
+    const isUsed = 2 * inFlight >= this.#room();
+    this.#slowStartSize = Math.min(WINDOW_MAX, this.#slowStartSize + 1);
+    // An underused window is no evidence that a larger one would work.
+    if (!isUsed) return;
+    this.#grownMs = nowMs;
+    const increase = this.#size < this.#threshold ? 1 : INCREASE / this.#size;
+    this.#size = Math.min(WINDOW_MAX, this.#size + increase);
+  }
+
+  #cut(sentMs: number, factor: number, nowMs: number): void {
+    this.#congestedMs = nowMs;
+    if (sentMs <= this.#cutMs) return;
+    this.#cutMs = nowMs;
+    this.#size = Math.max(SIZE_MIN, this.#size * factor);
+    this.#threshold = this.#size;
+  }
+}

@@ -1,0 +1,93 @@
+// Stale-while-revalidate: loads that replace a value in the background, while callers are served the old one.
+
+import { CacheError } from "../../base/errors.ts";
+import type { Claimed } from "../client-machine.ts";
+import { claimOnce, waitLimitOf } from "./load-lease.ts";
+import type { LoadRunner } from "./load-runner.ts";
+import type { LoaderPorts, LoadPlan } from "./loader-types.ts";
+
+/** After serving a stale value, the client checks this much later whether it still needs a refresh. */
+const RECHECK_MS = 600;
+
+export class BackgroundRefresh {
+  readonly #ports: LoaderPorts;
+  readonly #runner: LoadRunner;
+  /** The keys with a background refresh in progress, and the keys with a recheck scheduled. */
+  readonly #started = new Set<string>();
+  readonly #rechecked = new Set<string>();
+  readonly #running = new Set<AbortController>();
+
+  constructor(ports: LoaderPorts, runner: LoadRunner) {
+    this.#ports = ports;
+    this.#runner = runner;
+  }
+
+  /** Refreshes a still fresh value early. Does nothing if a refresh of the key is in progress. */
+  start(plan: LoadPlan): void {
+    this.#claimAndRenew(plan, { isEarly: true });
+  }
+
+  /** After serving a stale value: refreshes it if this client got the load lease, or else rechecks later. */
+  served(plan: LoadPlan, claimed: Claimed): void {
+    if (claimed.status !== "yours") this.#recheck(plan);
+    else
+      this.#inBackground(plan, async () => {
+        if (!(await this.#renew(plan, claimed))) this.#recheck(plan);
+      });
+  }
+
+  /** Aborts the signals of the renewals that still run. */
+  abort(reason: unknown): void {
+    for (const abort of this.#running) abort.abort(reason);
+  }
+
+  #recheck(plan: LoadPlan): void {
+    const { key } = plan;
+    if (this.#rechecked.has(key)) return;
+    this.#rechecked.add(key);
+    this.#ports.later(RECHECK_MS, () => {
+      this.#rechecked.delete(key);
+      this.#claimAndRenew(plan, { isEarly: false });
+    });
+  }
+
+  #claimAndRenew(plan: LoadPlan, { isEarly }: { readonly isEarly: boolean }): void {
+    const { key } = plan;
+    if (this.#started.has(key)) return;
+    this.#started.add(key);
+    this.#inBackground(plan, async () => {
+      try {
+        const claimed = await claimOnce(this.#ports, plan, { isEarly, waitMs: 0 });
+        if (claimed instanceof CacheError || claimed.status !== "yours") return;
+        // If the value is gone by now, do not load it: the next caller will.
+        if (claimed.found) await this.#renew(plan, claimed);
+        else this.#runner.release(claimed, 0);
+      } finally {
+        this.#started.delete(key);
+      }
+    });
+  }
+
+  #inBackground(plan: LoadPlan, work: () => Promise<void>): void {
+    this.#ports.inFlight.track(this.#runner.stack.detached(work)).catch(plan.onError);
+  }
+
+  /** Resolves to whether the refresh succeeded. An overdue load continues, but gives up its lease. */
+  #renew(plan: LoadPlan, claimed: Claimed): Promise<boolean> {
+    const abort = new AbortController();
+    this.#running.add(abort);
+    const renewal = new Promise<boolean>((resolve) => {
+      const load = this.#runner.claimed(plan, abort, claimed);
+      const cancel = this.#ports.later(waitLimitOf(plan), () => {
+        load.abandon();
+        resolve(false);
+      });
+      const failed = (error: unknown): void => {
+        plan.onError(error);
+        resolve(false);
+      };
+      load.result.then(() => resolve(true), failed).finally(cancel);
+    });
+    return renewal.finally(() => this.#running.delete(abort));
+  }
+}

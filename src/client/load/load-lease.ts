@@ -1,0 +1,80 @@
+// Claims: requests that return either a key's value or a load lease, the right to load it.
+
+import { CacheError } from "../../base/errors.ts";
+import type { ClaimRequest } from "../../core/messages/requests.ts";
+import type { Claimed } from "../client-machine.ts";
+import type { LoaderPorts, LoadPlan } from "./loader-types.ts";
+
+/** How long other callers wait for a load when no `loadTimeout` is set. */
+const WAIT_LIMIT_MS = 30_000;
+/**
+ * The first and the longest long poll for another client's load. The wait doubles each time, so that a slow
+ * cluster gets fewer requests.
+ */
+const WAIT_MS_MIN = 50;
+const WAIT_MS_MAX = 400;
+/**
+ * A node that can neither grant the lease nor hold the claim, for instance without a write quorum, answers
+ * immediately or far too late. These are the backoffs before asking it again.
+ */
+const REFUSAL_PAUSES_MS = [10, 30, 90];
+const LATE_MS = 1_000;
+
+/** How long a caller waits for another caller's load before it loads the value itself. */
+export function waitLimitOf({ loadTimeoutMs }: LoadPlan): number {
+  return loadTimeoutMs === 0 ? WAIT_LIMIT_MS : loadTimeoutMs;
+}
+
+/** Asks a node for the value or its load lease. Returns a `CacheError` instead of throwing it. */
+export async function claimOnce(
+  ports: LoaderPorts,
+  { key, timeoutMs }: LoadPlan,
+  { isEarly, waitMs }: Pick<ClaimRequest, "isEarly" | "waitMs">,
+): Promise<Claimed | CacheError> {
+  try {
+    // Time spent waiting for another client's load does not count against the cache's timeout.
+    return (await ports.call({ kind: "claim", key, isEarly, waitMs }, timeoutMs + waitMs)) as Claimed;
+  } catch (error) {
+    if (error instanceof CacheError) return error;
+    throw error;
+  }
+}
+
+export interface Claimant {
+  readonly signal: AbortSignal;
+  /** After this time the caller asks for the load lease even if another client holds it. */
+  readonly untilMs: number;
+  /** Called before each claim. */
+  onAsking(): void;
+}
+
+/** Repeats the claim until it yields a value, a load lease or an error; `undefined` when it gives up. */
+export async function claimUntilDecided(
+  ports: LoaderPorts,
+  plan: LoadPlan,
+  { signal, untilMs, onAsking }: Claimant,
+): Promise<Claimed | CacheError | undefined> {
+  const { nowMs } = ports;
+  let waitMs = WAIT_MS_MIN;
+  let refusals = 0;
+  let servedMs = nowMs();
+  while (!signal.aborted) {
+    const askedMs = nowMs();
+    const isTakeover = askedMs >= untilMs;
+    onAsking();
+    const claimed = await claimOnce(ports, plan, { isEarly: isTakeover, waitMs: isTakeover ? 1 : waitMs });
+    if (claimed instanceof CacheError || claimed.status !== "taken" || claimed.found) return claimed;
+    if (isTakeover) break;
+    const tookMs = nowMs() - askedMs;
+    if (tookMs >= waitMs / 2 && tookMs < waitMs + LATE_MS) {
+      waitMs = Math.min(WAIT_MS_MAX, 2 * waitMs);
+      refusals = 0;
+      servedMs = nowMs();
+      continue;
+    }
+    const pauseMs = REFUSAL_PAUSES_MS[refusals++];
+    if (pauseMs === undefined || nowMs() + pauseMs - servedMs >= plan.timeoutMs) break;
+    await new Promise<void>((resolve) => ports.after(pauseMs, resolve));
+  }
+  return undefined;
+}

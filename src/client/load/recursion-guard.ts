@@ -1,0 +1,41 @@
+// Recursion detection: tracks the loads that enclose the running code, so that a load that requests its own
+// key fails instead of deadlocking.
+
+import { AsyncLocalStorage } from "node:async_hooks";
+
+interface Frame {
+  readonly key: string;
+  readonly outer: Frame | undefined;
+  isRunning: boolean;
+}
+
+export class RecursionGuard {
+  readonly #storage = new AsyncLocalStorage<Frame>();
+  #running = 0;
+
+  /** Whether the caller is a running load of the key, or was called by one. */
+  includes(key: string): boolean {
+    for (let frame = this.#storage.getStore(); frame !== undefined; frame = frame.outer)
+      if (frame.isRunning && frame.key === key) return true;
+    return false;
+  }
+
+  async run<T>(key: string, load: () => Promise<T>): Promise<T> {
+    const outer = this.#storage.getStore();
+    const frame = { key, outer: outer?.isRunning === true ? outer : undefined, isRunning: true };
+    this.#running++;
+    try {
+      return await this.#storage.run(frame, load);
+    } finally {
+      frame.isRunning = false;
+      // While it is enabled, every promise of the process costs more.
+      if (--this.#running === 0) this.#storage.disable();
+    }
+  }
+
+  /** Runs background work outside the enclosing loads, so that it is not mistaken for recursion. */
+  detached<T>(work: () => T): T {
+    const frame = { key: "", outer: undefined, isRunning: false };
+    return this.#running === 0 ? work() : this.#storage.run(frame, work);
+  }
+}

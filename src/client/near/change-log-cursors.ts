@@ -1,0 +1,81 @@
+// Near cache invalidation by polling: the client regularly asks each node that it read from for its change
+// log (`core/store/change-log.ts`). A value that is not listed was still current when the poll was sent.
+
+import type { FollowReply } from "../../core/messages/replies.ts";
+
+/** A node whose change log has been followed without a gap. */
+export interface Source {
+  /** Values read from this node and not reported as changed were current at this moment. */
+  currentMs: number;
+  /** When the node's last change log reply arrived. */
+  readonly heardMs: number;
+}
+
+interface Followed {
+  source: Source & { heardMs: number };
+  term: number;
+  next: number;
+  isAsked: boolean;
+}
+
+export interface Poll {
+  readonly address: string;
+  readonly term: number;
+  readonly next: number;
+}
+
+/** The client's position in each node's change log. Instants are monotonic. */
+export class ChangeLogCursors {
+  readonly #nodes = new Map<string, Followed>();
+
+  /**
+   * Returns the source for a value read from this node; `undefined` when a change to the value may have been
+   * reported already, and so would be missed.
+   *
+   * @param begunMs when the read began
+   */
+  sourceOf(address: string, begunMs: number): Source | undefined {
+    const node = this.#nodes.get(address);
+    if (node === undefined) {
+      const source = { currentMs: Number.NEGATIVE_INFINITY, heardMs: Number.POSITIVE_INFINITY };
+      this.#nodes.set(address, { source, term: 0, next: 0, isAsked: false });
+      return undefined;
+    }
+    return node.source.heardMs < begunMs ? node.source : undefined;
+  }
+
+  /** Returns the polls to send now. The caller must report each result to {@link told} or {@link failed}. */
+  questions(): readonly Poll[] {
+    const questions: Poll[] = [];
+    for (const [address, node] of this.#nodes) {
+      if (node.isAsked) continue;
+      node.isAsked = true;
+      questions.push({ address, term: node.term, next: node.next });
+    }
+    return questions;
+  }
+
+  /** Applies the reply to a poll sent at `askedMs`. Returns the hashes of the changed keys. */
+  told(address: string, reply: FollowReply, askedMs: number, nowMs: number): readonly number[] {
+    const node = this.#nodes.get(address);
+    if (node === undefined) return reply.changed;
+    node.isAsked = false;
+    node.term = reply.term;
+    node.next = reply.next;
+    if (reply.status === "lost") node.source = { currentMs: Number.NEGATIVE_INFINITY, heardMs: nowMs };
+    node.source.heardMs = nowMs;
+    if (reply.status === "current")
+      node.source.currentMs = Math.max(node.source.currentMs, askedMs - reply.ageMs);
+    return reply.changed;
+  }
+
+  failed(address: string): void {
+    const node = this.#nodes.get(address);
+    if (node !== undefined) node.isAsked = false;
+  }
+
+  /** Forgets all nodes, after a ring change or when the near cache is idle. */
+  clear(): void {
+    this.#nodes.clear();
+  }
+}

@@ -1,0 +1,77 @@
+// Polls the nodes' change logs while the near cache is in use, and reports the keys that it served, so that
+// the nodes do not evict them.
+
+import { CacheError } from "../../base/errors.ts";
+import type { RingId } from "../../base/ids.ts";
+import type { PackedKeys } from "../../core/purge/packed-keys.ts";
+import { clearInterval, setInterval } from "../../io/timers.ts";
+import type { CallRequest } from "../client-machine.ts";
+import type { CallResult, Waiter } from "../waiters.ts";
+import { ChangeLogCursors } from "./change-log-cursors.ts";
+
+/** The longest polling interval: a node's change log is bounded. */
+const PAUSE_MS_MAX = 1_000;
+const PAUSE_MS_MIN = 20;
+/** Polling stops after this long without a read. */
+const IDLE_MS_MAX = 30_000;
+
+/** Ignores the result of a key usage report. If it fails, the keys are reported when next served. */
+const BEST_EFFORT: Waiter = { neverShed: true, settle: () => {} };
+
+export interface InvalidationPollerPorts {
+  nowMs(): number;
+  ringId(): RingId | "";
+  call(request: CallRequest, deadlineMs: number, waiter: Waiter): void;
+  /** Whether the near cache served or stored a value since the previous call. */
+  wasUsed(): boolean;
+  takeUsed(): ReadonlyMap<string, PackedKeys>;
+  /** Invalidates the keys with these hashes. */
+  changed(hashes: readonly number[]): void;
+}
+
+export class InvalidationPoller {
+  readonly changes = new ChangeLogCursors();
+  readonly #ports: InvalidationPollerPorts;
+  readonly pauseMs: number;
+  #timer: NodeJS.Timeout | undefined;
+  #ringId: RingId | "" = "";
+  #usedMs = 0;
+
+  /**
+   * @param staleMs the maximum staleness. Nodes are polled four times in that period, since a reply may
+   * itself be a quarter of a second old, the interval at which nodes hear from each other.
+   */
+  constructor(staleMs: number, ports: InvalidationPollerPorts) {
+    this.#ports = ports;
+    this.pauseMs = Math.max(PAUSE_MS_MIN, Math.min(PAUSE_MS_MAX, staleMs / 4));
+  }
+
+  start(): void {
+    this.#timer ??= setInterval(() => this.ask(), this.pauseMs).unref();
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+
+  /** Sends usage reports and polls the change logs. The timer calls it every {@link pauseMs}. */
+  ask(): void {
+    const { changes } = this;
+    const ringId = this.#ports.ringId();
+    const nowMs = this.#ports.nowMs();
+    if (this.#ports.wasUsed()) this.#usedMs = nowMs;
+    if (ringId !== this.#ringId || nowMs - this.#usedMs > IDLE_MS_MAX) changes.clear();
+    this.#ringId = ringId;
+    for (const [target, used] of this.#ports.takeUsed())
+      for (const keys of used.take())
+        this.#ports.call({ kind: "use", target, keys }, nowMs + PAUSE_MS_MAX, BEST_EFFORT);
+    for (const { address, term, next } of changes.questions()) {
+      const request = { kind: "follow", target: address, ringId, term, next } as const;
+      const settle = (result: CallResult) => {
+        if (result instanceof CacheError || result.kind !== "followed") changes.failed(address);
+        else this.#ports.changed(changes.told(address, result, nowMs, this.#ports.nowMs()));
+      };
+      this.#ports.call(request, nowMs + PAUSE_MS_MAX, { neverShed: true, settle });
+    }
+  }
+}

@@ -1,0 +1,95 @@
+// Validates the structure of untrusted msgpack before it is decoded. Any client of the cache may have stored
+// the value, so it must not make the decoder over-allocate, follow pointers, define records, or build more
+// objects than a valid value has. The walk is iterative and reads only headers. Format:
+// https://github.com/msgpack/msgpack/blob/master/spec.md; extension numbers: msgpackr's, and those of
+// `value-codec.ts`.
+
+import { VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./validate-value.ts";
+
+/** msgpack extensions with inline data: undefined, BigInt, typed array, Date, -0, string with a BOM. */
+const EXTENSIONS_WITH_BYTES = new Set([0x00, 0x42, 0x74, 0xff, 0x6e, 0x6f]);
+/** Extensions of one filler byte that are followed by one value: Set, Error, RegExp, Map. */
+const EXTENSIONS_BEFORE_VALUE = new Set([0x73, 0x65, 0x78, 0x6d]);
+/** The most msgpack containers per object: an error is an extension, an array and a map of properties. */
+const CONTAINERS_EACH_MAX = 3;
+const DEPTH_MAX = CONTAINERS_EACH_MAX * VALUE_DEPTH_MAX + 2;
+
+/** Returns `undefined` if `bytes` are exactly one value that a client could have packed, else the reason. */
+export function scanValue(bytes: Uint8Array): string | undefined {
+  return new Scan(bytes).run();
+}
+
+class Scan {
+  readonly #bytes: Uint8Array;
+  #position = 0;
+  /** Values still to come at each depth. */
+  readonly #pending: number[] = [1];
+  #containers = 0;
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes;
+  }
+
+  run(): string | undefined {
+    const pending = this.#pending;
+    for (;;) {
+      while (pending.at(-1) === 0) pending.pop();
+      if (pending.length === 0)
+        return this.#position === this.#bytes.length ? undefined : "bytes after the end";
+      pending[pending.length - 1]! -= 1;
+      if (this.#position >= this.#bytes.length) return "cut short";
+      const problem = this.#value(this.#bytes[this.#position++]!);
+      if (problem !== undefined) return problem;
+    }
+  }
+
+  #value(first: number): string | undefined {
+    if (first < 0x80 || first >= 0xe0) return undefined; // fixint
+    if (first < 0x90) return this.#open(2 * (first & 0x0f)); // fixmap
+    if (first < 0xa0) return this.#open(first & 0x0f); // fixarray
+    if (first < 0xc0) return this.#skip(first & 0x1f); // fixstr
+    if (first === 0xc1) return "an unknown type";
+    if (first < 0xc4) return undefined; // nil, false, true
+    // Within each remaining msgpack family, the next type byte doubles the size of the field that follows.
+    if (first < 0xc7) return this.#skip(this.#length(1 << (first - 0xc4))); // bin 8 to 32
+    if (first < 0xca) return this.#extension(this.#length(1 << (first - 0xc7)), false); // ext 8 to 32
+    if (first < 0xcc) return this.#skip(4 << (first - 0xca)); // float 32, 64
+    if (first < 0xd0) return this.#skip(1 << (first - 0xcc)); // uint 8 to 64
+    if (first < 0xd4) return this.#skip(1 << (first - 0xd0)); // int 8 to 64
+    if (first < 0xd9) return this.#extension(1 << (first - 0xd4), first === 0xd4); // fixext 1 to 16
+    if (first < 0xdc) return this.#skip(this.#length(1 << (first - 0xd9))); // str 8 to 32
+    if (first < 0xde) return this.#open(this.#length(2 << (first - 0xdc))); // array 16, 32
+    return this.#open(2 * this.#length(2 << (first - 0xde))); // map 16, 32
+  }
+
+  #extension(bytes: number, mayPrecedeValue: boolean): string | undefined {
+    const type = this.#bytes[this.#position++] ?? -1;
+    const skipped = this.#skip(bytes);
+    if (skipped !== undefined) return skipped;
+    if (EXTENSIONS_WITH_BYTES.has(type)) return undefined;
+    return mayPrecedeValue && EXTENSIONS_BEFORE_VALUE.has(type) ? this.#open(1) : "an unknown extension";
+  }
+
+  /** Every value takes at least one byte, so a count beyond what is left can never be satisfied. */
+  #open(count: number): string | undefined {
+    if (count > this.#bytes.length - this.#position) return "cut short";
+    if (++this.#containers > CONTAINERS_EACH_MAX * VALUE_CONTAINERS_MAX) return "too many objects";
+    if (this.#pending.length >= DEPTH_MAX) return "nested too deeply";
+    this.#pending.push(count);
+    return undefined;
+  }
+
+  #skip(bytes: number): string | undefined {
+    this.#position += bytes;
+    return this.#position > this.#bytes.length ? "cut short" : undefined;
+  }
+
+  /** Reads a big-endian length field. A truncated field yields `Infinity`. */
+  #length(size: number): number {
+    let length = 0;
+    for (let index = 0; index < size; index++) {
+      length = length * 256 + (this.#bytes[this.#position++] ?? Number.POSITIVE_INFINITY);
+    }
+    return length;
+  }
+}

@@ -1,0 +1,263 @@
+// Validates a value before encoding: msgpackr would silently drop functions, overflow the stack on a cycle,
+// and turn a forgotten `await` into an empty object. The walk is iterative, and errors name the path of the
+// offending part.
+
+import { types } from "node:util";
+import { CacheError } from "../../base/errors.ts";
+import { partsOfError } from "./error-codec.ts";
+import { kindOf, type ObjectKind } from "./object-kinds.ts";
+import { viewNumber } from "./typed-arrays.ts";
+
+/** The maximum nesting depth. Deeper values are a mistake, or a linked list that should be an array. */
+export const VALUE_DEPTH_MAX = 128;
+/** The most objects, arrays, maps and sets in one value. A shared one counts each time it occurs. */
+export const VALUE_CONTAINERS_MAX = 1_000_000;
+
+/** Object types that would not survive a round trip, each with its description for the error message. */
+const REFUSED: readonly (readonly [isOne: (value: object) => boolean, what: string])[] = [
+  [types.isPromise, "a promise (is an await missing?)"],
+  [types.isWeakMap, "a WeakMap"],
+  [types.isWeakSet, "a WeakSet"],
+  [types.isSharedArrayBuffer, "a SharedArrayBuffer"],
+  [types.isNumberObject, "a Number object (store the number itself)"],
+  [types.isStringObject, "a String object (store the string itself)"],
+  [types.isBooleanObject, "a Boolean object (store true or false itself)"],
+];
+
+/** An error's first two parts, message and cause, must be storable. Its other properties may be omitted. */
+const ERROR_PARTS_REQUIRED = 2;
+const ALL_REQUIRED = 2 ** 30;
+
+/** Parts of an object with their names; an array has no names. */
+type Parts = readonly [parts: readonly unknown[], names?: readonly string[]];
+
+/** One level of the walk's stack: an object, and the position reached among its parts. */
+interface Frame {
+  readonly container: object;
+  readonly parts: readonly unknown[];
+  readonly names: readonly string[] | undefined;
+  /** How many of the leading parts must be storable; an error's other parts may be omitted. */
+  readonly required: number;
+  /** The count of containers visited when this frame was pushed. */
+  readonly before: number;
+  next: number;
+}
+
+/** The result of validating a value that must be rebuilt before msgpackr can encode it. */
+export interface ValueNeeds {
+  /** Whether this property of an error is to be left out. */
+  isLeftOut(error: object, name: string): boolean;
+}
+
+/**
+ * Checks that a value survives encoding and decoding. Returns `undefined` if msgpackr can encode it as it is,
+ * and `ValueNeeds` if it must be rebuilt first (it contains a Map, an error, -0, a string with a byte order
+ * mark, an object with `toJSON`, or one from another realm). Unstorable properties of errors, such as the
+ * sockets that libraries attach, are omitted.
+ *
+ * @throws {CacheError} ERR_INVALID_ARGUMENT naming the path in the value; ERR_TOO_LARGE for too many objects
+ */
+export function checkValue(value: unknown): ValueNeeds | undefined {
+  const check = new ValueCheck();
+  check.run(value);
+  return check.needsRebuild ? check : undefined;
+}
+
+class ValueCheck implements ValueNeeds {
+  needsRebuild = false;
+  readonly #frames: Frame[] = [];
+  #containers = 0;
+  readonly #leftOut = new Map<object, Set<string>>();
+
+  isLeftOut(error: object, name: string): boolean {
+    return this.#leftOut.get(error)?.has(name) === true;
+  }
+
+  run(value: unknown): void {
+    this.#visit(value);
+    for (let frame = this.#frames.at(-1); frame !== undefined; frame = this.#frames.at(-1)) {
+      if (frame.next === frame.parts.length) {
+        this.#frames.pop();
+        continue;
+      }
+      const part = frame.parts[frame.next++];
+      try {
+        this.#visit(part);
+      } catch (error) {
+        if (!this.#leaveOut()) throw error;
+      }
+    }
+  }
+
+  #visit(part: unknown): void {
+    const frames = this.#frames;
+    const subject = jsonOf(part);
+    const isNothing = subject === undefined && part !== undefined && frames.length === 0;
+    const problem = isNothing ? "an object whose toJSON returns undefined" : problemOf(subject);
+    if (problem !== undefined) throw invalid(frames, problem);
+    if (typeof subject !== "object" || subject === null) {
+      this.needsRebuild ||= subject !== part || needsExtension(subject);
+      return;
+    }
+    const kind = kindOf(subject);
+    this.needsRebuild ||= subject !== part || needsStandIn(subject, kind);
+    if (LEAVES.has(kind)) return;
+    if (frames.some(({ container }) => container === subject)) {
+      throw invalid(frames, "a reference back to an object that contains it");
+    }
+    if (frames.length === VALUE_DEPTH_MAX) throw invalid(frames, `nested more than ${VALUE_DEPTH_MAX} deep`);
+    if (++this.#containers > VALUE_CONTAINERS_MAX) throw tooMany();
+    const required = kind === "error" ? ERROR_PARTS_REQUIRED : ALL_REQUIRED;
+    const [parts, names] = partsOf(subject, kind, frames);
+    frames.push({ container: subject, parts, names, required, before: this.#containers, next: 0 });
+  }
+
+  /** Skips the optional error property that contains an unstorable value. Returns whether there was one. */
+  #leaveOut(): boolean {
+    const index = this.#frames.findLastIndex(({ next, required }) => next > required);
+    const frame = this.#frames[index];
+    if (frame === undefined) return false;
+    this.#frames.length = index + 1;
+    this.#containers = frame.before;
+    const names = this.#leftOut.get(frame.container) ?? new Set();
+    this.#leftOut.set(frame.container, names.add(frame.names?.[frame.next - 1] ?? ""));
+    return true;
+  }
+}
+
+/** Applies an object's `toJSON`, if any. Dates and typed arrays are exempt: they have their own encodings. */
+export function jsonOf(value: unknown): unknown {
+  if (typeof value !== "object" || value === null) return value;
+  const { toJSON } = value as { toJSON?: unknown };
+  if (typeof toJSON !== "function" || value instanceof Date || types.isDate(value)) return value;
+  return ArrayBuffer.isView(value) ? value : toJSON.call(value);
+}
+
+/** Whether the string has no lone surrogates, so that UTF-8 can encode it. */
+export function isWellFormed(text: string): boolean {
+  // Node 20 has it; the compiler's library for ES2023 does not.
+  return (text as string & { isWellFormed(): boolean }).isWellFormed();
+}
+
+/** Whether msgpackr would alter the primitive: it loses the sign of -0, and may drop a byte order mark. */
+export function needsExtension(value: unknown): boolean {
+  return typeof value === "string" ? value.charCodeAt(0) === 0xfeff : Object.is(value, -0);
+}
+
+/** Whether msgpackr would encode the object wrongly: it dispatches on the classes of this realm only. */
+function needsStandIn(value: object, kind: ObjectKind): boolean {
+  switch (kind) {
+    case "object":
+    case "array":
+      return false;
+    case "date":
+      return !(value instanceof Date);
+    case "pattern":
+      return !(value instanceof RegExp);
+    case "set":
+      return !(value instanceof Set);
+    case "view":
+      return value.constructor !== Uint8Array && !Buffer.isBuffer(value);
+    default:
+      return true;
+  }
+}
+
+/** Kinds of object that contain no further values to check. */
+const LEAVES: ReadonlySet<ObjectKind> = new Set(["date", "pattern", "buffer", "view"]);
+
+function partsOf(container: object, kind: ObjectKind, frames: readonly Frame[]): Parts {
+  switch (kind) {
+    case "array":
+      return [container as readonly unknown[]];
+    case "map": {
+      const entries = [...(container as ReadonlyMap<unknown, unknown>)];
+      return [entries.flat(), entries.flatMap(([key]) => [".<key>", `.get(${showKey(key)})`])];
+    }
+    case "set": {
+      const parts = [...(container as ReadonlySet<unknown>)];
+      return [parts, parts.map(() => ".<element>")];
+    }
+    case "error": {
+      const { message, cause, errors, fields } = partsOfError(container as Error);
+      const names = ["message", "cause", "errors", ...Object.keys(fields)];
+      return [[message, cause, errors, ...Object.values(fields)], names];
+    }
+    default:
+      return propertiesOf(container, frames);
+  }
+}
+
+function propertiesOf(container: object, frames: readonly Frame[]): Parts {
+  const names = Object.keys(container);
+  for (const name of names) {
+    if (name === "__proto__") throw invalid(frames, "an object with a property named __proto__");
+    if (!isWellFormed(name))
+      throw invalid(frames, "an object with a property name that is not valid Unicode");
+  }
+  return [names.map((name) => (container as Record<string, unknown>)[name]), names];
+}
+
+/** Describes why a value cannot be stored, ignoring its children; `undefined` if it can be stored. */
+function problemOf(value: unknown): string | undefined {
+  switch (typeof value) {
+    case "function":
+      return "a function";
+    case "symbol":
+      return "a symbol";
+    case "string":
+      return isWellFormed(value)
+        ? undefined
+        : "a string with half a surrogate pair, which is not valid Unicode";
+    case "object":
+      return value === null ? undefined : objectProblem(value);
+    default:
+      return undefined;
+  }
+}
+
+function objectProblem(value: object): string | undefined {
+  // Fast path for plain objects and arrays.
+  const prototype: unknown = Object.getPrototypeOf(value);
+  if (prototype === Object.prototype || prototype === Array.prototype || prototype === null) return undefined;
+  const name = Object.prototype.toString.call(value).slice(8, -1);
+  if (name === "Object" || name === "Date") return undefined;
+  if (ArrayBuffer.isView(value)) return viewNumber(value) === undefined ? `a ${name}` : undefined;
+  const refused = REFUSED.find(([isOne]) => isOne(value));
+  if (refused !== undefined) return refused[1];
+  // Built-ins such as URLSearchParams, Blob or iterators keep their content in internal slots.
+  const isEmpty =
+    Symbol.toStringTag in value && Object.keys(value).length === 0 && kindOf(value) === "object";
+  return isEmpty ? `a ${name}, which would come back empty` : undefined;
+}
+
+function invalid(frames: readonly Frame[], problem: string): CacheError {
+  const place = frames.map(placeIn).join("");
+  return new CacheError("ERR_INVALID_ARGUMENT", `Value cannot be stored: value${place} is ${problem}`, {
+    details: { argument: "value", path: place },
+    applied: "no",
+  });
+}
+
+/** Formats one segment of the error's path: the index or property that the frame visited last. */
+function placeIn({ names, next }: Frame): string {
+  const index = next - 1;
+  const name = names?.[index];
+  if (next === 0) return "";
+  if (names === undefined) return `[${index}]`;
+  if (name === undefined) return "";
+  if (name.startsWith(".")) return name;
+  return /^[A-Za-z_$][\w$]*$/.test(name) ? `.${name}` : `[${JSON.stringify(name.slice(0, 100))}]`;
+}
+
+function showKey(key: unknown): string {
+  if (typeof key === "string") return JSON.stringify(key.slice(0, 100));
+  return typeof key === "object" || typeof key === "function" ? "..." : String(key);
+}
+
+function tooMany(): CacheError {
+  return new CacheError("ERR_TOO_LARGE", `Value has more than ${VALUE_CONTAINERS_MAX} objects and arrays`, {
+    details: { argument: "value" },
+    applied: "no",
+  });
+}

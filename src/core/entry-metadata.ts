@@ -1,0 +1,275 @@
+// Entry metadata: an optional header before a value's bytes, with its tags, its stale-while-revalidate
+// period, and its load time.
+//
+// The header is part of the value, so stores, hints, transfers and nodes of the first build treat it as
+// opaque bytes. To a msgpack decoder the whole is an extension type that no caller's value has. Nodes read
+// fields at fixed offsets, and strip the header for clients that do not support metadata.
+//
+//   bytes 0 to 5    0xc9 (ext 32), the length from byte 6 on, 0x54
+//   6               layout: 1
+//   7               format of the value, plus flags: 128 negative cache entry, 64 load placeholder,
+//                   32 never evicted, 16 pinned by a caller
+//   8 to 13         staleMs
+//   14 to 17        loadMs
+//   18              number of tags
+//   19 and 20       length of the header, from byte 0 on
+//   21 to 28        for a loaded value: the key's version when its load began, or 0
+//   29 on           a hash of 4 bytes for each tag; then each tag: its length, its UTF-8; then the value
+//
+// An entry's `expiresAt` is when it may no longer be served at all. It is fresh until `staleMs` before that.
+
+import { type Content, type Entry, VALUE_FORMAT, type ValueFormat } from "./messages/values.ts";
+
+const EXTENSION_32 = 0xc9;
+const TYPE = 0x54;
+const LAYOUT = 1;
+const SINCE_AT = 21;
+const HASHES_AT = 29;
+/** The most tags per value. The limit keeps the metadata header smaller than a store segment. */
+export const TAGS_MAX = 64;
+/** This many leading bytes of a value hold all its metadata except the tag texts. */
+export const METADATA_BYTES_MAX = HASHES_AT + 4 * TAGS_MAX;
+/** The longest tag, in UTF-8 bytes. */
+export const TAG_BYTES_MAX = 255;
+
+/** Header flag for negative caching: the data source has no value. Only loading clients see the entry. */
+const NEGATIVE = 128;
+/** Header flag for a load placeholder: a client is loading the value from the data source. */
+const LOADING = 64;
+/** Header flag for a small entry that must not be evicted to free memory, such as a lock. */
+const EVICTION_EXEMPT = 32;
+/** Header flag for an entry that a caller pinned: never evicted, and admitted only within a quota. */
+const PINNED = 16;
+
+interface Encoded {
+  readonly format: ValueFormat;
+  readonly value: Uint8Array;
+}
+
+export interface Metadata {
+  /** The stale-while-revalidate period in ms; 0 if the value is never served stale. */
+  readonly staleMs: number;
+  /** How long loading the value from the data source took, in ms; 0 if unknown. */
+  readonly loadMs: number;
+  /** At most {@link TAGS_MAX} invalidation tags, each with its hash and its UTF-8 text. */
+  readonly tags: readonly { readonly hash: number; readonly text: Uint8Array }[];
+  /**
+   * For a value from a `getOrSet` loader: the key's version when the load began. Any invalidation after that
+   * version also applies to the value. @default 0
+   */
+  readonly since?: number;
+  /** Whether this is a negative cache entry. @default false */
+  readonly isNegative?: boolean;
+  /** Whether the value is exempt from eviction, as locks and pinned values are. @default false */
+  readonly isEvictionExempt?: boolean;
+  /** Whether a caller pinned the value, which also exempts it from eviction. @default false */
+  readonly isPinned?: boolean;
+}
+
+/** Returns the value with a metadata header before it. */
+export function withMetadata(value: Uint8Array, format: ValueFormat, metadata: Metadata): Uint8Array {
+  const {
+    staleMs,
+    loadMs,
+    tags,
+    since = 0,
+    isNegative: isNothing = false,
+    isEvictionExempt = false,
+    isPinned = false,
+  } = metadata;
+  const headBytes = tags.reduce((sum, { text }) => sum + 5 + text.length, HASHES_AT);
+  const bytes = new Uint8Array(headBytes + value.length);
+  const view = new DataView(bytes.buffer);
+  bytes[0] = EXTENSION_32;
+  view.setUint32(1, bytes.length - 6);
+  bytes[5] = TYPE;
+  bytes[6] = LAYOUT;
+  bytes[7] =
+    format |
+    (isNothing ? NEGATIVE : 0) |
+    (isEvictionExempt ? EVICTION_EXEMPT : 0) |
+    (isPinned ? EVICTION_EXEMPT | PINNED : 0);
+  view.setUint16(8, Math.floor(staleMs / 2 ** 32));
+  view.setUint32(10, staleMs % 2 ** 32);
+  view.setUint32(14, Math.min(loadMs, 2 ** 32 - 1));
+  bytes[18] = tags.length;
+  view.setUint16(19, headBytes);
+  view.setFloat64(SINCE_AT, since);
+  let at = HASHES_AT + 4 * tags.length;
+  for (const [index, { hash, text }] of tags.entries()) {
+    view.setUint32(HASHES_AT + 4 * index, hash);
+    bytes[at] = text.length;
+    bytes.set(text, at + 1);
+    at += 1 + text.length;
+  }
+  bytes.set(value, headBytes);
+  return bytes;
+}
+
+/**
+ * Returns the placeholder that is stored under an absent key while a client loads the value. Readers see a
+ * miss. Any write or delete replaces the placeholder, which marks the load as outdated. `name` makes the
+ * placeholder unique.
+ */
+export function loadPlaceholder(name: number): Uint8Array {
+  const bytes = new Uint8Array(8);
+  new DataView(bytes.buffer).setFloat64(0, name);
+  const placeholder = withMetadata(bytes, VALUE_FORMAT.bytes, {
+    staleMs: 0,
+    loadMs: 0,
+    tags: [],
+    isNegative: true,
+  });
+  placeholder[7]! |= LOADING;
+  return placeholder;
+}
+
+export function isLoadPlaceholder({ format, value }: Pick<Entry, "format" | "value">): boolean {
+  return hasMetadata(format, value) && (value[7]! & LOADING) !== 0;
+}
+
+/** Whether the entry's metadata exempts it from eviction, as for locks and pinned values. */
+export function isEvictionExempt({ format, value }: Pick<Entry, "format" | "value">): boolean {
+  return hasMetadata(format, value) && (value[7]! & EVICTION_EXEMPT) !== 0;
+}
+
+/** Whether a caller pinned the entry. A lock is also exempt from eviction, but is not pinned. */
+export function isPinned({ format, value }: Pick<Entry, "format" | "value">): boolean {
+  return hasMetadata(format, value) && (value[7]! & PINNED) !== 0;
+}
+
+/** Cheap test for the no-eviction flag in a value's raw bytes: false positives only, no false negatives. */
+export function mayBeEvictionExempt(view: DataView, valueAt: number, valueBytes: number): boolean {
+  return (
+    valueBytes >= HASHES_AT &&
+    view.getUint8(valueAt) === EXTENSION_32 &&
+    (view.getUint8(valueAt + 7) & EVICTION_EXEMPT) !== 0
+  );
+}
+
+/** Returns a copy of the value with the pinned flag set in its metadata header. */
+export function asPinned({ format, value }: Encoded): Encoded {
+  const bytes = hasMetadata(format, value)
+    ? Uint8Array.from(value)
+    : withMetadata(value, format, { staleMs: 0, loadMs: 0, tags: [] });
+  bytes[7]! |= EVICTION_EXEMPT | PINNED;
+  return { format: VALUE_FORMAT.msgpack, value: bytes };
+}
+
+export function hasMetadata(format: ValueFormat, value: Uint8Array | undefined): value is Uint8Array {
+  return (
+    format === VALUE_FORMAT.msgpack &&
+    value?.[0] === EXTENSION_32 &&
+    value[5] === TYPE &&
+    value[6] === LAYOUT &&
+    value.length >= HASHES_AT
+  );
+}
+
+/** Whether the entry is a negative cache entry or a load placeholder. */
+export function isNegativeOrPlaceholder({ format, value }: Pick<Entry, "format" | "value">): boolean {
+  return hasMetadata(format, value) && (value[7]! & NEGATIVE) !== 0;
+}
+
+/** The stale-while-revalidate period of a value with metadata, in ms. */
+export function staleMsOf(value: Uint8Array): number {
+  return uint16(value, 8) * 2 ** 32 + uint32(value, 10);
+}
+
+/** The load time of a value with metadata, in ms. */
+export function loadMsOf(value: Uint8Array): number {
+  return uint32(value, 14);
+}
+
+/** The version that invalidations compare with: the key's version when the load began, else the entry's. */
+export function dataVersionOf({
+  format,
+  value,
+  version,
+}: Pick<Entry, "format" | "value" | "version">): number {
+  const since = hasMetadata(format, value) ? sinceOf(value) : 0;
+  return since > 0 ? since : version;
+}
+
+/** Whether the value came from a `getOrSet` loader and records the version at which its load began. */
+export function isFromLoader({ format, value }: Pick<Entry, "format" | "value">): boolean {
+  return hasMetadata(format, value) && sinceOf(value) > 0;
+}
+
+function sinceOf(value: Uint8Array): number {
+  if (uint32(value, SINCE_AT) === 0) return 0;
+  return new DataView(value.buffer, value.byteOffset).getFloat64(SINCE_AT);
+}
+
+/** The tag hashes of a value with metadata. */
+export function tagHashesOf(value: Uint8Array): readonly number[] {
+  return Array.from({ length: value[18]! }, (_, index) => uint32(value, HASHES_AT + 4 * index));
+}
+
+/** The tags of a value with metadata, as UTF-8. */
+export function tagsOf(value: Uint8Array): readonly Uint8Array[] {
+  const texts: Uint8Array[] = [];
+  let at = HASHES_AT + 4 * value[18]!;
+  for (let left = value[18]!; left > 0; left--) {
+    const end = at + 1 + value[at]!;
+    texts.push(value.subarray(at + 1, end));
+    at = end;
+  }
+  return texts;
+}
+
+/** The entry without its metadata header, if it has one. Shares the value's memory. */
+export function bareValue<E extends Pick<Entry, "format" | "value">>(entry: E): E {
+  const { format, value } = entry;
+  if (!hasMetadata(format, value)) return entry;
+  return { ...entry, format: (value[7]! & 3) as ValueFormat, value: value.subarray(uint16(value, 19)) };
+}
+
+/**
+ * Downgrades a value for a node without metadata support: a plain value that expires when it turns stale.
+ * `undefined` for tagged values and negative cache entries, which must not be stored without metadata.
+ */
+export function withoutMetadata<Kept extends Pick<Entry, "format"> & { value: Uint8Array; ttlMs: number }>(
+  kept: Kept,
+): Kept | undefined {
+  const { format, value, ttlMs } = kept;
+  if (!hasMetadata(format, value)) return kept;
+  if (tagHashesOf(value).length > 0 || isNegativeOrPlaceholder(kept)) return undefined;
+  return { ...bareValue(kept), ttlMs: ttlMs === 0 ? 0 : ttlMs - staleMsOf(value) };
+}
+
+/**
+ * Converts an entry to the form that a node without metadata support stores: a negative cache entry becomes a
+ * tombstone. Such a node is never a member while invalidation rules exist.
+ */
+export function asHeldWithoutMetadata(entry: Entry): Entry {
+  if (!hasMetadata(entry.format, entry.value)) return entry;
+  if (isNegativeOrPlaceholder(entry))
+    return { ...entry, format: VALUE_FORMAT.msgpack, value: undefined, expiresAt: 0 };
+  return { ...bareValue(entry), expiresAt: freshUntil(entry) };
+}
+
+/** Returns the value `next` with the metadata header of `before`, if `before` has one. */
+export function withMetadataOf(before: Pick<Entry, "format" | "value">, next: Encoded): Encoded {
+  if (!hasMetadata(before.format, before.value)) return next;
+  const headBytes = uint16(before.value, 19);
+  const value = new Uint8Array(headBytes + next.value.length);
+  value.set(before.value.subarray(0, headBytes));
+  value.set(next.value, headBytes);
+  value[7] = next.format | (before.value[7]! & (EVICTION_EXEMPT | PINNED));
+  new DataView(value.buffer).setUint32(1, value.length - 6);
+  return { format: VALUE_FORMAT.msgpack, value };
+}
+
+/** When the entry turns stale, in cluster wall time (Unix ms); 0 for never. */
+export function freshUntil({ expiresAt, format, value }: Content): number {
+  return expiresAt !== 0 && hasMetadata(format, value) ? expiresAt - staleMsOf(value) : expiresAt;
+}
+
+function uint16(bytes: Uint8Array, at: number): number {
+  return bytes[at]! * 256 + bytes[at + 1]!;
+}
+
+function uint32(bytes: Uint8Array, at: number): number {
+  return uint16(bytes, at) * 65_536 + uint16(bytes, at + 2);
+}

@@ -1,0 +1,94 @@
+// Use reports: a read at one replica counts as a use on all of them, so that none evicts a key that is in
+// use.
+//
+// A report costs each peer a lookup, so reads are reported only when a peer needs it:
+//
+// 1. A read that raises the entry's use count is reported, so the replicas' counts rise together. Once the
+//    count is at its maximum of 3 and the entry is marked as reported, further reads are not.
+// 2. When eviction lowers an entry's use count to 0, the replica tells its peers that the entry is *idle*.
+//    They clear the mark, so the next read is reported again. It has a whole turn of the main queue to come.
+// 3. When a link was down, reports may have been lost: all marks are cleared.
+// 4. A replica that copies a slot is told the use counts of its entries.
+
+import type { MemberId, Slot } from "../../base/ids.ts";
+import { PURGES } from "../capabilities.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
+import type { KeyUse } from "../messages/eviction-notices.ts";
+import { forEachKey, PackedKeys } from "../purge/packed-keys.ts";
+import type { SlotPeers } from "../purge/slot-peers.ts";
+import type { Store } from "../store/store.ts";
+
+export interface AccessReportsParts {
+  readonly store: Store;
+  readonly view: ClusterView;
+  readonly slots: SlotStates;
+  readonly peers: SlotPeers;
+  readonly outbox: Outbox;
+}
+
+/** Batches key-access reports per peer. Bounded by the reads and evictions between two ticks. */
+export class AccessReports {
+  readonly #parts: AccessReportsParts;
+  readonly #pending = { used: new Map<MemberId, PackedKeys>(), idle: new Map<MemberId, PackedKeys>() };
+
+  constructor(parts: AccessReportsParts) {
+    this.#parts = parts;
+  }
+
+  /** Queues a report to the other replicas that the key was read here. */
+  used(slot: Slot, hash: number): void {
+    this.#add("used", slot, hash);
+  }
+
+  /** Queues a report that the key's use count fell to 0. Skipped while the slot is being copied. */
+  idle(slot: Slot, hash: number): void {
+    if (this.#parts.slots.isInSync(slot)) this.#add("idle", slot, hash);
+  }
+
+  /** Counts a read for each key that a client has served from its near cache. */
+  usedNear(keys: Uint8Array): void {
+    const { store } = this.#parts;
+    forEachKey(keys, (slot, hash) => store.countRead(slot, hash));
+  }
+
+  received({ kind, keys }: KeyUse): void {
+    const { store } = this.#parts;
+    if (kind === "used") forEachKey(keys, (slot, hash) => store.countUse(slot, hash));
+    else forEachKey(keys, (slot, hash) => store.reportNextRead(slot, hash));
+  }
+
+  /** Tells a member that has just copied the slots which of their entries are in use. */
+  sendCounts(member: MemberId, slots: readonly Slot[]): void {
+    const keys = new PackedKeys();
+    for (const slot of slots) for (const hash of this.#parts.store.usedHashes(slot)) keys.add(slot, hash);
+    this.#send("used", member, keys);
+  }
+
+  /** Sends the queued access reports. Call it every few tens of milliseconds. */
+  tick(): void {
+    for (const kind of ["used", "idle"] as const) {
+      for (const [peer, keys] of this.#pending[kind]) this.#send(kind, peer, keys);
+      this.#pending[kind].clear();
+    }
+  }
+
+  #add(kind: KeyUse["kind"], slot: Slot, hash: number): void {
+    const byPeer = this.#pending[kind];
+    for (const peer of this.#parts.peers.of(slot)) {
+      let keys = byPeer.get(peer);
+      if (keys === undefined) {
+        keys = new PackedKeys();
+        byPeer.set(peer, keys);
+      }
+      keys.add(slot, hash);
+    }
+  }
+
+  #send(kind: KeyUse["kind"], peer: MemberId, keys: PackedKeys): void {
+    const { view, outbox } = this.#parts;
+    if (!view.isUsable(peer) || !view.allSupport(PURGES)) return;
+    for (const piece of keys.take()) outbox.peer(peer, { kind, keys: piece });
+  }
+}

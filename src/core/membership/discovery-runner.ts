@@ -1,0 +1,74 @@
+// Runs seed discovery and partition healing on the schedule of discovery-schedule.ts. It dials for a cluster
+// while this node has none, and afterwards dials missing seeds and dead members.
+
+import type { MemberRecord } from "../messages/members.ts";
+import type { DiscoverySchedule } from "./discovery-schedule.ts";
+import type { GossipSender, Step } from "./gossip-sender.ts";
+import type { MemberTable } from "./member-table.ts";
+
+export interface DiscoveryRunnerParts {
+  readonly table: MemberTable;
+  readonly messenger: GossipSender;
+  readonly contacts: DiscoverySchedule;
+}
+
+/** Emits the discovery rounds and healing attempts that are due. */
+export class DiscoveryRunner {
+  readonly #parts: DiscoveryRunnerParts;
+  /** Cached seeds that match no live member; `undefined` when they must be recomputed. */
+  #missing: { readonly version: number; readonly at: readonly string[] } | undefined;
+
+  constructor(parts: DiscoveryRunnerParts) {
+    this.#parts = parts;
+  }
+
+  /** A discovery round has ended: seed names may now resolve to other members. */
+  looked(): void {
+    this.#missing = undefined;
+  }
+
+  tick(step: Step): void {
+    const nowMs = step.now.monoMs;
+    if (nowMs < this.deadlineMs()) return;
+    const { contacts, messenger, table } = this.#parts;
+    if (!messenger.isAnnounced) {
+      if (contacts.beginsLook(nowMs)) step.out.push({ kind: "look", at: contacts.discoveryAddresses(nowMs) });
+      const seeds = contacts.waitingFor(nowMs);
+      if (seeds !== undefined) step.out.push({ kind: "event", event: { type: "waitingForSeeds", seeds } });
+      return;
+    }
+    const at = this.#missingAt();
+    if (at.length > 0 && contacts.beginsLook(nowMs)) step.out.push({ kind: "look", at });
+    const dead = table.deadPeers().map(({ record }) => record.id);
+    const id = contacts.healDue(dead, nowMs);
+    const member = id === undefined ? undefined : table.get(id);
+    if (member === undefined) return;
+    messenger.maybeRedial(member, step);
+    messenger.askSync(member, step);
+  }
+
+  deadlineMs(): number {
+    const { contacts, messenger, table } = this.#parts;
+    if (!messenger.isAnnounced) return contacts.aloneDeadlineMs;
+    const { healDeadlineMs, lookDeadlineMs } = contacts;
+    return Math.min(
+      table.deadPeers().length > 0 ? healDeadlineMs : Number.POSITIVE_INFINITY,
+      this.#missingAt().length > 0 ? lookDeadlineMs : Number.POSITIVE_INFINITY,
+    );
+  }
+
+  #missingAt(): readonly string[] {
+    const { contacts, table } = this.#parts;
+    if (this.#missing?.version !== table.version) {
+      this.#missing = { version: table.version, at: contacts.missing((who) => this.#isLive(who)) };
+    }
+    return this.#missing.at;
+  }
+
+  /** `who`: an id or an address. */
+  #isLive(who: string): boolean {
+    const { table } = this.#parts;
+    const isMeant = ({ id, address }: MemberRecord) => id === who || address === who;
+    return isMeant(table.self) || table.livePeers().some(({ record }) => isMeant(record));
+  }
+}

@@ -1,0 +1,174 @@
+// Schedules seed discovery and partition healing. A "look" is one discovery round, which dials a list of
+// addresses. Three kinds of target are retried forever:
+//
+// 1. Until this node has a cluster's member table: all seeds (`--join`), and the nodes that dialled it.
+// 2. Afterwards: the seeds that match no live member, since a name may resolve to new addresses by then.
+// 3. Every `healIntervalMs`: one dead member (never one that left or was evicted). One successful attempt
+//    heals a partition of any duration, because ring members are never forgotten.
+//
+// Backoff: the first round starts at once. Each pause is an eighth of the time spent without success, within
+// bounds, so a returning node is found in time proportional to its absence, and an unused address costs
+// almost nothing. A death or a new caller brings the next round forward. Rounds never overlap. A node without
+// a cluster tells the operator so at growing intervals.
+// Source: serf's reconnect, ringpop's partition healing (docs/partitions.md).
+
+import type { MemberId } from "../../base/ids.ts";
+import type { Prng } from "../../base/prng.ts";
+import type { DiscoveryResult, NodeIdentity } from "../state-machine.ts";
+
+/** Bounds of the pause between discovery rounds while this node has no cluster. */
+const ALONE_MS_MIN = 250;
+const ALONE_MS_MAX = 15_000;
+/** The longest pause between discovery rounds for missing seeds; the shortest is `healIntervalMs`. */
+const MISSING_MS_MAX = 60_000;
+/** The pause between discovery rounds, as a fraction of the time spent without success. */
+const PAUSE_SHARE = 1 / 8;
+/** How long to remember a node that dialled this node. A node without a cluster redials sooner. */
+const CALLER_MS = 30_000;
+/** The most dialling nodes remembered. The oldest are dropped, which is safe because they dial again. */
+const CALLERS_MAX = 64;
+/** The first `waitingForSeeds` event comes after this long; the interval then doubles up to the maximum. */
+const WAITING_MS_MIN = 2_000;
+const WAITING_MS_MAX = 60_000;
+
+interface Caller {
+  readonly by: NodeIdentity;
+  readonly atMs: number;
+}
+
+/** Decides when to dial seeds and dead members, and which. All times are monotonic milliseconds. */
+export class DiscoverySchedule {
+  /** The `--join` addresses as `host:port`, without repeats. This node's own may be among them. */
+  readonly seeds: readonly string[];
+  readonly #healIntervalMs: number;
+  readonly #prng: Prng;
+  readonly #callers = new Map<MemberId, Caller>();
+  /** By address: the members that the last discovery round found there, if all of them answered. */
+  readonly #membersBySeed = new Map<string, readonly MemberId[]>();
+  #isLooking = false;
+  /** Whether the next discovery round follows the current round without a pause. */
+  #isHurried = false;
+  #lookAtMs: number;
+  /** When the backoff was last reset. */
+  #sinceMs: number;
+  #waitingMs = WAITING_MS_MIN;
+  #waitingAtMs: number;
+  #healAtMs: number;
+
+  constructor(
+    config: { readonly seeds: readonly string[]; readonly healIntervalMs: number },
+    prng: Prng,
+    nowMs: number,
+  ) {
+    this.seeds = [...new Set(config.seeds)];
+    this.#healIntervalMs = config.healIntervalMs;
+    this.#prng = prng;
+    this.#lookAtMs = nowMs;
+    this.#sinceMs = nowMs;
+    this.#waitingAtMs = nowMs + WAITING_MS_MIN;
+    this.#healAtMs = nowMs + config.healIntervalMs * prng.float();
+  }
+
+  /** When the next discovery round is due; `Infinity` while a round is in flight. */
+  get lookDeadlineMs(): number {
+    return this.#isLooking ? Number.POSITIVE_INFINITY : this.#lookAtMs;
+  }
+
+  /** When a node without a cluster must next dial its seeds or emit `waitingForSeeds`. */
+  get aloneDeadlineMs(): number {
+    return this.seeds.length === 0
+      ? Number.POSITIVE_INFINITY
+      : Math.min(this.lookDeadlineMs, this.#waitingAtMs);
+  }
+
+  /** When the next attempt to reach a dead member is due, if any member is dead. */
+  get healDeadlineMs(): number {
+    return this.#healAtMs;
+  }
+
+  /** The addresses to dial while this node has no cluster: the seeds, and nodes that dialled it recently. */
+  discoveryAddresses(nowMs: number): readonly string[] {
+    const met = new Set(this.seeds.flatMap((seed) => this.#membersBySeed.get(seed) ?? []));
+    const callers = [...this.#callers.values()]
+      .filter(({ by, atMs }) => nowMs - atMs < CALLER_MS && !met.has(by.id))
+      .map(({ by }) => by.address);
+    return [...new Set([...this.seeds, ...callers])];
+  }
+
+  /** The seeds that match no live member. `isLive` takes a member id or an address. */
+  missing(isLive: (who: string) => boolean): readonly string[] {
+    return this.seeds.filter(
+      (seed) => !isLive(seed) && !(this.#membersBySeed.get(seed)?.every(isLive) ?? false),
+    );
+  }
+
+  /** Starts a discovery round if one is due, and returns whether it did. {@link looked} ends the round. */
+  beginsLook(nowMs: number): boolean {
+    if (nowMs < this.lookDeadlineMs) return false;
+    this.#isLooking = true;
+    return true;
+  }
+
+  /** Ends a discovery round and schedules the next. `isAlone`: this node still has no cluster. */
+  looked(sights: readonly DiscoveryResult[], isAlone: boolean, nowMs: number): void {
+    for (const { at, met, isWhole } of sights) {
+      const ids = met.map(({ id }) => id);
+      if (isWhole) this.#membersBySeed.set(at, ids);
+      else this.#membersBySeed.delete(at);
+    }
+    const [leastMs, mostMs] = isAlone ? [ALONE_MS_MIN, ALONE_MS_MAX] : [this.#healIntervalMs, MISSING_MS_MAX];
+    const pauseMs = Math.min(mostMs, Math.max(leastMs, (nowMs - this.#sinceMs) * PAUSE_SHARE));
+    // Up to 10 % jitter, so that nodes started together do not dial in step.
+    this.#lookAtMs = this.#isHurried ? nowMs : nowMs + pauseMs * (1 + this.#prng.float() / 10);
+    this.#isLooking = false;
+    this.#isHurried = false;
+  }
+
+  /** Schedules the next discovery round as early as possible. */
+  hurry(nowMs: number): void {
+    this.#lookAtMs = Math.min(this.#lookAtMs, nowMs);
+    this.#isHurried = this.#isLooking;
+  }
+
+  /** Remembers a node that dialled this node, to dial it back: at once if the node is new or has changed. */
+  called(by: NodeIdentity, nowMs: number): void {
+    const known = this.#callers.get(by.id)?.by;
+    const isChanged = known?.generation !== by.generation || known.genesisId !== by.genesisId;
+    this.#callers.delete(by.id);
+    this.#callers.set(by.id, { by, atMs: nowMs });
+    const [oldest] = this.#callers.keys();
+    if (this.#callers.size > CALLERS_MAX && oldest !== undefined) this.#callers.delete(oldest);
+    if (isChanged) this.hurry(nowMs);
+  }
+
+  /** The seeds for a `waitingForSeeds` event, if one is due: the silent seeds, or all if none is silent. */
+  waitingFor(nowMs: number): readonly string[] | undefined {
+    if (nowMs < this.#waitingAtMs || this.seeds.length === 0) return undefined;
+    this.#waitingMs = Math.min(WAITING_MS_MAX, this.#waitingMs * 2);
+    this.#waitingAtMs = nowMs + this.#waitingMs;
+    const silent = this.seeds.filter((seed) => !this.#membersBySeed.has(seed));
+    return silent.length > 0 ? silent : this.seeds;
+  }
+
+  /** Resets the backoff, after the first peer was found or a member died. */
+  changed(nowMs: number): void {
+    this.#sinceMs = nowMs;
+    this.#lookAtMs = Math.min(this.#lookAtMs, nowMs + this.#healIntervalMs);
+    this.#waitingMs = WAITING_MS_MIN;
+    this.#waitingAtMs = nowMs + WAITING_MS_MIN;
+  }
+
+  /** Moves overdue deadlines to now, after a stall of this node. */
+  resume(nowMs: number): void {
+    this.#lookAtMs = Math.max(this.#lookAtMs, nowMs);
+    this.#waitingAtMs = Math.max(this.#waitingAtMs, nowMs);
+    this.#healAtMs = Math.max(this.#healAtMs, nowMs);
+  }
+
+  /** Picks a random dead member to reconnect to, if an attempt is due. `dead` must be sorted by id. */
+  healDue(dead: readonly MemberId[], nowMs: number): MemberId | undefined {
+    if (nowMs < this.#healAtMs) return undefined;
+    this.#healAtMs = nowMs + this.#healIntervalMs;
+    return this.#prng.pick(dead);
+  }
+}

@@ -1,0 +1,166 @@
+// Carries out the prober's actions (probe-scheduler.ts) as messages, suspicions and redials. It also detects
+// late ticks, so that this node's own slowness does not count against other members.
+
+import type { MemberId } from "../../base/ids.ts";
+import type { Probe, ProbeAck, ProbeNack, ProbeRequest } from "../messages/members.ts";
+import type { MembershipOptions } from "../options.ts";
+import type { Correspondent, GossipSender, Step } from "./gossip-sender.ts";
+import type { Awareness } from "./local-health.ts";
+import type { MemberTable } from "./member-table.ts";
+import type { View } from "./membership-view.ts";
+import type { ProbeAction, ProbeScheduler, ProbeView } from "./probe-scheduler.ts";
+import { isOut } from "./record-merge.ts";
+
+/** A tick later than this, and than half a probe timeout, extends timeouts once: acks may be unread. */
+const LATE_MS_MIN = 50;
+const LATE_GRACE_MS = 20;
+/** A tick later than this is a stall that the driver did not report. */
+const STALL_MS_MIN = 1_000;
+
+export interface ProbingParts {
+  readonly options: MembershipOptions;
+  readonly table: MemberTable;
+  readonly messenger: GossipSender;
+  readonly prober: ProbeScheduler;
+  readonly awareness: Awareness;
+  readonly view: View;
+}
+
+/** Connects the prober to the member table and the messenger. */
+export class FailureDetector {
+  readonly #parts: ProbingParts;
+  readonly #members: ProbeView;
+
+  constructor(parts: ProbingParts) {
+    this.#parts = parts;
+    this.#members = probeView(parts.table, parts.awareness);
+  }
+
+  /** Handles probes in flight, then suspicion timeouts, then the next probe: each affects the following. */
+  tick(step: Step): void {
+    const { prober, view } = this.#parts;
+    const nowMs = step.now.monoMs;
+    this.#run(step, (actions) => prober.tick(this.#members, nowMs, actions));
+    view.tickSuspicions(step);
+    this.#run(step, (actions) => prober.tickRound(this.#members, nowMs, actions));
+  }
+
+  /** When the next probe action or suspicion timeout is due. */
+  deadlineMs(): number {
+    const { prober, table } = this.#parts;
+    let deadlineMs = prober.deadlineMs(table.livePeers().length > 0);
+    for (const { suspicion } of table.suspects()) {
+      if (suspicion !== undefined) deadlineMs = Math.min(deadlineMs, suspicion.deadlineMs);
+    }
+    return deadlineMs;
+  }
+
+  /** Probes a member at once, because the connection to it broke. */
+  probeUrgently(id: MemberId, step: Step): void {
+    const { prober } = this.#parts;
+    this.#run(step, (actions) => prober.probeUrgently(id, this.#members, step.now.monoMs, actions));
+  }
+
+  /** Acks a probe only if it names this node: the address may have belonged to another member. */
+  answer(sender: Correspondent, probe: Probe, step: Step): void {
+    const { messenger, table } = this.#parts;
+    if (probe.target !== table.self.id) return;
+    const updates = messenger.updatesFor(sender.id);
+    messenger.send(sender, { kind: "ack", seq: probe.seq, updates }, step);
+  }
+
+  help(sender: Correspondent, { seq, target }: ProbeRequest, step: Step): void {
+    const { messenger, prober, table } = this.#parts;
+    const record = table.get(target)?.record;
+    if (record === undefined || target === table.self.id || isOut(record.ringState)) {
+      messenger.send(sender, { kind: "nack", seq }, step);
+      return;
+    }
+    const relay = { asker: sender.id, address: sender.address, seq, target };
+    this.#run(step, (actions) => prober.relay(relay, step.now.monoMs, actions));
+  }
+
+  /** Handles the ack or nack of a probe that this node sent or relayed. */
+  answered(from: MemberId, { kind, seq }: ProbeAck | ProbeNack, step: Step): void {
+    const { prober } = this.#parts;
+    this.#run(step, (actions) => {
+      if (kind === "ack") prober.onAck(from, seq, actions);
+      else prober.onNack(from, seq, this.#members, actions);
+    });
+  }
+
+  /** Extends timeouts after a late tick, since acks may be unread. Returns the delay of a stall, or 0. */
+  excuseLateness(nowMs: number): number {
+    const { options, prober, table } = this.#parts;
+    const lateMs = nowMs - this.deadlineMs();
+    if (lateMs <= Math.max(LATE_MS_MIN, options.probeTimeoutMs / 2)) return 0;
+    if (lateMs >= STALL_MS_MIN) return lateMs;
+    const untilMs = nowMs + LATE_GRACE_MS;
+    prober.postponeDue(nowMs, untilMs);
+    for (const { suspicion } of table.suspects()) {
+      if (suspicion !== undefined && suspicion.deadlineMs <= nowMs) suspicion.postpone(untilMs);
+    }
+    return 0;
+  }
+
+  /** Calls the prober through `run`, and performs the actions that it returns. */
+  #run(step: Step, run: (actions: ProbeAction[]) => void): void {
+    const actions: ProbeAction[] = [];
+    run(actions);
+    for (const action of actions) this.#perform(action, step);
+  }
+
+  #perform(action: ProbeAction, step: Step): void {
+    const { messenger } = this.#parts;
+    switch (action.do) {
+      case "probe": {
+        const { target, seq } = action;
+        messenger.sendTo(target, { kind: "probe", seq, target, updates: messenger.updatesFor(target) }, step);
+        return;
+      }
+      case "request": {
+        const { helper, target, seq } = action;
+        const updates = messenger.updatesFor(helper);
+        messenger.sendTo(helper, { kind: "probeRequest", seq, target, updates }, step);
+        return;
+      }
+      case "ack":
+      case "nack": {
+        const { to: id, address, do: kind, seq } = action;
+        messenger.send({ id, address }, kind === "ack" ? { kind, seq, updates: [] } : { kind, seq }, step);
+        return;
+      }
+      case "verdict":
+        this.#takeVerdict(action, step);
+    }
+  }
+
+  #takeVerdict(verdict: Extract<ProbeAction, { do: "verdict" }>, step: Step): void {
+    const { awareness, messenger, table, view } = this.#parts;
+    awareness.apply(verdict.awarenessDelta);
+    const member = table.get(verdict.target);
+    if (member === undefined || isOut(member.record.ringState)) return;
+    // No direct message since the probe: even if helpers reach the member, this node's link may be half-open.
+    if (member.heardMs < verdict.sinceMs) messenger.maybeRedial(member, step);
+    if (verdict.outcome === "silent") view.accuse(member, step);
+  }
+}
+
+function probeView(table: MemberTable, awareness: Awareness): ProbeView {
+  return {
+    isProbeable: (id) => {
+      const record = table.get(id)?.record;
+      return record !== undefined && !isOut(record.ringState) && record.liveness !== "dead";
+    },
+    get targets() {
+      return table.livePeers().map(({ record }) => record.id);
+    },
+    get helpers() {
+      const alive = table.livePeers().filter(({ record }) => record.liveness === "alive");
+      return alive.map(({ record }) => record.id);
+    },
+    get score() {
+      return awareness.score;
+    },
+  };
+}

@@ -1,0 +1,101 @@
+// Cluster bootstrap: nodes that all list each other as seeds elect exactly one founder, and the rest join it.
+//
+// A node without a cluster runs discovery rounds ("looks") repeatedly. In a round it dials every seed
+// (`--join`), and learns which process is there and whether that process knows a cluster. It founds one when
+//
+// 1. all seeds answered, and so did all nodes that dialled this one,
+// 2. none of them knows a cluster,
+// 3. it ranks first: nodes that loaded a snapshot come first, then the lowest name (nodes of earlier builds
+//    are not ranked: they wait for a cluster forever),
+// 4. the previous round, which ended before this one began, met exactly the same processes,
+// 5. and no node that ranks before it or knows a cluster dialled it meanwhile. Otherwise it starts again.
+//
+// Why there are never two founders. Take the moment between a founder's two rounds. Every seed is running
+// then and knows no cluster (2, 4). Suppose P and Q both founded, each is a seed of the other, and P's moment
+// came first.
+// - If P founded before Q's moment, its cluster was gone by then, with all members that had joined it.
+// - Otherwise P was running at Q's moment, so Q met P in both rounds; and Q founded, so Q ranks first. Q's
+//   first round dialled P. If P's rounds had begun by then, P had to start again (5), and cannot have founded
+//   with them. If they began later, they met Q, and P did not found (3).
+// Whether a process loaded a snapshot never changes, so all nodes compute the same ranking. The argument
+// needs no clocks and no timely answers. A silent seed is waited for, because it may belong to a cluster that
+// is only partitioned. If it is gone for good, an operator says so (`--bootstrap`, or a list without it).
+//
+// A DNS name may not list all its nodes while they are starting, and name servers lag by a different time for
+// each node. But of two nodes that both find themselves behind the name, the later one sees the earlier. So
+// such a node may found a cluster once the name has shown the same nodes for `SETTLE_MS`, long enough to
+// notice an address that leads to a different node each time. A node that is not behind the name waits for
+// `UNLISTED_SETTLE_MS`, longer than name servers usually lag.
+
+import { isIpAddress, isLoopbackHost, parseAddress } from "../../base/address.ts";
+import { compareIds, type MemberId } from "../../base/ids.ts";
+import type { DiscoveryResult, NodeIdentity } from "../state-machine.ts";
+
+const SETTLE_MS = 5_000;
+const UNLISTED_SETTLE_MS = 20_000;
+
+/** What this node does after a discovery round. */
+export type Verdict = "found" | "look again" | "wait";
+
+/** Decides whether this node bootstraps a new cluster. Used only until the node has joined one. */
+export class FounderElection {
+  readonly #self: Place;
+  readonly #isSingleName: boolean;
+  /** The processes that the last discovery round found; `undefined` if that round broke rule 1, 2 or 5. */
+  #met: string | undefined;
+  #sinceMs = 0;
+  /** Whether a higher-ranked node or a cluster member dialled this node since the last round (rule 5). */
+  #isVoid = false;
+
+  /** @param isWarm Whether this node loaded data from a snapshot. */
+  constructor(self: MemberId, seeds: readonly string[], isWarm = false) {
+    this.#self = { id: self, isWarm };
+    this.#isSingleName = seeds.length === 1 && mayResolveToMany(seeds[0]!);
+  }
+
+  /** Handles an incoming dial. A higher-ranked node or a cluster member voids the round (rule 5). */
+  called(by: NodeIdentity): void {
+    if (by.genesisId !== "" || (by.founds && isBefore(by, this.#self))) this.#isVoid = true;
+  }
+
+  /** Evaluates a finished discovery round, given the other nodes that it found at each address. */
+  looked(sights: readonly DiscoveryResult[], nowMs: number): Verdict {
+    const isVoid = this.#isVoid;
+    this.#isVoid = false;
+    const others = new Map(sights.flatMap(({ met }) => met).map((each) => [each.id, each]));
+    const isAlone = [...others.values()].every(({ genesisId }) => genesisId === "");
+    if (isVoid || !isAlone || sights.some(({ isWhole }) => !isWhole)) {
+      this.#met = undefined;
+      return "wait";
+    }
+    const met = [...others.values()].map(({ id, generation }) => `${id}/${generation}`);
+    const text = met.sort().join(" ");
+    const isConfirmed = text === this.#met;
+    if (!isConfirmed) this.#sinceMs = nowMs;
+    this.#met = text;
+    const isFirst = [...others.values()].every((each) => !each.founds || isBefore(this.#self, each));
+    if (!isFirst) return "wait";
+    if (!isConfirmed) return "look again";
+    return nowMs - this.#sinceMs >= this.#settleMs(sights) ? "found" : "wait";
+  }
+
+  #settleMs(sights: readonly DiscoveryResult[]): number {
+    const isName = this.#isSingleName || sights.some(({ met }) => new Set(met.map(({ id }) => id)).size > 1);
+    if (!isName) return 0;
+    return sights.some(({ hasSelf }) => hasSelf) ? SETTLE_MS : UNLISTED_SETTLE_MS;
+  }
+}
+
+/** The fields that rank the candidates for bootstrapping the cluster. */
+type Place = Pick<NodeIdentity, "id" | "isWarm">;
+
+function isBefore(one: Place, other: Place): boolean {
+  const [isWarm, isOtherWarm] = [one.isWarm === true, other.isWarm === true];
+  return isWarm === isOtherWarm ? compareIds(one.id, other.id) < 0 : isWarm;
+}
+
+/** Whether the seed may resolve to several nodes. IP addresses and loopback names mean one node. */
+function mayResolveToMany(seed: string): boolean {
+  const host = parseAddress(seed)?.host ?? "";
+  return !isIpAddress(host) && !isLoopbackHost(host);
+}

@@ -1,0 +1,28 @@
+// The initial records of the member table: this node's own and, after a full cluster restart, those of the
+// members listed in the snapshot.
+
+import type { MemberRecord } from "../messages/members.ts";
+import type { FormerMember } from "../warm-start.ts";
+import { placeAfterRestart } from "./membership-view.ts";
+import { absentRecord } from "./record-merge.ts";
+
+export interface InitialMembers {
+  readonly self: FormerMember;
+  readonly startsInRing: boolean;
+  readonly formerMembers?: readonly FormerMember[];
+}
+
+/** Builds this node's own member record at startup. */
+export function initialRecord({ self, startsInRing, formerMembers = [] }: InitialMembers): MemberRecord {
+  const own = { ...formerRecord(self), liveness: "alive", ringState: "joining" } as const;
+  if (!startsInRing) return own;
+  const former = formerMembers.find(({ id }) => id === self.id);
+  const hasOthers = formerMembers.some(({ id }) => id !== self.id);
+  const place = former === undefined ? {} : placeAfterRestart(own, formerRecord(former));
+  return { ...own, ...place, ringState: hasOthers ? "warming" : "active" };
+}
+
+/** Builds the record of a member from the snapshot that has not restarted yet: in the ring, but dead. */
+export function formerRecord(member: FormerMember): MemberRecord {
+  return absentRecord(member, "active");
+}

@@ -1,0 +1,114 @@
+// Evicts members from the ring, when the rules of member-eviction-rules.ts allow it or an operator asks. A
+// dead member is normally first marked `condemned`, and is evicted once the others have pre-copied its slots.
+
+import type { MemberId, RingId } from "../../base/ids.ts";
+import type { Prng } from "../../base/prng.ts";
+import { isInRing } from "../messages/members.ts";
+import type { MembershipOptions } from "../options.ts";
+import { type GossipSender, type Step, updateOf } from "./gossip-sender.ts";
+import type { Candidate, EvictionGuard } from "./member-eviction-rules.ts";
+import type { Member, MemberTable } from "./member-table.ts";
+import type { View } from "./membership-view.ts";
+
+/** Interval between eviction checks. */
+const CHECK_MS = 1_000;
+/** After this long a `condemned` member is evicted even if some node cannot finish copying its slots. */
+const CONDEMNED_MS_MAX = 300_000;
+/** The most live members asked for a full sync per eviction check, to confirm a death. */
+const ASKS_MAX = 3;
+
+export interface EvictorParts {
+  readonly options: MembershipOptions;
+  readonly table: MemberTable;
+  readonly messenger: GossipSender;
+  readonly view: View;
+  readonly guard: EvictionGuard;
+  readonly prng: Prng;
+  /** Whether a dead member is first marked `condemned`, so that its slots are copied before the eviction. */
+  readonly condemns: boolean;
+  isReachable(member: MemberId): boolean;
+  ringId(): RingId | "";
+}
+
+/** Periodically runs the eviction rules and gossips the result. */
+export class Evictor {
+  readonly #parts: EvictorParts;
+  #atMs: number;
+
+  constructor(parts: EvictorParts, nowMs: number) {
+    this.#parts = parts;
+    this.#atMs = nowMs;
+  }
+
+  tick(step: Step): void {
+    const { condemns, guard, messenger, options, prng, table } = this.#parts;
+    const nowMs = step.now.monoMs;
+    if (nowMs < this.deadlineMs()) return;
+    this.#atMs = nowMs + CHECK_MS;
+    const ring = table.all().filter(({ record }) => isInRing(record.ringState));
+    const candidates = ring.map((member) => this.#candidate(member, nowMs));
+    const { evict, ask } = guard.decide(candidates, nowMs, this.#joiningCount());
+    for (const id of prng.shuffled(ask).slice(0, ASKS_MAX)) {
+      const member = table.get(id);
+      if (member !== undefined) messenger.askSync(member, step);
+    }
+    for (const id of evict) {
+      const member = table.get(id);
+      if (member === undefined) continue;
+      const deadForMs = nowMs - member.livenessSinceMs;
+      if (!condemns || deadForMs >= options.deadGraceMs + CONDEMNED_MS_MAX) this.evict(member, step);
+      else if (member.record.ringState !== "condemned") this.#setRingState(member, "condemned", step);
+    }
+  }
+
+  /**
+   * When the next eviction check is due: after a dead member's grace period, or sooner if nodes are waiting
+   * to join. Only ring members check.
+   */
+  deadlineMs(): number {
+    const { options, table } = this.#parts;
+    if (!isInRing(table.self.ringState)) return Number.POSITIVE_INFINITY;
+    let firstMs = Number.POSITIVE_INFINITY;
+    for (const { record, livenessSinceMs } of table.deadPeers()) {
+      if (isInRing(record.ringState)) firstMs = Math.min(firstMs, livenessSinceMs);
+    }
+    if (firstMs === Number.POSITIVE_INFINITY) return firstMs;
+    const graceMs = this.#joiningCount() > 0 ? 0 : options.deadGraceMs;
+    return Math.max(this.#atMs, firstMs + graceMs);
+  }
+
+  evict(member: Member, step: Step): void {
+    step.out.push({ kind: "event", event: { type: "evicting", member: member.record.id } });
+    this.#setRingState(member, "evicted", step);
+  }
+
+  #setRingState(member: Member, ringState: "condemned" | "evicted", step: Step): void {
+    this.#parts.view.change({ ...member.record, ringState }, member.accuser, step);
+    this.#parts.messenger.tellAll([updateOf(member)], step);
+  }
+
+  /**
+   * An unreachable member is treated as suspect, so that it is not part of the majority: it may be behind a
+   * partition that the failure detector has not noticed yet.
+   */
+  #candidate(member: Member, nowMs: number): Candidate {
+    const { isReachable, ringId, table } = this.#parts;
+    const { id, weight, zone, liveness, ringState, settledRingId } = member.record;
+    const isSilent = liveness === "alive" && id !== table.self.id && !isReachable(id);
+    return {
+      ...{ id, weight, zone, witnesses: member.witnesses },
+      liveness: isSilent ? "suspect" : liveness,
+      isActive: ringState === "active",
+      isSettled: settledRingId === ringId(),
+      deadForMs: liveness === "dead" ? nowMs - member.livenessSinceMs : 0,
+      isGone: table.isGone(member),
+    };
+  }
+
+  /** The number of live members waiting to enter the ring. */
+  #joiningCount(): number {
+    const isJoining = ({ record: { ringState, liveness } }: Member) =>
+      ringState === "joining" && liveness === "alive";
+    return this.#parts.table.livePeers().filter(isJoining).length;
+  }
+}

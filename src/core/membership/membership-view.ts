@@ -1,0 +1,382 @@
+// Applies gossiped updates to this node's view of other members and of itself.
+//
+// Invariants:
+// 1. The view only moves up the lattice of records, and an update that changes nothing is not passed on. One
+//    exception: a node that learns that it is out resets its dead peers to suspect. It may have been
+//    partitioned, and members do not refute to a node that is out (membership.ts).
+// 2. Only a member itself raises its incarnation. It refutes every accusation, and its own ring state wins,
+//    except that others may admit it to the ring and remove it.
+// 3. `dead` in a full sync is merged as `suspect`: it may be stale, and the accused can refute. This still
+//    converges: for each incarnation the suspicion ends in the same `dead`, by the local timer, or in a
+//    higher incarnation that beats both. A node that is out does not probe, so it merges `dead` unchanged.
+// 4. A restarted node learns whether it was in the ring before it announces itself, and then returns as
+//    `warming`. As `joining` it would briefly lose its slots, and all its data would move. It keeps its old
+//    zone and weight; different ones given at startup become a request (`wanted`).
+
+import type { MemberId } from "../../base/ids.ts";
+import type { NodeEvent } from "../events.ts";
+import {
+  type DepartedBoot,
+  isInRing,
+  type MemberRecord,
+  type Sync,
+  type Update,
+  wantedPlace,
+} from "../messages/members.ts";
+import type { MembershipOptions } from "../options.ts";
+import { UPDATES_PER_MESSAGE_MAX } from "./broadcast-queue.ts";
+import { outRecord } from "./departed-members.ts";
+import type { DiscoverySchedule } from "./discovery-schedule.ts";
+import { type Correspondent, type GossipSender, type Step, updateOf } from "./gossip-sender.ts";
+import type { Awareness } from "./local-health.ts";
+import type { EvictionGuard } from "./member-eviction-rules.ts";
+import { addWitness, MEMBERS_MAX, type Member, type MemberTable } from "./member-table.ts";
+import type { ProbeScheduler } from "./probe-scheduler.ts";
+import { compareRing, isLeap, isOut, isPlausible, isSameLiveness, mergeRecords } from "./record-merge.ts";
+import { Suspicion, suspicionTimes } from "./suspicion.ts";
+
+/** The shortest time between two `duplicateId` events about another process with this node's id. */
+const DUPLICATE_SPACING_MS = 10_000;
+
+/** Rate limit on new members, enough for a whole cluster that starts at once. Further ones are ignored. */
+const NEW_MEMBERS_MAX = 1_024;
+const NEW_MEMBERS_WINDOW_MS = 10_000;
+
+interface ReceivedRecord {
+  readonly record: MemberRecord;
+  readonly accuser: MemberId;
+  readonly from: MemberId;
+  readonly isSync: boolean;
+}
+
+interface ViewParts {
+  readonly options: MembershipOptions;
+  readonly table: MemberTable;
+  readonly messenger: GossipSender;
+  readonly prober: ProbeScheduler;
+  readonly awareness: Awareness;
+  readonly contacts: DiscoverySchedule;
+  readonly guard: EvictionGuard;
+  /** The last generation of this node that is known to have left or been evicted; 0 for none. */
+  readonly outGeneration: number;
+}
+
+/** Merges records into the member table, refutes accusations, and emits membership events. */
+export class View {
+  readonly #parts: ViewParts;
+  #duplicateAtMs = Number.NEGATIVE_INFINITY;
+  /** The last generation of this node that is known, from startup or gossip, to be out of the ring. */
+  #outGeneration: number;
+  readonly counters = { recordsRefused: 0, recordsIgnored: 0, recordsForged: 0, membersExcess: 0 };
+  /** New members in the current rate-limit window, and the window's start. */
+  #newMembers = 0;
+  #newMembersSinceMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: ViewParts) {
+    this.#parts = parts;
+    this.#outGeneration = parts.outGeneration;
+  }
+
+  /** Merges piggybacked updates. Updates past 4,096 are ignored, as in {@link learnSync}. */
+  learnUpdates(sender: Correspondent, received: readonly Update[], step: Step): void {
+    this.counters.recordsIgnored += Math.max(0, received.length - MEMBERS_MAX);
+    const updates = received.slice(0, MEMBERS_MAX);
+    for (const { record, accuser } of updates) {
+      const source = accuser === "" ? sender.id : accuser;
+      this.#learn({ record, accuser: source, from: sender.id, isSync: false }, step);
+    }
+    const records = updates.map(({ record }) => record);
+    this.#correct(sender, records, step);
+  }
+
+  /** Merges the member table of a full sync. Ignores records past 4,096: no valid table has more. */
+  learnSync(sender: Correspondent, sync: Sync, step: Step): void {
+    this.counters.recordsIgnored += Math.max(0, sync.records.length - MEMBERS_MAX);
+    const records = sync.records.slice(0, MEMBERS_MAX);
+    for (const record of records) {
+      this.#learn({ record, accuser: sender.id, from: sender.id, isSync: true }, step);
+    }
+    // If the sender wants a reply, that reply carries the corrections.
+    if (!sync.wantsReply) this.#correct(sender, records, step);
+  }
+
+  /** Stores received tombstones of departed members, or merges them if the members are in the table. */
+  learnDeparted(sender: Correspondent, boots: readonly DepartedBoot[], step: Step): void {
+    const { table } = this.#parts;
+    for (const boot of boots) {
+      const record = outRecord(boot);
+      if (table.get(boot.id) !== undefined)
+        this.#learn({ record, accuser: sender.id, from: sender.id, isSync: true }, step);
+      else if (isPlausible(record, step.now.wallMs))
+        table.departed.add(boot, step.now.monoMs - boot.outForMs);
+    }
+  }
+
+  /**
+   * Stores and gossips a new or newer member record. This node's own record is sent to all peers at once,
+   * unless the caller sends it.
+   */
+  change(record: MemberRecord, accuser: MemberId | "", step: Step, isToldByCaller = false): void {
+    const { table, messenger, guard, contacts } = this.#parts;
+    const nowMs = step.now.monoMs;
+    const before = table.get(record.id)?.record;
+    const member = table.put(record, nowMs);
+    if (before === undefined || !isSameLiveness(before, record)) this.#takeLiveness(member, accuser, nowMs);
+    if (isOut(record.ringState)) this.#takeOut(member, nowMs);
+    // A node that has just started does not know when the eviction happened.
+    const isNewEviction = before === undefined || isInRing(before.ringState);
+    if (record.ringState === "evicted" && isNewEviction) guard.note(record, nowMs, table.isGone(member));
+    if (before?.ringState === "joining" && isInRing(record.ringState)) guard.noteNewcomer(nowMs);
+    const growth = weightInRing(record) - weightInRing(before);
+    if (growth > 0) guard.noteArrival(growth, nowMs);
+    if (before === undefined && table.clusterSize === 2) contacts.changed(nowMs);
+    emitChange(before, member, step);
+    if (record.id === table.self.id && !isToldByCaller) messenger.tellAll([updateOf(member)], step);
+    else messenger.spread(updateOf(member));
+  }
+
+  /** Suspects a member that failed this node's own probe. */
+  accuse(member: Member, step: Step): void {
+    const { table, messenger } = this.#parts;
+    const self = table.self.id;
+    // A first-hand accusation goes to all peers at once: the broadcast queue keeps one accuser per member,
+    // and a suspicion with few accusers lasts long.
+    if (member.suspicion?.confirm(self, step.now.monoMs)) {
+      messenger.tellAll([{ record: member.record, accuser: self }], step);
+    }
+    if (member.record.liveness !== "alive") return;
+    this.change({ ...member.record, liveness: "suspect" }, self, step);
+    messenger.tellAll([{ record: member.record, accuser: self }], step);
+    // The suspect is told directly (Lifeguard's buddy system), so that it can refute early.
+    messenger.accuse(member, member.record.address, step, 0);
+  }
+
+  /** Declares dead the suspects that did not refute in time. */
+  tickSuspicions(step: Step): void {
+    const { table } = this.#parts;
+    for (const member of table.suspects()) {
+      if (member.suspicion === undefined || member.suspicion.deadlineMs > step.now.monoMs) continue;
+      for (const accuser of member.suspicion.accusers) addWitness(member, accuser);
+      this.change({ ...member.record, liveness: "dead" }, table.self.id, step);
+    }
+  }
+
+  /** Reports another live process with this node's id. A new generation would make the two alternate. */
+  reportDuplicate(address: string, step: Step): void {
+    if (step.now.monoMs < this.#duplicateAtMs + DUPLICATE_SPACING_MS) return;
+    this.#duplicateAtMs = step.now.monoMs;
+    emit({ type: "duplicateId", member: this.#parts.table.self.id, address }, step);
+  }
+
+  #learn(received: ReceivedRecord, step: Step): void {
+    const { table } = this.#parts;
+    if (!isPlausible(received.record, step.now.wallMs)) {
+      this.counters.recordsRefused++;
+      this.counters.recordsForged++;
+      return;
+    }
+    if (isOut(received.record.ringState) && table.departed.covers(received.record)) return;
+    const known = table.recall(received.record.id)?.record;
+    if (known !== undefined && isLeap(known, received.record)) {
+      this.counters.recordsRefused++;
+      return;
+    }
+    if (received.record.id === table.self.id) {
+      this.#learnOfSelf(received.record, step);
+      return;
+    }
+    if (known === undefined && !this.#hasRoomForNewMember(step.now.monoMs)) {
+      this.counters.recordsIgnored++;
+      return;
+    }
+    const isSoftened = received.isSync && !isOut(table.self.ringState);
+    const incoming = isSoftened ? deadAsSuspect(received.record, known) : received.record;
+    const merged = known === undefined ? incoming : mergeRecords(known, incoming);
+    if (merged !== known) this.change(merged, received.accuser, step);
+    this.#countAccusation(received, step);
+  }
+
+  /** Checks the table's size and rate limits. No rate limit applies to the first table after startup. */
+  #hasRoomForNewMember(nowMs: number): boolean {
+    const { table, messenger } = this.#parts;
+    if (table.size >= MEMBERS_MAX) return false;
+    if (!messenger.isAnnounced) return true;
+    if (nowMs - this.#newMembersSinceMs >= NEW_MEMBERS_WINDOW_MS) {
+      this.#newMembersSinceMs = nowMs;
+      this.#newMembers = 0;
+    }
+    if (++this.#newMembers <= NEW_MEMBERS_MAX) return true;
+    this.counters.membersExcess++;
+    return false;
+  }
+
+  /** Counts an accusation against the member's current incarnation, whether or not it changed the view. */
+  #countAccusation(received: ReceivedRecord, step: Step): void {
+    const { record: said, accuser, from } = received;
+    const member = this.#parts.table.get(said.id);
+    if (member === undefined || said.liveness === "alive") return;
+    const { generation, incarnation } = member.record;
+    if (said.generation !== generation || said.incarnation !== incarnation) return;
+    if (said.liveness === "dead") {
+      addWitness(member, from);
+      addWitness(member, accuser);
+    }
+    // A full sync repeats suspicions without their accusers, so it adds no confirmation.
+    if (received.isSync && said.liveness === "suspect") return;
+    if (!member.suspicion?.confirm(accuser, step.now.monoMs)) return;
+    this.#parts.messenger.spread({ record: member.record, accuser });
+  }
+
+  /** Sends newer records, in one message, to a sender that missed a restart, a leave or an eviction. */
+  #correct(sender: Correspondent, received: readonly MemberRecord[], step: Step): void {
+    const { table, messenger } = this.#parts;
+    const updates: Update[] = [];
+    for (const record of received) {
+      const known = record.id === table.self.id ? undefined : table.get(record.id);
+      if (known === undefined || updates.length >= UPDATES_PER_MESSAGE_MAX) continue;
+      if (isOutdated(record, known.record)) updates.push(updateOf(known));
+    }
+    if (updates.length > 0) messenger.send(sender, { kind: "gossip", updates }, step);
+  }
+
+  /** Handles a record about this node: from before its restart, or with a suspicion or an eviction. */
+  #learnOfSelf(received: MemberRecord, step: Step): void {
+    const { self } = this.#parts.table;
+    if (isOut(self.ringState)) return;
+    if (received.generation < self.generation) {
+      this.#learnOfEarlierSelf(received, step);
+      return;
+    }
+    if (received.generation > self.generation && received.address === self.address) {
+      this.#outrank(received, step);
+      return;
+    }
+    if (received.generation > self.generation || received.address !== self.address) {
+      this.reportDuplicate(received.address, step);
+    }
+    if (received.generation > self.generation) return;
+    const isAccused = received.liveness !== "alive" && received.incarnation >= self.incarnation;
+    if (isAccused || received.incarnation > self.incarnation) this.#refute(received.incarnation, step);
+    if (received.placeSeq > self.placeSeq) {
+      const { zone, weight, placeSeq } = received;
+      this.change({ ...this.#parts.table.self, zone, weight, placeSeq }, "", step);
+    }
+    if (isOut(received.ringState)) {
+      const { ringSeq, ringState, settledRingId, preparedRingId } = received;
+      this.change({ ...this.#parts.table.self, ringSeq, ringState, settledRingId, preparedRingId }, "", step);
+    } else if (self.ringState === "joining" && isInRing(received.ringState)) {
+      const ringSeq = Math.max(received.ringSeq, self.ringSeq) + 1;
+      this.change({ ...this.#parts.table.self, ringSeq, ringState: "warming" }, "", step);
+    } else if (compareRing(received, self) > 0) {
+      this.change({ ...this.#parts.table.self, ringSeq: received.ringSeq + 1 }, "", step);
+    }
+  }
+
+  /** Raises this node's generation above that of an earlier process at its address whose clock was fast. */
+  #outrank(received: MemberRecord, step: Step): void {
+    this.change({ ...this.#parts.table.self, generation: received.generation + 1 }, "", step);
+    this.#learnOfEarlierSelf(received, step);
+  }
+
+  #learnOfEarlierSelf(received: MemberRecord, step: Step): void {
+    const { table, messenger } = this.#parts;
+    const { self } = table;
+    if (isOut(received.ringState)) this.#outGeneration = Math.max(this.#outGeneration, received.generation);
+    // A record that shows this node in the ring may have been delayed until after the node's eviction.
+    const isStale = received.generation <= this.#outGeneration;
+    if (self.ringState !== "joining" || !isInRing(received.ringState) || isStale) {
+      messenger.remind();
+      return;
+    }
+    const resumed = { ...self, ...placeAfterRestart(self, received) };
+    this.change({ ...resumed, ringState: "warming", ringSeq: self.ringSeq + 1 }, "", step);
+  }
+
+  #refute(incarnation: number, step: Step): void {
+    const { table, awareness } = this.#parts;
+    const refuted = Math.max(table.self.incarnation, incarnation) + 1;
+    // An accused node may itself be the slow one (Lifeguard).
+    awareness.apply(1);
+    this.change({ ...table.self, incarnation: refuted }, "", step);
+    emit({ type: "refuted", incarnation: refuted }, step);
+  }
+
+  #takeLiveness(member: Member, accuser: MemberId | "", nowMs: number): void {
+    const { contacts, table, prober, options } = this.#parts;
+    const { id, liveness } = member.record;
+    member.suspicion = undefined;
+    member.accuser = liveness === "alive" ? "" : accuser;
+    if (id === table.self.id) return;
+    if (liveness === "dead") {
+      prober.drop(id);
+      contacts.changed(nowMs);
+    }
+    if (liveness === "alive") prober.add(id, nowMs);
+    if (liveness === "suspect" && accuser !== "") {
+      member.suspicion = new Suspicion(suspicionTimes(table.clusterSize, options), accuser, nowMs);
+      prober.prefer(id, nowMs);
+    }
+  }
+
+  #takeOut(member: Member, nowMs: number): void {
+    const { table, prober } = this.#parts;
+    member.suspicion = undefined;
+    prober.drop(member.record.id);
+    if (member.record.id !== table.self.id) return;
+    for (const { record } of table.deadPeers()) table.put({ ...record, liveness: "suspect" }, nowMs);
+  }
+}
+
+/**
+ * The zone and weight of a restarted ring member. It keeps its old values and requests those it was started
+ * with. Default values (no zone, weight 1) leave its last request or its old value in force.
+ */
+export function placeAfterRestart(
+  self: MemberRecord,
+  received: MemberRecord,
+): Pick<MemberRecord, "zone" | "weight" | "wanted"> {
+  const { zone, weight } = received;
+  const asked = wantedPlace(received) ?? received;
+  const wanted = {
+    seq: self.placeSeq + 1,
+    zone: self.zone === "" ? asked.zone : self.zone,
+    weight: self.weight === 1 ? asked.weight : self.weight,
+  };
+  const isContent = wanted.zone === zone && wanted.weight === weight;
+  return { zone, weight, wanted: isContent ? undefined : wanted };
+}
+
+/** The member's weight in the ring; 0 if the member is not in the ring. */
+function weightInRing(record: MemberRecord | undefined): number {
+  return record !== undefined && isInRing(record.ringState) ? record.weight : 0;
+}
+
+/** Whether `received` is of an older generation than `known`, or misses a leave or an eviction. */
+function isOutdated(received: MemberRecord, known: MemberRecord): boolean {
+  if (received.generation !== known.generation) return received.generation < known.generation;
+  return isOut(known.ringState) && !isOut(received.ringState);
+}
+
+/** Downgrades `dead` from a full sync to `suspect` (invariant 3), unless the member is out of the ring. */
+function deadAsSuspect(record: MemberRecord, known: MemberRecord | undefined): MemberRecord {
+  const isFinal = isOut(record.ringState) || (known !== undefined && isOut(known.ringState));
+  return record.liveness === "dead" && !isFinal ? { ...record, liveness: "suspect" } : record;
+}
+
+function emitChange(before: MemberRecord | undefined, member: Member, step: Step): void {
+  const { id, liveness, incarnation, ringState, address, zone, weight } = member.record;
+  if (before?.liveness !== liveness) {
+    emit({ type: "memberLiveness", member: id, liveness, incarnation, by: member.accuser }, step);
+  }
+  if (before?.ringState !== ringState) emit({ type: "memberRingState", member: id, ringState }, step);
+  if (before !== undefined && before.address !== address) {
+    emit({ type: "memberAddress", member: id, address }, step);
+  }
+  if (before !== undefined && (before.zone !== zone || before.weight !== weight)) {
+    emit({ type: "memberPlace", member: id, zone, weight }, step);
+  }
+}
+
+function emit(event: NodeEvent, step: Step): void {
+  step.out.push({ kind: "event", event });
+}

@@ -1,0 +1,277 @@
+// The client-facing side of a node: connections, request dispatch, load shedding, and topology updates.
+//
+// Each request goes to the coordinator with its reply address. A client gets the whole topology when it
+// connects, and updates afterwards.
+
+import type { MemberId } from "../../base/ids.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { Coordinator } from "../coordinator/coordinator.ts";
+import { isFromLoader } from "../entry-metadata.ts";
+import type { AccessReports } from "../eviction/key-access-reports.ts";
+import type { LoadLeases } from "../loading/load-leases.ts";
+import type { LegacyLockWaiters } from "../locks/legacy-lock-waiters.ts";
+import type { LockQueues } from "../locks/lock-queues.ts";
+import { isInRing } from "../messages/members.ts";
+import type { FollowReply, Topology } from "../messages/replies.ts";
+import type { ClientRequest, FollowRequest } from "../messages/requests.ts";
+import type { NodeCoreOptions } from "../options.ts";
+import type { ClientHandle, Input, Now } from "../state-machine.ts";
+import type { ChangeLog } from "../store/change-log.ts";
+import { updateOf } from "../topology-updates.ts";
+import { Admission } from "./admission-control.ts";
+import type { Cluster } from "./cluster.ts";
+import type { RingLifecycle } from "./ring-lifecycle.ts";
+
+/** The most request ids in one `overloaded` reply. */
+const REFUSED_IDS_MAX = 4_096;
+/** Slot transfers yield to clients for this long after the last request. */
+const SERVING_MS = 50;
+
+export interface ClientsParts {
+  readonly options: NodeCoreOptions;
+  readonly cluster: Cluster;
+  readonly coordinator: Coordinator;
+  readonly ringLifecycle: RingLifecycle;
+  readonly outbox: Outbox;
+  readonly loads: LoadLeases;
+  readonly legacyLockWaiters: LegacyLockWaiters;
+  readonly lockQueues: LockQueues;
+  readonly uses: AccessReports;
+  readonly changes: ChangeLog | undefined;
+}
+
+type RequestKind = ClientRequest["kind"];
+
+const NEVER_SHED = new Set<RequestKind>([
+  "command",
+  "place",
+  "snapshot",
+  "follow",
+  "release",
+  "confirm",
+  "use",
+]);
+
+/**
+ * Requests that are never shed, besides heartbeats: operator commands, and requests that reduce load, such as
+ * releasing a load lease that other clients wait for, or storing a value that would be loaded again.
+ */
+function isNeverShed(request: ClientRequest): boolean {
+  if (NEVER_SHED.has(request.kind)) return true;
+  return request.kind === "write" && request.change.type === "put" && isFromLoader(request.change);
+}
+
+/** Dispatches client requests and publishes the topology. */
+export class ClientDispatcher {
+  readonly #parts: ClientsParts;
+  readonly #admission = new Admission();
+  /** The topology last sent to all clients; `undefined` until the first client connects. */
+  #published: Topology | undefined;
+  #isTopologyStale = false;
+  /** The load shedding state that the last `overload` event reported. */
+  #isOverloaded = false;
+  #servedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: ClientsParts) {
+    this.#parts = parts;
+  }
+
+  /** Whether frames were delayed recently, so that background work should yield. */
+  isBusy(now: Now): boolean {
+    return this.#admission.isBusy(now.monoMs);
+  }
+
+  /** Whether a client request arrived recently, directly or through another node. */
+  isServing(now: Now): boolean {
+    return now.monoMs - this.#servedMs < SERVING_MS;
+  }
+
+  noteServed(now: Now): void {
+    this.#servedMs = now.monoMs;
+  }
+
+  /** Discounts the queueing delay that a stall of this process caused. */
+  stalled(): void {
+    this.#admission.stalled();
+  }
+
+  opened(client: ClientHandle): void {
+    this.#published ??= this.#topology();
+    this.#parts.outbox.reply(client, this.#published);
+  }
+
+  closed(client: ClientHandle, now: Now): void {
+    this.#parts.loads.closed(client, now);
+    this.#parts.legacyLockWaiters.closed(client);
+    this.#parts.lockQueues.closed(client);
+    this.#parts.coordinator.direct.closed(client, now);
+  }
+
+  request(client: ClientHandle, request: ClientRequest, now: Now, realNow: Now): void {
+    const { coordinator, loads, outbox } = this.#parts;
+    loads.heard(client, now);
+    if (request.kind === "ping") {
+      const { monoMs, wallMs } = realNow;
+      outbox.reply(client, { kind: "pong", sentMs: request.sentMs, monoMs, wallMs });
+      return;
+    }
+    const replyTo = { type: "client", client, id: request.id } as const;
+    this.noteServed(now);
+    switch (request.kind) {
+      case "get":
+        coordinator.reads.get(request, replyTo, now);
+        return;
+      case "write":
+        coordinator.write(request, replyTo, false, now);
+        return;
+      case "replicate":
+        coordinator.direct.take(client, request, now);
+        return;
+      case "confirm":
+        coordinator.direct.confirm(client, request, now);
+        outbox.reply(client, { kind: "cleared", id: request.id });
+        return;
+      case "use":
+        this.#parts.uses.usedNear(request.keys);
+        outbox.reply(client, { kind: "cleared", id: request.id });
+        return;
+      case "scan":
+        coordinator.reads.scan(request, replyTo, now);
+        return;
+      case "count":
+        coordinator.reads.count(request, replyTo);
+        return;
+      case "clear":
+        coordinator.removals.clear(request, replyTo, now);
+        return;
+      case "invalidateAll":
+      case "invalidateUpTo":
+        coordinator.removals.invalidate(request, replyTo, now);
+        return;
+      case "claim":
+        loads.claim(client, request, now);
+        return;
+      case "release":
+        loads.release(client, request, now);
+        outbox.reply(client, { kind: "cleared", id: request.id });
+        return;
+      case "await":
+        this.#parts.legacyLockWaiters.wait(client, request, now);
+        return;
+      case "queue":
+        this.#parts.lockQueues.request(client, request, now);
+        return;
+      case "follow":
+        outbox.reply(client, this.#followed(request, now));
+        return;
+      case "place":
+        this.#parts.cluster.membership.requestPlacement(request, realNow, outbox.effects);
+        outbox.reply(client, { kind: "commanded", id: request.id });
+        return;
+      case "snapshot":
+        // On a node with a data folder, the server layer handles this request before it reaches the core.
+        outbox.reply(client, {
+          kind: "failed",
+          id: request.id,
+          code: "ERR_UNSUPPORTED",
+          message: "Snapshots are disabled on this node: start it with --data to give it a data folder",
+          applied: "no",
+          elsewhere: false,
+        });
+        return;
+      case "command":
+        this.#command(request, realNow);
+        outbox.reply(client, { kind: "commanded", id: request.id });
+        return;
+    }
+  }
+
+  #followed(request: FollowRequest, now: Now): FollowReply {
+    const { changes, coordinator } = this.#parts;
+    if (changes !== undefined) return changes.answer(request, coordinator.reads.freshness(now));
+    return { kind: "followed", id: request.id, term: 0, next: 0, status: "lost", ageMs: 0, changed: [] };
+  }
+
+  /** Forwards a client's read, write, scan or count to another node. Ignores other request kinds. */
+  forward({ client, request }: Extract<Input, { kind: "client" }>, to: MemberId, now: Now): void {
+    const { kind } = request;
+    if (kind !== "get" && kind !== "write" && kind !== "scan" && kind !== "count") return;
+    this.#parts.coordinator.ask(request, { type: "client", client, id: request.id }, to, now);
+  }
+
+  /** Admission control: returns true if the frame was shed. Requests that are never shed still run. */
+  refuses(
+    { client, waitedMs }: Extract<Input, { kind: "client" | "clientBatch" }>,
+    requests: readonly ClientRequest[],
+    now: Now,
+    realNow: Now,
+  ): boolean {
+    if (waitedMs === undefined) return false;
+    const retryAfterMs = this.#admission.consider(waitedMs, now.monoMs, requests.length);
+    this.#noteOverload(waitedMs);
+    if (retryAfterMs === 0) return false;
+    const ids: number[] = [];
+    for (const request of requests) {
+      if (request.kind === "ping" || isNeverShed(request)) this.request(client, request, now, realNow);
+      else ids.push(request.id);
+    }
+    for (let start = 0; start < ids.length; start += REFUSED_IDS_MAX) {
+      const some = ids.slice(start, start + REFUSED_IDS_MAX);
+      this.#parts.outbox.reply(client, { kind: "overloaded", ids: some, retryAfterMs });
+    }
+    return true;
+  }
+
+  /** Ends load shedding even if no frame arrives. */
+  review(now: Now): void {
+    this.#admission.review(now.monoMs);
+    this.#parts.coordinator.direct.review(now);
+    this.#noteOverload(0);
+  }
+
+  /** Marks the topology as possibly changed, for {@link publishIfStale}. */
+  topologyChanged(): void {
+    this.#isTopologyStale = true;
+  }
+
+  publishIfStale(): void {
+    if (this.#isTopologyStale) this.publish();
+  }
+
+  /** Sends topology changes to all connected clients. */
+  publish(): void {
+    this.#isTopologyStale = false;
+    if (this.#published === undefined) return;
+    const topology = this.#topology();
+    const news = updateOf(this.#published, topology);
+    if (news === undefined) return;
+    this.#published = topology;
+    this.#parts.outbox.effects.push({ kind: "publish", topology, news });
+  }
+
+  #command({ command, member }: Extract<ClientRequest, { kind: "command" }>, now: Now): void {
+    const { cluster, outbox, ringLifecycle } = this.#parts;
+    if (command === "leave") ringLifecycle.leave(now);
+    else cluster.membership.evict(member as MemberId, now, outbox.effects);
+  }
+
+  #noteOverload(waitedMs: number): void {
+    const isOverloaded = this.#admission.isRefusing;
+    if (isOverloaded === this.#isOverloaded) return;
+    this.#isOverloaded = isOverloaded;
+    this.#parts.outbox.event({ type: "overload", isOverloaded, waitedMs: Math.round(waitedMs) });
+  }
+
+  #topology(): Topology {
+    const { cluster, options } = this.#parts;
+    const { replicas, defaultWrite, defaultRead, valueBytesMax } = options;
+    const members = cluster.membership
+      .records()
+      .filter(({ ringState }) => isInRing(ringState))
+      .map(({ id, address, zone, weight, liveness, ringState }) => {
+        return { id, address, zone, weight, liveness, ringState };
+      });
+    const { ringId } = cluster;
+    return { kind: "topology", ringId, replicas, defaultWrite, defaultRead, valueBytesMax, members };
+  }
+}

@@ -1,0 +1,164 @@
+// Clock skew monitor: keeps this node's wall time aligned with the cluster's, and blocks writes when it is
+// too far off to assign versions.
+//
+// Heartbeats measure the skew (heartbeats.ts), and each housekeeping round applies the correction
+// (cluster-time.ts). Small differences are ignored, since the estimates are no more precise.
+//
+// A new process assigns no versions or TTLs, answers no reads and accepts no transfers until it has compared
+// its clock. That takes one heartbeat, or a timeout if there are too few peers. A clock that is hours ahead
+// would expire every entry with a TTL, and would spread those expiries to the other replicas.
+
+import { majorityOf } from "../cluster/cluster-view.ts";
+import type { HybridClock } from "../cluster/hybrid-clock.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { Now } from "../state-machine.ts";
+import type { Cluster } from "./cluster.ts";
+import type { ClusterTime } from "./cluster-time.ts";
+import { CLOCKS_MIN, type Heartbeats } from "./heartbeats.ts";
+
+/** Clock skew below this is not corrected, because the measurements are no more precise. */
+const SKEW_DEAD_BAND_MS = 50;
+
+/**
+ * How many 50 ms housekeeping rounds a new node with a ring waits for a clock skew measurement. Counting
+ * rounds instead of time lets answers that arrived during a stall be processed first.
+ */
+const COMPARISON_ROUNDS = 20;
+/** The longer wait (10 s) for a skew measurement when this node's clock is ahead of every peer's. */
+const CLOCK_AHEAD_ROUNDS = 200;
+
+export interface ClockWatchParts {
+  readonly time: ClusterTime;
+  readonly heartbeats: Heartbeats;
+  readonly clock: HybridClock;
+  readonly cluster: Cluster;
+  readonly outbox: Outbox;
+  /** The largest clock skew, in milliseconds, at which this node still accepts writes. */
+  readonly clockSkewMsMax: number;
+}
+
+/** Corrects the cluster time, and says whether this node's clock is fit for reads and writes. */
+export class ClockSkewMonitor {
+  readonly #parts: ClockWatchParts;
+  #isOff = false;
+  #isCompared = false;
+  #rounds = 0;
+  /** Whether the startup wait for a clock skew measurement has timed out. */
+  #hasWaited = false;
+  /** Housekeeping rounds since a forward clock jump that only one peer's clock can confirm or refute. */
+  #unresolvedRounds = 0;
+
+  constructor(parts: ClockWatchParts) {
+    this.#parts = parts;
+  }
+
+  /** The correction that is added to this node's wall clock, in ms. */
+  get skewMs(): number {
+    return this.#parts.time.skewMs;
+  }
+
+  /** Applies the first skew measurement after startup or a forward clock jump. Returns whether it did. */
+  heard(): boolean {
+    const isAwaited = !this.#isCompared || this.#parts.time.isLeapUnresolved;
+    if (!isAwaited || this.#measuredMs() === undefined) return false;
+    this.review();
+    return true;
+  }
+
+  /** Whether this node's time can be trusted: its skew is measured, or too few peers exist to measure it. */
+  isTimeKnown(now: Now): boolean {
+    if (!this.#isComparable()) return !this.#parts.time.isLeapUnresolved;
+    if (!this.#parts.time.isKnown(now)) return false;
+    return this.#isCompared || this.#hasWaited;
+  }
+
+  /** Applies the measured skew. To be called every 50 ms. */
+  review(): void {
+    if (!this.#hasWaited && this.#ringSize() > 0) this.#wait();
+    const { time, outbox, clockSkewMsMax } = this.#parts;
+    const measuredMs = this.#measuredMs();
+    if (measuredMs !== undefined) {
+      this.#isCompared = true;
+      time.correct(Math.abs(measuredMs) > SKEW_DEAD_BAND_MS ? measuredMs : 0);
+    } else if (this.#isComparable() || this.#awaitsPeerClock()) {
+      return;
+    } else {
+      time.trustOwn();
+    }
+    const { skewMs } = time;
+    const isOff = Math.abs(skewMs) > clockSkewMsMax;
+    if (isOff === this.#isOff) return;
+    this.#isOff = isOff;
+    outbox.event({ type: "clockOff", skewMs: Math.round(skewMs), isOff });
+  }
+
+  #wait(): void {
+    const { heartbeats, clockSkewMsMax } = this.#parts;
+    const isConfirmedByPeer = heartbeats.skewsMs().some((skewMs) => skewMs >= -clockSkewMsMax);
+    this.#hasWaited = ++this.#rounds >= (isConfirmedByPeer ? COMPARISON_ROUNDS : CLOCK_AHEAD_ROUNDS);
+  }
+
+  /**
+   * The correction for this node's clock; `undefined` if unknown. Two clocks that differ cannot show which is
+   * wrong, but two are used in these cases. In a ring of two, or after waiting in vain for a third, two that
+   * agree count as a comparison: the node serves by that time, and must keep it if its clock jumps. After a
+   * leap the node has an old and a new time, and a second clock decides between them.
+   */
+  #measuredMs(): number | undefined {
+    const { time, heartbeats, clockSkewMsMax } = this.#parts;
+    const middleMs = heartbeats.clusterSkewMs();
+    const isAwaited = !this.#isCompared || time.isLeapUnresolved;
+    if (middleMs !== undefined && (isAwaited || this.#isAgreed(middleMs))) return middleMs;
+    const isNear = (skewMs: number, otherMs: number) => Math.abs(skewMs - otherMs) <= clockSkewMsMax;
+    const skewsMs = heartbeats.skewsMs();
+    const areTwoEnough = this.#ringSize() === 2 || (this.#hasWaited && !this.#isCompared);
+    if (areTwoEnough && skewsMs.some((skewMs) => isNear(skewMs, 0))) return 0;
+    if (!time.isLeapUnresolved) return undefined;
+    return skewsMs.find((skewMs) => isNear(skewMs, 0) || isNear(skewMs, time.addedMs));
+  }
+
+  /** After a forward clock jump in a ring of two: whether the peer may still show which time is right. */
+  #awaitsPeerClock(): boolean {
+    const { time, heartbeats } = this.#parts;
+    this.#unresolvedRounds = time.isLeapUnresolved ? this.#unresolvedRounds + 1 : 0;
+    return time.isLeapUnresolved && heartbeats.isAnyReachable && this.#unresolvedRounds <= COMPARISON_ROUNDS;
+  }
+
+  /**
+   * Whether the median changes the correction little, or a majority of clocks is near it. If several clocks
+   * are wrong in different ways, the median is wrong too, and a time far ahead would expire every entry.
+   */
+  #isAgreed(middleMs: number): boolean {
+    const { time, heartbeats, clockSkewMsMax } = this.#parts;
+    const changeMs = Math.abs(middleMs - time.addedMs);
+    if (changeMs <= clockSkewMsMax) return true;
+    const clocks = [0, ...heartbeats.skewsMs()];
+    const nearMs = Math.max(clockSkewMsMax, changeMs / 4);
+    const agreeing = clocks.filter((skewMs) => Math.abs(skewMs - middleMs) <= nearMs);
+    return agreeing.length >= majorityOf(clocks.length);
+  }
+
+  /** The reason why this node's clock is unfit to decide expiry for reads; `undefined` if it is fit. */
+  readObstacle(now: Now): string | undefined {
+    return this.isTimeKnown(now) ? undefined : "This node has not yet measured its clock skew";
+  }
+
+  /** The reason why this node's clock is unfit to assign versions to writes; `undefined` if it is fit. */
+  writeObstacle(now: Now): string | undefined {
+    if (this.#isOff) return "This node's clock skew is too large to accept writes: check NTP";
+    const obstacle = this.readObstacle(now);
+    if (obstacle !== undefined) return obstacle;
+    // The other replicas would reject this node's versions, so the writes would be stored only here.
+    return this.#ringSize() !== 1 && this.#parts.clock.isImplausible(now.wallMs)
+      ? "This node's clock was set back, so other replicas would reject its writes"
+      : undefined;
+  }
+
+  #isComparable(): boolean {
+    return this.#ringSize() >= CLOCKS_MIN;
+  }
+
+  #ringSize(): number {
+    return this.#parts.cluster.ring?.members.length ?? 0;
+  }
+}

@@ -1,0 +1,48 @@
+// Cleanup after rebalancing. Slots that moved away are kept until all members have settled on the current
+// ring, because this node may be their last source. They are also kept while this node joins, since it may
+// have been in the ring before. Then they are dropped in batches.
+
+import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
+import type { CopyScheduler } from "../repair/copy-scheduler.ts";
+import type { Store } from "../store/store.ts";
+import type { Cluster } from "./cluster.ts";
+
+/** Slots checked in one housekeeping round. */
+const DROPS_PER_ROUND = 256;
+
+export interface ForeignSlotsParts {
+  readonly cluster: Cluster;
+  readonly fill: CopyScheduler;
+  readonly slots: SlotStates;
+  readonly store: Store;
+}
+
+/** Drops the data of slots that this node no longer replicates. */
+export class MovedSlotCleanup {
+  readonly #parts: ForeignSlotsParts;
+  #cursor = SLOT_COUNT;
+
+  constructor(parts: ForeignSlotsParts) {
+    this.#parts = parts;
+  }
+
+  /** Restarts the scan over all slots, after a ring change. */
+  restart(): void {
+    this.#cursor = 0;
+  }
+
+  /** Drops one batch of slots that moved to other members, once no member can need to copy them. */
+  dropSome(): void {
+    const { cluster, fill, slots, store } = this.#parts;
+    if (this.#cursor >= SLOT_COUNT || cluster.own.ringState === "joining") return;
+    if (cluster.ring === undefined || !cluster.isSettled) return;
+    const end = Math.min(SLOT_COUNT, this.#cursor + DROPS_PER_ROUND);
+    for (; this.#cursor < end; this.#cursor++) {
+      const slot = this.#cursor as Slot;
+      if (!slots.isForeign(slot) || fill.isPreCopied(slot)) continue;
+      slots.releaseFormer(slot);
+      store.drop(slot);
+    }
+  }
+}

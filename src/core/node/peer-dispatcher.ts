@@ -1,0 +1,352 @@
+// The peer-facing side of a node: dispatches messages from other nodes, and handles link changes.
+//
+// Gossip goes to the membership, and other messages to the part that owns them. Each sender is checked
+// against rules that only a broken or hostile node breaks (quarantine.ts), and every message shows that its
+// link works (heartbeats.ts). A sender with a different ring gets a full sync.
+
+import type { MemberId, RingId } from "../../base/ids.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
+import type { Coordinator } from "../coordinator/coordinator.ts";
+import type { AccessReports } from "../eviction/key-access-reports.ts";
+import type { PinnedQuota } from "../eviction/pinned-quota.ts";
+import { newestOf } from "../invalidation/invalidate-task.ts";
+import type { InvalidationSync } from "../invalidation/invalidation-sync.ts";
+import type { GossipMessage } from "../messages/members.ts";
+import type { PeerMessage } from "../messages/message.ts";
+import type { ClearReplica, Pull, PullLoaded, PullNewer, Replicate } from "../messages/replicas.ts";
+import type { PurgeHistory } from "../purge/missing-key-causes.ts";
+import type { PurgeNotices } from "../purge/purge-notices.ts";
+import { FIRST_REPLICA_MS } from "../quorum/write-round.ts";
+import type { CatchUp } from "../repair/catch-up.ts";
+import type { CopyScheduler } from "../repair/copy-scheduler.ts";
+import type { Hints } from "../repair/hinted-handoff.ts";
+import { answerPull } from "../repair/pull-handler.ts";
+import type { Acceptor } from "../replica/paxos-acceptor.ts";
+import type { Replica } from "../replica/replica.ts";
+import type { Input, Now } from "../state-machine.ts";
+import type { Store } from "../store/store.ts";
+import type { Transactions } from "../transactions/commit-participant.ts";
+import type { ClientDispatcher } from "./client-dispatcher.ts";
+import type { Cluster } from "./cluster.ts";
+import type { Heartbeats } from "./heartbeats.ts";
+import { hasForgedVersion, type Offence, Quarantine } from "./quarantine.ts";
+import type { SafetyCheck } from "./safety-check.ts";
+
+export interface PeersParts {
+  readonly cluster: Cluster;
+  readonly heartbeats: Heartbeats;
+  readonly outbox: Outbox;
+  readonly store: Store;
+  readonly slots: SlotStates;
+  readonly replica: Replica;
+  readonly acceptor: Acceptor;
+  readonly transactions: Transactions;
+  readonly coordinator: Coordinator;
+  readonly hints: Hints;
+  readonly fill: CopyScheduler;
+  readonly catchUp: CatchUp;
+  readonly clients: ClientDispatcher;
+  readonly invalidationSync: InvalidationSync;
+  readonly purges: PurgeHistory;
+  readonly notices: PurgeNotices;
+  readonly uses: AccessReports;
+  readonly quota: PinnedQuota;
+  readonly safety: SafetyCheck;
+  /** Whether all replicas on this node are in sync and no hints await handoff. */
+  isInSync(): boolean;
+}
+
+/** Dispatches peer messages. `realNow` is this process's own clock; `now` has the cluster's wall time. */
+export class PeerDispatcher {
+  readonly #parts: PeersParts;
+  readonly #quarantine = new Quarantine();
+
+  constructor(parts: PeersParts) {
+    this.#parts = parts;
+  }
+
+  gossip(from: MemberId, fromAddress: string, message: GossipMessage, now: Now): void {
+    if (this.#quarantine.holds(from, now.monoMs)) return;
+    const { membership } = this.#parts.cluster;
+    const { recordsForged, membersExcess } = membership.counters;
+    this.#withRefutations(now, () =>
+      membership.handle(from, fromAddress, message, now, this.#parts.outbox.effects),
+    );
+    const after = membership.counters;
+    if (after.recordsForged > recordsForged) this.#offend(from, "record", now);
+    if (after.membersExcess > membersExcess) this.#offend(from, "members", now);
+  }
+
+  /** Handles the messages of one frame. */
+  messages(from: MemberId, messages: readonly PeerMessage[], now: Now, realNow: Now): void {
+    if (this.#quarantine.holds(from, now.monoMs)) return;
+    if (this.#parts.heartbeats.heard(from, now)) this.#back(from, now);
+    for (const message of messages) {
+      this.#message(from, message, now, realNow);
+      this.#parts.cluster.refresh(now);
+    }
+  }
+
+  link(input: Extract<Input, { kind: "link" }>, now: Now, realNow: Now): void {
+    const { member, path, isUp, address, capabilities = "all" } = input;
+    const { catchUp, cluster, heartbeats, invalidationSync, outbox } = this.#parts;
+    if (path === "peer" && isUp) cluster.introduced(member, capabilities);
+    if (path === "peer" && !isUp) cluster.parted(member);
+    // The peer redialled although a connection was open, so it may have written without this node.
+    if (path === "peer" && isUp && heartbeats.isReachable(member)) {
+      catchUp.begin([member], now);
+      this.#parts.store.reportNextReads();
+    }
+    if (path === "peer" && heartbeats.link(member, isUp, realNow)) this.lost(member, now);
+    const gossipAddress = path === "gossip" ? address : undefined;
+    cluster.membership.link(member, isUp, realNow, outbox.effects, gossipAddress);
+    if (path === "peer" && isUp) invalidationSync.linked(member);
+  }
+
+  /** Handles a stall of this process: excuses the peers' silence, and fetches writes missed meanwhile. */
+  stalled(ms: number, now: Now, realNow: Now): void {
+    const { catchUp, cluster, heartbeats, outbox } = this.#parts;
+    cluster.membership.stalled(ms, realNow, outbox.effects);
+    heartbeats.stalled(ms, now);
+    if (ms >= FIRST_REPLICA_MS) catchUp.begin(cluster.ringMemberIds(), now);
+  }
+
+  /** Handles a forward clock jump: this node may have been suspended, and so may have missed writes. */
+  leapt(now: Now): void {
+    const { catchUp, cluster, coordinator, heartbeats } = this.#parts;
+    heartbeats.leapt(now);
+    coordinator.giveUp(now);
+    catchUp.begin(cluster.ringMemberIds(), now);
+  }
+
+  tick(now: Now, realNow: Now): void {
+    const { cluster, heartbeats, outbox } = this.#parts;
+    const { membership } = cluster;
+    if (realNow.monoMs >= membership.deadline())
+      this.#withRefutations(now, () => membership.tick(realNow, outbox.effects));
+    for (const member of heartbeats.tick(realNow)) this.lost(member, now);
+  }
+
+  deadline(): number {
+    return Math.min(this.#parts.cluster.membership.deadline(), this.#parts.heartbeats.deadline());
+  }
+
+  /** The member is unreachable: operations that wait for it continue without it. */
+  lost(member: MemberId, now: Now): void {
+    this.#parts.coordinator.memberLost(member, now);
+    this.#parts.fill.memberLost(member, now);
+    this.#parts.clients.topologyChanged();
+  }
+
+  #back(member: MemberId, now: Now): void {
+    this.#parts.store.reportNextReads();
+    this.#parts.catchUp.begin([member], now);
+    this.#parts.fill.memberBack(member, now);
+    this.#parts.hints.replay(now);
+  }
+
+  #message(from: MemberId, message: PeerMessage, now: Now, realNow: Now): void {
+    if (hasForgedVersion(message, now.wallMs)) {
+      this.#offend(from, "version", now);
+      return;
+    }
+    const { acceptor, catchUp, clients, cluster, coordinator, fill, hints, outbox, replica } = this.#parts;
+    switch (message.kind) {
+      case "ping": {
+        // A member considered dead must learn that before a pong renews its lease (view-lease.ts).
+        if (cluster.membership.get(from)?.liveness === "dead") return;
+        const { monoMs, wallMs } = realNow;
+        outbox.heartbeat(from, { kind: "pong", sentMs: message.sentMs, monoMs, wallMs });
+        this.#parts.heartbeats.pinged(from, realNow);
+        return;
+      }
+      case "pong":
+        this.#parts.heartbeats.pong(from, message, realNow);
+        return;
+      case "read": {
+        const reply = replica.read(message);
+        // A sender that reads under the previous ring may not know that the ring has changed.
+        if (reply.status !== "ok") this.#sync(from, realNow);
+        outbox.peer(from, reply);
+        return;
+      }
+      case "replicate":
+        if (message.purpose === "client") {
+          clients.noteServed(now);
+          this.#syncIfOtherRing(from, message.ringId, realNow);
+        }
+        if (message.purpose === "rehearsal") fill.written(message.entry, now);
+        else this.#replicate(from, message, now);
+        return;
+      case "promise": {
+        clients.noteServed(now);
+        const reply = acceptor.promise(message, now);
+        if (reply.status !== "ok") this.#syncIfOtherRing(from, message.ringId, realNow);
+        outbox.peer(from, reply);
+        return;
+      }
+      case "decide":
+        clients.noteServed(now);
+        this.#syncIfOtherRing(from, message.ringId, realNow);
+        outbox.peer(from, acceptor.decide(message, from, now));
+        return;
+      case "settle":
+        this.#parts.transactions.settle(message, now);
+        return;
+      case "clearReplica":
+        this.#syncIfOtherRing(from, message.ringId, realNow);
+        this.#clear(from, message, now);
+        return;
+      case "promised":
+      case "readReply":
+        if (message.status === "ring") this.#sync(from, realNow);
+        coordinator.readReplied(from, message, now);
+        return;
+      case "replicated":
+        if (message.status === "ring") this.#sync(from, realNow);
+        if (!hints.replicated(from, message, now)) coordinator.replicated(from, message, now);
+        return;
+      case "clearReplicaReply":
+        if (message.status === "ring") this.#sync(from, realNow);
+        if (!hints.clearReplied(from, message, now)) coordinator.clearReplied(from, message, now);
+        return;
+      case "forward":
+        coordinator.forwarded(from, message, now);
+        return;
+      case "forwarded":
+        coordinator.forwardAnswered(from, message);
+        return;
+      case "invalidate": {
+        const { store } = this.#parts;
+        store.invalidate(message);
+        outbox.peer(from, { kind: "invalidated", id: message.id, newest: newestOf(store) });
+        return;
+      }
+      case "invalidated":
+        if (!this.#parts.invalidationSync.confirmed(from, message.id))
+          coordinator.invalidated(from, message, now);
+        return;
+      case "pullLoaded":
+      case "pullNewer":
+      case "pull":
+        if (message.kind !== "pull" || !message.isRehearsal)
+          this.#syncIfOtherRing(from, message.ringId, realNow);
+        this.#pull(from, message, now);
+        return;
+      case "purged":
+        this.#parts.notices.received(from, message);
+        return;
+      case "purgeAck":
+        this.#parts.notices.acknowledged(from, message, now);
+        return;
+      case "absenceQuery":
+        outbox.peer(from, { kind: "absenceReply", id: message.id, cause: replica.explainAbsence(message) });
+        return;
+      case "absenceReply":
+        if (!fill.absenceReplied(from, message, now)) coordinator.absenceReplied(from, message, now);
+        return;
+      case "used":
+      case "idle":
+        this.#parts.uses.received(message);
+        return;
+      case "pinnedRoom":
+        this.#parts.quota.received(from, message.bytes, now);
+        return;
+      case "safetyQuery":
+        outbox.peer(from, {
+          kind: "safetyReply",
+          sentMs: message.sentMs,
+          ringId: cluster.ringId,
+          isInSync: this.#parts.isInSync(),
+        });
+        return;
+      case "safetyReply":
+        this.#parts.safety.replied(from, message);
+        return;
+      case "pulled":
+        if (message.status === "ring") this.#sync(from, realNow);
+        fill.pulled(from, message, now);
+        return;
+      case "catchUp":
+        this.#parts.invalidationSync.sendUnconfirmed(from);
+        outbox.peer(from, { kind: "catchUpReply", id: message.id, ...hints.drain(from) });
+        hints.replay(now);
+        return;
+      case "catchUpReply":
+        catchUp.replied(from, message, now);
+        return;
+      case "doorAddress":
+      case "publish":
+      case "listeners":
+      case "listening":
+      case "watch":
+      case "watching":
+      case "changed":
+      case "secrets":
+      case "askReport":
+      case "report":
+        // The server layer handles these messages before they reach the core.
+        return;
+    }
+  }
+
+  #replicate(from: MemberId, message: Replicate, now: Now): void {
+    const { cluster, outbox, replica } = this.#parts;
+    const reply = replica.replicate(message, from, now);
+    outbox.peer(from, reply);
+    // A sender with the same ring knows the slot's replicas, so a misdirected write is a protocol violation.
+    const isOfRing = message.purpose === "client" && message.ringId === cluster.ring?.id;
+    if (isOfRing && reply.status === "notReplica") this.#offend(from, "owner", now);
+  }
+
+  #pull(from: MemberId, pull: Pull | PullLoaded | PullNewer, now: Now): void {
+    const { clients, cluster: view, hints, outbox, purges, slots, store, uses } = this.#parts;
+    this.#parts.invalidationSync.sendUnconfirmed(from);
+    const answer = answerPull(pull, { store, slots, view, purges }, clients.isServing(now));
+    for (const entry of answer.entries) hints.sendOperationList(from, entry);
+    outbox.peer(from, answer);
+    const done = pull.slots.slice(0, answer.slotsDone);
+    const transferred = done.filter((_, index) => answer.entitled[index] && !answer.isSame[index]);
+    uses.sendCounts(from, transferred);
+    if (pull.kind !== "pull" || pull.isRehearsal || answer.status !== "ok") return;
+    const first = pull.after === "" ? 0 : 1;
+    const end = answer.slotsDone + (answer.after === "" ? 0 : 1);
+    const begun = pull.slots.slice(first, end).filter((slot) => slots.isCopySource(slot));
+    hints.pulling(from, begun);
+  }
+
+  #clear(from: MemberId, message: ClearReplica, now: Now): void {
+    const { hints, outbox, replica, store } = this.#parts;
+    const { slots, version } = message;
+    const newlyCleared = slots.filter((slot) => version > store.clearedVersion(slot));
+    const reply = replica.clear(message, now);
+    outbox.peer(from, reply);
+    if (reply.status === "ok") hints.keepClears(from, newlyCleared, version);
+  }
+
+  #offend(member: MemberId, what: Offence, now: Now): void {
+    const { heartbeats, outbox } = this.#parts;
+    for (const event of this.#quarantine.offend(member, what, heartbeats.count, now.monoMs))
+      outbox.event(event);
+  }
+
+  /** Calls `run`, then fetches missed writes if this node had to refute a suspicion meanwhile. */
+  #withRefutations(now: Now, run: () => void): void {
+    const { effects } = this.#parts.outbox;
+    const before = effects.length;
+    run();
+    const isRefuted = effects
+      .slice(before)
+      .some((effect) => effect.kind === "event" && effect.event.type === "refuted");
+    if (isRefuted) this.#parts.catchUp.begin(this.#parts.cluster.ringMemberIds(), now);
+  }
+
+  #syncIfOtherRing(from: MemberId, ringId: RingId, now: Now): void {
+    if (ringId !== this.#parts.cluster.ring?.id) this.#sync(from, now);
+  }
+
+  #sync(from: MemberId, now: Now): void {
+    this.#parts.cluster.membership.syncWith(from, now, this.#parts.outbox.effects);
+  }
+}

@@ -1,0 +1,75 @@
+// Data loaded from this node's snapshot: whether it belongs to the current cluster, and how far it is
+// trusted.
+//
+// A cluster that is founded again after a full restart gets a new ID. That ID shares a prefix (its *family*)
+// with the previous one, so that the other nodes recognise their snapshots as belonging to it. Data of
+// another family is dropped, because that cluster has not seen this one's deletes.
+//
+// Loaded data is kept when the ring assigns its slots to this node. Like an empty replica, it is not in sync
+// until it has been compared (repair/replica-warm-up.ts), and it needs anti-entropy until all replicas have
+// been.
+
+import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
+import type { Store } from "../store/store.ts";
+import type { FormerMember, WarmStart } from "../warm-start.ts";
+
+const FAMILY_LENGTH = 8;
+const NO_MEMBERS: readonly FormerMember[] = Object.freeze([]);
+
+/** Keeps or drops the snapshot's data once the cluster and the ring are known. */
+export class SnapshotData {
+  readonly #store: Store;
+  readonly #warm: WarmStart | undefined;
+  /** Keys that were loaded or copied with a prepared transaction value. Kept until this node is in sync. */
+  readonly preparedKeys: Set<string>;
+  /** True until the ring has assigned slots to this node, or the data turns out to be another cluster's. */
+  #isKept: boolean;
+
+  /** @param warm The snapshot's state; `undefined` for a node without snapshots. */
+  constructor(store: Store, warm: WarmStart | undefined) {
+    this.#store = store;
+    this.#warm = warm;
+    this.preparedKeys = new Set(warm?.preparedKeys);
+    this.#isKept = (warm?.genesisId ?? "") !== "";
+  }
+
+  /** Whether the store has snapshot data that may belong to this cluster. */
+  get isKept(): boolean {
+    return this.#isKept;
+  }
+
+  /** The snapshot's ring members. A node that bootstraps the cluster again starts with them in its ring. */
+  get formerMembers(): readonly FormerMember[] {
+    return this.#warm?.members ?? NO_MEMBERS;
+  }
+
+  /** Derives a restarted cluster's ID from the new random `id`, keeping the prefix of the snapshot's ID. */
+  successorIdOf(id: string): string {
+    return this.#isKept && this.#warm !== undefined
+      ? familyOf(this.#warm.genesisId) + id.slice(FAMILY_LENGTH)
+      : id;
+  }
+
+  /** Drops snapshot data that comes from an unrelated cluster, or else applies its invalidation rules. */
+  belongTo(genesisId: string): void {
+    if (!this.#isKept || this.#warm === undefined) return;
+    if (familyOf(genesisId) === familyOf(this.#warm.genesisId)) {
+      for (const rules of this.#warm.rules) this.#store.invalidate(rules);
+      return;
+    }
+    this.#isKept = false;
+    for (let slot = 0; slot < SLOT_COUNT; slot++) this.#store.drop(slot as Slot);
+  }
+
+  /** Flags the first slots that the ring assigns to this node for anti-entropy. */
+  placed(slots: readonly Slot[], states: SlotStates): void {
+    if (!this.#isKept || slots.length === 0) return;
+    this.#isKept = false;
+    for (const slot of slots) states.flagForRepair(slot);
+  }
+}
+
+function familyOf(genesisId: string): string {
+  return genesisId.slice(0, FAMILY_LENGTH);
+}

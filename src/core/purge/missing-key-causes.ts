@@ -1,0 +1,92 @@
+// Explains why this node lacks a version of a key: it purged the version (evicted the value or dropped the
+// tombstone), or never received it.
+//
+// The purge log covers this process's own purges. Of purges from before this node held the slot, only the
+// highest version is known, from a snapshot or a slot copy: the *inherited floor*.
+
+import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
+import type { AbsenceCause, AbsenceQuery } from "../messages/eviction-notices.ts";
+import { compareVersions } from "../store/entry.ts";
+import type { HashedVersion, Store } from "../store/store.ts";
+import type { PurgeLog } from "./purge-log.ts";
+import type { SlotPeers } from "./slot-peers.ts";
+
+export interface PurgeHistoryParts {
+  readonly log: PurgeLog;
+  readonly store: Store;
+  readonly slots: SlotStates;
+  readonly peers: SlotPeers;
+}
+
+/** An {@link AbsenceQuery} with `askedAt` in this node's clock. */
+export type AbsenceQuestion = Omit<AbsenceQuery, "kind" | "id">;
+
+export class PurgeHistory {
+  readonly #parts: PurgeHistoryParts;
+  /** Per slot: the version up to which purges may be missing from this node's purge log. */
+  readonly #inheritedMax = new Float64Array(SLOT_COUNT);
+  /** Per slot: the newest `async` write coordinated here, which may be acknowledged without a majority. */
+  readonly #asyncMax = new Float64Array(SLOT_COUNT);
+
+  /** @param isFromLoader Whether the store was loaded from a snapshot. */
+  constructor(parts: PurgeHistoryParts, isLoaded: boolean) {
+    this.#parts = parts;
+    const { store } = parts;
+    for (let slot = 0 as Slot; isLoaded && slot < SLOT_COUNT; slot++)
+      this.#inheritedMax[slot] = Math.max(store.floor(slot), store.newest(slot));
+  }
+
+  /** Logs a version that the store has purged, unless this node is not yet a replica of the slot. */
+  purged(purged: HashedVersion): void {
+    const { log, slots, peers } = this.#parts;
+    const { slot } = purged;
+    if (!slots.isCopySource(slot) && !slots.isWarming(slot)) return;
+    const others = peers.of(slot);
+    if (others.length > 0) log.add(purged, others);
+  }
+
+  /** Records that a member from which this node copies the slot has purged versions up to `version`. */
+  inherit(slot: Slot, version: number): void {
+    this.#parts.store.raiseFloor(slot, version);
+    this.#inheritedMax[slot] = Math.max(this.#inheritedMax[slot]!, version);
+  }
+
+  inheritedFloor(slot: Slot): number {
+    return Math.min(this.#parts.store.floor(slot), this.#inheritedMax[slot]!);
+  }
+
+  wroteAsync(slot: Slot, version: number): void {
+    this.#asyncMax[slot] = Math.max(this.#asyncMax[slot]!, version);
+  }
+
+  /** Why this node, which is or was an in-sync replica of the slot, lacks the version. */
+  causeOf(slot: Slot, question: AbsenceQuestion): AbsenceCause {
+    const { store, slots, peers } = this.#parts;
+    const { key, version } = question;
+    const held = store.head(slot, key);
+    if (!slots.isCopySource(slot) || (held !== undefined && compareVersions(held, question) > 0))
+      return "retry";
+    if (held !== undefined || version > store.floor(slot)) return "aboveFloor";
+    // Only the slot's peers receive purge notices, so no other holder can have confirmed one.
+    const others = peers.of(slot);
+    const holders =
+      version <= this.inheritedFloor(slot) ? [] : question.holders.filter((id) => others.includes(id));
+    return this.loggedCauseOf(slot, { ...question, holders });
+  }
+
+  /** Like {@link causeOf}, using only the purge log. For a node that is still copying the slot. */
+  loggedCauseOf(slot: Slot, question: AbsenceQuestion): AbsenceCause {
+    const { log, store } = this.#parts;
+    const { key, version, isUnevictable, holders, askedAt } = question;
+    const mayBeAsync = version < this.#asyncMax[slot]!;
+    const purged = log.newestOf(slot, store.hashOf(key));
+    const order = purged === undefined ? -1 : compareVersions(purged, question);
+    // An unevictable version was purged because it expired here, and this node's clock may be wrong.
+    if (order === 0 && !isUnevictable) return "gone";
+    if (order >= 0) return order > 0 && mayBeAsync ? "gone" : "superseded";
+    const hasConfirmed = (holder: MemberId) => log.unconfirmedFloor(holder, slot) < version;
+    if (holders.some(hasConfirmed)) return log.covers(askedAt) ? "missed" : "retry";
+    return mayBeAsync && !isUnevictable ? "gone" : "unsure";
+  }
+}

@@ -1,0 +1,221 @@
+// Anti-entropy's decision on values that this node holds and a copy source lacks: missed write, or stale?
+//
+// A source's floor (the highest version that it purged in the slot) proves nothing about a single key, so
+// nothing is decided before all sources of the slot are copied. A value above every source's floor stays. For
+// the others:
+//
+// 1. So many sources lack it that no majority can hold it: it is discarded.
+// 2. Otherwise the sources that lack it are asked why (`missing-key-causes.ts`). If all have missed it, it
+//    stays. If not, a node that is still copying the slot discards it, and an in-sync replica leaves the
+//    decision to a quorum read (`quorum/purge-aware-read.ts`).
+//
+// Copies loaded from snapshots, and members without the capability, have no purge log to ask: there a value
+// is discarded when any source lacks it below its floor.
+
+import type { MemberId, Slot } from "../../base/ids.ts";
+import { PURGES } from "../capabilities.ts";
+import { type ClusterView, sourcesNeeded } from "../cluster/cluster-view.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
+import type { AbsenceCause, AbsenceQuery, AbsenceReply } from "../messages/eviction-notices.ts";
+import type { Entry } from "../messages/values.ts";
+import type { Now } from "../state-machine.ts";
+import { entryHash } from "../store/digest.ts";
+import { isKept, isSameVersion, isUnevictable } from "../store/entry.ts";
+import type { Store } from "../store/store.ts";
+
+/** Bound on absence queries in flight. Further queries wait, and the slot copy pauses meanwhile. */
+const QUERIES_IN_FLIGHT_MAX = 256;
+const QUERY_TIMEOUT_MS = 1_000;
+
+export interface UnmatchedValuesParts {
+  readonly store: Store;
+  readonly view: ClusterView;
+  readonly slots: SlotStates;
+  readonly outbox: Outbox;
+  readonly nextId: () => number;
+  /** Whether this node still has to hand the key over to another replica. */
+  hasHint(key: string): boolean;
+  /** Schedules a read repair of a key whose local value may be stale. */
+  suspect(key: string): void;
+}
+
+/** A member from which a slot was copied, and the highest version that it has purged in that slot. */
+export interface SourceState {
+  readonly member: MemberId;
+  readonly floor: number;
+  /** When the source was first asked for the slot. */
+  readonly askedMs: number;
+}
+
+type KeyVersion = Pick<Entry, "key" | "version" | "origin">;
+
+interface CopiedSource extends SourceState {
+  /** The versions that this node holds and the source does not, as 53-bit hashes. */
+  readonly lacked: number[];
+}
+
+/** Called once per slot. `isSettled` is false if the slot must be copied again. */
+export type OnResolved = (slot: Slot, isSettled: boolean, now: Now) => void;
+
+interface Query {
+  readonly slot: Slot;
+  readonly to: MemberId;
+  /** The query's fields, with `askedAt` in this node's clock. */
+  readonly question: Omit<AbsenceQuery, "kind" | "id">;
+}
+
+/** Keeps or discards the local values that a copy job's sources lack. Bounded by the slots in progress. */
+export class UnmatchedValues {
+  readonly #parts: UnmatchedValuesParts;
+  readonly #onResolved: OnResolved;
+  readonly #sources = new Map<Slot, CopiedSource[]>();
+  readonly #queued: Query[] = [];
+  readonly #inFlight = new Map<number, Query & { readonly sentMs: number }>();
+  readonly #open = new Map<Slot, { queries: number; isSettled: boolean }>();
+
+  constructor(parts: UnmatchedValuesParts, onResolved: OnResolved) {
+    this.#parts = parts;
+    this.#onResolved = onResolved;
+  }
+
+  /** Whether absence queries are queued because too many are in flight. */
+  get isBacklogged(): boolean {
+    return this.#queued.length > 0;
+  }
+
+  /** Records that a source has sent the whole slot, and which local versions the source lacks. */
+  sourceCopied(slot: Slot, source: SourceState, lacked: readonly KeyVersion[]): void {
+    const sources = this.#sources.get(slot) ?? [];
+    sources.push({ ...source, lacked: lacked.map((each) => this.#idOf(each)) });
+    this.#sources.set(slot, sources);
+  }
+
+  /** Records a newly copied version as missing from the sources that were copied earlier. */
+  added(slot: Slot, entry: KeyVersion): void {
+    for (const { lacked } of this.#sources.get(slot) ?? []) lacked.push(this.#idOf(entry));
+  }
+
+  /** Decides the slot once all sources are copied. `hasLogs`: whether they have purge logs to query. */
+  resolve(slot: Slot, hasLogs: boolean, now: Now): void {
+    const sources = this.#sources.get(slot) ?? [];
+    this.#sources.delete(slot);
+    const isInQuestion = sources.some(({ floor, lacked }) => floor > 0 && lacked.length > 0);
+    const queries = isInQuestion
+      ? this.#discardOrQuery(slot, sources, hasLogs && this.#parts.view.allSupport(PURGES), now)
+      : [];
+    if (queries.length === 0) {
+      this.#onResolved(slot, true, now);
+      return;
+    }
+    this.#open.set(slot, { queries: queries.length, isSettled: true });
+    for (const query of queries) this.#queued.push(query);
+    this.#pump(now);
+  }
+
+  /** Discards the values that are certainly stale. Returns absence queries for the doubtful ones. */
+  #discardOrQuery(slot: Slot, sources: readonly CopiedSource[], canAsk: boolean, now: Now): Query[] {
+    const { store } = this.#parts;
+    const lackedBy = sources.map(({ lacked }) => new Set(lacked));
+    const queries: Query[] = [];
+    for (const head of [...store.heads(slot)]) {
+      const { key, version, origin } = head;
+      const id = this.#idOf(head);
+      const lacking = sources.filter(({ floor }, index) => version <= floor && lackedBy[index]!.has(id));
+      const entry = lacking.length === 0 ? undefined : store.peek(slot, key);
+      if (entry === undefined || !isKept(entry, now.wallMs)) continue;
+      const holders = sources.filter((_, index) => !lackedBy[index]!.has(id));
+      if (!canAsk || this.#isOutvoted(slot, key, { lacking, holders })) {
+        store.discard(slot, key);
+        continue;
+      }
+      const evidence = this.#evidence(slot, holders, now);
+      const question = { key, version, origin, isUnevictable: isUnevictable(entry), ...evidence };
+      for (const { member } of lacking) queries.push({ slot, to: member, question });
+    }
+    return queries;
+  }
+
+  #isOutvoted(
+    slot: Slot,
+    key: string,
+    { lacking, holders }: Record<"lacking" | "holders", readonly SourceState[]>,
+  ): boolean {
+    const { view, slots, hasHint } = this.#parts;
+    if (!slots.isInSync(slot)) return holders.length === 0;
+    const list = view.ring?.preferenceList(slot) ?? [];
+    const replicasLacking = lacking.filter(({ member }) => list.includes(member)).length;
+    // An asynchronous write is acknowledged while a single replica has it.
+    return replicasLacking >= Math.max(2, sourcesNeeded(list.length)) && !hasHint(key);
+  }
+
+  /** Who held the value, and when: this node if it is in sync, otherwise the sources that sent the value. */
+  #evidence(
+    slot: Slot,
+    holders: readonly SourceState[],
+    now: Now,
+  ): Pick<AbsenceQuery, "holders" | "askedAt"> {
+    const { view, slots } = this.#parts;
+    if (slots.isInSync(slot)) return { holders: [view.self], askedAt: now.monoMs };
+    return {
+      holders: holders.map(({ member }) => member),
+      askedAt: Math.min(...holders.map(({ askedMs }) => askedMs)),
+    };
+  }
+
+  #pump(now: Now): void {
+    const { view, outbox, nextId } = this.#parts;
+    while (this.#inFlight.size < QUERIES_IN_FLIGHT_MAX && this.#queued.length > 0) {
+      const query = this.#queued.pop()!;
+      const { to, question } = query;
+      const id = nextId();
+      this.#inFlight.set(id, { ...query, sentMs: now.monoMs });
+      const askedAt = view.toPeerMono(to, question.askedAt);
+      outbox.peer(to, { kind: "absenceQuery", id, ...question, askedAt });
+    }
+  }
+
+  /** Handles the reply to an absence query. Returns false if another copy job sent the query. */
+  replied(from: MemberId, { id, cause }: AbsenceReply, now: Now): boolean {
+    const query = this.#inFlight.get(id);
+    if (query?.to !== from) return false;
+    this.#inFlight.delete(id);
+    this.#answered(query, cause, now);
+    this.#pump(now);
+    return true;
+  }
+
+  /** Gives up the queries that time out, and those to members that cannot be reached. */
+  tick(now: Now): void {
+    const { view } = this.#parts;
+    const queued = this.#queued.splice(0);
+    for (const query of queued) {
+      if (view.isUsable(query.to)) this.#queued.push(query);
+      else this.#answered(query, "retry", now);
+    }
+    for (const [id, query] of this.#inFlight) {
+      if (view.isUsable(query.to) && now.monoMs - query.sentMs < QUERY_TIMEOUT_MS) continue;
+      this.#inFlight.delete(id);
+      this.#answered(query, "retry", now);
+    }
+    this.#pump(now);
+  }
+
+  #answered({ slot, question }: Query, cause: AbsenceCause, now: Now): void {
+    const { store, slots, suspect } = this.#parts;
+    const open = this.#open.get(slot)!; // until its last query is answered
+    const held = store.head(slot, question.key);
+    if (cause !== "missed" && cause !== "aboveFloor" && held !== undefined && isSameVersion(held, question)) {
+      if (slots.isInSync(slot)) suspect(question.key);
+      else if (cause === "retry") open.isSettled = false;
+      else store.discard(slot, question.key);
+    }
+    if (--open.queries > 0) return;
+    this.#open.delete(slot);
+    this.#onResolved(slot, open.isSettled, now);
+  }
+
+  #idOf(entry: KeyVersion): number {
+    return entryHash(this.#parts.store.hashOf(entry.key), entry);
+  }
+}

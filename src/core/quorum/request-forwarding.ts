@@ -1,0 +1,89 @@
+// Request forwarding: tracks requests sent on to another coordinator until it replies or is lost.
+
+import type { MemberId } from "../../base/ids.ts";
+import { type ClusterView, toPeerBegunAt } from "../cluster/cluster-view.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { Forwarded, ForwardedRequest } from "../messages/forwarding.ts";
+import type { Now } from "../state-machine.ts";
+import type { Replies, ReplyTo } from "./replies.ts";
+
+export interface ForwardsParts {
+  readonly view: ClusterView;
+  readonly outbox: Outbox;
+  readonly replies: Replies;
+  readonly nextId: () => number;
+
+  readonly requestMsMax: number;
+}
+
+interface Pending {
+  readonly replyTo: ReplyTo;
+  readonly member: MemberId;
+  readonly atMs: number;
+}
+
+/** The forwarded requests in flight. The coordinator's limit on requests in flight bounds them. */
+export class Forwards {
+  readonly #parts: ForwardsParts;
+  /** Forwarded requests by message ID, oldest first. */
+  readonly #pending = new Map<number, Pending>();
+
+  constructor(parts: ForwardsParts) {
+    this.#parts = parts;
+  }
+
+  get size(): number {
+    return this.#pending.size;
+  }
+
+  send(request: ForwardedRequest, replyTo: ReplyTo, member: MemberId, now: Now): void {
+    const { outbox, replies, nextId } = this.#parts;
+    const translated = this.#inTimeOf(request, member);
+    if (translated === undefined) {
+      const message = "Cannot forward the write: the coordinator's clock offset is not known yet";
+      replies.fail(replyTo, "ERR_NO_QUORUM", message, { elsewhere: true });
+      return;
+    }
+    const id = nextId();
+    this.#pending.set(id, { replyTo, member, atMs: now.monoMs });
+    outbox.peer(member, { kind: "forward", id, request: translated });
+  }
+
+  /**
+   * The request with its instants converted to the member's clock. `undefined` for a write with a deadline
+   * while that clock is unknown: it might be applied long after its caller has given up. A late read is
+   * harmless.
+   */
+  #inTimeOf(request: ForwardedRequest, member: MemberId): ForwardedRequest | undefined {
+    if (!("notAfter" in request)) return request;
+    const { view } = this.#parts;
+    const notAfter = request.notAfter === 0 ? 0 : view.toPeerMono(member, request.notAfter);
+    if (request.kind === "get") return { ...request, notAfter };
+    if (notAfter === 0 && request.notAfter > 0) return undefined;
+    return { ...request, notAfter, begunAt: toPeerBegunAt(view, member, request.begunAt) };
+  }
+
+  answered(from: MemberId, { id, reply }: Forwarded): void {
+    const pending = this.#pending.get(id);
+    if (pending === undefined || pending.member !== from) return;
+    this.#pending.delete(id);
+    this.#parts.replies.send(pending.replyTo, { ...reply, id: pending.replyTo.id });
+  }
+
+  memberLost(member: MemberId): void {
+    for (const [id, pending] of this.#pending) if (pending.member === member) this.#abandon(id, pending);
+  }
+
+  tick(now: Now): void {
+    for (const [id, pending] of this.#pending) {
+      if (now.monoMs - pending.atMs < this.#parts.requestMsMax) break;
+      this.#abandon(id, pending);
+    }
+  }
+
+  #abandon(id: number, { replyTo }: Pending): void {
+    this.#pending.delete(id);
+    const message = "The node that was to coordinate the write did not answer";
+    this.#parts.replies.fail(replyTo, "ERR_TIMEOUT", message, { elsewhere: true, applied: "maybe" });
+  }
+}

@@ -1,0 +1,284 @@
+// Quorum read with read repair, for reads that one replica cannot answer alone. In mode `quorum` the
+// coordinator writes the newest version back to the replicas that lack it before it answers. So a returned
+// value is on a majority, and no later read can return an older one (ABD: Attiya, Bar-Noy and Dolev 1995).
+//
+// A clear is repaired in the same way. A replica that missed it gets a tombstone with the clear's version,
+// which is dropped when the clear arrives.
+//
+// A write-back can fail in four ways:
+// - `newer`: a write overtook the read. The coordinator reads again.
+// - A replica cannot store the version. If it is full, the others must form the majority. If its floor
+//   rejects a value that is not stale (`quorum/purge-aware-read.ts`), the value is stored again under a new
+//   version. Members without a purge log cannot tell, so with them a value below the floors is dropped.
+// - `ring`, repeatedly: replicas have promised a higher ballot. The coordinator runs a Paxos prepare phase
+//   (`quorum/prepare-round.ts`).
+// - `fenced`: the newest version is dead. An abandoned attempt wrote it, and the operation completed under
+//   another version. The entry that the dead version hides is written again above it, so that the dead one
+//   loses everywhere.
+
+import type { MemberId, Slot } from "../../base/ids.ts";
+import { EXACT, PURGES } from "../capabilities.ts";
+import { majorityOf } from "../cluster/cluster-view.ts";
+import type { ReplicateReply } from "../messages/replicas.ts";
+import type { Entry } from "../messages/values.ts";
+import { PrepareRound } from "../quorum/prepare-round.ts";
+import { PurgeAwareRead } from "../quorum/purge-aware-read.ts";
+import type { Answer, ReadRoundResult } from "../quorum/read-round.ts";
+import { attemptAbove, newestAlive } from "../quorum/superseded-versions.ts";
+import type { Registration, Task, TaskContext } from "../quorum/tasks.ts";
+import { NO_OPERATION } from "../replica/deduplication-table.ts";
+import type { Now } from "../state-machine.ts";
+import { compareVersions, isBatched } from "../store/entry.ts";
+
+/** Maximum read rounds. A read fails after concurrent writes have overtaken it this many times. */
+const ROUNDS_MAX = 8;
+
+export interface ReadRequest {
+  readonly key: string;
+  readonly slot: Slot;
+  readonly mode: "quorum" | "degraded";
+  readonly deadlineMs: number;
+  /** How long to wait for the remaining replicas after a majority has replied. @default none */
+  readonly othersWaitMs?: number;
+}
+
+/** `entry` is `undefined` for a missing key. It may also be a tombstone, or expired. */
+export type ReadResult =
+  | { readonly status: "ok"; readonly entry: Entry | undefined }
+  | { readonly status: "noQuorum" };
+
+/** One quorum read with read repair. Calls `done` exactly once. */
+export class ReadTask implements Task {
+  registration: Registration | undefined;
+  readonly #context: TaskContext;
+  readonly #request: ReadRequest;
+  readonly #done: (result: ReadResult, now: Now) => void;
+  /** Entries written by abandoned attempts ("dead" versions), by version. */
+  readonly #dead = new Map<number, Entry>();
+  /** Replicas that reported no entry, yet rejected the write-back as too old. */
+  readonly #refusedEmpty = new Set<MemberId>();
+  /** Replicas that cannot store the newest version, because they are full or purged a newer one. */
+  readonly #refusing = new Set<MemberId>();
+  #isBelowFloor = false;
+  #rounds = 0;
+  #newest: Entry | undefined;
+  /** Whether this read has rewritten the entry under a new version, to supersede an abandoned write. */
+  #isRewritten = false;
+  #answers: readonly Answer[] = [];
+  #holders = 0;
+  readonly #waiting = new Set<MemberId>();
+  #isOver = false;
+
+  constructor(context: TaskContext, request: ReadRequest, done: (result: ReadResult, now: Now) => void) {
+    this.#context = context;
+    this.#request = request;
+    this.#done = done;
+  }
+
+  start(now: Now): void {
+    this.#rounds++;
+    this.#waiting.clear();
+    const { key, slot, mode, deadlineMs, othersWaitMs } = this.#request;
+    const patience = othersWaitMs === undefined ? {} : { wantsAll: true, othersWaitMs };
+    const request = { key, slot, mode, deadlineMs, ...NO_OPERATION, except: this.#refusing, ...patience };
+    const plan = { request, dead: this.#dead, isRepair: othersWaitMs !== undefined };
+    new PurgeAwareRead(this.#context, plan, (result, needsNewVersion, at) => {
+      if (needsNewVersion && mode === "quorum") this.#prepare(at);
+      else this.#readDone(result, at);
+    }).start(now);
+  }
+
+  #readDone(result: ReadRoundResult, now: Now): void {
+    if (result.status !== "ok") {
+      this.#finish({ status: "noQuorum" }, now);
+      return;
+    }
+    this.#answers = result.answers;
+    const { newest } = result;
+    const isDead = newest !== undefined && this.#dead.has(newest.version);
+    const hidden = isDead ? newestAlive(result.answers, this.#dead) : undefined;
+    if (!isDead) {
+      this.#settle(newest, now);
+    } else if (hidden === undefined) {
+      this.#settle(undefined, now);
+    } else if (this.#context.view.allSupport(EXACT)) {
+      // A majority may have accepted a newer write meanwhile. The prepare phase finds it and keeps it.
+      this.#prepare(now);
+    } else {
+      const { origin, clock } = this.#context;
+      const version = clock.next(now.wallMs, Math.max(...this.#dead.keys()));
+      const opAttempt = attemptAbove(hidden, this.#dead);
+      // Conditional on the hidden version, so that a later write is not undone.
+      this.#settle({ ...hidden, version, origin, opAttempt }, now, hidden.version);
+    }
+  }
+
+  #settle(newest: Entry | undefined, now: Now, over?: number): void {
+    if (this.#request.mode === "degraded") this.#finish({ status: "ok", entry: newest }, now);
+    else this.#writeBack(newest, over, now);
+  }
+
+  /**
+   * Read repair: sends the newest entry to the replicas that lack it, unless a majority has it.
+   *
+   * @param over The version to replace, if this read assigned a new one. Otherwise the entry is sent as is.
+   */
+  #writeBack(newest: Entry | undefined, over: number | undefined, now: Now): void {
+    const { view, outbox, replica, options } = this.#context;
+    const ring = view.ring;
+    const list = ring?.preferenceList(this.#request.slot) ?? [];
+    const toRepair = newest ?? clearedAs(this.#request.key, this.#answers);
+    this.#newest = toRepair;
+    this.#isRewritten = over !== undefined;
+    const inSync = this.#answers.filter(({ member, reply }) => reply.counts && !this.#refusing.has(member));
+    const lacking = toRepair === undefined ? [] : inSync.filter((answer) => lacks(answer, toRepair));
+    this.#holders = inSync.length - lacking.length;
+    if (toRepair === undefined || ring === undefined || this.#holders >= majorityOf(list.length)) {
+      this.#finish({ status: "ok", entry: newest }, now);
+      return;
+    }
+    if (isBatched(toRepair) && view.allSupport(EXACT)) {
+      this.#prepare(now);
+      return;
+    }
+    const id = this.#context.register(this);
+    this.#context.wake(this, Math.min(now.monoMs + options.replicaTimeoutMs, this.#request.deadlineMs));
+    const message = {
+      kind: "replicate",
+      id,
+      ringId: ring.id,
+      purpose: over === undefined ? "repair" : "client",
+      entry: toRepair,
+      over: over ?? toRepair.version - 1,
+      notAfter: 0,
+    } as const;
+    outbox.event({ type: "readRepaired", replicas: lacking.length });
+    for (const { member } of lacking) {
+      this.#waiting.add(member);
+      if (member !== view.self) outbox.peer(member, message);
+    }
+    if (this.#waiting.has(view.self)) {
+      this.replicated(view.self, replica.replicate(message, view.self, now), now);
+    }
+  }
+
+  replicated(from: MemberId, reply: ReplicateReply, now: Now): void {
+    if (this.#isOver || !this.#waiting.delete(from)) return;
+    const { view, clock } = this.#context;
+    const { status } = reply;
+    if (status === "stored") {
+      if (reply.counts) this.#holders++;
+      const list = view.ring?.preferenceList(this.#request.slot) ?? [];
+      if (this.#holders >= majorityOf(list.length)) this.#finish({ status: "ok", entry: this.#newest }, now);
+      return;
+    }
+    // Replicas also answer "fenced" to a version that this read rewrote, while a retry of its operation is in
+    // progress. Such a version is not abandoned.
+    if (status === "fenced" && this.#newest !== undefined && !this.#isRewritten) {
+      this.#dead.set(this.#newest.version, this.#newest);
+      clock.observe(this.#newest.version, now.wallMs);
+    }
+    if (status === "full") this.#refusing.add(from);
+    if (status === "newer") this.#newer(from, reply.heldVersion, now);
+    else if (status === "ring" && this.#rounds > 1 && view.allSupport(EXACT)) this.#prepare(now);
+    else this.#retry(now);
+  }
+
+  /**
+   * Finishes the read with a Paxos prepare phase. Replicas reject versions below the ballot of a proposer,
+   * even a crashed one. A batch's version also needs this, since it is replicated with its operation list.
+   */
+  #prepare(now: Now): void {
+    const { key, slot, deadlineMs, othersWaitMs } = this.#request;
+    this.#context.forget(this);
+    const dead = this.#dead.size > 0 ? { dead: this.#dead } : {};
+    const plan = { key, slot, deadlineMs, asked: undefined, isRepair: othersWaitMs !== undefined, ...dead };
+    const above = Math.max(this.#newest?.version ?? 0, ...this.#dead.keys());
+    new PrepareRound(this.#context, plan, above, (promised, at) => {
+      if (promised.status === "ok") this.#finish({ status: "ok", entry: promised.entry }, at);
+      else this.#finish({ status: "noQuorum" }, at);
+    }).start(now);
+  }
+
+  /**
+   * Handles a `newer` rejection. A replica that reported no entry either has a floor above the version, or
+   * has stored a write since, which the next round finds.
+   */
+  #newer(from: MemberId, heldVersion: number, now: Now): void {
+    this.#context.clock.observe(heldVersion, now.wallMs);
+    const answer = this.#answers.find(({ member }) => member === from);
+    if (answer !== undefined && answer.reply.entry === undefined && !this.#context.view.allSupport(PURGES)) {
+      if (this.#refusedEmpty.has(from)) {
+        this.#refusing.add(from);
+        this.#isBelowFloor = true;
+      }
+      this.#refusedEmpty.add(from);
+    }
+    this.#retry(now);
+  }
+
+  #retry(now: Now): void {
+    if (this.#rounds >= ROUNDS_MAX || now.monoMs >= this.#request.deadlineMs) {
+      this.#finish({ status: "noQuorum" }, now);
+      return;
+    }
+    if (this.#refusing.size > 0 && !this.#canOthersHold()) {
+      this.#finish(this.#isBelowFloor ? { status: "ok", entry: undefined } : { status: "noQuorum" }, now);
+      return;
+    }
+    this.#context.forget(this);
+    this.start(now);
+  }
+
+  /** Whether the reachable replicas that can store the newest version form a majority. */
+  #canOthersHold(): boolean {
+    const { view } = this.#context;
+    const list = view.ring?.preferenceList(this.#request.slot) ?? [];
+    const able = list.filter((member) => !this.#refusing.has(member) && view.isUsable(member));
+    return able.length >= majorityOf(list.length);
+  }
+
+  memberLost(member: MemberId, now: Now): void {
+    if (this.#waiting.delete(member)) this.#retry(now);
+  }
+
+  ringChanged(now: Now): void {
+    this.#retry(now);
+  }
+
+  timer(now: Now): void {
+    this.#retry(now);
+  }
+
+  #finish(result: ReadResult, now: Now): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#context.forget(this);
+    this.#done(result, now);
+  }
+}
+
+/**
+ * Whether a read found no entry, or only the tombstone of a clear. A replica that was not asked may still
+ * hold a newer entry.
+ */
+export function isNothing(entry: Entry | undefined): boolean {
+  return entry === undefined || (entry.value === undefined && entry.opClient === 0);
+}
+
+/** The tombstone, without an operation ID, that stands for the newest clear among the replies, if any. */
+function clearedAs(key: string, answers: readonly Answer[]): Entry | undefined {
+  const version = answers.reduce((most, { reply }) => Math.max(most, reply.clearedVersion), 0);
+  if (version === 0) return undefined;
+  const tombstone = { key, version, origin: 0, expiresAt: 0, format: 0, value: undefined } as const;
+  return { ...tombstone, opClient: 0, opSeq: 0, opAttempt: 0 };
+}
+
+/**
+ * Whether the replica needs `newest` written back. Having no entry does not equal having the tombstone:
+ * another replica may still hold the deleted value, and a quorum of those two would resurrect it.
+ */
+function lacks({ reply }: Answer, newest: Entry): boolean {
+  if (reply.entry === undefined) return reply.clearedVersion < newest.version;
+  return compareVersions(newest, reply.entry) > 0;
+}

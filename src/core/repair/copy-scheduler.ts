@@ -1,0 +1,161 @@
+// Schedules the jobs that keep this node's slots complete. All three use `slot-copy-job.ts`:
+//
+// - warming: the ring assigns slots to this node that it does not hold (`replica-warm-up.ts`);
+// - anti-entropy: this node may have missed writes in a slot (`anti-entropy.ts`);
+// - pre-copy: a planned ring would assign slots to this node (`pre-copy.ts`).
+
+import type { MemberId, RingId, Slot } from "../../base/ids.ts";
+import type { AbsenceReply } from "../messages/eviction-notices.ts";
+import type { PullReply } from "../messages/replicas.ts";
+import type { Entry } from "../messages/values.ts";
+import type { Ring } from "../ring/ring.ts";
+import type { Now } from "../state-machine.ts";
+import { AntiEntropy } from "./anti-entropy.ts";
+import { FormerReplicas } from "./former-replicas.ts";
+import { PreCopy } from "./pre-copy.ts";
+import { Warming, type WarmingParts } from "./replica-warm-up.ts";
+import type { Copy, FillProgress } from "./slot-copy-job.ts";
+
+/**
+ * Interval for checking unfinished copies for timeouts and retries. A check scans all their slots, so the
+ * interval backs off while there is no progress, as on the minority side of a long partition. A member that
+ * returns is asked at once.
+ */
+const ADVANCE_MS = 100;
+const ADVANCE_MS_MAX = 1_600;
+
+export class CopyScheduler {
+  readonly #parts: WarmingParts;
+  readonly #holders: FormerReplicas;
+  readonly #warming: Warming;
+  readonly #antiEntropy: AntiEntropy;
+  readonly #preCopy: PreCopy;
+  readonly #jobs: readonly { readonly copy: Copy | undefined }[];
+  #advanceAtMs = Number.POSITIVE_INFINITY;
+  /** The interval between checks. It doubles while there is no progress. */
+  #pauseMs = ADVANCE_MS;
+  #remaining = 0;
+
+  constructor(parts: WarmingParts) {
+    const holders = new FormerReplicas(parts.view.self);
+    this.#parts = parts;
+    this.#holders = holders;
+    this.#warming = new Warming(parts, holders);
+    this.#antiEntropy = new AntiEntropy(parts, holders);
+    this.#preCopy = new PreCopy(parts, holders);
+    this.#jobs = [this.#warming, this.#antiEntropy, this.#preCopy];
+  }
+
+  /** The planned ring whose pre-copy is complete; "" for none. */
+  get preparedRingId(): RingId | "" {
+    return this.#preCopy.preparedRingId;
+  }
+
+  get preCopyProgress(): FillProgress | undefined {
+    return this.#preCopy.progress;
+  }
+
+  get warmingProgress(): FillProgress | undefined {
+    return this.#warming.progress;
+  }
+
+  /** Whether this node pre-copies the slot, which it would gain under the planned ring. */
+  isPreCopied(slot: Slot): boolean {
+    return this.#preCopy.includes(slot);
+  }
+
+  /** Whether this node keeps its data of a slot that it gains when `ring` takes effect. */
+  keepsFor(ring: Ring, slot: Slot): boolean {
+    return this.#preCopy.keepsFor(ring, slot);
+  }
+
+  /** Restarts the copy jobs after a ring change or, without `previous`, a node start. Progress is kept. */
+  restart(previous: Ring | undefined, now: Now): void {
+    const { slots, view } = this.#parts;
+    if (previous === undefined) {
+      this.#warming.started();
+      this.#holders.started();
+    } else {
+      const filling = slots.where((slot) => slots.isWarming(slot));
+      // While a new ring is being adopted, `isSettled` still refers to the previous one.
+      this.#holders.ringChanged(previous, filling, view.isSettled);
+      this.#warming.ringChanged(now);
+    }
+    this.#warming.restart();
+    this.#antiEntropy.copy = undefined;
+    const preCopiedRingId = this.#preCopy.ringChanged(now);
+    if (preCopiedRingId !== undefined) this.#warming.preCopiedRingId = preCopiedRingId;
+    this.advance(now);
+  }
+
+  /** Pre-copies the slots that this node would hold under `target`. `undefined` ends the pre-copy. */
+  preCopy(target: Ring | undefined, now: Now): void {
+    if (this.#preCopy.begin(target, now)) this.advance(now);
+  }
+
+  /** Stores a write to a slot that is being pre-copied. */
+  written(entry: Entry, now: Now): void {
+    if (this.#parts.isTimeKnown(now)) this.#preCopy.written(entry, now);
+  }
+
+  advance(now: Now): void {
+    if (!this.#parts.isTimeKnown(now)) {
+      this.#advanceAtMs = now.monoMs + ADVANCE_MS;
+      return;
+    }
+    this.#warming.advance(now);
+    this.#antiEntropy.advance(now);
+    this.#preCopy.advance(now);
+    const copies = this.#copies();
+    const isWaiting = this.#parts.slots.warmingCount > 0 || this.#antiEntropy.isAwaitingOthers;
+    const isIdle = copies.length === 0 && !isWaiting;
+    const remaining = copies.reduce((sum, copy) => sum + copy.remaining, 0);
+    this.#pauseMs = remaining === this.#remaining ? Math.min(ADVANCE_MS_MAX, this.#pauseMs * 2) : ADVANCE_MS;
+    this.#remaining = remaining;
+    this.#advanceAtMs = isIdle ? Number.POSITIVE_INFINITY : now.monoMs + this.#pauseMs;
+  }
+
+  pulled(from: MemberId, reply: PullReply, now: Now): void {
+    const copy = this.#copies().find((job) => job.pulled(from, reply, now));
+    if (copy?.isDone === true) this.advance(now);
+  }
+
+  /** Routes an absence reply to its copy job. Returns false if no copy job sent the query. */
+  absenceReplied(from: MemberId, reply: AbsenceReply, now: Now): boolean {
+    const copy = this.#copies().find((job) => job.absenceReplied(from, reply, now));
+    if (copy?.isDone === true) this.advance(now);
+    return copy !== undefined;
+  }
+
+  /** Resumes the copy work that was waiting for a member that is reachable again. */
+  memberBack(member: MemberId, now: Now): void {
+    this.#antiEntropy.memberBack(member);
+    this.wake(now);
+  }
+
+  memberLost(member: MemberId, now: Now): void {
+    for (const copy of this.#copies()) copy.memberLost(member, now);
+    this.wake(now);
+  }
+
+  tick(now: Now): void {
+    if (now.monoMs >= this.#advanceAtMs) this.advance(now);
+    for (const copy of this.#copies()) copy.pump(now);
+  }
+
+  /** Schedules an immediate check for new work. */
+  wake(now: Now): void {
+    this.#advanceAtMs = Math.min(this.#advanceAtMs, now.monoMs);
+  }
+
+  deadline(): number {
+    let atMs = this.#advanceAtMs;
+    // Called after every step, so it avoids allocating the list of copies.
+    for (const { copy } of this.#jobs) if (copy !== undefined) atMs = Math.min(atMs, copy.deadline());
+    return atMs;
+  }
+
+  #copies(): readonly Copy[] {
+    return this.#jobs.flatMap(({ copy }) => copy ?? []);
+  }
+}

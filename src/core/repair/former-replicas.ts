@@ -1,0 +1,108 @@
+// The candidate sources for copying a slot: its current replicas, and its replicas under earlier rings.
+//
+// If the ring changes again while a slot is being filled, the earlier replicas remain candidates, because
+// they may have the only copies. Example: the slot's replicas are A B C, then D E F, then D E G. If D and E
+// have not copied the slot when G gains it, only A, B and C have it.
+
+import type { MemberId, Slot } from "../../base/ids.ts";
+import { othersThan } from "../purge/slot-peers.ts";
+import { rememberByLists } from "../ring/memoize-list-pairs.ts";
+import type { Ring } from "../ring/ring.ts";
+
+/** Bound on remembered rings that never settled. Replicas of older rings are no longer copied from. */
+const OLDER_RINGS_MAX = 8;
+
+/** The members that kept a slot under earlier rings, the latest first, without repeats. */
+interface EarlierLists {
+  /** The slot's replicas in the ring before this node gained it, and in later rings. */
+  readonly required: readonly MemberId[];
+  /** The members in `required`, plus the slot's replicas in still older rings. */
+  readonly all: readonly MemberId[];
+}
+
+/** Tracks each slot's replicas under earlier rings, and lists the members to copy it from. */
+export class FormerReplicas {
+  readonly #self: MemberId;
+  #previous: Ring | undefined;
+  /** The rings before the previous one, back to the last settled ring; the latest first. */
+  #olderRings: readonly Ring[] = [];
+  /** The earlier replicas of each slot that this node is still copying. */
+  readonly #earlier = new Map<Slot, EarlierLists>();
+  /** Merges two replica lists, without this node. Memoized, so it is replaced with each ring. */
+  #others: (list: readonly MemberId[], earlier: readonly MemberId[]) => readonly MemberId[];
+
+  constructor(self: MemberId) {
+    this.#self = self;
+    this.#others = othersThan(self);
+  }
+
+  get previous(): Ring | undefined {
+    return this.#previous;
+  }
+
+  /**
+   * Records a ring change.
+   *
+   * @param filling The slots that are being filled, or are about to be
+   * @param wasSettled Whether all members had confirmed the previous ring
+   */
+  ringChanged(previous: Ring, filling: readonly Slot[], wasSettled: boolean): void {
+    const isKept = this.#previous !== undefined && !wasSettled;
+    this.#olderRings = isKept ? [this.#previous!, ...this.#olderRings].slice(0, OLDER_RINGS_MAX) : [];
+    this.#previous = previous;
+    this.#noteEarlierLists(previous, filling);
+    this.#others = othersThan(this.#self);
+  }
+
+  /** Forgets all earlier rings, when the node starts. */
+  started(): void {
+    this.#earlier.clear();
+    this.#olderRings = [];
+    this.#others = othersThan(this.#self);
+  }
+
+  /**
+   * A slot that was already filling before the last change may exist only on replicas of an older ring. So
+   * may a slot gained in the last change, if its previous replicas had not copied it either.
+   */
+  #noteEarlierLists(previous: Ring, filling: readonly Slot[]): void {
+    const joined = rememberByLists((list, earlier) => [...new Set([...list, ...earlier])]);
+    const before = new Map(this.#earlier);
+    this.#earlier.clear();
+    for (const slot of filling) {
+      const list = previous.preferenceList(slot);
+      const known = before.get(slot);
+      const older = this.#olderRings.map((ring) => ring.preferenceList(slot));
+      const required = known === undefined ? list : joined(list, known.required);
+      const all = known === undefined ? older.reduce(joined, list) : joined(list, known.all);
+      this.#earlier.set(slot, { required, all });
+    }
+  }
+
+  /** The members that may hold entries of a slot that is being filled. */
+  ofFilling(slot: Slot, ring: Ring): readonly MemberId[] {
+    const earlier = this.#earlier.get(slot);
+    if (earlier === undefined) return this.of(slot, ring, this.#previous);
+    return this.#others(ring.preferenceList(slot), earlier.all);
+  }
+
+  /** Whether the member may be the only one with an acknowledged write of a slot that is being filled. */
+  isRequired(slot: Slot, member: MemberId, ring: Ring): boolean {
+    const required = this.#earlier.get(slot)?.required;
+    return required === undefined || required.includes(member) || ring.preferenceList(slot).includes(member);
+  }
+
+  /** Forgets the earlier replicas of a slot that this node has finished copying. */
+  filled(slot: Slot): void {
+    this.#earlier.delete(slot);
+  }
+
+  /**
+   * The slot's replicas under both rings, without this node. An earlier replica may hold an entry that no
+   * current one does.
+   */
+  of(slot: Slot, ring: Ring | undefined, earlier: Ring | undefined): readonly MemberId[] {
+    const list = ring?.preferenceList(slot) ?? [];
+    return this.#others(list, earlier?.preferenceList(slot) ?? list);
+  }
+}

@@ -1,0 +1,446 @@
+// Hinted handoff: records the writes that an unreachable replica missed, and replays them when it returns.
+//
+// A hint holds a key but no value. This node is a replica of the key too, so it reads the newest version from
+// its store at replay. That keeps hints small, coalesces all writes of a key, and never replays an old
+// version.
+//
+// Hints never count towards a quorum, and never slow or fail a write. When hints overflow or expire, the slot
+// is marked instead, and the target pulls it by anti-entropy. The same happens when the key is no longer held
+// here at replay: its tombstone may have been dropped early, and the target would keep serving the deleted
+// value.
+//
+// A clear is hinted as slots with a version. Any node may coordinate a clear, even of slots it does not hold:
+// - Such a coordinator may die before it has told a replica, and no replica would flag the slots, because it
+//   shared none of them. So every replica that first learns of a clear tells the other replicas.
+// - A later attempt may have fenced this one. So a coordinator's hint names the attempt.
+// - A coordinator may not have cleared its own copy, because no replica confirmed in time. It does so once
+//   the target has accepted the hint.
+//
+// Backpressure: replay uses a window of unanswered messages, so a returning node is fed no faster than it
+// answers. The window is small while client requests are queueing here.
+
+import { compareIds, type MemberId, type RingId, type Slot } from "../../base/ids.ts";
+import { EXACT } from "../capabilities.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type {
+  ClearReplica,
+  ClearReplicaReply,
+  Decide,
+  Replicate,
+  ReplicateReply,
+} from "../messages/replicas.ts";
+import type { Entry } from "../messages/values.ts";
+import type { ReplicationOptions } from "../options.ts";
+import { NO_OPERATION } from "../replica/deduplication-table.ts";
+import type { Acceptor } from "../replica/paxos-acceptor.ts";
+import type { Now } from "../state-machine.ts";
+import { isBatched } from "../store/entry.ts";
+import type { Store } from "../store/store.ts";
+
+/** Measured heap bytes of a hint, excluding its key: the object, its map entry and the map's slack. */
+const HINT_OVERHEAD_BYTES = 320;
+/** Timeout after which an unacknowledged hint is sent again. */
+const REPLAY_TIMEOUT_MS = 1_000;
+const CLEAR_SLOTS_MAX = 1_024;
+/** Hints in flight to one target while client requests are queueing. Replay continues at negligible load. */
+const BUSY_IN_FLIGHT_MAX = 4;
+/** Minimum interval for telling a target to pull slots: after new missed writes, and as a reminder. */
+const TELL_NEW_WRITES_MS = 1_000;
+const TELL_AGAIN_MS = 10_000;
+
+interface Hint {
+  readonly key: string;
+  readonly slot: Slot;
+  readonly storedMs: number;
+  /** When the hint was last sent; -Infinity when it is not in flight. */
+  sentMs: number;
+}
+
+/** A missed clear and its operation ID, which is 0 when a replica relays a clear that it has applied. */
+export type ClearHint = Pick<ClearReplica, "version" | "opClient" | "opSeq" | "attempt">;
+
+interface Target {
+  readonly hints: Map<string, Hint>;
+  bytes: number;
+  /**
+   * Slots whose hints overflowed, grew too old or lost their entry. The target must pull them, and is told so
+   * for as long as a hint would live.
+   */
+  readonly slotsToSync: Set<Slot>;
+  overflowMs: number;
+  toldMs: number;
+  /** Slots that were cleared while the target was away. */
+  readonly cleared: Map<Slot, ClearHint>;
+  /** Clears in flight, by message id. */
+  readonly clearsInFlight: Map<number, { readonly message: ClearReplica; readonly sentMs: number }>;
+  readonly inFlight: Map<number, { readonly key: string; readonly version: number; readonly sentMs: number }>;
+  replayed: number;
+}
+
+export interface HintsParts {
+  readonly store: Store;
+  readonly view: ClusterView;
+  readonly outbox: Outbox;
+  readonly options: ReplicationOptions;
+  readonly nextId: () => number;
+  /** Whether client requests are queueing on this node. Then fewer hints are sent at a time. */
+  shouldThrottle(now: Now): boolean;
+  /** Starts a read repair of the key. */
+  repair(key: string, now: Now): void;
+  /** Applies a clear to this node's own copies of the slots. */
+  clearOwn(message: ClearReplica, now: Now): void;
+  readonly acceptor: Pick<Acceptor, "operationsOf">;
+}
+
+/** Stores the hints that this node keeps for unreachable replicas, and replays them. */
+export class Hints {
+  readonly #targets = new Map<MemberId, Target>();
+  readonly #parts: HintsParts;
+  #bytes = 0;
+
+  constructor(parts: HintsParts) {
+    this.#parts = parts;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get count(): number {
+    let count = 0;
+    for (const target of this.#targets.values()) count += target.hints.size + target.cleared.size;
+    return count;
+  }
+
+  /** Records that `member` missed a write of the key. If hints overflow, it must pull the whole slot. */
+  add(member: MemberId, hint: { readonly key: string; readonly slot: Slot }, now: Now): void {
+    const target = this.#target(member);
+    if (target.slotsToSync.has(hint.slot)) {
+      // The target must be told again: its last notice for the slot does not cover this write.
+      target.overflowMs = now.monoMs;
+      return;
+    }
+    if (target.hints.has(hint.key)) return;
+    const bytes = bytesOf(hint.key);
+    const { hintsPerTargetMax, hintBytesPerTargetMax } = this.#parts.options;
+    const isFull = target.hints.size >= hintsPerTargetMax || target.bytes + bytes > hintBytesPerTargetMax;
+    const isOver = this.#bytes + bytes > 4 * hintBytesPerTargetMax;
+    // Hints share the store's memory budget, and may displace only a limited share of the entries.
+    if (isFull || isOver || !this.#parts.store.reserve(this.#bytes + bytes)) {
+      this.#overflow(member, target, hint.slot, "overflow", now);
+      return;
+    }
+    target.hints.set(hint.key, { storedMs: now.monoMs, sentMs: Number.NEGATIVE_INFINITY, ...hint });
+    target.bytes += bytes;
+    this.#bytes += bytes;
+    this.#parts.outbox.event({ type: "hintStored", target: member });
+  }
+
+  /** Marks the slot for `member` to pull: it missed a write that this node does not hold either. */
+  addSlot(member: MemberId, slot: Slot, now: Now): void {
+    this.#markForSync(this.#target(member), slot, now);
+  }
+
+  /** Whether this node has an undelivered hint for the key. */
+  has(key: string): boolean {
+    for (const { hints } of this.#targets.values()) if (hints.has(key)) return true;
+    return false;
+  }
+
+  /** Stops reminding the member to pull these slots, because it has begun to pull them. */
+  pulling(member: MemberId, slots: readonly Slot[]): void {
+    const slotsToSync = this.#targets.get(member)?.slotsToSync;
+    for (const slot of slots) slotsToSync?.delete(slot);
+  }
+
+  /** Remembers that `member` has not heard that the slot was cleared. One clear is kept for each slot. */
+  addClear(member: MemberId, slot: Slot, clear: ClearHint): void {
+    const { cleared } = this.#target(member);
+    if (clear.version >= (cleared.get(slot)?.version ?? 0)) cleared.set(slot, clear);
+  }
+
+  /**
+   * Relays a clear from the coordinator `from` to the other replicas, for the slots of which `from` is not a
+   * replica. The coordinator may have missed a replica, and may fail before it retries.
+   */
+  keepClears(from: MemberId, slots: readonly Slot[], version: number): void {
+    const { ring, self } = this.#parts.view;
+    for (const slot of slots) {
+      const list = ring?.preferenceList(slot) ?? [];
+      if (list.includes(from) || !list.includes(self)) continue;
+      for (const member of list)
+        if (member !== self) this.addClear(member, slot, { version, ...NO_OPERATION });
+    }
+  }
+
+  /** Whether all hints for the member are delivered, and which slots it must pull by anti-entropy. */
+  drain(member: MemberId): { readonly isDrained: boolean; readonly slots: readonly Slot[] } {
+    const target = this.#targets.get(member);
+    if (target === undefined) return { isDrained: true, slots: [] };
+    const slots = [...target.slotsToSync].sort((a, b) => a - b);
+    return { isDrained: target.hints.size === 0 && target.cleared.size === 0, slots };
+  }
+
+  /** Whether the member has received all its hints, and has been told of every slot that it must pull. */
+  isHandedOver(member: MemberId): boolean {
+    const target = this.#targets.get(member);
+    return target === undefined || (this.drain(member).isDrained && !hasUntoldWrites(target));
+  }
+
+  /** Sends a window of hints to each reachable target. Drops the hints for members that are gone. */
+  replay(now: Now): void {
+    for (const [member, target] of this.#targets) {
+      if (!this.#parts.view.isMember(member)) {
+        this.#forget(member, target);
+        continue;
+      }
+      this.#expire(member, target, now);
+      if (!this.#parts.view.isUsable(member)) continue;
+      this.#requestPull(member, target, now);
+      this.#replayTo(member, target, now);
+    }
+  }
+
+  /** Tells the target which slots it must pull: it may not know that it missed any writes. */
+  #requestPull(member: MemberId, target: Target, now: Now): void {
+    const spacingMs = hasUntoldWrites(target) ? TELL_NEW_WRITES_MS : TELL_AGAIN_MS;
+    if (target.slotsToSync.size === 0 || now.monoMs - target.toldMs < spacingMs) return;
+    target.toldMs = now.monoMs;
+    const { isDrained, slots } = this.drain(member);
+    this.#parts.outbox.peer(member, { kind: "catchUpReply", id: 0, isDrained, slots });
+  }
+
+  #replayTo(member: MemberId, target: Target, now: Now): void {
+    const ring = this.#parts.view.ring;
+    if (ring === undefined) return;
+    for (const [id, sent] of target.inFlight) {
+      if (now.monoMs - sent.sentMs > REPLAY_TIMEOUT_MS) target.inFlight.delete(id);
+    }
+    if (target.cleared.size > 0) this.#replayClears(member, target, ring.id, now);
+    const { hintsInFlightMax: usualMax } = this.#parts.options;
+    const inFlightMax = this.#parts.shouldThrottle(now) ? Math.min(BUSY_IN_FLIGHT_MAX, usualMax) : usualMax;
+    for (const hint of target.hints.values()) {
+      if (target.inFlight.size >= inFlightMax) break;
+      if (now.monoMs - hint.sentMs <= REPLAY_TIMEOUT_MS) continue;
+      const entry = this.#parts.store.peek(hint.slot, hint.key);
+      if (entry === undefined || !ring.isReplica(hint.slot, member)) {
+        this.#remove(target, hint.key);
+        if (ring.isReplica(hint.slot, member)) this.#markForSync(target, hint.slot, now);
+        continue;
+      }
+      hint.sentMs = now.monoMs;
+      const id = this.#parts.nextId();
+      target.inFlight.set(id, { key: hint.key, version: entry.version, sentMs: now.monoMs });
+      this.#parts.outbox.peer(member, this.#messageWith(entry, { id, ringId: ring.id }));
+    }
+    this.#maybeForget(member, target);
+  }
+
+  #messageWith(entry: Entry, ids: Pick<Replicate, "id" | "ringId">): Replicate | Decide {
+    const { version } = entry;
+    return (
+      this.#batchMessage(entry, ids) ??
+      ({ kind: "replicate", purpose: "hint", entry, over: version - 1, notAfter: 0, ...ids } as const)
+    );
+  }
+
+  /**
+   * Sends the member a batch entry's operation list before it copies the entry from here. Without the list a
+   * replica cannot tell a retrying client whether its operation was applied.
+   */
+  sendOperationList(member: MemberId, entry: Entry): void {
+    const ringId = this.#parts.view.ring?.id;
+    const message =
+      ringId && isBatched(entry) && this.#batchMessage(entry, { id: this.#parts.nextId(), ringId });
+    if (message) this.#parts.outbox.peer(member, message);
+  }
+
+  /** A message with a batch's entry and its operation list; `undefined` if there is no such list. */
+  #batchMessage(entry: Entry, ids: Pick<Replicate, "id" | "ringId">): Decide | undefined {
+    const operations = this.#parts.view.allSupport(EXACT) ? this.#parts.acceptor.operationsOf(entry) : [];
+    if (operations.length === 0) return undefined;
+    const { version: baseVersion, origin: baseOrigin, value } = entry;
+    const base = { baseVersion, baseOrigin, hadValue: value !== undefined };
+    return { kind: "decide", basis: "again", entry, operations, notAfter: 0, ...base, ...ids };
+  }
+
+  /** Sends the missed clears, one message per version with up to 1,024 slots, until acknowledged. */
+  #replayClears(member: MemberId, target: Target, ringId: RingId, now: Now): void {
+    for (const [id, sent] of target.clearsInFlight) {
+      if (now.monoMs - sent.sentMs > REPLAY_TIMEOUT_MS) target.clearsInFlight.delete(id);
+    }
+    if (target.clearsInFlight.size > 0) return;
+    const byVersion = new Map<number, { readonly clear: ClearHint; readonly slots: Slot[] }>();
+    for (const [slot, clear] of target.cleared) {
+      const group = byVersion.get(clear.version) ?? { clear, slots: [] };
+      // A clear with the same version from another attempt is sent in the next round.
+      if (group.slots.length < CLEAR_SLOTS_MAX && isSameClear(group.clear, clear)) group.slots.push(slot);
+      byVersion.set(clear.version, group);
+    }
+    for (const { clear, slots } of byVersion.values()) {
+      slots.sort((a, b) => a - b);
+      const id = this.#parts.nextId();
+      const { version, opClient, opSeq, attempt } = clear;
+      const operation = { opClient, opSeq, attempt, begunAt: 0 };
+      const message = { kind: "clearReplica", id, ringId, slots, version, ...operation } as const;
+      target.clearsInFlight.set(id, { message, sentMs: now.monoMs });
+      this.#parts.outbox.peer(member, message);
+    }
+  }
+
+  /** Handles the reply to a replayed clear. Returns false if the reply is not for a hint. */
+  clearReplied(from: MemberId, reply: ClearReplicaReply, now: Now): boolean {
+    const target = this.#targets.get(from);
+    const message = target?.clearsInFlight.get(reply.id)?.message;
+    if (target === undefined || message === undefined) return false;
+    target.clearsInFlight.delete(reply.id);
+    if (reply.status !== "ring") {
+      for (const slot of message.slots) {
+        const clear = target.cleared.get(slot);
+        if (clear !== undefined && isSameClear(clear, message)) target.cleared.delete(slot);
+      }
+    }
+    if (reply.status === "fenced") this.#rehintOwnClear(from, message);
+    else if (reply.status === "ok") this.#followClear(message, now);
+    this.#maybeForget(from, target);
+    return true;
+  }
+
+  /**
+   * A later attempt has fenced this clear. Its hint may have replaced that of an earlier clear which this
+   * node applied, so the earlier one is hinted again.
+   */
+  #rehintOwnClear(member: MemberId, { slots, version }: ClearReplica): void {
+    for (const slot of slots) {
+      const own = this.#parts.store.clearedVersion(slot);
+      if (own > 0 && own < version) this.addClear(member, slot, { version: own, ...NO_OPERATION });
+    }
+  }
+
+  /** Applies the clear to this node's own copies, which wait until another replica has confirmed it. */
+  #followClear(message: ClearReplica, now: Now): void {
+    const { ring, self } = this.#parts.view;
+    const slots = message.slots.filter(
+      (slot) =>
+        ring?.isReplica(slot, self) === true && message.version > this.#parts.store.clearedVersion(slot),
+    );
+    if (slots.length > 0) this.#parts.clearOwn({ ...message, slots }, now);
+  }
+
+  /** Handles the reply to a replayed write. Returns false if the reply is not for a hint. */
+  replicated(from: MemberId, reply: ReplicateReply, now: Now): boolean {
+    const target = this.#targets.get(from);
+    const sent = target?.inFlight.get(reply.id);
+    if (target === undefined || sent === undefined) return false;
+    target.inFlight.delete(reply.id);
+    const hint = target.hints.get(sent.key);
+    if (hint !== undefined) {
+      hint.sentMs = Number.NEGATIVE_INFINITY;
+      // The target has a newer version than the hinted one, which this node may lack: start a read repair.
+      if (reply.status === "newer" && reply.heldVersion > sent.version) this.#parts.repair(sent.key, now);
+      const isDone = reply.status !== "clock" && reply.status !== "late" && reply.status !== "ring";
+      const held = this.#parts.store.head(hint.slot, hint.key);
+      if (isDone && (held === undefined || held.version <= sent.version)) {
+        this.#remove(target, sent.key);
+        target.replayed++;
+      } else {
+        // The key was written again or the target refused it for now, so the hint is kept and resent.
+        hint.sentMs = isDone ? Number.NEGATIVE_INFINITY : now.monoMs;
+      }
+    }
+    this.#replayTo(from, target, now);
+    return true;
+  }
+
+  #expire(member: MemberId, target: Target, now: Now): void {
+    // The notice to pull slots may have been lost if the target's link went down.
+    const isTold = !hasUntoldWrites(target) && this.#parts.view.isUsable(member);
+    if (isTold && now.monoMs - target.overflowMs > this.#parts.options.hintWindowMs)
+      target.slotsToSync.clear();
+    // Hints are ordered oldest first, so the first unexpired hint ends the search.
+    for (const hint of target.hints.values()) {
+      if (now.monoMs - hint.storedMs <= this.#parts.options.hintWindowMs) return;
+      this.#remove(target, hint.key);
+      this.#overflow(member, target, hint.slot, "expired", now);
+    }
+  }
+
+  #overflow(member: MemberId, target: Target, slot: Slot, reason: "overflow" | "expired", now: Now): void {
+    this.#markForSync(target, slot, now);
+    this.#parts.outbox.event({ type: "hintsDropped", target: member, count: 1, reason });
+  }
+
+  #markForSync(target: Target, slot: Slot, now: Now): void {
+    target.slotsToSync.add(slot);
+    target.overflowMs = now.monoMs;
+  }
+
+  #forget(member: MemberId, target: Target): void {
+    this.#releaseBytes(target.bytes);
+    this.#targets.delete(member);
+    if (target.hints.size === 0) return;
+    this.#parts.outbox.event({
+      type: "hintsDropped",
+      target: member,
+      count: target.hints.size,
+      reason: "gone",
+    });
+  }
+
+  #maybeForget(member: MemberId, target: Target): void {
+    if (target.hints.size > 0 || target.cleared.size > 0 || target.slotsToSync.size > 0) return;
+    if (target.replayed > 0)
+      this.#parts.outbox.event({ type: "hintsReplayed", target: member, count: target.replayed });
+    this.#targets.delete(member);
+  }
+
+  #remove(target: Target, key: string): void {
+    if (!target.hints.delete(key)) return;
+    target.bytes -= bytesOf(key);
+    this.#releaseBytes(bytesOf(key));
+  }
+
+  #releaseBytes(bytes: number): void {
+    this.#bytes -= bytes;
+    this.#parts.store.reserve(this.#bytes);
+  }
+
+  #target(member: MemberId): Target {
+    let target = this.#targets.get(member);
+    if (target === undefined) {
+      target = {
+        hints: new Map(),
+        bytes: 0,
+        slotsToSync: new Set(),
+        overflowMs: 0,
+        toldMs: Number.NEGATIVE_INFINITY,
+        cleared: new Map(),
+        clearsInFlight: new Map(),
+        inFlight: new Map(),
+        replayed: 0,
+      };
+      this.#targets.set(member, target);
+    }
+    return target;
+  }
+
+  /** The members for which this node keeps hints, sorted by ID. */
+  targets(): readonly MemberId[] {
+    return [...this.#targets.keys()].sort(compareIds);
+  }
+}
+
+/** Whether the target has missed more writes in its marked slots since it was last told to pull them. */
+function hasUntoldWrites({ slotsToSync, toldMs, overflowMs }: Target): boolean {
+  return slotsToSync.size > 0 && toldMs <= overflowMs;
+}
+
+function bytesOf(key: string): number {
+  return key.length * 2 + HINT_OVERHEAD_BYTES;
+}
+
+function isSameClear(a: ClearHint, b: ClearHint): boolean {
+  const isSameOperation = a.opClient === b.opClient && a.opSeq === b.opSeq && a.attempt === b.attempt;
+  return isSameOperation && a.version === b.version;
+}

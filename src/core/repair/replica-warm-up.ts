@@ -1,0 +1,214 @@
+// Warming: copies the slots that the ring assigns to this node and that it does not hold, after a join, an
+// eviction or a restart. A slot is in sync once N - W + 1 members that were in sync for it have been copied,
+// or no remaining member can add anything.
+//
+// An unreachable member that left may not know that it left, and may have acknowledged writes together with
+// another one that left. So it is awaited as long as a dead member is.
+//
+// If too many members were down, no in-sync source has all acknowledged writes. Then nodes with snapshots
+// merge the copies that all reachable replicas loaded from disk, and the newest version of each key wins. No
+// replica is in sync before that merge, so a delete that only some of them know is not lost.
+
+import type { RingId, Slot } from "../../base/ids.ts";
+import { SNAPSHOTS } from "../capabilities.ts";
+import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
+import { PROMISE_MS } from "../replica/paxos-promises.ts";
+import { rememberByLists } from "../ring/memoize-list-pairs.ts";
+import type { Ring } from "../ring/ring.ts";
+import type { Now } from "../state-machine.ts";
+import type { FormerReplicas } from "./former-replicas.ts";
+import { Copy, type CopyParts, type FillProgress } from "./slot-copy-job.ts";
+
+export interface WarmingParts extends CopyParts {
+  /** Whether this node's clock can be trusted. Just after a start it cannot, and copying waits. */
+  isTimeKnown(now: Now): boolean;
+  /** How long to wait for an unreachable member that left in the last ring change. */
+  readonly leftGraceMs: number;
+  /** When this process started, in its monotonic clock. */
+  readonly startedMs: number;
+  /**
+   * The loaded snapshot is complete up to this version, except for writes that the node missed. 0 if nothing
+   * was loaded; `undefined` if snapshots are off.
+   */
+  readonly loadedVersion: number | undefined;
+}
+
+/** Runs the copy jobs that bring warming slots in sync. */
+export class Warming {
+  readonly #parts: WarmingParts;
+  readonly #holders: FormerReplicas;
+  /** The copy job in progress, if any. */
+  copy: Copy | undefined;
+  /** Whether the current job only brings the loaded snapshot up to date. */
+  #isRefreshing = false;
+  /** Slots without enough in-sync sources. They are restored by merging their replicas' snapshots. */
+  #unsourcedSlots: Slot[] = [];
+  /**
+   * When copying may start. A restarted ring member waits until its earlier Paxos promises have expired
+   * (`replica/paxos-promises.ts`).
+   */
+  #fromMs = Number.NEGATIVE_INFINITY;
+  #slots = 0;
+  #sinceMs = 0;
+  #filledFromFew = 0;
+  /** The time until which unreachable members that left in the last ring change are awaited. */
+  #leftUntilMs = Number.NEGATIVE_INFINITY;
+  #isLeftAwaited = false;
+  /** The ID of the last ring whose pre-copy was complete when it took effect; otherwise "". */
+  preCopiedRingId: RingId | "" = "";
+
+  constructor(parts: WarmingParts, holders: FormerReplicas) {
+    this.#parts = parts;
+    this.#holders = holders;
+  }
+
+  get progress(): FillProgress | undefined {
+    if (this.copy === undefined) return undefined;
+    return { slotsDone: this.#slots - this.copy.remaining, slotsTotal: this.#slots, sinceMs: this.#sinceMs };
+  }
+
+  /** Notes that the slots are warming because the node started, not because the ring changed. */
+  started(): void {
+    const { startedMs, view } = this.#parts;
+    if (view.ring?.has(view.self) === true) this.#fromMs = startedMs + PROMISE_MS;
+  }
+
+  ringChanged(now: Now): void {
+    this.#leftUntilMs = now.monoMs + this.#parts.leftGraceMs;
+  }
+
+  /** Cancels the copy job in progress. Slots that are already copied are kept. */
+  restart(): void {
+    this.copy = undefined;
+    this.#isRefreshing = false;
+    this.#unsourcedSlots = [];
+  }
+
+  advance(now: Now): void {
+    const { slots, view } = this.#parts;
+    const isDue = slots.warmingCount > 0 && now.monoMs >= this.#fromMs;
+    this.#isLeftAwaited = now.monoMs < this.#leftUntilMs;
+    if (this.copy === undefined && isDue && view.ring !== undefined) this.#begin(view.ring, now);
+    if (this.copy === undefined) return;
+    this.copy.advance(now);
+    if (this.copy.isDone && this.#isRefreshing) this.#copyAll(view.ring!, now); // a copy has a ring
+    if (this.copy.isDone && this.#unsourcedSlots.length > 0) this.#mergeLoaded(view.ring!, now); // as above
+    if (this.copy.isDone) this.#finish(this.copy, now);
+  }
+
+  #begin(ring: Ring, now: Now): void {
+    const { slots, outbox } = this.#parts;
+    this.#slots = slots.warmingCount;
+    this.#sinceMs = now.monoMs;
+    this.#filledFromFew = 0;
+    outbox.event({ type: "fillStarted", slots: slots.warmingCount });
+    if ((this.#parts.loadedVersion ?? 0) > 0 && this.#hasSnapshots()) this.#refresh(ring, now);
+    else this.#copyAll(ring, now);
+  }
+
+  /**
+   * Brings the loaded snapshot up to date by pulling only newer entries. This makes no slot in sync, but the
+   * full copy that follows finds that most digests match.
+   */
+  #refresh(ring: Ring, now: Now): void {
+    const { slots, loadedVersion = 0 } = this.#parts;
+    this.#isRefreshing = true;
+    this.copy = new Copy(this.#parts, {
+      ringId: ring.id,
+      since: loadedVersion,
+      slots: slots.where((slot) => slots.isWarming(slot)),
+      candidates: (slot) => this.#holders.ofFilling(slot, ring),
+      needed: () => 1,
+      enough: () => 0,
+    });
+    this.copy.advance(now);
+  }
+
+  #copyAll(ring: Ring, now: Now): void {
+    this.#isRefreshing = false;
+    const { slots } = this.#parts;
+    const holders = this.#holders;
+    const isUrgent = this.#urgency(ring);
+    // A write acknowledged under the previous ring is on a majority of that ring's replicas, which may have
+    // been more numerous than now.
+    const previous = holders.previous ?? ring;
+    const owed = (slot: Slot) => sourcesNeeded(previous.preferenceList(slot).length);
+    const needed = (slot: Slot) => Math.max(owed(slot), sourcesNeeded(ring.preferenceList(slot).length));
+    const [urgent, others]: [Slot[], Slot[]] = [[], []];
+    for (const slot of slots.where((each) => slots.isWarming(each)))
+      (isUrgent(slot) ? urgent : others).push(slot);
+    this.copy = new Copy(this.#parts, {
+      ringId: ring.id,
+      slots: [...urgent, ...others],
+      candidates: (slot) => holders.ofFilling(slot, ring),
+      isRequired: (slot, member) => holders.isRequired(slot, member, ring),
+      needed,
+      enough: needed,
+      // A member that also gained the slot has no more data than this node, and copies from the same sources.
+      waitsForFilling: (slot) => !slots.isGained(slot),
+      waitsForLeft: () => this.#isLeftAwaited,
+      isUrgent,
+      done: (slot, sources, at) => {
+        if (sources >= owed(slot) || !this.#hasSnapshots()) {
+          if (sources < owed(slot)) this.#filledFromFew++;
+          holders.filled(slot);
+          slots.settle(slot, at.monoMs);
+        } else this.#unsourcedSlots.push(slot);
+      },
+    });
+    this.copy.advance(now);
+  }
+
+  /** Whether replicas can merge their snapshots. Older builds cannot, and would be awaited for ever. */
+  #hasSnapshots(): boolean {
+    return this.#parts.loadedVersion !== undefined && this.#parts.view.allSupport(SNAPSHOTS);
+  }
+
+  /** For the slots without enough in-sync sources, merges the data that replicas loaded from snapshots. */
+  #mergeLoaded(ring: Ring, now: Now): void {
+    const { slots } = this.#parts;
+    const holders = this.#holders;
+    const unsourced = this.#unsourcedSlots;
+    this.#unsourcedSlots = [];
+    this.copy = new Copy(this.#parts, {
+      ringId: ring.id,
+      isOfLoaded: true,
+      slots: unsourced,
+      candidates: (slot) => holders.ofFilling(slot, ring),
+      needed: (slot) => ring.preferenceList(slot).length,
+      // Together with this node's copy that makes N - W + 1, so one of them has each write that was
+      // acknowledged before all the snapshots were taken.
+      enough: (slot) => sourcesNeeded(ring.preferenceList(slot).length) - 1,
+      done: (slot, _sources, at) => {
+        holders.filled(slot);
+        slots.settle(slot, at.monoMs);
+      },
+    });
+    this.copy.advance(now);
+  }
+
+  #finish(copy: Copy, now: Now): void {
+    const { outbox } = this.#parts;
+    const ms = Math.round(now.monoMs - this.#sinceMs);
+    outbox.event({ type: "fillFinished", slots: this.#slots, entries: copy.entriesReceived, ms });
+    copy.notePace(ms);
+    if (this.#filledFromFew > 0) outbox.event({ type: "filledFromFew", slots: this.#filledFromFew });
+    this.copy = undefined;
+  }
+
+  /**
+   * Which slots are copied first. Slots that lost their in-sync majority in the ring change are unavailable
+   * until a new replica is in sync. Pre-copied slots finish quickly, and until then each read of them asks
+   * several replicas.
+   */
+  #urgency(ring: Ring): (slot: Slot) => boolean {
+    const previous = this.#holders.previous;
+    if (previous === undefined) return () => false;
+    const { slots } = this.#parts;
+    if (this.preCopiedRingId === ring.id) return (slot) => slots.isGained(slot);
+    const keepsMajority = rememberByLists(
+      (list, earlier) => list.filter((member) => earlier.includes(member)).length >= majorityOf(list.length),
+    );
+    return (slot) => !keepsMajority(ring.preferenceList(slot), previous.preferenceList(slot));
+  }
+}

@@ -1,0 +1,553 @@
+// A copy job: pulls a set of slots from other members. Warming, anti-entropy and pre-copy all use it.
+//
+// The slot is the unit of progress, of resuming and of completeness. For each slot the job knows which
+// members may hold it (the candidates) and how many of them it needs. It pulls from one after the other, best
+// first; `pull-queue.ts` paces the pulls. A slot whose digests agree costs a few bytes. A source that has no
+// in-sync copy of a slot says so and is not asked again, unless it is filling the slot itself.
+//
+// A slot is done when enough candidates have been copied, or when no remaining candidate can add anything:
+// they lost their memory too, or are gone for good. A candidate that is unreachable or still filling is
+// awaited while fewer than `enough` were copied. It may be the only one with some acknowledged writes.
+//
+// The job also repairs its sources. A source that holds an older version, or lacks an entry that this node
+// holds, gets a hint: two replicas may differ without either having a reason to compare.
+
+import { slotOfKey } from "../../base/hash.ts";
+import { type MemberId, type RingId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import type { HybridClock } from "../cluster/hybrid-clock.ts";
+import type { AbsenceReply } from "../messages/eviction-notices.ts";
+import type { Pull, PullLoaded, PullNewer, PullReply } from "../messages/replicas.ts";
+import type { Entry } from "../messages/values.ts";
+import type { PurgeHistory } from "../purge/missing-key-causes.ts";
+import { UnmatchedValues, type UnmatchedValuesParts } from "../purge/stale-value-check.ts";
+import type { Promises } from "../replica/paxos-promises.ts";
+import type { PreparedValues } from "../replica/write-intent-resolver.ts";
+import type { Now } from "../state-machine.ts";
+import { isKept, isUnevictable } from "../store/entry.ts";
+import type { MergeResult } from "../store/store.ts";
+import {
+  type Asked,
+  CopySource,
+  SLOT_COPIED,
+  SLOT_LATER,
+  SLOT_NO_AUTHORITY,
+  SLOT_UNKNOWN,
+} from "./pull-queue.ts";
+
+const PULL_TIMEOUT_MS = 2_000;
+/** Pause before the next pull from a source that failed to answer. */
+const SOURCE_REST_MS = 100;
+/** Interval for asking a source again for a slot that the source itself is still copying. */
+const ASK_AGAIN_MS = 1_000;
+
+export interface CopyParts extends UnmatchedValuesParts {
+  readonly clock: HybridClock;
+  readonly purges: PurgeHistory;
+  /** Whether this node is currently serving client requests. */
+  isServing(now: Now): boolean;
+  /** Called when a member turns out to lack the key's version that this node holds. */
+  lags(member: MemberId, key: string, slot: Slot, now: Now): void;
+  /** Called when a member turns out to hold values of the slot that may be stale. */
+  mayBeStale(member: MemberId, slot: Slot, now: Now): void;
+  /** Whether this node knows that the entry's operation completed under another version. */
+  isDead(entry: Entry): boolean;
+  /** Called for each copied entry that was stored, or that this node already held. */
+  copied(entry: Entry, slot: Slot, now: Now): void;
+  readonly promises: Promises;
+  readonly transactions: Pick<PreparedValues, "blocks">;
+  /** Totals of the data received by all copy jobs of this node. */
+  readonly received: CopyCounts;
+}
+
+/** Entries copied from other members since the start, and the bytes of their keys and values. */
+export interface CopyCounts {
+  entriesTotal: number;
+  bytesTotal: number;
+  /** The finished copy job with the most entries, as a measure of copy speed. Initially all zeros. */
+  largest: CopyPace;
+}
+
+export interface CopyPace {
+  readonly entries: number;
+  readonly bytes: number;
+  readonly ms: number;
+}
+
+/** The progress of warming or pre-copy. Times are monotonic. */
+export interface FillProgress {
+  readonly slotsDone: number;
+  readonly slotsTotal: number;
+  readonly sinceMs: number;
+}
+
+export function noCopies(): CopyCounts {
+  return { entriesTotal: 0, bytesTotal: 0, largest: { entries: 0, bytes: 0, ms: 0 } };
+}
+
+/** Specifies a copy job: which slots to copy, from which members, and when a slot is complete. */
+export interface CopyJob {
+  readonly ringId: RingId;
+  /** Whether this is a pre-copy for a planned ring. */
+  readonly isPreCopy?: boolean;
+  /** Whether to pull copies loaded from snapshots, from members that need not be in sync. */
+  readonly isOfLoaded?: boolean;
+  /** Pulls only entries above this version, and ignores the source's floors and clears. @default 0 */
+  readonly since?: number;
+  /** Whether this is anti-entropy: this node already holds the slots and compares them with its peers. */
+  readonly isComparison?: boolean;
+  readonly slots: readonly Slot[];
+  /** Members that may hold the slot, best first, without this node. */
+  candidates(slot: Slot): readonly MemberId[];
+  /** Whether a copy from the member counts towards `needed`. By default every candidate's does. */
+  isRequired?(slot: Slot, member: MemberId): boolean;
+  /** How many sources must be copied to complete the slot; at least 1. */
+  needed(slot: Slot): number;
+  /**
+   * After this many sources are copied, unavailable ones are no longer awaited. With 0, any one reply
+   * suffices.
+   */
+  enough(slot: Slot): number;
+  /** Whether to wait for new replicas that are still copying the slot. They must not wait for this node. */
+  waitsForFilling?(slot: Slot): boolean;
+  /** Whether to wait for unreachable members that have left the ring, as if they were still members. */
+  waitsForLeft?(): boolean;
+  /** Whether client requests are waiting for the slot. Such a slot is copied without throttling. */
+  isUrgent?(slot: Slot): boolean;
+  /** Called per finished slot. `sources` counts the required sources that were copied or never held it. */
+  done?(slot: Slot, sources: number, now: Now): void;
+}
+
+const JOB_DEFAULTS = Object.freeze({
+  isPreCopy: false,
+  isOfLoaded: false,
+  since: 0,
+  isComparison: false,
+  isRequired: () => true,
+  waitsForFilling: () => false,
+  waitsForLeft: () => false,
+  isUrgent: () => false,
+  done: () => {},
+});
+
+/** What a source has sent of one slot. */
+interface SlotAnswer {
+  readonly reply: PullReply;
+  /** The slot's index in the reply's per-slot arrays. */
+  readonly index: number;
+  /** The keys received from the source, which may include keys of other slots. */
+  readonly keys: ReadonlySet<string>;
+  readonly askedMs: number;
+  /** Versions above this may have been written behind the source's cursor, between two replies. */
+  readonly newest: number;
+}
+
+/** Runs one {@link CopyJob}. Its state is bounded by the number of members times slots. */
+export class Copy {
+  readonly #parts: CopyParts;
+  readonly #job: Required<CopyJob>;
+  readonly #unmatched: UnmatchedValues;
+  readonly #sources = new Map<MemberId, CopySource>();
+  /** Cache of the sources for each candidate list. The lists are few, because slots share them. */
+  readonly #byCandidates = new Map<readonly MemberId[], readonly CopySource[]>();
+  /** Per slot: how many sources it was copied from, and at how many sources it is queued. */
+  readonly #copied = new Uint8Array(SLOT_COUNT);
+  readonly #inFlight = new Uint8Array(SLOT_COUNT);
+  /** For each slot: how many required sources are still filling it and have never been in sync. */
+  readonly #blank = new Uint8Array(SLOT_COUNT);
+  /** Slots not yet assigned to any source: all of the job's slots, until the first {@link advance}. */
+  #unassigned: readonly Slot[];
+  /** Unfinished slots that are not queued at any source, for example because none is reachable. */
+  readonly #idle = new Set<Slot>();
+  /** Whether this node is serving clients. Then only one pull is in flight, with a rest after each reply. */
+  #isThrottled = false;
+  #restUntilMs = Number.NEGATIVE_INFINITY;
+  /** Whether clients are waiting for the slots of the last pull. */
+  #isUrgent = false;
+  #askAgainMs = Number.NEGATIVE_INFINITY;
+  #remaining: number;
+  #entriesReceived = 0;
+  #bytesReceived = 0;
+
+  constructor(parts: CopyParts, job: CopyJob) {
+    this.#parts = parts;
+    this.#job = { ...JOB_DEFAULTS, ...job };
+    this.#unmatched = new UnmatchedValues(parts, (...resolution) => this.#resolved(...resolution));
+    this.#unassigned = job.slots;
+    this.#isUrgent = job.slots.length > 0 && this.#job.isUrgent(job.slots[0]!);
+    this.#remaining = job.slots.length;
+  }
+
+  get isDone(): boolean {
+    return this.#remaining === 0;
+  }
+
+  /** Whether every unfinished slot is waiting for a source that cannot answer now. */
+  get isStuck(): boolean {
+    return this.#remaining > 0 && this.#idle.size === this.#remaining;
+  }
+
+  get remaining(): number {
+    return this.#remaining;
+  }
+
+  get entriesReceived(): number {
+    return this.#entriesReceived;
+  }
+
+  /** The monotonic time at which {@link pump} can send the next pull. */
+  deadline(): number {
+    if (this.#unmatched.isBacklogged) return Number.POSITIVE_INFINITY;
+    const atMs = this.#nextSource()?.nextMs ?? Number.POSITIVE_INFINITY;
+    if (!this.#isThrottled) return atMs;
+    return this.#isAnyAsked() ? Number.POSITIVE_INFINITY : Math.max(atMs, this.#restUntilMs);
+  }
+
+  #isAnyAsked(): boolean {
+    for (const source of this.#sources.values()) if (source.asked !== undefined) return true;
+    return false;
+  }
+
+  /** Handles timeouts, retries the slots that had no available source, and sends the pulls that are due. */
+  advance(now: Now): void {
+    for (const source of this.#sources.values()) {
+      const isLost = source.asked !== undefined && now.monoMs - source.asked.sentMs >= PULL_TIMEOUT_MS;
+      if (isLost || !this.#parts.view.isUsable(source.member)) this.#requeue(source, now);
+    }
+    this.#refreshSources();
+    this.#unmatched.tick(now);
+    const asksAgain = now.monoMs >= this.#askAgainMs;
+    if (asksAgain) this.#askAgainMs = now.monoMs + ASK_AGAIN_MS;
+    for (const slot of this.#idle) {
+      if (asksAgain) for (const source of this.#sourcesOf(this.#job.candidates(slot))) source.askAgain(slot);
+      this.#assign(slot, now);
+    }
+    const unassigned = this.#unassigned;
+    this.#unassigned = [];
+    for (const slot of unassigned) this.#assign(slot, now);
+    this.pump(now);
+  }
+
+  /** Sends the pulls that are due: one per source, or one in total while this node serves clients. */
+  pump(now: Now): void {
+    this.#isThrottled = this.#parts.isServing(now) && !this.#isUrgent;
+    while (!this.#unmatched.isBacklogged) {
+      if (this.#isThrottled && (this.#isAnyAsked() || this.#restUntilMs > now.monoMs)) return;
+      const source = this.#nextSource();
+      if (source === undefined || source.nextMs > now.monoMs) return;
+      this.#ask(source, now);
+    }
+  }
+
+  /** The source with queued slots and no pull in flight whose pause ends first. */
+  #nextSource(): CopySource | undefined {
+    let next: CopySource | undefined;
+    for (const source of this.#sources.values()) {
+      const canBeAsked = source.asked === undefined && source.hasWork;
+      if (canBeAsked && (next === undefined || source.nextMs < next.nextMs)) next = source;
+    }
+    return next;
+  }
+
+  /**
+   * Queues the slot at its next source, or finishes it when no remaining source can add anything. Sources are
+   * pulled in turn, so that the second one's digests match the data from the first. Pulled in parallel, both
+   * would send everything.
+   */
+  #assign(slot: Slot, now: Now): void {
+    const needed = this.#job.needed(slot);
+    const enough = this.#job.enough(slot);
+    const candidates = this.#sourcesOf(this.#job.candidates(slot));
+    let heard = 0;
+    let isAnyAwaited = false;
+    for (const source of candidates) {
+      if (this.#copied[slot]! >= needed || this.#inFlight[slot]! > 0) break;
+      const status = source.status[slot]!;
+      if (status === SLOT_COPIED || status === SLOT_NO_AUTHORITY) heard++;
+      else if (status === SLOT_UNKNOWN && source.isUsable) {
+        source.queue(slot);
+        this.#inFlight[slot]! += 1;
+      } else if (source.isMember) {
+        isAnyAwaited = this.#copied[slot]! < enough;
+      }
+    }
+    if (this.#inFlight[slot]! > 0) {
+      this.#idle.delete(slot);
+      return;
+    }
+    // A job with `enough` of 0 still needs one reply. Otherwise a partitioned node would finish at once.
+    const isAnsweredOrGone = heard > 0 || candidates.every((source) => !source.isMember);
+    const isExhausted = !isAnyAwaited && (enough > 0 || isAnsweredOrGone);
+    if (this.#copied[slot]! >= needed || isExhausted) this.#finish(slot, now);
+    else this.#idle.add(slot);
+  }
+
+  #finish(slot: Slot, now: Now): void {
+    this.#idle.delete(slot);
+    this.#unmatched.resolve(slot, !this.#job.isOfLoaded && !this.#job.isPreCopy, now);
+  }
+
+  #resolved(slot: Slot, isSettled: boolean, now: Now): void {
+    if (isSettled) {
+      this.#remaining--;
+      this.#job.done(slot, this.#copied[slot]! + this.#blank[slot]!, now);
+      return;
+    }
+    for (const source of this.#sources.values()) source.status[slot] = SLOT_UNKNOWN;
+    this.#copied[slot] = 0;
+    this.#blank[slot] = 0;
+    this.#idle.add(slot);
+  }
+
+  /** Takes a source's answer about a value that it lacks. Returns false when it was not for this job. */
+  absenceReplied(from: MemberId, reply: AbsenceReply, now: Now): boolean {
+    return this.#unmatched.replied(from, reply, now);
+  }
+
+  #ask(source: CopySource, now: Now): void {
+    const { store, outbox, nextId } = this.#parts;
+    const { ringId, isPreCopy, isOfLoaded, since } = this.#job;
+    const slots = source.next();
+    const id = nextId();
+    const digests = slots.map((slot) => store.digest(slot));
+    const question = { id, ringId, slots, digests, after: source.after };
+    let pull: Pull | PullLoaded | PullNewer = { kind: "pull", ...question, isRehearsal: isPreCopy };
+    if (isOfLoaded) pull = { kind: "pullLoaded", ...question };
+    else if (since > 0) pull = { kind: "pullNewer", ...question, since };
+    source.asked = { id, slots, sentMs: now.monoMs };
+    outbox.peer(source.member, pull);
+  }
+
+  /** Applies a pull reply and sends the next pull. Returns false when the reply was not for this job. */
+  pulled(from: MemberId, reply: PullReply, now: Now): boolean {
+    const source = this.#sources.get(from);
+    const asked = source?.asked;
+    if (source === undefined || asked?.id !== reply.id) return false;
+    const hasMoved = reply.slotsDone > 0 || reply.after !== "";
+    if (reply.status !== "ok" || reply.slotsDone > asked.slots.length || !hasMoved) {
+      this.#requeue(source, now);
+      return true;
+    }
+    source.asked = undefined;
+    this.#isUrgent = this.#job.isUrgent(asked.slots[0]!);
+    const rests = reply.isBusy && !this.#isUrgent;
+    source.answered(asked, { slotsDone: reply.slotsDone, rests }, now.monoMs);
+    this.#restUntilMs = now.monoMs + source.restMs;
+    this.#refreshSources();
+    this.#merge(source, reply.entries, asked.sentMs, now);
+    this.#slotsDone(source, asked, reply, now);
+    if (reply.after !== "") {
+      source.after = reply.after;
+      const rest = asked.slots[reply.slotsDone];
+      if (rest !== undefined)
+        source.partialStart ??= { askedMs: asked.sentMs, newest: this.#parts.store.newest(rest) };
+      for (const { key } of reply.entries) if (slotOfKey(key) === rest) source.partialKeys.add(key);
+    }
+    this.pump(now);
+    return true;
+  }
+
+  /** Records the finished job's duration, if it received more entries than any job before it. */
+  notePace(ms: number): void {
+    const { received } = this.#parts;
+    if (this.entriesReceived <= received.largest.entries) return;
+    received.largest = { entries: this.entriesReceived, bytes: this.#bytesReceived, ms: Math.round(ms) };
+  }
+
+  #merge(source: CopySource, entries: readonly Entry[], askedMs: number, now: Now): void {
+    const { store, clock, promises, transactions, received, slots, isDead } = this.#parts;
+    let bytes = 0;
+    for (const entry of entries) {
+      const slot = slotOfKey(entry.key);
+      const before = store.digest(slot).sum;
+      bytes += entry.key.length + (entry.value?.length ?? 0);
+      // Accepted however far it is ahead of this node's clock. Other replicas accepted it, and without it
+      // this replica would become in sync with an entry missing.
+      clock.observe(entry.version, now.wallMs);
+      // The copied version is from an abandoned attempt, and would hide a local entry that may be
+      // acknowledged. Leave a hint: the resulting repair rewrites the local entry under a higher version.
+      if (isDead(entry) && store.head(slot, entry.key) !== undefined) {
+        this.#hintSource(source, entry.key, slot, now);
+        continue;
+      }
+      // A version that a Paxos round did not see must not appear after the promise. The slot is compared
+      // again: by then the other replicas have a newer version, or the promise has expired.
+      const isKept = () => transactions.blocks(store.head(slot, entry.key), entry, now);
+      const isBlocked = !promises.mayStore(slot, entry.key, entry) || isKept();
+      const status = isBlocked ? "retry" : this.#store(source, entry, { slot, askedMs }, now);
+      // A replica that lacks a lock or a pinned entry must not take part in quorums.
+      if (status === "retry" || (status === "full" && !slots.isInSync(slot) && isUnevictable(entry))) {
+        slots.flagForRepair(slot);
+        source.refused.add(slot);
+        continue;
+      }
+      if (status === "stored") this.#parts.copied(entry, slot, now);
+      if (status === "newer" && store.head(slot, entry.key) !== undefined) {
+        this.#hintUncopied(entry.key, slot, now);
+      } else if (status === "stored" && store.digest(slot).sum !== before) {
+        // The sources that were copied earlier lack this version, so they get hints.
+        this.#unmatched.added(slot, entry);
+        for (const other of this.#sources.values()) {
+          if (other !== source && other.status[slot] === SLOT_COPIED)
+            this.#hintSource(other, entry.key, slot, now);
+        }
+      }
+    }
+    this.#entriesReceived += entries.length;
+    this.#bytesReceived += bytes;
+    received.entriesTotal += entries.length;
+    received.bytesTotal += bytes;
+  }
+
+  /**
+   * Stores a copied entry. An entry below the slot's floor is stored only if this node missed the write, as
+   * opposed to purging it. Returns `retry` if that cannot be determined yet.
+   */
+  #store(
+    { member }: CopySource,
+    entry: Entry,
+    { slot, askedMs }: { readonly slot: Slot; readonly askedMs: number },
+    now: Now,
+  ): MergeResult["status"] | "retry" {
+    const { store, slots, purges, mayBeStale } = this.#parts;
+    const { key, version, origin, value } = entry;
+    const { status } = store.merge(slot, entry, now.wallMs, { cold: true });
+    if (status !== "newer" || version <= store.clearedVersion(slot) || store.head(slot, key) !== undefined)
+      return status;
+    const isInSync = slots.isInSync(slot);
+    if (isInSync && !isKept(entry, now.wallMs)) return status;
+    if (this.#job.isOfLoaded && version <= purges.inheritedFloor(slot)) return status;
+    const evidence = { holders: [member], askedAt: askedMs };
+    const question = { key, version, origin, isUnevictable: isUnevictable(entry), ...evidence };
+    const cause = isInSync ? purges.causeOf(slot, question) : purges.loggedCauseOf(slot, question);
+    if (cause === "missed")
+      return store.merge(slot, entry, now.wallMs, { cold: true, belowFloor: true }).status;
+    if (cause === "unsure" && value === undefined) purges.inherit(slot, version);
+    else if (cause === "unsure") mayBeStale(member, slot, now);
+    return cause === "retry" ? cause : status;
+  }
+
+  /**
+   * A source holds an older version than this node, so the replicas not yet copied get a hint too. They may
+   * also be behind, and if this node loses the slot before it has compared them, only that source would know.
+   */
+  #hintUncopied(key: string, slot: Slot, now: Now): void {
+    const { view, lags } = this.#parts;
+    if (this.#job.isPreCopy) return;
+    for (const member of view.ring?.preferenceList(slot) ?? []) {
+      const isCopied = this.#sources.get(member)?.status[slot] === SLOT_COPIED;
+      if (member !== view.self && !isCopied) lags(member, key, slot, now);
+    }
+  }
+
+  #hintSource({ member }: CopySource, key: string, slot: Slot, now: Now): void {
+    const { view, lags } = this.#parts;
+    if (!this.#job.isPreCopy && view.ring?.isReplica(slot, member) === true) lags(member, key, slot, now);
+  }
+
+  #slotsDone(source: CopySource, { slots, sentMs }: Asked, reply: PullReply, now: Now): void {
+    const isSame = reply.isSame.every((each) => each);
+    const keys = isSame ? NO_KEYS : new Set([...source.partialKeys, ...reply.entries.map(({ key }) => key)]);
+    const whole = { askedMs: sentMs, newest: Number.POSITIVE_INFINITY };
+    const first = source.partialStart ?? whole;
+    source.taken(reply.slotsDone);
+    for (let index = 0; index < reply.slotsDone; index++) {
+      const slot = slots[index]!;
+      const isEntitled = reply.entitled[index] === true;
+      // Without an in-sync copy, a source sets `isSame` to say that it is still copying the slot itself.
+      const isBlank = !isEntitled && reply.isSame[index] === true;
+      if (isEntitled) source.status[slot] = SLOT_COPIED;
+      else source.status[slot] = isBlank && this.#job.waitsForFilling(slot) ? SLOT_LATER : SLOT_NO_AUTHORITY;
+      this.#inFlight[slot]! -= 1;
+      // The refused entry may be acknowledged, so this node must have it before it is in sync.
+      if (source.refused.delete(slot) && isEntitled && !this.#parts.slots.isInSync(slot)) {
+        source.status[slot] = SLOT_LATER;
+        if (this.#inFlight[slot] === 0) this.#assign(slot, now);
+        continue;
+      }
+      if (isBlank && source.status[slot] !== SLOT_LATER && this.#job.isRequired(slot, source.member))
+        this.#blank[slot]! += 1;
+      if (isEntitled) {
+        if (this.#job.isRequired(slot, source.member)) this.#copied[slot]! += 1;
+        this.#adoptSlotState(source, slot, { reply, index, keys, ...(index === 0 ? first : whole) }, now);
+      }
+      if (this.#inFlight[slot] === 0) this.#assign(slot, now);
+    }
+  }
+
+  /** Adopts the source's floor and clear version for the slot, and notes which entries the source lacks. */
+  #adoptSlotState(
+    source: CopySource,
+    slot: Slot,
+    { reply, index, keys, askedMs, newest }: SlotAnswer,
+    now: Now,
+  ): void {
+    const { store, slots, purges } = this.#parts;
+    // An entry that the source did not send may just be older than `since`.
+    if (this.#job.since > 0) return;
+    const floor = reply.floors[index] ?? 0;
+    const unsent =
+      reply.isSame[index] === true ? [] : [...store.heads(slot)].filter(({ key }) => !keys.has(key));
+    const lacked = unsent.filter(({ version }) => version <= newest);
+    this.#unmatched.sourceCopied(slot, { member: source.member, floor, askedMs }, lacked);
+    // The source gets a hint for each entry that it lacks and that is too new for it to have purged.
+    if (this.#job.isComparison)
+      for (const { key, version } of unsent) if (version > floor) this.#hintSource(source, key, slot, now);
+    if (slots.isInSync(slot)) store.raiseFloor(slot, floor);
+    else purges.inherit(slot, floor);
+    const cleared = reply.cleared[index] ?? 0;
+    if (cleared > store.clearedVersion(slot)) store.clear(slot, cleared);
+  }
+
+  /** Requeues the slots assigned to a member whose link went down: its pending reply is lost. */
+  memberLost(member: MemberId, now: Now): void {
+    const source = this.#sources.get(member);
+    if (source !== undefined) this.#requeue(source, now);
+  }
+
+  /** Requeues the source's slots: at another source, or at the same one after a rest. */
+  #requeue(source: CopySource, now: Now): void {
+    source.nextMs = Math.max(source.nextMs, now.monoMs + SOURCE_REST_MS);
+    for (const slot of source.giveBack()) {
+      this.#inFlight[slot]! -= 1;
+      if (this.#inFlight[slot] === 0) this.#idle.add(slot);
+    }
+  }
+
+  /** Refreshes the sources' reachability, once for all the slots of a step. */
+  #refreshSources(): void {
+    const { view } = this.#parts;
+    for (const source of this.#sources.values()) {
+      source.isUsable = view.isUsable(source.member);
+      source.isMember = this.#mayComeBack(source.member);
+    }
+  }
+
+  #mayComeBack(member: MemberId): boolean {
+    const { view } = this.#parts;
+    // The planned ring excludes this member. If it returns, the plan changes.
+    if (this.#job.isPreCopy && view.isCondemned(member)) return false;
+    return view.isMember(member) || (this.#job.waitsForLeft() && view.hasLeft(member));
+  }
+
+  #sourcesOf(candidates: readonly MemberId[]): readonly CopySource[] {
+    let sources = this.#byCandidates.get(candidates);
+    if (sources === undefined) {
+      sources = candidates.map((member) => this.#source(member));
+      this.#byCandidates.set(candidates, sources);
+    }
+    return sources;
+  }
+
+  #source(member: MemberId): CopySource {
+    let source = this.#sources.get(member);
+    if (source === undefined) {
+      source = new CopySource(member, (slot) => this.#job.isUrgent(slot));
+      source.isUsable = this.#parts.view.isUsable(member);
+      source.isMember = this.#mayComeBack(member);
+      this.#sources.set(member, source);
+    }
+    return source;
+  }
+}
+
+const NO_KEYS: ReadonlySet<string> = new Set();

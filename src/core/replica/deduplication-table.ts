@@ -1,0 +1,208 @@
+// The deduplication table for idempotent retries: a replica records recent operations, so that it recognises
+// a retried write and fences an abandoned attempt.
+//
+// A client numbers its writes (client, seq) and each try of one write (attempt). A record holds:
+// - the version under which the operation was stored here, and by which attempt;
+// - the fence: once a later attempt has asked about the operation, earlier attempts are refused. This closes
+//   the race between the answer "this write is unknown" and the first attempt's messages still in flight.
+// The table is bounded, and the oldest operations are dropped first. An operation matters only while its
+// caller waits, so the bound must cover the writes of the longest call timeout.
+//
+// Every write passes here on every replica, usually to find nothing and add one record. So records lie in a
+// circular buffer of typed arrays. Records of one hash are chained from the newest to the oldest, as deflate
+// chains its window (RFC 1951, section 4), so dropping the oldest moves nothing.
+//
+// Invariants:
+// 1. The index points to the newest record of each hash, and each record to the previous one of its hash.
+// 2. A chain ends where it leads to a record that is not older: that position has been reused.
+
+import { mix32 } from "../../base/hash.ts";
+
+/** A replica's deduplication record for one client write. */
+export interface KnownOperation {
+  /** The fence: attempts with a lower number are refused. */
+  readonly fence: number;
+  /** The version stored here, 0 when only the fence is known; and the latest attempt that wrote it. */
+  readonly version: number;
+  readonly attempt: number;
+  /** The result that answers retries (`rememberedOf` in write-rules.ts). */
+  readonly number: number;
+  /** Whether this replica was in sync when it stored the version, and so knew of no newer write. */
+  readonly wasInSync: boolean;
+}
+
+const NOTHING: KnownOperation = Object.freeze({
+  fence: 0,
+  version: 0,
+  attempt: 0,
+  number: 0,
+  wasInSync: false,
+});
+
+// Flags for how a version arrived. They tell whether one plain write has replaced another
+// (`quorum/retry-outcome.ts`).
+/** An unconditional client write, not a copy or repair of one. */
+export const PLAIN = 1;
+/** A coordinator chose the version above all that it held. Not set for direct writes from clients. */
+export const ABOVE_HELD = 2;
+
+/** The operation fields of a message that belongs to no client operation. */
+export const NO_OPERATION = Object.freeze({ opClient: 0, opSeq: 0, attempt: 0, begunAt: 0 });
+
+/** Records are numbered from 1, so that zeroed memory means "no record". */
+const NONE = 0;
+
+// Record layout: field offsets in the array of doubles, and in the array of 32-bit words.
+const DOUBLES = 4;
+const CLIENT = 0;
+const SEQ = 1;
+/** Offset of the stored version, which is negated if this replica was not in sync at the time. */
+const VERSION = 2;
+const NUMBER = 3;
+const WORDS = 3;
+const FENCE = 0;
+const ATTEMPT = 1;
+const PREVIOUS = 2;
+
+/** A bounded table of recent writes, by client ID and sequence number. Client IDs are above 0. */
+export class OperationTable {
+  readonly #countMax: number;
+  // Allocated in full: the OS commits pages on first write, and growing the arrays would cause a pause.
+  readonly #doubles: Float64Array;
+  readonly #words: Uint32Array;
+  readonly #marks: Uint8Array;
+  readonly #index: Uint32Array;
+  #size = 0;
+  #newest = NONE;
+
+  /** @param countMax Operations kept; the oldest are forgotten first. */
+  constructor(countMax: number) {
+    this.#countMax = countMax;
+    this.#doubles = new Float64Array((1 + countMax) * DOUBLES);
+    this.#words = new Uint32Array((1 + countMax) * WORDS);
+    this.#marks = new Uint8Array(1 + countMax);
+    this.#index = new Uint32Array(2 ** Math.ceil(Math.log2(countMax)));
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  /** The operation's record; all zeros if the operation is unknown. */
+  find(client: number, seq: number): KnownOperation {
+    const record = this.#find(client, seq);
+    if (record === NONE) return NOTHING;
+    const version = this.#doubles[record * DOUBLES + VERSION]!;
+    return {
+      fence: this.#words[record * WORDS + FENCE]!,
+      version: Math.abs(version),
+      attempt: this.#words[record * WORDS + ATTEMPT]!,
+      number: this.#doubles[record * DOUBLES + NUMBER]!,
+      wasInSync: version > 0,
+    };
+  }
+
+  /** The arrival flags of the operation; 0 when it is unknown or recorded under another version. */
+  flagsOf(client: number, seq: number, version: number): number {
+    const record = this.#find(client, seq);
+    return this.#isStoredAs(record, version) ? this.#marks[record]! : 0;
+  }
+
+  /** Refuses attempts below `attempt` from now on. */
+  fence(client: number, seq: number, attempt: number): void {
+    if (attempt === 0) return;
+    this.#raise(this.#findOrAdd(client, seq) * WORDS + FENCE, attempt);
+  }
+
+  /**
+   * Records that `attempt` of the operation is stored here as `version`. For one version the latest attempt
+   * is kept: replicas that stored it before a later attempt completed it still report the first attempt.
+   */
+  record(client: number, seq: number, stored: Omit<KnownOperation, "fence">, marks = 0): void {
+    if (client === 0) return;
+    const record = this.#findOrAdd(client, seq);
+    if (!this.#isStoredAs(record, stored.version)) this.#clearVersion(record);
+    this.#raise(record * WORDS + FENCE, stored.attempt);
+    this.#raise(record * WORDS + ATTEMPT, stored.attempt);
+    this.#doubles[record * DOUBLES + VERSION] = stored.wasInSync ? stored.version : -stored.version;
+    this.#marks[record]! |= marks;
+    // An increment whose entry has expired in the meantime arrives without its result, so keep the old one.
+    if (stored.number !== 0) this.#doubles[record * DOUBLES + NUMBER] = stored.number;
+  }
+
+  /** Forgets the operation's version, which turned out never to have been chosen. The fence stays. */
+  retract(client: number, seq: number, version: number): void {
+    const record = this.#find(client, seq);
+    if (record !== NONE && this.#isStoredAs(record, version)) this.#clearVersion(record);
+  }
+
+  #isStoredAs(record: number, version: number): boolean {
+    return Math.abs(this.#doubles[record * DOUBLES + VERSION]!) === version;
+  }
+
+  #clearVersion(record: number): void {
+    this.#doubles[record * DOUBLES + VERSION] = 0;
+    this.#doubles[record * DOUBLES + NUMBER] = 0;
+    this.#words[record * WORDS + ATTEMPT] = 0;
+    this.#marks[record] = 0;
+  }
+
+  #raise(word: number, attempt: number): void {
+    if (attempt > this.#words[word]!) this.#words[word] = attempt;
+  }
+
+  /** The position of the operation's record in the buffer, or `NONE`. */
+  #find(client: number, seq: number): number {
+    let record = this.#index[this.#bucketOf(client, seq)]!;
+    while (record !== NONE) {
+      const at = record * DOUBLES;
+      if (this.#doubles[at + SEQ] === seq && this.#doubles[at + CLIENT] === client) break;
+      const before = this.#words[record * WORDS + PREVIOUS]!;
+      record = this.#ageOf(before) > this.#ageOf(record) ? before : NONE;
+    }
+    return record;
+  }
+
+  /** How many records were added after this record. */
+  #ageOf(record: number): number {
+    return this.#newest - record + (record > this.#newest ? this.#countMax : 0);
+  }
+
+  #findOrAdd(client: number, seq: number): number {
+    const known = this.#find(client, seq);
+    if (known !== NONE) return known;
+    const record = this.#newest === this.#countMax ? 1 : this.#newest + 1;
+    if (this.#size === this.#countMax) this.#forget(record);
+    const bucket = this.#bucketOf(client, seq);
+    this.#doubles[record * DOUBLES + CLIENT] = client;
+    this.#doubles[record * DOUBLES + SEQ] = seq;
+    this.#words[record * WORDS + PREVIOUS] = this.#index[bucket]!;
+    this.#index[bucket] = record;
+    this.#newest = record;
+    this.#size++;
+    return record;
+  }
+
+  /** Evicts the oldest record. It is the last in its hash chain, so only the index can need an update. */
+  #forget(record: number): void {
+    const at = record * DOUBLES;
+    const bucket = this.#bucketOf(this.#doubles[at + CLIENT]!, this.#doubles[at + SEQ]!);
+    if (this.#index[bucket] === record) this.#index[bucket] = NONE;
+    this.#clearVersion(record);
+    this.#words[record * WORDS + FENCE] = 0;
+    this.#size--;
+  }
+
+  #bucketOf(client: number, seq: number): number {
+    return hashOf(client, seq) & (this.#index.length - 1);
+  }
+}
+
+/**
+ * A client's sequence numbers arrive in order, so 256 consecutive ones are adjacent in the index, for cache
+ * locality. The other bits are mixed, or clients at the same sequence numbers would collide.
+ */
+function hashOf(client: number, seq: number): number {
+  const group = (seq >>> 8) ^ Math.imul(client >>> 0, 0x9e3779b1) ^ Math.floor(client / 0x1_0000_0000);
+  return (mix32(group) + (seq & 0xff)) | 0;
+}

@@ -1,0 +1,317 @@
+// The Paxos acceptor for conditional writes: it promises versions (ballots) and stores decided entries.
+// `write/proposer.ts` is the proposer.
+//
+// A decided version arrives in one of two ways:
+// 1. After a prepare phase, in which a majority promised it. It is stored unless a newer version was promised
+//    or stored since.
+// 2. On the fast path: the coordinator skipped the prepare phase and decided on its own copy. Only an in-sync
+//    replica that holds the same base version stores it; a warming replica cannot check that.
+//    `write/proposer.ts` explains why this is safe with up to three replicas.
+//
+// One version may stand for a batch of operations. The batch's list is kept beside the entry for as long as a
+// client may retry one of them, and travels with the version when it is proposed again: without the list a
+// replica cannot tell which operations the version contains.
+
+import { slotOfKey } from "../../base/hash.ts";
+import type { MemberId, Slot } from "../../base/ids.ts";
+import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
+import { isFromLoader } from "../entry-metadata.ts";
+import type {
+  Decide,
+  DecidedOperation,
+  PromiseReply,
+  PromiseRequest,
+  RememberedOperation,
+  ReplicateReply,
+  ReplicateStatus,
+} from "../messages/replicas.ts";
+import type { Entry } from "../messages/values.ts";
+import type { Now } from "../state-machine.ts";
+import {
+  compareVersions,
+  type EntryVersion,
+  isBatched,
+  isKept,
+  isPrepared,
+  isSameVersion,
+  isWrittenBy,
+} from "../store/entry.ts";
+import type { EntryHead } from "../store/store.ts";
+import { ABOVE_HELD, PLAIN } from "./deduplication-table.ts";
+import { isDead, mayBeRepeated, type Replica, type ReplicaParts, wasStored } from "./replica.ts";
+import { isSettledFrom } from "./write-intents.ts";
+import { rememberedOf } from "./write-rules.ts";
+
+/** Bound on stored operation lists (one per key, of its latest batch). Past it the oldest are dropped. */
+const LISTS_MAX = 10_000;
+/** How long a batch's operation list is kept: as long as a client may retry one of its operations. */
+const LIST_MS_MAX = 10_000;
+
+interface DecidedList {
+  readonly version: number;
+  readonly operations: readonly DecidedOperation[];
+  readonly atMs: number;
+}
+
+/** Handles the prepare (`promise`) and accept (`decide`) messages of Paxos on one replica. */
+export class Acceptor {
+  readonly #parts: ReplicaParts;
+  readonly #replica: Replica;
+  /** The operation list of each key's latest batch, oldest first. */
+  readonly #lists = new Map<string, DecidedList>();
+
+  constructor(parts: ReplicaParts, replica: Replica) {
+    this.#parts = parts;
+    this.#replica = replica;
+  }
+
+  /**
+   * Prepare phase: promises the version unless one at least as new is held or promised. The reply carries the
+   * held entry in either case.
+   */
+  promise(request: PromiseRequest, now: Now): PromiseReply {
+    const { store, promises, clock, clockSkewMsMax: skewMsMax } = this.#parts;
+    const read = this.#replica.read({ ...request, kind: "read" });
+    const { key, version, origin } = request;
+    const slot = slotOfKey(key);
+    const floor = store.floor(slot);
+    const others = read.status === "ok" ? this.#rememberedOf(request, slot) : NONE;
+    const marks = this.#flagsOf(request, read.entry);
+    const told = { refusedBy: 0, floor, operations: NONE, others };
+    const reply = { ...told, ...marks, ...read, kind: "promised" } as const;
+    if (read.status !== "ok") return reply;
+    const held = read.entry?.version ?? floor;
+    const promised = promises.mayStore(slot, key, { version, origin }) ? 0 : promises.of(slot, key);
+    const limit = Math.max(held, read.clearedVersion, promised);
+    // The version comes from a wrong clock: promising it would block all other proposers until that time.
+    if (isTooFarAhead(version, { wallMs: now.wallMs, skewMsMax, held: limit }))
+      return { ...reply, status: "ring", entry: undefined, counts: false };
+    clock.observe(version, now.wallMs);
+    if (version <= limit) return { ...reply, refusedBy: limit };
+    // A replica that is not in sync promises nothing: no quorum relies on it, and it must accept copies.
+    if (reply.counts) promises.make(slot, key, { version, origin }, now.monoMs);
+    return { ...reply, operations: this.operationsOf(read.entry) };
+  }
+
+  #flagsOf(
+    { opClient, opSeq }: PromiseRequest,
+    held: Entry | undefined,
+  ): Pick<PromiseReply, "isPlain" | "wasAboveHeld"> {
+    const { operations } = this.#parts;
+    const { version, wasInSync } = operations.find(opClient, opSeq);
+    const ofHeld = held === undefined ? 0 : operations.flagsOf(held.opClient, held.opSeq, held.version);
+    const ofAsked = wasInSync ? operations.flagsOf(opClient, opSeq, version) : 0;
+    return { isPlain: (ofHeld & PLAIN) !== 0, wasAboveHeld: (ofAsked & ABOVE_HELD) !== 0 };
+  }
+
+  /** Looks up the other operations of a batch, and fences their earlier attempts. */
+  #rememberedOf({ others, begunAt }: PromiseRequest, slot: Slot): readonly RememberedOperation[] {
+    if (others.length === 0) return NONE;
+    const { operations, slots } = this.#parts;
+    for (const { opClient, opSeq, attempt } of others) operations.fence(opClient, opSeq, attempt);
+    if (!slots.isInSyncSince(slot, begunAt)) return NONE;
+    return others.map(({ opClient, opSeq }) => {
+      const { version, number } = operations.find(opClient, opSeq);
+      return { version, number };
+    });
+  }
+
+  /** The operations of the batch that produced the entry; empty for a single operation or an unknown list. */
+  operationsOf(entry: Pick<Entry, "key" | "version" | "opSeq"> | undefined): readonly DecidedOperation[] {
+    if (entry === undefined || !isBatched(entry)) return NONE;
+    const list = this.#lists.get(entry.key);
+    return list?.version === entry.version ? list.operations : NONE;
+  }
+
+  /** The newest version promised for the key; 0 for none. */
+  promisedOf(slot: Slot, key: string): number {
+    return this.#parts.promises.of(slot, key);
+  }
+
+  /** Promises the version to this node's own proposer, so that other nodes' older versions are refused. */
+  promiseSelf(slot: Slot, key: string, version: EntryVersion, now: Now): void {
+    this.#parts.promises.make(slot, key, version, now.monoMs);
+  }
+
+  /** Accept phase: stores a decided version. */
+  decide(message: Decide, from: MemberId, now: Now): ReplicateReply {
+    const { entry } = message;
+    const slot = slotOfKey(entry.key);
+    const reply = this.check(message, { from, slot }, now);
+    const { store, clock, slots, promises } = this.#parts;
+    if (reply.status === "ring" || reply.status === "late" || reply.status === "clock")
+      slots.flagForRepair(slot);
+    else clock.observe(entry.version, now.wallMs);
+    if (reply.status !== "stored") return reply;
+    const held = message.basis === "held" ? undefined : store.head(slot, entry.key);
+    const merged = store.merge(slot, entry, now.wallMs);
+    if (merged.status === "full") return { ...reply, status: "full" };
+    // The slot's floor (its highest purged version) refused the entry. Anti-entropy can tell if it is stale.
+    if (merged.status === "newer" && store.head(slot, entry.key) === undefined) slots.flagForRepair(slot);
+    if (merged.status === "newer" && !this.#wasStored(entry, reply.counts))
+      return { ...reply, status: "newer", heldVersion: merged.heldVersion };
+    promises.stored(entry.key, entry.version);
+    if (held !== undefined) this.#retract(held, message);
+    this.#remember(message, reply.counts, now);
+    this.#parts.onStored(entry, now);
+    return reply;
+  }
+
+  /**
+   * Retracts the operations of a held version that lies between the majority's base version and the newly
+   * decided one: no majority has stored it, and none will. Without a base version nothing is retracted,
+   * because the majority may have purged the entry.
+   */
+  #retract(held: EntryHead, { entry, baseVersion }: Decide): void {
+    if (baseVersion === 0 || held.version <= baseVersion || held.version >= entry.version) return;
+    const { operations } = this.#parts;
+    for (const { opClient, opSeq } of [held, ...this.operationsOf(held)])
+      operations.retract(opClient, opSeq, held.version);
+  }
+
+  /** The reply that {@link decide} would give, computed without changing the store. */
+  check(
+    message: Decide,
+    { from, slot }: { readonly from: MemberId; readonly slot: Slot },
+    now: Now,
+  ): ReplicateReply {
+    const { store, slots, promises, transactions, view } = this.#parts;
+    const { entry, id, basis, ringId, notAfter } = message;
+    const counts = slots.isInSync(slot);
+    const reply = (status: ReplicateStatus, heldVersion = entry.version): ReplicateReply => {
+      return { kind: "replicated", id, status, counts, heldVersion };
+    };
+    const purpose = isHint(message, from === view.self) ? "hint" : "client";
+    const request = { ringId, purpose, entry, notAfter } as const;
+    const refusal = this.#replica.refusalOf(request, { from, slot }, now);
+    if (refusal !== undefined) return reply(refusal);
+    const held = store.head(slot, entry.key);
+    const supersededBy = this.#supersededBy(message, slot, held);
+    if (supersededBy > 0) return reply("newer", supersededBy);
+    if (held !== undefined && isSameVersion(held, entry)) return reply("stored");
+    if (this.#wasStored(entry, counts)) return reply("stored");
+    const isAbandoned = purpose === "client" && this.#isAbandoned(message, held);
+    if (isAbandoned || this.#isFenced(message)) return reply("fenced");
+    if (basis === "held" && !counts) return reply("ring");
+    const cleared = Math.max(
+      store.clearedVersion(slot),
+      store.invalidations.versionFor(entry.key, entry.format, entry.value),
+    );
+    const isNewer = held === undefined || compareVersions(entry, held) > 0;
+    const isCleared = message.hadValue && message.baseVersion <= cleared && !isBaseStillHeld(message, held);
+    const isFitting = !isCleared && (basis !== "held" || this.#isBase(message, held, now));
+    const isAbove = isNewer && entry.version > cleared;
+    // A re-proposed version was not checked against a transaction's write intent on this replica, unless that
+    // intent is its base.
+    const isBlind = basis === "again" && held !== undefined && message.baseVersion !== held.version;
+    const isKept = isBlind && transactions.blocks(held, entry, now);
+    const mayStore = !isKept && promises.mayStore(slot, entry.key, entry);
+    if (isAbove && isFitting && mayStore) return reply("stored");
+    // As with other hints, the sender retries, and by then the Paxos round in progress is over.
+    if (isAbove && isFitting && purpose === "hint") return reply("ring");
+    if (isKept) return reply("newer", held.version);
+    const heldVersion = Math.max(held?.version ?? 0, cleared, promises.of(slot, entry.key));
+    return reply("newer", heldVersion);
+  }
+
+  /**
+   * Guards a version that names an operation which it replaced (`quorum/retry-outcome.ts`). A read repair may
+   * have brought the version here without that name, and a proposer that was promised a newer version since
+   * was told that the operation is unknown. Returns that newer version; 0 for none, and for all other
+   * messages.
+   */
+  #supersededBy({ entry, operations }: Decide, slot: Slot, held: EntryHead | undefined): number {
+    if (operations.length === 0 || isBatched(entry)) return 0;
+    const { store, promises } = this.#parts;
+    if (!promises.mayStore(slot, entry.key, entry)) return promises.of(slot, entry.key);
+    if (held !== undefined) return compareVersions(held, entry) > 0 ? held.version : 0;
+    return store.floor(slot) > entry.version ? store.floor(slot) : 0;
+  }
+
+  /**
+   * Whether the held entry is the base that the write was decided on. A tombstone whose delete can no longer
+   * be retried may be missing: each replica drops those on its own schedule.
+   */
+  #isBase(message: Decide, held: EntryHead | undefined, now: Now): boolean {
+    const { baseVersion: version, baseOrigin: origin, hadValue, entry } = message;
+    // This replica holds a write intent, and has not yet learned the outcome of its transaction.
+    if (held !== undefined && isPrepared(held)) return isSettledFrom({ version, origin }, held);
+    const isSame = held !== undefined && isSameVersion(held, { version, origin });
+    if (hadValue) return isSame;
+    if (!isSame && mayBeRepeated(Math.max(version, held?.version ?? 0), now)) return false;
+    if (held === undefined || held.size === undefined) return true;
+    const value = this.#parts.store.peek(slotOfKey(entry.key), entry.key);
+    return value === undefined || !isKept(value, now.wallMs);
+  }
+
+  /** Whether this replica stored the entry earlier, so that the message is a retry after a lost reply. */
+  #wasStored(entry: Entry, countsNow: boolean): boolean {
+    const known = this.#parts.operations.find(entry.opClient, entry.opSeq);
+    return entry.opClient > 0 && wasStored(entry, known, countsNow);
+  }
+
+  /**
+   * Whether a later attempt of one of the operations has fenced this proposal. A re-proposed version is
+   * exempt, because it may have been stored long ago.
+   */
+  #isFenced({ entry, operations, basis }: Decide): boolean {
+    if (basis === "again") return false;
+    const { operations: table } = this.#parts;
+    if (operations.length === 0) return entry.opAttempt < table.find(entry.opClient, entry.opSeq).fence;
+    return operations.some(({ opClient, opSeq, attempt }) => attempt < table.find(opClient, opSeq).fence);
+  }
+
+  /**
+   * Whether the message would restore a dead version (its operation completed under another version) over a
+   * later write. Without a later write the two versions are equivalent.
+   */
+  #isAbandoned({ entry, basis, baseVersion: version }: Decide, held: EntryHead | undefined): boolean {
+    if (basis !== "again" || held === undefined) return false;
+    const { opClient, opSeq, opAttempt } = entry;
+    const known = this.#parts.operations.find(opClient, opSeq);
+    return !isWrittenBy(held, entry) && held.version > known.version && isDead({ version, opAttempt }, known);
+  }
+
+  #remember({ entry, operations, notAfter }: Decide, wasInSync: boolean, now: Now): void {
+    const { operations: table } = this.#parts;
+    const { version, opClient, opSeq, opAttempt } = entry;
+    const marks = notAfter === 0 ? 0 : ABOVE_HELD;
+    const stored = { version, attempt: opAttempt, number: rememberedOfAny(entry), wasInSync };
+    table.record(opClient, opSeq, stored, marks);
+    if (operations.length === 0) return;
+    for (const each of operations) {
+      const { attempt, number } = each;
+      table.record(each.opClient, each.opSeq, { version, attempt, number, wasInSync }, marks);
+    }
+    this.#lists.delete(entry.key);
+    this.#lists.set(entry.key, { version, operations, atMs: now.monoMs });
+    for (const [key, { atMs }] of this.#lists) {
+      if (this.#lists.size <= LISTS_MAX && now.monoMs - atMs <= LIST_MS_MAX) break;
+      this.#lists.delete(key);
+    }
+  }
+}
+
+/**
+ * Whether the base value is still held, so that only the new value has an invalidated tag. A loaded value
+ * does not qualify: it is as old as the entry that it replaces.
+ */
+function isBaseStillHeld({ entry, baseVersion, baseOrigin }: Decide, held: EntryHead | undefined): boolean {
+  const base = { version: baseVersion, origin: baseOrigin };
+  return held?.size !== undefined && isSameVersion(held, base) && !isFromLoader(entry);
+}
+
+/**
+ * Whether the message is a hinted handoff of a missed version, which is stored under any ring and has no
+ * deadline. All other messages have a deadline, except those that a node sends to itself.
+ */
+function isHint({ basis, notAfter }: Decide, isOwn: boolean): boolean {
+  return basis === "again" && notAfter === 0 && !isOwn;
+}
+
+/** The result recorded for retries of the entry's operation; for a batch, the attempt number. */
+export function rememberedOfAny(entry: Entry): number {
+  return isBatched(entry) ? entry.opAttempt : rememberedOf(entry);
+}
+
+const NONE: readonly never[] = Object.freeze([]);

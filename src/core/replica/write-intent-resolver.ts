@@ -1,0 +1,23 @@
+// What replicas, reads and writes need to know about transactions. `transactions/commit-participant.ts`
+// implements it; the lower layers depend on this interface only.
+
+import type { Entry } from "../messages/values.ts";
+import type { Now } from "../state-machine.ts";
+import type { EntryHead } from "../store/store.ts";
+
+/**
+ * Resolves write intents: entries that a transaction has prepared for two-phase commit (`write-intents.ts`).
+ */
+export interface PreparedValues {
+  /** The keys that are prepared on this node and whose transaction is undecided. */
+  unsettled(): readonly string[];
+  /** Whether `held` is prepared by an undecided transaction, so that `entry` must not replace it. */
+  blocks(held: EntryHead | undefined, entry: Pick<Entry, "version" | "origin">, now: Now): boolean;
+  /** The entry, with the transaction's outcome applied if this node knows the outcome. */
+  seen(entry: Entry): Entry;
+  seen(entry: Entry | undefined): Entry | undefined;
+  /** Finds the value that a reader sees in place of a prepared entry; `undefined` if that is unknown. */
+  read(entry: Entry, now: Now, then: (found: { readonly entry: Entry } | undefined, now: Now) => void): void;
+  /** Calls `then` once the entry's transaction is decided, or at `untilMs`. */
+  whenSettled(entry: Entry, untilMs: number, then: (now: Now) => void, now: Now): void;
+}

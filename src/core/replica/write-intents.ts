@@ -1,0 +1,160 @@
+// Prepared entries (write intents) of two-phase commit. While a transaction is undecided, each of its keys
+// holds the old value, the new value, and the key of the transaction record that decides between them.
+//
+// A prepared entry is an ordinary entry to stores, hints, copies and repairs. It is recognised by a reserved
+// expiry that no ttl reaches, so its bytes need not be read.
+//
+// Once the transaction is decided, each replica replaces the entry with the outcome independently. All arrive
+// at the same entry: the same version with a higher origin. So it is newer than the prepared entry and older
+// than every later write.
+
+import { asciiText } from "../../base/ascii.ts";
+import {
+  type Change,
+  type Content,
+  type Entry,
+  type TransactionItem,
+  VALUE_FORMAT,
+  type ValueFormat,
+} from "../messages/values.ts";
+import { type EntryVersion, PREPARED_UNTIL, RECORD_PREFIX } from "../store/entry.ts";
+
+/** How a transaction ended. `lost`: the outcome can never be known, and its values count as evicted. */
+export type TransactionOutcome = "lost" | "aborted" | "committed";
+
+/** Added to an entry's origin (the version tie-breaker) per outcome, so that a known outcome beats `lost`. */
+const ORIGIN_STEPS: Readonly<Record<TransactionOutcome, number>> = { lost: 1, aborted: 2, committed: 3 };
+/** The highest origin (version tie-breaker) that a node may use, leaving room for `ORIGIN_STEPS`. */
+export const ORIGIN_MAX = 0xffff_ffff - ORIGIN_STEPS.committed;
+
+/** The decoded value of a prepared entry. */
+export interface Prepared {
+  /** The key of the transaction's record. */
+  readonly record: string;
+  /** When the transaction prepared the key, in cluster wall time. */
+  readonly preparedMs: number;
+  readonly before: Content & { readonly version: number };
+  readonly after: Content;
+}
+
+/** The key of a transaction's record. `id` must be ASCII and unique to the transaction. */
+export function recordKeyOf(id: string): string {
+  return RECORD_PREFIX + id;
+}
+
+// Byte layout: like entry metadata (`entry-metadata.ts`), a msgpack extension that no caller's value uses.
+//   0 to 6     0xc9 (ext 32), the length from byte 6 on, 0x54, layout 2
+//   7          format before, format after (2 bits each); 16: there was a value; 32: there will be one;
+//              64: the key was only read
+//   8 to 39    version and expiry before, expiry after, when it was prepared, 8 bytes each
+//   40 to 47   length of the record's key, and of the value before
+//   48 on      the record's key, the value before, the value after
+
+const HEAD_BYTES = 48;
+const LAYOUT = 2;
+const [HAD_VALUE, HAS_VALUE, IS_READ] = [16, 32, 64];
+const NOTHING: Content = Object.freeze({ value: undefined, format: 0, expiresAt: 0 });
+
+/** The write that prepares a key. {@link preparedOver} adds the current value when the write is decided. */
+export function prepareChange(
+  item: TransactionItem,
+  record: string,
+  wallMs: number,
+): Extract<Change, { type: "put" }> {
+  const { condition, ifVersion, isRead, value, format, expiresAt } = item;
+  const after = isRead ? NOTHING : { value, format, expiresAt };
+  const before = { ...NOTHING, version: 0 };
+  const bytes = pack({ record, preparedMs: Math.floor(wallMs), before, after }, isRead);
+  const content = { value: bytes, format: VALUE_FORMAT.msgpack, expiresAt: PREPARED_UNTIL };
+  return { type: "put", ...content, condition, ifVersion };
+}
+
+/** The prepared value, with the current entry filled in as the old value. */
+export function preparedOver(
+  prepared: Uint8Array | undefined,
+  current: (Content & { readonly version: number }) | undefined,
+): Content {
+  const isRead = prepared !== undefined && (prepared[7]! & IS_READ) !== 0;
+  const { record, preparedMs, after } = readPrepared(prepared);
+  const { value, format, expiresAt, version } = current ?? { ...NOTHING, version: 0 };
+  const before = { value, format, expiresAt, version };
+  const bytes = pack({ record, preparedMs, before, after: isRead ? before : after }, isRead);
+  return { value: bytes, format: VALUE_FORMAT.msgpack, expiresAt: PREPARED_UNTIL };
+}
+
+function pack({ record, preparedMs, before, after }: Prepared, isRead: boolean): Uint8Array {
+  // A key that was only read stores its value once.
+  const valueAfter = isRead ? undefined : after.value;
+  const [beforeBytes, afterBytes] = [before.value?.length ?? 0, valueAfter?.length ?? 0];
+  const bytes = new Uint8Array(HEAD_BYTES + record.length + beforeBytes + afterBytes);
+  const view = new DataView(bytes.buffer);
+  bytes[0] = 0xc9;
+  view.setUint32(1, bytes.length - 6);
+  bytes[5] = 0x54;
+  bytes[6] = LAYOUT;
+  bytes[7] =
+    before.format |
+    (after.format << 2) |
+    (before.value === undefined ? 0 : HAD_VALUE) |
+    (after.value === undefined ? 0 : HAS_VALUE) |
+    (isRead ? IS_READ : 0);
+  view.setFloat64(8, before.version);
+  view.setFloat64(16, before.expiresAt);
+  view.setFloat64(24, after.expiresAt);
+  view.setFloat64(32, preparedMs);
+  view.setUint32(40, record.length);
+  view.setUint32(44, beforeBytes);
+  for (let index = 0; index < record.length; index++) bytes[HEAD_BYTES + index] = record.charCodeAt(index);
+  if (before.value !== undefined) bytes.set(before.value, HEAD_BYTES + record.length);
+  if (valueAfter !== undefined) bytes.set(valueAfter, HEAD_BYTES + record.length + beforeBytes);
+  return bytes;
+}
+
+/** The fallback for a prepared value that cannot be decoded. */
+const BROKEN: Prepared = Object.freeze({
+  record: `${RECORD_PREFIX}broken`,
+  preparedMs: 0,
+  before: { ...NOTHING, version: 0 },
+  after: NOTHING,
+});
+
+/** Decodes the value of a prepared entry. The result shares memory with `bytes`. */
+export function readPrepared(bytes: Uint8Array | undefined): Prepared {
+  if (bytes === undefined || bytes.length < HEAD_BYTES || bytes[6] !== LAYOUT) return BROKEN;
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  const flags = bytes[7]!;
+  const beforeAt = HEAD_BYTES + view.getUint32(40);
+  const afterAt = beforeAt + view.getUint32(44);
+  const before = {
+    version: view.getFloat64(8),
+    format: (flags & 3) as ValueFormat,
+    expiresAt: view.getFloat64(16),
+    value: (flags & HAD_VALUE) === 0 ? undefined : bytes.subarray(beforeAt, afterAt),
+  };
+  const after = {
+    format: ((flags >> 2) & 3) as ValueFormat,
+    expiresAt: view.getFloat64(24),
+    value: (flags & HAS_VALUE) === 0 ? undefined : bytes.subarray(afterAt),
+  };
+  return {
+    record: asciiText(bytes.subarray(HEAD_BYTES, beforeAt)),
+    preparedMs: view.getFloat64(32),
+    before,
+    after: (flags & IS_READ) === 0 ? after : before,
+  };
+}
+
+/** The entry that replaces a prepared one once its transaction has ended. The same on every replica. */
+export function settledEntry(entry: Entry, outcome: TransactionOutcome): Entry {
+  const { before, after } = readPrepared(entry.value);
+  const { value, format, expiresAt } =
+    outcome === "committed" ? after : outcome === "aborted" ? before : NOTHING;
+  const origin = Math.min(0xffff_ffff, entry.origin + ORIGIN_STEPS[outcome]);
+  return { ...entry, value, format, expiresAt, origin };
+}
+
+/** Whether the version is the result of committing, aborting or losing the `prepared` entry. */
+export function isSettledFrom({ version, origin }: EntryVersion, prepared: EntryVersion): boolean {
+  const steps = origin - prepared.origin;
+  return version === prepared.version && steps > 0 && steps <= ORIGIN_STEPS.committed;
+}

@@ -1,0 +1,183 @@
+// The pure rules for applying a write to a key's current value. The coordinator finds the current value,
+// calls `decide`, and replicates the result.
+
+import { asciiBytes, asciiText } from "../../base/ascii.ts";
+import { assertNever } from "../../base/assert.ts";
+import type { ErrorCode } from "../../base/errors.ts";
+import {
+  asPinned,
+  bareValue,
+  freshUntil,
+  hasMetadata,
+  isNegativeOrPlaceholder,
+  withMetadataOf,
+} from "../entry-metadata.ts";
+import { type Change, type Entry, type Outcome, VALUE_FORMAT, type ValueFormat } from "../messages/values.ts";
+import { isKept, isLive, isPrepared } from "../store/entry.ts";
+import { preparedOver } from "./write-intents.ts";
+
+/** `keep`: write nothing. `write`: write this value. `refuse`: the call itself is invalid. */
+export type Decision =
+  | { readonly type: "keep"; readonly outcome: Outcome }
+  | {
+      readonly type: "write";
+      readonly outcome: Outcome;
+      /** `undefined` for a tombstone. */
+      readonly value: Uint8Array | undefined;
+      readonly format: ValueFormat;
+      readonly expiresAt: number;
+    }
+  | { readonly type: "refuse"; readonly code: ErrorCode; readonly message: string };
+
+const KEEP: Decision = { type: "keep", outcome: false };
+const DELETE: Decision = { type: "write", outcome: true, value: undefined, format: 0, expiresAt: 0 };
+
+/** The fields of the current entry that a decision may depend on. */
+export type Current = Pick<Entry, "value" | "format" | "expiresAt" | "version">;
+
+/**
+ * The entry that the write is decided on: the one a reader would see. A compare-and-set `put` also sees a
+ * stale entry or a load placeholder, because that is what a loader replaces.
+ */
+export function currentFor<Held extends Current>(
+  change: Change,
+  held: Held | undefined,
+  wallMs: number,
+): Held | undefined {
+  if (held === undefined) return undefined;
+  const isReplacing = change.type === "put" && change.condition === "version";
+  return (isReplacing ? isKept(held, wallMs) : isLive(held, wallMs)) ? held : undefined;
+}
+
+/** The total size of the values in a write, in bytes. */
+export function changeBytes(change: Change): number {
+  if (change.type === "commit") return change.items.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
+  return "value" in change ? (change.value?.length ?? 0) : 0;
+}
+
+/** Whether the decision depends on the current value. */
+export function needsCurrent(change: Change): boolean {
+  if (change.type !== "set" && change.type !== "put") return true;
+  return change.condition !== "none" || (change.type === "put" && isPrepared(change));
+}
+
+/**
+ * Computes the effect of a write on the key's current value.
+ *
+ * @param current See {@link currentFor}.
+ * @param wallMs Cluster wall time, from which a TTL counts.
+ */
+export function decide(change: Change, current: Current | undefined, wallMs: number): Decision {
+  switch (change.type) {
+    case "set": {
+      if (!conditionHolds(change, current)) return KEEP;
+      const expiresAt = instantAfter(change.ttlMs, wallMs);
+      return { type: "write", outcome: true, value: change.value, format: change.format, expiresAt };
+    }
+    case "delete":
+      if (current === undefined) return KEEP;
+      return DELETE;
+    case "touch": {
+      if (current === undefined) return KEEP;
+      // The entry keeps its stale-while-revalidate period.
+      const staleMs = current.expiresAt - freshUntil(current);
+      const expiresAt = instantAfter(change.ttlMs === 0 ? 0 : change.ttlMs + staleMs, wallMs);
+      return { type: "write", outcome: true, value: current.value, format: current.format, expiresAt };
+    }
+    case "increment":
+      return increment(change, current, wallMs);
+    case "put": {
+      if (!conditionHolds(change, current)) return KEEP;
+      const { value, format, expiresAt } = change;
+      if (isPrepared(change)) return { type: "write", outcome: true, ...preparedOver(value, current) };
+      if (value === undefined) return DELETE;
+      if (change.condition !== "version" || hasMetadata(format, value) || isNegativeOrPlaceholder(current!))
+        return { type: "write", outcome: true, value, format, expiresAt };
+      // A compare-and-set edit keeps the entry's tags, unless it brings its own.
+      const staleMs = current!.expiresAt - freshUntil(current!);
+      const edited = withMetadataOf(current!, { value, format });
+      const keptUntil = expiresAt === 0 ? 0 : expiresAt + staleMs;
+      return { type: "write", outcome: true, ...edited, expiresAt: keptUntil };
+    }
+    case "commit":
+      // A transaction is not decided on the value of one key (`transactions/commit-coordinator.ts`).
+      return KEEP;
+    default:
+      return assertNever(change);
+  }
+}
+
+/** The expiry time; 0 for no TTL. Capped at the largest safe integer, which is the limit on the wire. */
+function instantAfter(ttlMs: number, wallMs: number): number {
+  return ttlMs === 0 ? 0 : Math.min(Number.MAX_SAFE_INTEGER, Math.ceil(wallMs + ttlMs));
+}
+
+function conditionHolds(
+  change: Pick<Extract<Change, { type: "put" }>, "condition" | "ifVersion">,
+  current: Current | undefined,
+): boolean {
+  switch (change.condition) {
+    case "none":
+      return true;
+    case "absent":
+      return current === undefined;
+    case "present":
+      return current !== undefined;
+    case "version":
+      return current !== undefined && current.version === change.ifVersion;
+    default:
+      return assertNever(change.condition);
+  }
+}
+
+function increment(
+  { by, ttlMs, integersOnly, isPinned, terms }: Extract<Change, { type: "increment" }>,
+  current: Current | undefined,
+  wallMs: number,
+): Decision {
+  const base = current === undefined ? 0 : numberIn(current);
+  if (base === undefined || (integersOnly && !Number.isSafeInteger(base))) {
+    const message = "Cannot increment: the value is not a number";
+    return { type: "refuse", code: "ERR_NOT_A_NUMBER", message };
+  }
+  const sum = base + by;
+  const isExact = !Number.isInteger(base) || !Number.isInteger(by) || Number.isSafeInteger(sum);
+  if (!Number.isFinite(sum) || !isExact) {
+    const message = `Cannot increment ${base} by ${by}: the sum is outside the safe integer range`;
+    return { type: "refuse", code: "ERR_NOT_A_NUMBER", message };
+  }
+  const expiresAt = current?.expiresAt ?? instantAfter(ttlMs, wallMs);
+  // Adding zero turns a negative zero into the zero that decimal text can carry.
+  const number = { value: asciiBytes(String(sum + 0)), format: VALUE_FORMAT.number };
+  const counter = withMetadataOf(current ?? { format: VALUE_FORMAT.msgpack, value: terms }, number);
+  const { value, format } = isPinned ? asPinned(counter) : counter;
+  return { type: "write", outcome: sum + 0, value, format, expiresAt };
+}
+
+/**
+ * The number that an entry holds; `undefined` for any other value. Text qualifies in canonical form only
+ * ("10", not "010" or "1e1"), because Redis clients have no number type and set counters as text.
+ */
+export function numberIn(entry: Pick<Entry, "value" | "format">): number | undefined {
+  const { format, value } = bareValue({ format: entry.format, value: entry.value });
+  if (format === VALUE_FORMAT.msgpack || value === undefined || value.length > 32) return undefined;
+  const text = asciiText(value);
+  const number = Number(text);
+  if (!Number.isFinite(number)) return undefined;
+  return format === VALUE_FORMAT.number || String(number) === text ? number : undefined;
+}
+
+/** The `format` of a tombstone whose delete found nothing, so that retries get the same answer. */
+export const FOUND_NOTHING: ValueFormat = 1;
+
+/** The result recorded to answer a write's retries: a counter's value, {@link FOUND_NOTHING}, or 0. */
+export function rememberedOf(entry: Entry): number {
+  return entry.value === undefined ? entry.format : (numberIn(entry) ?? 0);
+}
+
+/** A retried write's outcome, from the results that replicas recorded (0 where the value has expired). */
+export function outcomeOf(change: Change, remembered: readonly number[]): Outcome {
+  const number = remembered.find((each) => each !== 0) ?? 0;
+  if (change.type === "increment") return number;
+  return change.type !== "delete" || number !== FOUND_NOTHING;
+}

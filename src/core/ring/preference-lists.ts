@@ -1,0 +1,106 @@
+// Zone-aware replica placement. A slot's preference list is its owner, then the owners of the following slots
+// clockwise, each member once. Replicas are spread over zones, so that losing a zone does not lose a slot.
+//
+// - `distinct`: each replica is in a different zone. Requires at least as many zones as replicas, and no zone
+//   so small that its members would be overloaded (a zone with one of nine members would hold a copy of
+//   everything: 3 times the mean).
+// - `preferred`: otherwise, the second replica is the nearest member outside the owner's zone, and the rest
+//   follow in ring order.
+//
+// The rule depends only on the members, so nodes and clients agree on it. Source: Dynamo 4.3 and 6.2,
+// Cassandra's NetworkTopologyStrategy, and CASSANDRA-3810 for the danger of a small zone.
+
+import { assert } from "../../base/assert.ts";
+import { SLOT_COUNT } from "../../base/ids.ts";
+import { countByMember } from "./slot-owners.ts";
+
+/** How strictly replicas are spread over zones. With a single zone, both rules give plain ring order. */
+export type ZoneRule = "distinct" | "preferred";
+
+interface Zoned {
+  readonly weight: number;
+  readonly zone: string;
+}
+
+/** Chooses the zone rule. `distinct` needs `copies` zones, each with at least half its fair weight. */
+export function computeZoneRule(members: readonly Zoned[], copies: number): ZoneRule {
+  const weightOfZone = new Map<string, number>();
+  let total = 0;
+  for (const { zone, weight } of members) {
+    weightOfZone.set(zone, (weightOfZone.get(zone) ?? 0) + weight);
+    total += weight;
+  }
+  const zones = weightOfZone.size;
+  if (zones < copies) return "preferred";
+  return [...weightOfZone.values()].every((weight) => 2 * zones * weight >= total) ? "distinct" : "preferred";
+}
+
+export interface WalkInput {
+  /** Owner of each slot, an index into `members`. */
+  readonly owners: Uint16Array;
+  readonly members: readonly Zoned[];
+  /** Replicas per slot, from 1 to the number of members. */
+  readonly copies: number;
+}
+
+/** Returns `copies` distinct member indexes for each slot, in preference order with the owner first. */
+export function computeReplicaTable({ owners, members, copies }: WalkInput): Uint16Array {
+  const zones = numberZones(members);
+  const ownedCounts = countByMember(owners, members.length);
+  const owning = [...ownedCounts.keys()].filter((member) => ownedCounts[member]! > 0);
+  // A member of tiny weight may own no slot. The clockwise walk never finds it, so it holds no replicas.
+  assert(owning.length >= copies, "at least as many slot owners as replicas");
+  const zonesOwning = new Set(owning.map((owner) => zones[owner])).size;
+  const wantedApart = computeZoneRule(members, copies) === "distinct" ? copies : 2;
+  const placesApart = Math.min(copies, wantedApart, zonesOwning);
+  const table = new Uint16Array(SLOT_COUNT * copies);
+  // Reuse one row for all slots: rings are built too rarely for the JIT to optimise this code, and a view per
+  // slot took most of the time.
+  const walked: Walk = { owners, zones, placesApart, row: new Uint16Array(copies) };
+  for (let slot = 0; slot < SLOT_COUNT; slot++) {
+    walk(walked, slot);
+    table.set(walked.row, slot * copies);
+  }
+  return table;
+}
+
+/** Numbers the zones, and returns each member's zone number. */
+function numberZones(members: readonly Zoned[]): Uint16Array {
+  const numbers = new Map<string, number>();
+  return Uint16Array.from(members, ({ zone }) => {
+    if (!numbers.has(zone)) numbers.set(zone, numbers.size);
+    return numbers.get(zone)!;
+  });
+}
+
+interface Walk {
+  readonly owners: Uint16Array;
+  readonly zones: Uint16Array;
+  /** How many leading replicas must be in distinct zones; at most the number of zones that own slots. */
+  readonly placesApart: number;
+  /** Output buffer for the member indexes of one slot's replicas. */
+  readonly row: Uint16Array;
+}
+
+function walk({ owners, zones, placesApart, row }: Walk, slot: number): void {
+  row[0] = owners[slot]!;
+  let taken = 1;
+  for (let step = slot; taken < placesApart; step = (step + 1) % SLOT_COUNT) {
+    const candidate = owners[step]!;
+    if (!sharesZone(row, taken, candidate, zones)) row[taken++] = candidate;
+  }
+  for (let step = slot; taken < row.length; step = (step + 1) % SLOT_COUNT) {
+    const candidate = owners[step]!;
+    if (!includes(row, taken, candidate)) row[taken++] = candidate;
+  }
+}
+
+function includes(row: Uint16Array, taken: number, candidate: number): boolean {
+  for (let place = 0; place < taken; place++) if (row[place] === candidate) return true;
+  return false;
+}
+
+function sharesZone(row: Uint16Array, taken: number, candidate: number, zones: Uint16Array): boolean {
+  for (let place = 0; place < taken; place++) if (zones[row[place]!] === zones[candidate]) return true;
+  return false;
+}

@@ -1,0 +1,161 @@
+// The contract between the pure core and its driver.
+//
+// A machine consumes one input at a time and returns what is to be done, in order. It never waits, never
+// reads a clock and never draws from global randomness: `now` comes with every step and its generators come
+// with the constructor. The real driver (server/driver.ts) and the simulator (test/sim) are two small
+// programs over the same machines.
+//
+// Rules for a driver:
+// 1. `now.monoMs` never decreases from step to step. `now.wallMs` may jump.
+// 2. Effects of one step are carried out in order, and before the next step.
+// 3. A `tick` is due at `deadline()`. An early tick is harmless; a late one only delays.
+// 4. After the event loop stalled, input that is already waiting goes in first, then one `stall` input that
+//    says how long, and only then overdue ticks: otherwise every pause of ours accuses healthy peers. (Where
+//    the driver learns of the stall before it can see waiting input, the `stall` input comes first of all;
+//    that is as good.)
+// 5. Sends may be lost, late, repeated or out of order. The driver says `link` when it knows that a
+//    connection came or went.
+
+import type { MemberId } from "../base/ids.ts";
+import type { NodeEvent } from "./events.ts";
+import type { GossipMessage } from "./messages/members.ts";
+import type { PeerMessage } from "./messages/message.ts";
+import type { ClientReply, Topology, TopologyNews } from "./messages/replies.ts";
+import type { ClientRequest } from "./messages/requests.ts";
+
+/** The monotonic clock and the wall clock, read once per step of the state machine. */
+export interface Now {
+  /** Monotonic time in milliseconds; may have fractions. */
+  readonly monoMs: number;
+  /** This process's wall clock, in Unix milliseconds. It may be wrong or jump. */
+  readonly wallMs: number;
+}
+
+/** An event from outside that the driver feeds to a node's state machine. */
+export type Input =
+  | { readonly kind: "tick" }
+  | { readonly kind: "stall"; readonly ms: number }
+  | { readonly kind: "peer"; readonly from: MemberId; readonly message: PeerMessage }
+  | {
+      readonly kind: "gossip";
+      readonly from: MemberId;
+      readonly fromAddress: string;
+      readonly message: GossipMessage;
+    }
+  /** A client request. `to` is the member to forward the request to, if the client chose one. */
+  | {
+      readonly kind: "client";
+      readonly client: ClientHandle;
+      readonly request: ClientRequest;
+      readonly to?: MemberId;
+      /** The request's queueing delay in milliseconds, as measured by the driver. @default 0 */
+      readonly waitedMs?: number;
+    }
+  /** All messages of one network frame, in order, handled in a single step. */
+  | { readonly kind: "peerBatch"; readonly from: MemberId; readonly messages: readonly PeerMessage[] }
+  | {
+      readonly kind: "clientBatch";
+      readonly client: ClientHandle;
+      readonly requests: readonly ClientRequest[];
+      /** The frame's queueing delay in milliseconds, as measured by the driver. @default 0 */
+      readonly waitedMs?: number;
+    }
+  | { readonly kind: "clientOpened"; readonly client: ClientHandle }
+  | { readonly kind: "clientClosed"; readonly client: ClientHandle }
+  /**
+   * A peer or gossip connection to a member opened, possibly beside others, or the last one closed.
+   * `address`: the remote address of an open link, for a member that is not in the table yet.
+   */
+  | {
+      readonly kind: "link";
+      readonly member: MemberId;
+      readonly path: "peer" | "gossip";
+      readonly isUp: boolean;
+      readonly address?: string;
+      /** The capabilities that both sides of an open link share. @default all of this build */
+      readonly capabilities?: readonly string[] | "all";
+    }
+  /** The result of a seed discovery round (`look` effect): arrives once, with one item per address. */
+  | { readonly kind: "looked"; readonly sights: readonly DiscoveryResult[] }
+  /** Another node dialled this node, which has not joined a cluster yet. */
+  | { readonly kind: "called"; readonly by: NodeIdentity }
+  /** The cluster ID of the first member to send its table. Ignored if this node has joined a cluster. */
+  | { readonly kind: "genesis"; readonly genesisId: string }
+  | { readonly kind: "leave" }
+  /** The last input before the process exits. The driver must still deliver the resulting sends. */
+  | { readonly kind: "farewell" }
+  /** Asks all members whether their replicas are in sync. `NodeCore.safety` returns the outcome. */
+  | { readonly kind: "checkSafety" };
+
+/** A node's identity from the handshake, in either direction. */
+export interface NodeIdentity {
+  readonly id: MemberId;
+  readonly generation: number;
+  /** The node's advertised `host:port`. */
+  readonly address: string;
+  /** The node's cluster ID; "" if the node has not joined a cluster. */
+  readonly genesisId: string;
+  /** Whether the node can bootstrap a new cluster (membership/founder-election.ts). Older builds cannot. */
+  readonly founds: boolean;
+  /** Whether the node loaded a snapshot, which gives it priority to bootstrap a cluster. @default false */
+  readonly isWarm?: boolean;
+}
+
+/** The nodes that a seed discovery round found at one address. */
+export interface DiscoveryResult {
+  /** The dialled `host:port`. A DNS name may resolve to several nodes. */
+  readonly at: string;
+  /** The nodes that answered at the address, excluding this node. */
+  readonly met: readonly NodeIdentity[];
+  /** Whether the address also resolves to this node. @default false */
+  readonly hasSelf?: boolean;
+  /** Whether all nodes behind the address answered. */
+  readonly isWhole: boolean;
+}
+
+/** Identifies one client connection to this node. Unique for the life of the process. */
+export type ClientHandle = number;
+
+/** An action that the state machine asks its driver to perform. */
+export type Effect =
+  /** Sends a message to a member. The driver drops a message that it cannot deliver. */
+  | {
+      readonly kind: "send";
+      readonly to: MemberId;
+      readonly address: string;
+      readonly path: "peer";
+      readonly message: PeerMessage;
+    }
+  | {
+      readonly kind: "send";
+      readonly to: MemberId;
+      readonly address: string;
+      readonly path: "gossip";
+      readonly message: GossipMessage;
+    }
+  /** Starts a seed discovery round that dials these addresses. The `looked` input reports the result. */
+  | { readonly kind: "look"; readonly at: readonly string[] }
+  /** Replies to a client. `isPart`: another node counts this call in its metrics, so this one does not. */
+  | {
+      readonly kind: "reply";
+      readonly client: ClientHandle;
+      readonly message: ClientReply;
+      readonly isPart?: boolean;
+    }
+  /** Sends every client the incremental update `news`, or the whole `topology` if it is an older client. */
+  | { readonly kind: "publish"; readonly topology: Topology; readonly news: Topology | TopologyNews }
+  /** The connection to this member is silent: close it at once and dial again. */
+  | { readonly kind: "redial"; readonly member: MemberId; readonly path: "peer" | "gossip" }
+  /** This node has abandoned its cluster: close all links to nodes, and drop the messages queued for them. */
+  | { readonly kind: "unlink" }
+  | { readonly kind: "event"; readonly event: NodeEvent }
+  /** This node has left the ring and handed over all its data, so the process may exit. */
+  | { readonly kind: "released" };
+
+/** A deterministic state machine without I/O. The header of this file lists the rules for its driver. */
+export interface Machine<I, E> {
+  /** Consumes one input; returns the effects in order. Never throws for bad input, only for bugs. */
+  step(input: I, now: Now): readonly E[];
+  /** Monotonic time of the next tick; `Infinity` for none. */
+  deadline(): number;
+}

@@ -1,0 +1,186 @@
+// Active expiry: a background sweep turns expired values into tombstones, drops old tombstones, and reclaims
+// the orphaned records of dropped slots.
+//
+// There is no timer queue. Each segment has a lower bound on the due times of its records. When that time
+// comes, the sweeper walks the whole segment and computes a new bound from the remaining records. That costs
+// no bytes per entry, nothing when a TTL is overwritten, and little if values written together expire
+// together. If they do not, a segment would be walked once per value, so walks are throttled to about 1 % of
+// CPU time in total. The delay only costs memory: readers see a miss from the instant of expiry.
+//
+// Invalidated entries have no due time. A full scan of all segments finds them, the same scan that reclaims
+// orphans.
+
+import { CHUNK, DEAD, dueAt, sizeAt, TOMBSTONE } from "./record-layout.ts";
+import type { RecordTable } from "./record-table.ts";
+import { FIRST_OFFSET, type Log, NONE } from "./segment-log.ts";
+
+/** Pause between two scans of a segment, per record in the store: 100 times the 15 ns that a visit takes. */
+const REST_MS_PER_RECORD = 0.0015;
+/** How many unexpired records can be visited for one unit of sweep budget. */
+const VISITS_PER_UNIT = 32;
+
+export interface SweeperHandlers {
+  /** Handles an expired record. May move or remove it, but other records only with their whole segment. */
+  onDue(ref: number): void;
+  /** Expires the value if it was invalidated. Has the same restrictions as `onDue`. */
+  checkInvalidated(ref: number): void;
+}
+
+/** Scans segments incrementally for expired and invalidated records, and for records of dropped slots. */
+export class Sweeper {
+  readonly #recordTable: RecordTable;
+  readonly #log: Log;
+  readonly #handlers: SweeperHandlers;
+
+  /** The segment being scanned for expired records. The next fields hold that scan's cursor and times. */
+  #segment = NONE;
+  #birth = 0;
+  #offset = 0;
+  #walkedDueMs = Number.POSITIVE_INFINITY;
+  #leftDueMs = Number.POSITIVE_INFINITY;
+
+  /** The next segment of the full scan for invalidated values and dropped slots; `NONE` between scans. */
+  #scanAt = NONE;
+  #isOrphanScanDue = false;
+  /** Whether invalidation rules were added since the last invalidation scan began. */
+  #isInvalidationScanDue = false;
+  #invalidationScanAtMs = 0;
+  #isInvalidationScan = false;
+
+  constructor(recordTable: RecordTable, handlers: SweeperHandlers) {
+    this.#recordTable = recordTable;
+    this.#log = recordTable.log;
+    this.#handlers = handlers;
+  }
+
+  /** Schedules a full scan for invalidated values. */
+  invalidated(): void {
+    this.#isInvalidationScanDue = true;
+  }
+
+  /** Schedules a full scan for the records of a lazily dropped slot. */
+  slotOrphaned(): void {
+    this.#isOrphanScanDue = true;
+  }
+
+  get isScanning(): boolean {
+    return this.#isOrphanScanDue || this.#scanAt !== NONE;
+  }
+
+  /** Does at most `budget` units of work. Expiring one record costs one unit. */
+  sweep(wallMs: number, budget: number): void {
+    let units = budget;
+    if (this.#isInvalidationScanDue && wallMs >= this.#invalidationScanAtMs && !this.isScanning) {
+      this.#isInvalidationScanDue = false;
+      this.#isInvalidationScan = true;
+      this.#scanAt = 0;
+      this.#isOrphanScanDue = false;
+      this.#invalidationScanAtMs = wallMs + Math.floor(this.#recordTable.ledger.total * REST_MS_PER_RECORD);
+    }
+    while (units > 0 && this.isScanning) units -= this.scanNext();
+    while (units > 0 && (this.#isWalking() || this.#choose(wallMs))) units -= this.#walk(wallMs, units);
+  }
+
+  /** The earliest time that something may be due; `Infinity` for none. Cost: a pass over the segments. */
+  nextDueMs(): number {
+    if (this.isScanning) return 0;
+    const { dueMs, pool } = this.#log;
+    let next = this.#isWalking() ? this.#walkedDueMs : Number.POSITIVE_INFINITY;
+    if (this.#isInvalidationScanDue) next = Math.min(next, this.#invalidationScanAtMs);
+    for (let segment = 0; segment < pool.numberEnd; segment++) {
+      if (dueMs[segment]! < next) next = dueMs[segment]!;
+    }
+    return next;
+  }
+
+  /** Advances the full scan by one segment. Returns the cost in units. */
+  scanNext(): number {
+    if (this.#scanAt === NONE) {
+      this.#scanAt = 0;
+      this.#isOrphanScanDue = false;
+    }
+    const { pool } = this.#log;
+    while (this.#scanAt < pool.numberEnd && this.#log.queueOfSegment(this.#scanAt) === 0) this.#scanAt++;
+    if (this.#scanAt >= pool.numberEnd) {
+      this.#scanAt = NONE;
+      this.#isInvalidationScan = false;
+      if (!this.#isOrphanScanDue) this.#recordTable.ledger.orphansReclaimed();
+      return 1;
+    }
+    return this.#scanSegment(this.#scanAt++);
+  }
+
+  #scanSegment(segment: number): number {
+    const words = this.#log.pool.wordsOf(segment);
+    const birth = this.#log.birthOf(segment);
+    let visits = 0;
+    for (let offset = FIRST_OFFSET; offset < this.#log.usedOf(segment); visits++) {
+      const at = this.#log.wordAt(segment, offset);
+      offset += sizeAt(words, at);
+      if ((words[at]! & DEAD) !== 0) continue;
+      if (this.#recordTable.isOrphan(words, at)) this.#log.kill(this.#log.refOf(segment, at));
+      else if (this.#isInvalidationScan && (words[at]! & (CHUNK | TOMBSTONE)) === 0)
+        this.#handlers.checkInvalidated(this.#log.refOf(segment, at));
+      else continue;
+      if (!this.#log.isCurrent(segment, birth)) break;
+    }
+    return 1 + visits / VISITS_PER_UNIT;
+  }
+
+  #isWalking(): boolean {
+    return this.#log.isCurrent(this.#segment, this.#birth);
+  }
+
+  /** Starts scanning the segment with the earliest expiry time, if that time has come. */
+  #choose(wallMs: number): boolean {
+    const { dueMs, pool } = this.#log;
+    let first = NONE;
+    let firstMs = wallMs + 1;
+    for (let segment = 0; segment < pool.numberEnd; segment++) {
+      if (dueMs[segment]! >= firstMs) continue;
+      first = segment;
+      firstMs = dueMs[segment]!;
+    }
+    this.#segment = first;
+    if (first === NONE) return false;
+    this.#birth = this.#log.birthOf(first);
+    this.#offset = FIRST_OFFSET;
+    this.#walkedDueMs = firstMs;
+    this.#leftDueMs = Number.POSITIVE_INFINITY;
+    // Records written to the segment during the scan lower its expiry time again.
+    dueMs[first] = Number.POSITIVE_INFINITY;
+    return true;
+  }
+
+  /** Continues the expiry scan of the current segment. Returns the units of budget used. */
+  #walk(wallMs: number, budget: number): number {
+    const log = this.#log;
+    const segment = this.#segment;
+    const words = log.pool.wordsOf(segment);
+    let units = 0;
+    while (this.#isWalking() && this.#offset < log.usedOf(segment)) {
+      if (units >= budget) return units;
+      const at = log.wordAt(segment, this.#offset);
+      const isLive = (words[at]! & (DEAD | CHUNK)) === 0 && !this.#recordTable.isOrphan(words, at);
+      const dueMs = isLive ? dueAt(words, at) : 0;
+      this.#offset += sizeAt(words, at);
+      if (dueMs !== 0 && dueMs <= wallMs) {
+        units++;
+        this.#handlers.onDue(log.refOf(segment, at));
+      } else {
+        units += 1 / VISITS_PER_UNIT;
+        if (dueMs !== 0 && dueMs < this.#leftDueMs) this.#leftDueMs = dueMs;
+      }
+    }
+    if (this.#isWalking()) this.#finish(wallMs);
+    this.#segment = NONE;
+    return units;
+  }
+
+  #finish(wallMs: number): void {
+    const restMs = Math.floor(this.#recordTable.ledger.total * REST_MS_PER_RECORD);
+    const { dueMs } = this.#log;
+    const next = Math.min(this.#leftDueMs, dueMs[this.#segment]!);
+    if (next !== Number.POSITIVE_INFINITY) dueMs[this.#segment] = Math.max(next, wallMs + restMs);
+  }
+}

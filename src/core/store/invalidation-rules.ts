@@ -1,0 +1,138 @@
+// Lazy invalidation by tag or key prefix. A rule invalidates every matching entry up to a version, and the
+// store treats such an entry as expired.
+//
+// A rule is one version number, so invalidating a million entries costs the same as invalidating one. The
+// store checks the rules on every lookup, and expires an invalidated entry then or in a background sweep.
+//
+// A rule cannot be dropped, because a matching entry may still exist somewhere. When the table is full, rules
+// are widened instead: the oldest tag rules become "every tagged entry up to this version", and the oldest
+// prefixes become a shorter one. That invalidates too much, but never too little.
+
+import { hasMetadata, tagHashesOf } from "../entry-metadata.ts";
+import type { ValueFormat } from "../messages/values.ts";
+
+/** The most tag rules, and the most prefix rules: about 3 MB. Beyond it, the oldest rules are merged. */
+const RULES_MAX = 32_768;
+/** The share of tag rules, oldest first, that is merged into the catch-all rule when the table is full. */
+const WIDENED_SHARE = 1 / 4;
+
+/** A batch of rules, as nodes exchange them. Each invalidates a tag (by hash) or a prefix up to a version. */
+export interface InvalidationRules {
+  readonly tags: readonly (readonly [hash: number, version: number])[];
+  readonly prefixes: readonly (readonly [prefix: string, version: number])[];
+  /** Every entry with any tag is invalidated up to this version. */
+  readonly taggedVersion: number;
+}
+
+interface Rule {
+  readonly version: number;
+  /** Sequence number of the change that added the rule. Rules are propagated in this order. */
+  readonly seq: number;
+}
+
+/** A node's bounded table of invalidation rules. */
+export class Invalidations {
+  readonly #tags = new Map<number, Rule>();
+  readonly #prefixes = new Map<string, Rule>();
+  /** The number of prefix rules for each prefix length. */
+  readonly #lengths = new Map<number, number>();
+  #tagged: Rule = { version: 0, seq: 0 };
+  #seq = 0;
+  readonly #rulesMax: number;
+
+  constructor(rulesMax = RULES_MAX) {
+    this.#rulesMax = rulesMax;
+  }
+
+  /** A sequence number that increases whenever a rule is added or merged. */
+  get seq(): number {
+    return this.#seq;
+  }
+
+  /** The version up to which the entry is invalidated; 0 for none. `value` needs only its metadata header. */
+  versionFor(key: string, format: ValueFormat, value: Uint8Array | undefined): number {
+    let version = 0;
+    for (const length of this.#lengths.keys()) {
+      if (length > key.length) continue;
+      const rule = this.#prefixes.get(key.slice(0, length));
+      if (rule !== undefined && rule.version > version) version = rule.version;
+    }
+    if ((this.#tags.size > 0 || this.#tagged.version > 0) && hasMetadata(format, value)) {
+      const hashes = tagHashesOf(value);
+      if (hashes.length > 0 && this.#tagged.version > version) version = this.#tagged.version;
+      for (const hash of hashes) {
+        const rule = this.#tags.get(hash);
+        if (rule !== undefined && rule.version > version) version = rule.version;
+      }
+    }
+    return version;
+  }
+
+  /** Merges rules, keeping the higher version per tag or prefix. Returns whether anything changed. */
+  add({ tags, prefixes, taggedVersion }: InvalidationRules): boolean {
+    const before = this.#seq;
+    for (const [hash, version] of tags) this.#addTag(hash, version);
+    for (const [prefix, version] of prefixes) this.#addPrefix(prefix, version);
+    if (taggedVersion > this.#tagged.version) this.#tagged = { version: taggedVersion, seq: ++this.#seq };
+    if (this.#tags.size > this.#rulesMax) this.#widenTags();
+    while (this.#prefixes.size > this.#rulesMax) this.#widenPrefix();
+    return this.#seq > before;
+  }
+
+  /** The rules added after change `seq`, oldest first, in batches of at most `countMax` rules. */
+  since(seq: number, countMax: number): InvalidationRules[] {
+    if (seq >= this.#seq) return [];
+    const added = <Key>(rules: ReadonlyMap<Key, Rule>) =>
+      [...rules].filter(([, rule]) => rule.seq > seq).map(([key, { version }]) => [key, version] as const);
+    const [tags, prefixes] = [added(this.#tags), added(this.#prefixes)];
+    const taggedVersion = this.#tagged.seq > seq ? this.#tagged.version : 0;
+    const batches: InvalidationRules[] = [];
+    for (let at = 0; at === 0 || at < Math.max(tags.length, prefixes.length); at += countMax) {
+      const [some, others] = [tags.slice(at, at + countMax), prefixes.slice(at, at + countMax)];
+      batches.push({ tags: some, prefixes: others, taggedVersion });
+    }
+    return batches;
+  }
+
+  #addTag(hash: number, version: number): void {
+    if (version <= Math.max(this.#tags.get(hash)?.version ?? 0, this.#tagged.version)) return;
+    // Reinsert at the end, so that the map stays ordered by `seq`.
+    this.#tags.delete(hash);
+    this.#tags.set(hash, { version, seq: ++this.#seq });
+  }
+
+  #addPrefix(prefix: string, version: number): void {
+    const before = this.#prefixes.get(prefix);
+    if (before !== undefined && version <= before.version) return;
+    this.#prefixes.delete(prefix);
+    this.#prefixes.set(prefix, { version, seq: ++this.#seq });
+    if (before === undefined) this.#lengths.set(prefix.length, (this.#lengths.get(prefix.length) ?? 0) + 1);
+  }
+
+  #widenTags(): void {
+    let { version } = this.#tagged;
+    const widened = Math.max(1, Math.floor(this.#rulesMax * WIDENED_SHARE));
+    for (const [hash, rule] of [...this.#tags].slice(0, this.#tags.size - this.#rulesMax + widened)) {
+      this.#tags.delete(hash);
+      if (rule.version > version) version = rule.version;
+    }
+    this.#tagged = { version, seq: ++this.#seq };
+  }
+
+  /** Replaces the two oldest prefixes with their common prefix. */
+  #widenPrefix(): void {
+    const [oldest, secondOldest] = this.#prefixes;
+    const [[one, rule], [other, otherRule]] = [oldest!, secondOldest!]; // the table is over its limit
+    let length = 0;
+    while (length < one.length && one[length] === other[length]) length++;
+    for (const prefix of [one, other]) this.#removePrefix(prefix);
+    this.#addPrefix(one.slice(0, length), Math.max(rule.version, otherRule.version));
+  }
+
+  #removePrefix(prefix: string): void {
+    this.#prefixes.delete(prefix);
+    const count = this.#lengths.get(prefix.length)! - 1;
+    if (count === 0) this.#lengths.delete(prefix.length);
+    else this.#lengths.set(prefix.length, count);
+  }
+}

@@ -1,0 +1,202 @@
+// Incremental compaction and eviction. The reclaimer empties one segment at a time, record by record, so that
+// the cost is amortised over many calls.
+//
+// It empties a segment in one of two ways:
+// - Compaction: the live records move to a receiving segment of the same queue and about the
+//   same age, which frees the dead bytes. Preferred when it frees enough, because eviction lowers the hit
+//   ratio.
+// - Eviction by S3-FIFO (Yang et al., SOSP 2023): the victim is the oldest segment of the small queue while
+//   that holds over a tenth of both queues, otherwise of the main queue. Used values move to the main queue.
+//   The rest are evicted, and those of the small queue leave a ghost. The queues of pinned entries and of
+//   transactions are only ever compacted.
+//
+// Expired values are evicted like any others; the sweeper is what turns them into tombstones.
+
+import { GhostQueue } from "./ghost-queue.ts";
+import { CHUNK, DEAD, hashAt, setUsesAt, sizeAt, USES_MAX, usesAt } from "./record-layout.ts";
+import type { RecordTable } from "./record-table.ts";
+import { FIRST_OFFSET, MAIN, NONE, SMALL, TOMBSTONES } from "./segment-log.ts";
+import type { SegmentPool } from "./segment-pool.ts";
+
+/** The share of evictable bytes in S3-FIFO's small (probationary) queue. */
+const SMALL_SHARE = 0.1;
+/** Compaction starts at this share of dead bytes, where it copies about four bytes per byte freed. */
+const DEAD_SHARE_MIN = 0.1;
+/** The share of dead bytes that makes a segment worth compacting: more than its unused tail can waste. */
+const GAIN_MIN = 0.125;
+/** The fixed cost of moving a record (index and slot counters), expressed in bytes copied. */
+const RECORD_COST = 256;
+/**
+ * Bounds an eviction step when all values are hot: after each such amount of work, values with one more use
+ * are evicted too. It equals moving about 300 KiB of small records, which takes about a millisecond.
+ */
+const COST_PER_USE = 2 ** 20;
+/** The most segments compacted in a step before evicting: compaction frees nothing if records pack badly. */
+const COMPACTIONS_MAX = 4;
+
+export interface ReclaimerHandlers {
+  /** Called for an evicted value, before its record is removed. */
+  onEvicted(ref: number): void;
+  /** Called when a value was reinserted into the main queue and its use count fell to 0. */
+  onIdle(ref: number): void;
+  /** Drops a tombstone before its time, and raises its slot's version floor instead. */
+  dropTombstone(ref: number): void;
+}
+
+/** Frees segments by compaction or S3-FIFO eviction. */
+export class Reclaimer {
+  readonly #recordTable: RecordTable;
+  readonly #pool: SegmentPool;
+  readonly #handlers: ReclaimerHandlers;
+  readonly ghosts = new GhostQueue();
+
+  #victim = NONE;
+  #birth = 0;
+  #offset = 0;
+  #isEvicting = false;
+
+  constructor(recordTable: RecordTable, handlers: ReclaimerHandlers) {
+    this.#recordTable = recordTable;
+    this.#pool = recordTable.log.pool;
+    this.#handlers = handlers;
+  }
+
+  /** Reclaims until about `cost` bytes of work are done, `freeGoal` segments are free, or nothing is left. */
+  work(cost: number, { freeGoal = Number.POSITIVE_INFINITY } = {}): void {
+    let rest = cost;
+    while (rest > 0 && this.#pool.freeCount < freeGoal && (this.#hasVictim() || this.#choose(false)))
+      rest -= this.#empty(rest, 0);
+  }
+
+  /** Works until `segments` segments are free. Returns false if that is impossible. */
+  free(segments: number): boolean {
+    let cost = 0;
+    const roundsMax = COMPACTIONS_MAX + (USES_MAX + 2) * (this.#pool.inUse + segments);
+    for (let round = 0; this.#pool.freeCount < segments; round++) {
+      if (round >= roundsMax) return false;
+      if (!this.#hasVictim() && !this.#choose(round >= COMPACTIONS_MAX)) return false;
+      cost += this.#empty(Number.POSITIVE_INFINITY, Math.floor(cost / COST_PER_USE));
+    }
+    return true;
+  }
+
+  #hasVictim(): boolean {
+    return this.#recordTable.log.isCurrent(this.#victim, this.#birth);
+  }
+
+  /** Picks the next segment to empty. */
+  #choose(mustEvict: boolean): boolean {
+    return (
+      (!mustEvict && this.#maybeCompact(GAIN_MIN)) ||
+      this.#maybeEvict() ||
+      this.#maybeCompact(0.01) ||
+      this.#maybeDropTombstones()
+    );
+  }
+
+  #maybeCompact(gainMin: number): boolean {
+    if (!this.#mayMove()) return false;
+    const { log, index } = this.#recordTable;
+    const { segmentBytes } = this.#pool;
+    const dead = log.deadBytes;
+    const logBytes = (this.#pool.inUse - index.pageCount) * segmentBytes;
+    if (dead < segmentBytes || (gainMin >= DEAD_SHARE_MIN && dead < logBytes * DEAD_SHARE_MIN)) return false;
+    const emptiest = log.emptiest();
+    if (emptiest === NONE || log.liveOf(emptiest) > segmentBytes * (1 - gainMin)) return false;
+    return this.#begin(emptiest, false);
+  }
+
+  #maybeEvict(): boolean {
+    const { log } = this.#recordTable;
+    const small = log.liveBytes(SMALL);
+    const main = log.liveBytes(MAIN);
+    const isSmallFull = small > (small + main) * SMALL_SHARE;
+    for (const queue of isSmallFull ? ([SMALL, MAIN] as const) : ([MAIN, SMALL] as const)) {
+      const oldest = log.oldest(queue);
+      if (oldest !== NONE) return this.#begin(oldest, true);
+    }
+    return false;
+  }
+
+  #maybeDropTombstones(): boolean {
+    const oldest = this.#recordTable.log.oldest(TOMBSTONES);
+    return oldest !== NONE && this.#begin(oldest, true);
+  }
+
+  #begin(segment: number, isEvicting: boolean): boolean {
+    const { log } = this.#recordTable;
+    log.close(segment);
+    this.#victim = segment;
+    this.#birth = log.birthOf(segment);
+    this.#offset = FIRST_OFFSET;
+    this.#isEvicting = isEvicting;
+    return true;
+  }
+
+  /** Continues emptying the victim segment and returns the cost. Evicts use counts up to `usesEvicted`. */
+  #empty(budget: number, usesEvicted: number): number {
+    const { log } = this.#recordTable;
+    const segment = this.#victim;
+    const words = this.#pool.wordsOf(segment);
+    let cost = 0;
+    while (cost < budget && this.#hasVictim() && this.#offset < log.usedOf(segment)) {
+      const at = log.wordAt(segment, this.#offset);
+      const size = sizeAt(words, at);
+      this.#offset += size;
+      cost += 16;
+      if ((words[at]! & DEAD) !== 0) continue;
+      cost += size + RECORD_COST;
+      this.#dispose(log.refOf(segment, at), words, at, usesEvicted);
+    }
+    return Math.max(cost, 1);
+  }
+
+  #dispose(ref: number, words: Int32Array, at: number, usesEvicted: number): void {
+    const { log } = this.#recordTable;
+    if (this.#recordTable.isOrphan(words, at)) {
+      log.kill(ref);
+      return;
+    }
+    const queue = log.queueOf(ref);
+    const mayMove = this.#mayMove();
+    if (!this.#isEvicting) {
+      if (mayMove) this.#recordTable.move(ref, queue, this.#victim);
+      else this.#victim = NONE;
+      return;
+    }
+    if (queue === TOMBSTONES) {
+      this.#handlers.dropTombstone(ref);
+      return;
+    }
+    const isChunk = (words[at]! & CHUNK) !== 0;
+    const entry = isChunk ? this.#recordTable.ownerOf(ref) : ref;
+    const entryWords = log.wordsOf(entry);
+    const entryAt = log.wordOf(entry);
+    const uses = usesAt(entryWords, entryAt);
+    if (uses <= usesEvicted || !mayMove) {
+      this.evict(entry);
+      return;
+    }
+    const moved = this.#recordTable.move(ref, MAIN, undefined);
+    if (isChunk) return;
+    setUsesAt(log.wordsOf(moved), log.wordOf(moved), uses - 1);
+    if (uses === 1) this.#handlers.onIdle(moved);
+  }
+
+  /** Whether a free segment exists to move a record to. Without one, the record cannot be kept. */
+  #mayMove(): boolean {
+    return this.#pool.freeCount > 0 || this.#pool.hasReserve;
+  }
+
+  evict(ref: number): void {
+    const { log } = this.#recordTable;
+    const queue = log.queueOf(ref);
+    const hash = hashAt(log.wordsOf(ref), log.wordOf(ref));
+    this.#handlers.onEvicted(ref);
+    this.#recordTable.remove(ref);
+    if (queue !== MAIN) {
+      this.ghosts.setWindow(this.#recordTable.ledger.total);
+      this.ghosts.remember(hash);
+    }
+  }
+}

@@ -1,0 +1,138 @@
+// Per-slot bookkeeping of the off-heap store: record counts, digest, floor, cleared version and generation. A
+// slot with many records is dropped lazily by incrementing its generation. That orphans its records, which
+// the sweeper or the reclaimer marks dead later.
+//
+// Invariant: a generation is not reused before all of its orphans are reclaimed. Generations have 6 bits, so
+// a slot can be dropped lazily 63 times between two full scans; after that its records are removed one by
+// one.
+
+import { SLOT_COUNT } from "../../base/ids.ts";
+import type { SlotDigest } from "../messages/replicas.ts";
+import { addToDigest, entryHash, subtractFromDigest } from "./digest.ts";
+import type { EntryVersion } from "./entry.ts";
+import { GENERATIONS } from "./record-layout.ts";
+
+/** A slot's fields share one CPU cache line, because a write needs most of them. */
+const STRIDE = 8;
+const SUM = 0;
+const ALL = 1;
+const VALUES = 2;
+const FLOOR = 3;
+const CLEARED = 4;
+/** Field offset of an upper bound on the versions of the slot's records. */
+const NEWEST = 5;
+/** Field offset of the number of lazy drops of the slot since its dropped records were last reclaimed. */
+const RAISED = 6;
+
+/** Keeps the counters and version bounds of every slot. Constant cost per update. */
+export class SlotCounters {
+  readonly #slots = new Float64Array(SLOT_COUNT * STRIDE);
+  /** Each slot's generation. A separate array, because every read needs it and it fits in the CPU cache. */
+  readonly #generations = new Uint8Array(SLOT_COUNT);
+  #valueTotal = 0;
+  #total = 0;
+
+  /** The number of values in all slots. */
+  get values(): number {
+    return this.#valueTotal;
+  }
+
+  /** The number of values and tombstones in all slots. */
+  get total(): number {
+    return this.#total;
+  }
+
+  add(slot: number, hash: number, version: EntryVersion, isValue: boolean): void {
+    const slots = this.#slots;
+    const at = slot * STRIDE;
+    slots[at + SUM] = addToDigest(slots[at + SUM]!, entryHash(hash, version));
+    slots[at + ALL]!++;
+    this.#total++;
+    if (isValue) {
+      slots[at + VALUES]!++;
+      this.#valueTotal++;
+    }
+    if (version.version > slots[at + NEWEST]!) slots[at + NEWEST] = version.version;
+  }
+
+  subtract(slot: number, hash: number, version: EntryVersion, isValue: boolean): void {
+    const slots = this.#slots;
+    const at = slot * STRIDE;
+    slots[at + SUM] = subtractFromDigest(slots[at + SUM]!, entryHash(hash, version));
+    slots[at + ALL]!--;
+    this.#total--;
+    if (isValue) {
+      slots[at + VALUES]!--;
+      this.#valueTotal--;
+    }
+  }
+
+  valuesIn(slot: number): number {
+    return this.#slots[slot * STRIDE + VALUES]!;
+  }
+
+  allIn(slot: number): number {
+    return this.#slots[slot * STRIDE + ALL]!;
+  }
+
+  digest(slot: number): SlotDigest {
+    return { sum: this.#slots[slot * STRIDE + SUM]!, count: this.allIn(slot) };
+  }
+
+  floor(slot: number): number {
+    return this.#slots[slot * STRIDE + FLOOR]!;
+  }
+
+  raiseFloor(slot: number, version: number): void {
+    if (version > this.floor(slot)) this.#slots[slot * STRIDE + FLOOR] = version;
+  }
+
+  cleared(slot: number): number {
+    return this.#slots[slot * STRIDE + CLEARED]!;
+  }
+
+  /** Raises the cleared version and the floor, since writes to absent keys are checked against the floor. */
+  raiseCleared(slot: number, version: number): void {
+    this.raiseFloor(slot, version);
+    if (version > this.cleared(slot)) this.#slots[slot * STRIDE + CLEARED] = version;
+  }
+
+  resetFloors(slot: number): void {
+    this.#slots[slot * STRIDE + FLOOR] = 0;
+    this.#slots[slot * STRIDE + CLEARED] = 0;
+  }
+
+  /** An upper bound on the versions of the slot's records. */
+  newest(slot: number): number {
+    return this.#slots[slot * STRIDE + NEWEST]!;
+  }
+
+  /** The slot's generation, 0 to 63. It advances each time the slot is dropped lazily. */
+  generation(slot: number): number {
+    return this.#generations[slot]!;
+  }
+
+  /** Whether the slot has an unused generation left, so that it can be dropped lazily. */
+  canOrphan(slot: number): boolean {
+    return this.#slots[slot * STRIDE + RAISED]! < GENERATIONS - 1;
+  }
+
+  /** Drops the slot lazily: resets its counts and advances its generation, which orphans its records. */
+  orphan(slot: number): void {
+    const slots = this.#slots;
+    const at = slot * STRIDE;
+    this.#total -= slots[at + ALL]!;
+    this.#valueTotal -= slots[at + VALUES]!;
+    slots[at + SUM] = 0;
+    slots[at + ALL] = 0;
+    slots[at + VALUES] = 0;
+    slots[at + NEWEST] = 0;
+    this.#generations[slot] = (this.generation(slot) + 1) % GENERATIONS;
+    slots[at + RAISED]!++;
+  }
+
+  /** Notes that the records of all lazily dropped slots are reclaimed, so generations can be reused. */
+  orphansReclaimed(): void {
+    for (let slot = 0; slot < SLOT_COUNT; slot++) this.#slots[slot * STRIDE + RAISED] = 0;
+  }
+}

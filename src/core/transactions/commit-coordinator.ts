@@ -1,0 +1,94 @@
+// Two-phase commit coordinator for one transaction, run by the node that stores the transaction record.
+// `commit-participant.ts` explains why it is atomic.
+//
+//   prepare all keys --> all prepared: write "committed" to the record --> answered
+//          \-> a condition fails, or a key is unreachable: write "aborted"
+//
+// A transaction never runs twice: a retry only learns the outcome, and aborts it if it is still undecided.
+
+import type { TransactionItem } from "../messages/values.ts";
+import { prepareChange, type TransactionOutcome } from "../replica/write-intents.ts";
+import type { Now } from "../state-machine.ts";
+import { failure, type WriteResult } from "../write/write-result.ts";
+import type { OwnReply, Transactions, TransactionsParts } from "./commit-participant.ts";
+
+export interface TransactionPlan {
+  /** The key of the transaction record, which stores the commit or abort decision. */
+  readonly record: string;
+  readonly items: readonly TransactionItem[];
+  /** Whether this is a retry, so that an earlier attempt may already have run the transaction. */
+  readonly isRepeat: boolean;
+  readonly untilMs: number;
+}
+
+/** Prepares the keys of one transaction, records the decision and reports it. */
+export class Transaction {
+  readonly #transactions: Transactions;
+  readonly #call: TransactionsParts["call"];
+  readonly #plan: TransactionPlan;
+  readonly #answer: (result: WriteResult, now: Now) => void;
+  /** The number of prepare requests that have not been answered yet. */
+  #left: number;
+  #isDeciding = false;
+
+  /** @param answer Called once. The outcome is true if all items were applied, and false if none was. */
+  constructor(
+    transactions: Transactions,
+    call: TransactionsParts["call"],
+    plan: TransactionPlan,
+    answer: (result: WriteResult, now: Now) => void,
+  ) {
+    this.#transactions = transactions;
+    this.#call = call;
+    this.#plan = plan;
+    this.#answer = answer;
+    this.#left = plan.items.length;
+  }
+
+  start(now: Now): void {
+    const { record, items, isRepeat, untilMs } = this.#plan;
+    if (isRepeat || this.#transactions.outcomeOf(record) !== undefined) {
+      this.#decide(false, CONFLICT, now);
+      return;
+    }
+    for (const item of items) {
+      const change = prepareChange(item, record, now.wallMs);
+      const prepared = (reply: OwnReply, at: Now) => this.#prepared(reply, at);
+      this.#call({ kind: "write", key: item.key, change, notAfter: untilMs }, prepared, now);
+    }
+  }
+
+  #prepared(reply: OwnReply, now: Now): void {
+    if (this.#isDeciding) return;
+    this.#left--;
+    if (reply.kind === "failed") {
+      // Certainly not applied: only this node could commit the transaction, and it has not.
+      const { code, message, elsewhere } = reply;
+      this.#decide(false, { status: "failed", code, message, applied: "no", elsewhere }, now);
+    } else if (reply.kind === "got" || reply.outcome !== true) {
+      this.#decide(false, CONFLICT, now);
+    } else if (this.#left === 0) {
+      this.#decide(true, CONFLICT, now);
+    }
+  }
+
+  /** @param otherwise The result to report if the transaction is aborted. */
+  #decide(isCommitted: boolean, otherwise: WriteResult, now: Now): void {
+    this.#isDeciding = true;
+    const { record, items, untilMs, isRepeat } = this.#plan;
+    const keys = items.map(({ key }) => key);
+    const mayBeDone = isCommitted || isRepeat;
+    const decided = (outcome: TransactionOutcome | undefined, at: Now) => {
+      if (outcome !== undefined) this.#transactions.end(record, outcome === "committed", keys, at);
+      if (outcome === "committed") this.#answer(DONE, at);
+      else this.#answer(outcome === undefined && mayBeDone ? UNKNOWN : otherwise, at);
+    };
+    this.#transactions.decide(record, { isCommitted, untilMs }, now, decided);
+  }
+}
+
+const DONE: WriteResult = Object.freeze({ status: "ok", outcome: true });
+const CONFLICT: WriteResult = Object.freeze({ status: "ok", outcome: false });
+const UNKNOWN: WriteResult = Object.freeze(
+  failure("ERR_TIMEOUT", "Transaction outcome unknown: its commit record could not be reached in time", true),
+);

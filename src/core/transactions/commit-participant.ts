@@ -1,0 +1,342 @@
+// Participant side of multi-key transactions: two-phase commit on top of conditional writes.
+//
+//   prepare: a conditional write of every key --> decide: the record is written once --> settle (resolve)
+//
+// The transaction record is an entry under its own key, stored only if absent, so the first write decides:
+// "committed" or "aborted". There is exactly one decision, even if the coordinator (`commit-coordinator.ts`)
+// fails.
+//
+// An operation that finds a prepared value follows these rules:
+// 1. A read looks up the record. Without one the transaction is undecided, and the read returns the old
+//    value.
+// 2. A conditional write waits for the decision. After `ABORT_AFTER_MS` a replica of the key forces it: it
+//    writes "aborted" to the record, or learns the existing outcome.
+// 3. Another transaction gets a conflict instead of waiting, which prevents deadlock.
+// 4. No plain write, hint or slot copy is stored over the prepared value (`keeps`). So no key changes between
+//    the moment when all are prepared and the decision.
+//
+// Each replica settles its own copy, as `replica/write-intents.ts` describes.
+//
+// Snapshots include prepared values and records, so a restart of all nodes only interrupts a transaction: its
+// record gives the outcome, and without a record it is aborted.
+
+import { slotOfKey } from "../../base/hash.ts";
+import type { MemberId } from "../../base/ids.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { Settle } from "../messages/replicas.ts";
+import type { Failure, GetReply, WriteReply } from "../messages/replies.ts";
+import { type Change, type Entry, VALUE_FORMAT } from "../messages/values.ts";
+import type { PreparedValues } from "../replica/write-intent-resolver.ts";
+import {
+  isSettledFrom,
+  type Prepared,
+  readPrepared,
+  settledEntry,
+  type TransactionOutcome,
+} from "../replica/write-intents.ts";
+import type { Now } from "../state-machine.ts";
+import { isPrepared, isRecordKey } from "../store/entry.ts";
+import type { EntryHead, Store } from "../store/store.ts";
+
+/**
+ * A key's first replica aborts an undecided transaction after this time, and each further replica waits that
+ * much longer. A shorter time would abort every transaction on a busy machine, and each would be retried. The
+ * second value applies when the record's first replica, the likely coordinator, is unreachable.
+ */
+const ABORT_AFTER_MS = 1_000;
+const ABORT_UNREACHABLE_MS = 200;
+/**
+ * TTL of a transaction record. A node that cannot reach the record's replicas for a minute is evicted, and
+ * its data is copied again.
+ */
+const RECORD_MS = 120_000;
+/** If a prepared value is older than this and has no record, its outcome is unknown ("lost"). */
+const LOST_MS = 90_000;
+/** TTL of a record loaded from a snapshot, counted from the load, however long the node was down. */
+const LOADED_RECORD_MS = 900_000;
+/** For this long after a restart of all nodes, a missing record still means that none was written. */
+const RESTART_GRACE_MS = 600_000;
+/** Bound on cached outcomes. Past it the oldest is dropped, and its record is read again when needed. */
+const OUTCOMES_MAX = 20_000;
+/** Bound on tracked undecided transactions. Further ones are resolved when their keys are accessed. */
+const OPEN_MAX = 20_000;
+
+const COMMITTED = Uint8Array.of(1);
+const ABORTED = Uint8Array.of(0);
+
+/** A request that this node makes on its own behalf. */
+export type OwnRequest =
+  | { readonly kind: "get"; readonly key: string }
+  | { readonly kind: "write"; readonly key: string; readonly change: Change; readonly notAfter: number };
+export type OwnReply = GetReply | WriteReply | Failure;
+
+/** Receives a record's outcome: `undefined` if there is no record, "unknown" if it cannot be read. */
+type OnRecord = (outcome: TransactionOutcome | undefined | "unknown", now: Now) => void;
+
+export interface TransactionsParts {
+  readonly store: Store;
+  readonly view: ClusterView;
+  readonly outbox: Outbox;
+  /** The timeout for one request. */
+  readonly requestMsMax: number;
+  /** Routes a request to its key's replicas. `then` is called once, never synchronously. */
+  call(request: OwnRequest, then: (reply: OwnReply, now: Now) => void, now: Now): void;
+  /** When this process started, in wall time, if all nodes were down and start from snapshots. */
+  restartedMs(): number | undefined;
+  /** Called when the outcome has replaced a prepared value. */
+  onSettled(entry: Entry, now: Now): void;
+  /** Starts a background read repair of the key. */
+  repair(key: string, now: Now): void;
+}
+
+/** A transaction that is not decided, as far as this node knows. */
+interface Open {
+  readonly sinceMs: number;
+  readonly preparedMs: number;
+  /** The keys that are prepared for it on this node. */
+  readonly keys: Set<string>;
+  readonly waiting: { readonly untilMs: number; readonly then: (now: Now) => void }[];
+  isAsked: boolean;
+}
+
+/** Tracks prepared values and transaction outcomes on this node, and aborts stalled transactions. */
+export class Transactions implements PreparedValues {
+  readonly #parts: TransactionsParts;
+  /** Decided and undecided transactions by record key. Both maps are ordered oldest first. */
+  readonly #outcomes = new Map<string, TransactionOutcome>();
+  readonly #open = new Map<string, Open>();
+  /** One long-lived iterator: a new one would have to skip over all deleted entries each time. */
+  readonly #oldestOutcomes = this.#outcomes.keys();
+
+  constructor(parts: TransactionsParts) {
+    this.#parts = parts;
+  }
+
+  /** How the transaction ended; `undefined` when it has not, as far as this node knows. */
+  outcomeOf(record: string): TransactionOutcome | undefined {
+    return this.#outcomes.get(record);
+  }
+
+  unsettled(): readonly string[] {
+    return [...this.#open.values()].flatMap(({ keys }) => [...keys]);
+  }
+
+  /** Tracks a write intent that was just stored, or resolves it if its transaction is already decided. */
+  prepared(entry: Entry, now: Now): void {
+    const { record, preparedMs } = readPrepared(entry.value);
+    const outcome = this.#outcomes.get(record);
+    if (outcome !== undefined) this.#settle(record, outcome, entry.key, now);
+    else if (this.#open.size < OPEN_MAX || this.#open.has(record))
+      this.#openFor({ record, preparedMs }, now).keys.add(entry.key);
+  }
+
+  /** Tracks the keys that came from a snapshot or a slot copy and are still prepared. Empties the set. */
+  resume(keys: Set<string>, now: Now): void {
+    for (const key of keys) {
+      const entry = this.#parts.store.peek(slotOfKey(key), key);
+      if (entry !== undefined && isPrepared(entry)) this.prepared(entry, now);
+    }
+    keys.clear();
+  }
+
+  /**
+   * Whether `held` is an undecided prepared value that blocks `entry` (rule 4). An entry that derives from
+   * the transaction's outcome is not blocked.
+   */
+  blocks(held: EntryHead | undefined, entry: Pick<Entry, "version" | "origin">, now: Now): boolean {
+    if (held === undefined || !isPrepared(held) || isSettledFrom(entry, held)) return false;
+    const whole = this.#parts.store.peek(slotOfKey(held.key), held.key);
+    if (whole?.value === undefined || !isPrepared(whole)) return false;
+    this.prepared(whole, now);
+    return this.#outcomes.get(readPrepared(whole.value).record) === undefined;
+  }
+
+  seen(entry: Entry): Entry;
+  seen(entry: Entry | undefined): Entry | undefined;
+  seen(entry: Entry | undefined): Entry | undefined {
+    if (entry === undefined || !isPrepared(entry)) return entry;
+    const outcome = this.#outcomes.get(readPrepared(entry.value).record);
+    return outcome === undefined ? entry : settledEntry(entry, outcome);
+  }
+
+  /** Resolves a write intent for a reader (rule 1). `then` gets `undefined` if the record is unreadable. */
+  read(entry: Entry, now: Now, then: (found: { readonly entry: Entry } | undefined, now: Now) => void): void {
+    const known = this.seen(entry);
+    if (!isPrepared(known)) {
+      then({ entry: known }, now);
+      return;
+    }
+    const prepared = readPrepared(entry.value?.slice());
+    this.#readRecordOrLost(prepared, now, (outcome, at) => {
+      if (outcome === "unknown") then(undefined, at);
+      else if (outcome !== undefined) then({ entry: settledEntry(entry, outcome) }, at);
+      else then({ entry: { ...entry, ...prepared.before } }, at);
+    });
+  }
+
+  whenSettled(entry: Entry, untilMs: number, then: (now: Now) => void, now: Now): void {
+    this.#openFor(readPrepared(entry.value), now).waiting.push({ untilMs, then });
+  }
+
+  #openFor({ record, preparedMs }: Pick<Prepared, "record" | "preparedMs">, now: Now): Open {
+    const known = this.#open.get(record);
+    if (known !== undefined) return known;
+    const open: Open = { sinceMs: now.monoMs, preparedMs, keys: new Set(), waiting: [], isAsked: false };
+    this.#open.set(record, open);
+    return open;
+  }
+
+  /** Writes the transaction record unless it exists. `then` gets the outcome, or `undefined` if unknown. */
+  decide(
+    record: string,
+    { isCommitted, untilMs }: { readonly isCommitted: boolean; readonly untilMs: number },
+    now: Now,
+    then: (outcome: TransactionOutcome | undefined, now: Now) => void,
+  ): void {
+    const value = isCommitted ? COMMITTED : ABORTED;
+    const expiresAt = Math.ceil(now.wallMs + RECORD_MS);
+    const fields = { format: VALUE_FORMAT.bytes, expiresAt, condition: "absent", ifVersion: 0 } as const;
+    const change = { type: "put", value, ...fields } as const;
+    const answered = (reply: OwnReply, at: Now) => {
+      if (reply.kind === "written" && reply.outcome === true) then(isCommitted ? "committed" : "aborted", at);
+      else
+        this.#readRecord(record, at, (found, later) => then(found === "unknown" ? undefined : found, later));
+    };
+    this.#parts.call({ kind: "write", key: record, change, notAfter: untilMs }, answered, now);
+  }
+
+  /** Looks up the transaction's outcome: in the cache, or else by a quorum read of its record. */
+  #readRecord(record: string, now: Now, then: OnRecord): void {
+    const known = this.#outcomes.get(record);
+    if (known !== undefined) {
+      then(known, now);
+      return;
+    }
+    const answered = (reply: OwnReply, at: Now) => {
+      if (reply.kind !== "got") then("unknown", at);
+      else if (!reply.found) then(undefined, at);
+      else then(reply.value[0] === COMMITTED[0] ? "committed" : "aborted", at);
+    };
+    this.#parts.call({ kind: "get", key: record }, answered, now);
+  }
+
+  /** Like {@link #readRecord}, but reports "lost" if the record is missing and may have expired. */
+  #readRecordOrLost(
+    { record, preparedMs }: Pick<Prepared, "record" | "preparedMs">,
+    now: Now,
+    then: OnRecord,
+  ): void {
+    this.#readRecord(record, now, (outcome, at) =>
+      then(outcome === undefined && this.#isLost(preparedMs, at) ? "lost" : outcome, at),
+    );
+  }
+
+  /** Sends the outcome to every current and incoming replica of the keys. */
+  end(record: string, isCommitted: boolean, keys: readonly string[], now: Now): void {
+    const { view, outbox } = this.#parts;
+    const byMember = new Map<MemberId, string[]>();
+    for (const key of keys) {
+      const slot = slotOfKey(key);
+      for (const member of [...(view.ring?.preferenceList(slot) ?? []), ...view.newcomers(slot)]) {
+        const theirs = byMember.get(member);
+        if (theirs === undefined) byMember.set(member, [key]);
+        else theirs.push(key);
+      }
+    }
+    for (const [member, theirs] of byMember)
+      if (member !== view.self) outbox.peer(member, { kind: "settle", record, isCommitted, keys: theirs });
+    this.settle({ record, isCommitted, keys: byMember.get(view.self) ?? [] }, now);
+  }
+
+  settle({ record, isCommitted, keys }: Omit<Settle, "kind">, now: Now): void {
+    this.#ended(record, isCommitted ? "committed" : "aborted", keys, now);
+  }
+
+  #ended(record: string, outcome: TransactionOutcome, keys: Iterable<string>, now: Now): void {
+    this.#outcomes.set(record, outcome);
+    if (this.#outcomes.size > OUTCOMES_MAX) this.#outcomes.delete(this.#oldestOutcomes.next().value!);
+    for (const key of keys) this.#settle(record, outcome, key, now);
+    const open = this.#open.get(record);
+    if (open === undefined) return;
+    this.#open.delete(record);
+    for (const key of open.keys) this.#settle(record, outcome, key, now);
+    for (const { then } of open.waiting) then(now);
+  }
+
+  #settle(record: string, outcome: TransactionOutcome, key: string, now: Now): void {
+    const { store, onSettled } = this.#parts;
+    const slot = slotOfKey(key);
+    const head = store.head(slot, key);
+    if (head === undefined || !isPrepared(head)) return;
+    const entry = store.peek(slot, key);
+    if (entry?.value === undefined || readPrepared(entry.value).record !== record) return;
+    const settled = settledEntry(entry, outcome);
+    store.merge(slot, settled, now.wallMs);
+    onSettled(settled, now);
+  }
+
+  /** Times out waiters and aborts overdue transactions. Called periodically. */
+  tick(now: Now): void {
+    for (const [record, open] of this.#open) {
+      const late = open.waiting.filter(({ untilMs }) => untilMs <= now.monoMs);
+      for (const waiter of late) open.waiting.splice(open.waiting.indexOf(waiter), 1);
+      for (const { then } of late) then(now);
+      const isDue = !open.isAsked && now.monoMs - open.sinceMs >= ABORT_UNREACHABLE_MS;
+      if (isDue && now.monoMs - open.sinceMs >= this.#abortAfterMs(record, open))
+        this.#forceDecision(record, open, now);
+    }
+  }
+
+  #abortAfterMs(record: string, { keys }: Open): number {
+    const { view } = this.#parts;
+    const listOf = (key: string) => view.ring?.preferenceList(slotOfKey(key)) ?? [];
+    const isUsable = (member: MemberId) => member === view.self || view.isUsable(member);
+    const [recordOwner] = listOf(record);
+    const isReachable = recordOwner !== undefined && isUsable(recordOwner);
+    const [key] = keys;
+    const rank = key === undefined ? 0 : listOf(key).filter(isUsable).indexOf(view.self);
+    return (isReachable ? ABORT_AFTER_MS : ABORT_UNREACHABLE_MS) * (1 + Math.max(0, rank));
+  }
+
+  #forceDecision(record: string, open: Open, now: Now): void {
+    open.isAsked = true;
+    const heard = (outcome: TransactionOutcome | undefined, at: Now) => {
+      open.isAsked = false;
+      if (outcome === "lost") this.#ended(record, outcome, [], at);
+      else if (outcome !== undefined) this.end(record, outcome === "committed", [...open.keys], at);
+      // A read or write that met the write intent may have rewritten it on only some replicas: repair the
+      // keys.
+      if (outcome !== undefined) for (const key of open.keys) this.#parts.repair(key, at);
+    };
+    const untilMs = now.monoMs + this.#parts.requestMsMax;
+    if (!this.#isLost(open.preparedMs, now)) this.decide(record, { isCommitted: false, untilMs }, now, heard);
+    else
+      this.#readRecordOrLost({ record, preparedMs: open.preparedMs }, now, (outcome, at) =>
+        heard(outcome === "unknown" ? undefined : outcome, at),
+      );
+  }
+
+  /** Whether the record of a value prepared at `preparedMs` may have expired. */
+  #isLost(preparedMs: number, { wallMs }: Now): boolean {
+    const restartedMs = this.#parts.restartedMs();
+    const isInterrupted =
+      restartedMs !== undefined && preparedMs < restartedMs && wallMs - restartedMs < RESTART_GRACE_MS;
+    return !isInterrupted && wallMs - preparedMs > LOST_MS;
+  }
+}
+
+/**
+ * Returns a snapshot entry as it should be loaded. A transaction record gets a longer TTL, so that it lasts
+ * until its keys are settled.
+ *
+ * @param writtenMs When the snapshot was written. A record's TTL is extended only once.
+ */
+export function asLoaded(
+  entry: Entry,
+  { writtenMs, loadedMs }: Record<"writtenMs" | "loadedMs", number>,
+): Entry {
+  const isFreshRecord =
+    isRecordKey(entry.key) && entry.value !== undefined && entry.expiresAt <= writtenMs + 2 * RECORD_MS;
+  return isFreshRecord ? { ...entry, expiresAt: Math.ceil(loadedMs + LOADED_RECORD_MS) } : entry;
+}

@@ -1,0 +1,93 @@
+// Applies a batch of changes to one key, in order, and yields a single version. Pure; the rules for each
+// change are in `replica/write-rules.ts`.
+
+import type { ErrorCode } from "../../base/errors.ts";
+import type { DecidedOperation } from "../messages/replicas.ts";
+import type { WriteRequest } from "../messages/requests.ts";
+import type { Change, Entry, Outcome } from "../messages/values.ts";
+import { type Current, currentFor, type Decision, decide, FOUND_NOTHING } from "../replica/write-rules.ts";
+import { isKept } from "../store/entry.ts";
+
+export type ChangeOutcome =
+  | { readonly status: "ok"; readonly outcome: Outcome }
+  | { readonly status: "refused"; readonly code: ErrorCode; readonly message: string };
+
+/** The entry to store, without its version and operation ID. */
+export type Content = Pick<Entry, "key" | "expiresAt" | "format" | "value">;
+
+export interface AppliedBatch {
+  /** The result of each request, in request order. */
+  readonly outcomes: readonly ChangeOutcome[];
+  /** `undefined` when nothing is to be written. */
+  readonly content: Content | undefined;
+  /**
+   * The operation IDs of the requests that changed the value, which replicas record to deduplicate retries.
+   */
+  readonly operations: readonly DecidedOperation[];
+}
+
+export interface DecisionInputs {
+  readonly wallMs: number;
+  /**
+   * Whether a delete that finds nothing still writes a tombstone, because another replica may hold the value.
+   */
+  readonly alwaysWritesTombstone: boolean;
+  /** Whether the change stores a loaded value that was invalidated after the version its load began from. */
+  isInvalidated(change: Change): boolean;
+}
+
+/**
+ * Returns the outcome of each request, and the content to store after the last one.
+ *
+ * @param held The key's current entry, even if it is a tombstone or has expired.
+ */
+export function applyBatch(
+  requests: readonly WriteRequest[],
+  held: Entry | undefined,
+  { wallMs, alwaysWritesTombstone, isInvalidated }: DecisionInputs,
+): AppliedBatch {
+  const outcomes: ChangeOutcome[] = [];
+  const operations: DecidedOperation[] = [];
+  let latest: Current | undefined = held;
+  let content: Content | undefined;
+  for (const request of requests) {
+    const { key, change } = request;
+    const current = isInvalidated(change) ? undefined : currentFor(change, latest, wallMs);
+    // Readers see a load placeholder or a stale value as a miss. A delete must still replace it, or the load
+    // in flight could store its value.
+    const needsTombstone =
+      change.type === "delete" && (alwaysWritesTombstone || (latest !== undefined && isKept(latest, wallMs)));
+    const decision = tombstoneIf(needsTombstone, decide(change, current, wallMs));
+    outcomes.push(outcomeOf(decision));
+    if (decision.type !== "write") continue;
+    const { value, format, expiresAt } = decision;
+    content = { key, value, format, expiresAt };
+    latest = { value, format, expiresAt, version: NO_VERSION };
+    const { opClient, opSeq, attempt } = request;
+    operations.push({ opClient, opSeq, attempt, number: numberOf(decision, content) });
+  }
+  return { outcomes, content, operations };
+}
+
+/** Stands for the batch's own version, which no `ifVersion` condition can match yet. */
+const NO_VERSION = 0;
+
+function outcomeOf(decision: Decision): ChangeOutcome {
+  if (decision.type !== "refuse") return { status: "ok", outcome: decision.outcome };
+  const { code, message } = decision;
+  return { status: "refused", code, message };
+}
+
+function tombstoneIf(needsTombstone: boolean, decision: Decision): Decision {
+  if (!needsTombstone || decision.type !== "keep") return decision;
+  return { type: "write", outcome: false, value: undefined, format: FOUND_NOTHING, expiresAt: 0 };
+}
+
+/**
+ * The result to remember for retries, encoded as `rememberedOf` (`write-rules.ts`) does for a single write.
+ */
+function numberOf({ outcome }: Extract<Decision, { type: "write" }>, { value, format }: Content): number {
+  if (value === undefined) return format;
+  if (typeof outcome === "number") return outcome;
+  return 0;
+}

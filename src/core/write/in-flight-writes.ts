@@ -1,0 +1,69 @@
+// This node's in-flight writes: an index by operation ID, so that retries can join them.
+
+import type { Slot } from "../../base/ids.ts";
+import { NumberMap } from "../../base/number-map.ts";
+import type { WriteRequest } from "../messages/requests.ts";
+import type { ReplyTo } from "../quorum/replies.ts";
+import type { Now } from "../state-machine.ts";
+import type { WriteResult } from "./write-result.ts";
+
+/** Another attempt of a write that is in flight. */
+export interface Repeat {
+  readonly request: WriteRequest;
+  readonly replyTo: ReplyTo;
+}
+
+/** An in-flight write, and where its replies go. */
+export interface RunningWrite {
+  readonly request: WriteRequest;
+  readonly slot: Slot;
+  readonly deadlineMs: number;
+  readonly replyTo: ReplyTo;
+  /** Whether a replica may have stored this write already, by another write path or under another ring. */
+  wasSent: boolean;
+
+  answer: (result: WriteResult, now: Now) => void;
+  /** Retries that joined this write, and the latest deadline among its attempts. */
+  repeats: Repeat[] | undefined;
+  notAfter: number;
+  /** Hash chain: another client's write with the same sequence number. */
+  next: RunningWrite | undefined;
+}
+
+/**
+ * In-flight writes by operation ID. Hashed by sequence number and chained by client, since few clients are at
+ * the same number.
+ */
+export class RunningWrites {
+  readonly #bySeq = new NumberMap<RunningWrite>();
+
+  find(opClient: number, opSeq: number): RunningWrite | undefined {
+    let running = this.#bySeq.get(opSeq);
+    while (running !== undefined && running.request.opClient !== opClient) running = running.next;
+    return running;
+  }
+
+  *all(): Iterable<RunningWrite> {
+    for (const first of this.#bySeq.values())
+      for (let running: RunningWrite | undefined = first; running !== undefined; running = running.next)
+        yield running;
+  }
+
+  add(running: RunningWrite): void {
+    running.next = this.#bySeq.get(running.request.opSeq);
+    this.#bySeq.set(running.request.opSeq, running);
+  }
+
+  delete(running: RunningWrite): void {
+    const { opSeq } = running.request;
+    const first = this.#bySeq.get(opSeq);
+    if (first === running) {
+      if (running.next === undefined) this.#bySeq.delete(opSeq);
+      else this.#bySeq.set(opSeq, running.next);
+      return;
+    }
+    let before = first;
+    while (before !== undefined && before.next !== running) before = before.next;
+    if (before !== undefined) before.next = running.next;
+  }
+}

@@ -1,0 +1,97 @@
+// The dashboard's keys panel: key lookup, hot keys, largest keys and usage by prefix.
+
+import type { ClusterReport, KeyReport, NodeReport } from "../report.ts";
+import { byId, fill, make } from "./dom.ts";
+import { formats } from "./formats.ts";
+import { textOfValue } from "./value-preview.ts";
+
+const SHOWN = 8;
+
+type Ranking = readonly (readonly [name: string, value: number])[];
+
+/** Attaches the lookup form's handler. */
+export function startLookup(): void {
+  const found = byId("found");
+  byId("lookup").addEventListener("submit", (event) => {
+    event.preventDefault();
+    const key = byId<HTMLInputElement>("key").value;
+    found.replaceChildren("Looking…");
+    fetchKey(key).then(
+      (report) => found.replaceChildren(...factsOf(report)),
+      (error: Error) => found.replaceChildren(error.message),
+    );
+  });
+}
+
+async function fetchKey(key: string): Promise<KeyReport> {
+  const answer = await fetch(`/page/key?key=${encodeURIComponent(key)}`);
+  if (!answer.ok) throw new Error(await answer.text());
+  return (await answer.json()) as KeyReport;
+}
+
+function factsOf(report: KeyReport): readonly Node[] {
+  const { outcome, slot, replicas, ttlMs = 0, tags = [], version, bytes = 0, format } = report;
+  if (outcome === "forbidden") return [new Text("Your user may not read this key.")];
+  const facts: (readonly [string, string])[] = [["replicas", `${replicas.join(", ")} (slot ${slot})`]];
+  if (outcome === "failed") facts.push(["not read", report.reason ?? ""]);
+  if (outcome === "absent") facts.push(["value", "none"]);
+  if (outcome === "found") {
+    facts.push(["time left", ttlMs === 0 ? "no expiry" : formats.duration(ttlMs)]);
+    facts.push(["version", String(version)]);
+    if (tags.length > 0) facts.push(["tags", tags.join(", ")]);
+    facts.push(["size", `${formats.bytes(bytes)}, ${format}`]);
+  }
+  const rows = facts.flatMap(([name, text]) => [make("dt", {}, name), make("dd", {}, text)]);
+  const list = make("dl", {}, ...rows);
+  return outcome === "found" ? [list, make("pre", { tabindex: "0" }, textOfValue(report))] : [list];
+}
+
+/** Renders the lists of hot keys, largest keys and usage by prefix. */
+export function showCensus({ nodes }: ClusterReport): void {
+  const reads = nodes.map(({ samples }) => samples.reduce((sum, { hits, misses }) => sum + hits + misses, 0));
+  const all = reads.reduce((sum, count) => sum + count, 0);
+  // Weight each node by its share of all reads, or equally while there are no reads.
+  const weights = reads.map((count) => (all === 0 ? 1 / Math.max(1, nodes.length) : count / all));
+  if (all > 0 || lastBusiest.length === 0)
+    lastBusiest = summed(nodes, ({ busiest }, index) =>
+      busiest.map(([key, share]) => [key, share * weights[index]!]),
+    );
+  list("busiest", lastBusiest, formats.share);
+  const largest = new Map(nodes.flatMap((node) => node.largest));
+  list("largest", highest([...largest]), formats.bytes);
+  const bytes = summed(nodes, ({ prefixes }) => prefixes.map((each) => [each.prefix, each.bytes]));
+  const keys = new Map(summed(nodes, ({ prefixes }) => prefixes.map((each) => [each.prefix, each.keys])));
+  const prefixes = bytes.map(
+    ([prefix, sum]) =>
+      [prefix || "(others)", `${formats.rate(keys.get(prefix) ?? 0)} keys, ${formats.bytes(sum)}`] as const,
+  );
+  fill(byId("prefixes"), prefixes, () => items(prefixes));
+}
+
+let lastBusiest: Ranking = [];
+
+function list(id: string, pairs: Ranking, word: (value: number) => string): void {
+  const lines = pairs.map(([key, value]) => [key, word(value)] as const);
+  fill(byId(id), lines, () => items(lines));
+}
+
+function items(lines: readonly (readonly [name: string, text: string])[]): readonly Node[] {
+  if (lines.length === 0) return [make("li", {}, "none yet")];
+  return lines.map(([name, text]) =>
+    make("li", {}, make("code", { title: name }, name), make("span", {}, text)),
+  );
+}
+
+function summed(
+  nodes: readonly NodeReport[],
+  pairsOf: (node: NodeReport, index: number) => Ranking,
+): Ranking {
+  const sums = new Map<string, number>();
+  for (const [index, node] of nodes.entries())
+    for (const [name, value] of pairsOf(node, index)) sums.set(name, (sums.get(name) ?? 0) + value);
+  return highest([...sums]);
+}
+
+function highest(pairs: Ranking): Ranking {
+  return [...pairs].sort((a, b) => b[1] - a[1]).slice(0, SHOWN);
+}

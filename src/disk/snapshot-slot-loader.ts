@@ -1,0 +1,95 @@
+// Loads the slots of a snapshot into a store. A large slot spans several frames, called pieces.
+
+import { SLOT_COUNT, type Slot } from "../base/ids.ts";
+import type { Entry } from "../core/messages/values.ts";
+import { isPrepared } from "../core/store/entry.ts";
+import type { PackedEntry } from "../core/store/packed-entry.ts";
+import type { Store } from "../core/store/store.ts";
+import { asLoaded } from "../core/transactions/commit-participant.ts";
+import { DamagedSnapshot, type SlotPiece } from "./snapshot-format.ts";
+
+/** Stands in for a damaged piece of a slot. */
+export interface DamagedPiece {
+  readonly slot: Slot;
+  readonly isDamaged: true;
+}
+
+/** The wall times at which the snapshot was written and is being loaded. */
+export type LoadTimes = Record<"writtenMs" | "loadedMs", number>;
+
+/** Loads pieces into a store, and drops the whole slot if any of its pieces is damaged. */
+export class SlotLoader {
+  readonly #store: Store;
+  readonly #times: LoadTimes;
+  readonly #damaged = new Set<Slot>();
+  /** The slot whose last piece has not arrived yet, and its entry count so far. */
+  #open: { readonly slot: Slot; readonly entries: number } | undefined;
+  #last = -1;
+  entries = 0;
+  /** The loaded keys that hold a prepared, uncommitted transaction value. */
+  readonly preparedKeys: string[] = [];
+
+  constructor(store: Store, times: LoadTimes) {
+    this.#store = store;
+    this.#times = times;
+  }
+
+  take(piece: SlotPiece | DamagedPiece): void {
+    const { slot } = piece;
+    this.#last = slot;
+    if (this.#damaged.has(slot)) return;
+    const count = "isDamaged" in piece ? undefined : this.#merge(piece);
+    if ("isDamaged" in piece || count === undefined) {
+      this.#drop(slot);
+      return;
+    }
+    const entries = count + (this.#open?.entries ?? 0);
+    this.#open = piece.isLast ? undefined : { slot, entries };
+    if (!piece.isLast) return;
+    this.entries += entries;
+
+    if (piece.cleared > 0) this.#store.clear(slot, piece.cleared);
+    this.#store.raiseFloor(slot, piece.floor);
+  }
+
+  /** Merges a piece into the store. Returns its entry count; `undefined` if an entry is invalid. */
+  #merge({ slot, count, entries }: SlotPiece): number | undefined {
+    const store = this.#store;
+    const { writtenMs } = this.#times;
+    store.expect?.(slot, count);
+    try {
+      for (const entry of entries) {
+        if (store.mergePacked?.(slot, entry, writtenMs) === true) continue;
+        const whole = asLoaded(unpack(entry), this.#times);
+        store.merge(slot, whole, writtenMs, { cold: true, belowFloor: true });
+        if (isPrepared(whole)) this.preparedKeys.push(whole.key);
+      }
+    } catch (error) {
+      if (error instanceof DamagedSnapshot) return undefined;
+      throw error;
+    }
+    return count;
+  }
+
+  /** Ends the load. Returns the number of damaged slots, including those that could not be read. */
+  finish(isWhole: boolean): number {
+    if (this.#open !== undefined) this.#drop(this.#open.slot);
+    return this.#damaged.size + (isWhole ? 0 : SLOT_COUNT - 1 - this.#last);
+  }
+
+  #drop(slot: Slot): void {
+    this.#open = undefined;
+    this.#damaged.add(slot);
+    this.#store.drop(slot);
+  }
+}
+
+/** Decodes the key into a string. The value stays a view of the read buffer. */
+function unpack(entry: PackedEntry): Entry {
+  const { version, origin, expiresAt, format, opClient, opSeq, opAttempt } = entry;
+  const { view, keyAt, keyBytes, valueAt, valueBytes } = entry;
+  const bytes = Buffer.from(view.buffer, view.byteOffset, view.byteLength);
+  const key = bytes.toString("utf8", keyAt, keyAt + keyBytes);
+  const value = valueBytes === undefined ? undefined : bytes.subarray(valueAt, valueAt + valueBytes);
+  return { key, version, origin, expiresAt, format, value, opClient, opSeq, opAttempt };
+}

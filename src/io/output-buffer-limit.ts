@@ -1,0 +1,57 @@
+// Limits the memory of replies buffered for slow readers. Each connection may buffer 1 MiB plus one reply
+// (`link-socket.ts`), which adds up over many connections, so all connections of a server share one limit.
+// Above it:
+// - No large reply is produced, and none at all for a connection that has replies buffered.
+// - Connections that have read nothing for two seconds are closed, longest first, until there is room.
+//
+// Each connection may exceed the limit by one reply, until its replies are known to be large.
+
+/** How long a reader may make no progress while the limit is exceeded. */
+const GRACE_MS = 2_000;
+
+export interface Reader {
+  terminate(reason: string): void;
+}
+
+interface Waiting {
+  readonly bytes: number;
+  readonly sinceMs: number;
+}
+
+/** Tracks buffered output per reader, and closes stalled readers while the limit is exceeded. */
+export class OutputBufferLimit {
+  readonly #bytesMax: number;
+  readonly #nowMs: () => number;
+  /** The connections with buffered output, ordered by when they last read any, oldest first. */
+  readonly #readers = new Map<Reader, Waiting>();
+  #bytes = 0;
+
+  /** @param nowMs Reads the monotonic clock. */
+  constructor(bytesMax: number, nowMs: () => number) {
+    this.#bytesMax = bytesMax;
+    this.#nowMs = nowMs;
+  }
+
+  /** Records how many bytes are now buffered for the reader; 0 for none, or when it has closed. */
+  setBuffered(reader: Reader, bytes: number): void {
+    const before = this.#readers.get(reader);
+    this.#bytes += bytes - (before?.bytes ?? 0);
+    // A growing buffer is not progress, so such a reader keeps its place.
+    const hasProgressed = before === undefined || bytes < before.bytes;
+    if (hasProgressed) this.#readers.delete(reader);
+    if (bytes > 0)
+      this.#readers.set(reader, { bytes, sinceMs: hasProgressed ? this.#nowMs() : before.sinceMs });
+  }
+
+  /** Whether the limit is still exceeded after closing overdue readers as needed. */
+  isFull(): boolean {
+    while (this.#bytes > this.#bytesMax) {
+      const [oldest] = this.#readers;
+      if (oldest === undefined || this.#nowMs() - oldest[1].sinceMs < GRACE_MS) return true;
+      const [reader] = oldest;
+      this.setBuffered(reader, 0);
+      reader.terminate("slow reader");
+    }
+    return false;
+  }
+}

@@ -1,0 +1,15 @@
+// TLS channel binding: a value that only the two ends of one TLS connection can compute. It is part of the
+// proofs of the handshake. So a man in the middle, who has one connection with each side, cannot relay a
+// proof. Source: RFC 9266, "tls-exporter".
+
+import type { Duplex } from "node:stream";
+import { TLSSocket } from "node:tls";
+
+const LABEL = "EXPORTER-Channel-Binding";
+const BYTES = 32;
+
+/** The connection's 32-byte channel binding; empty for a connection without TLS. */
+export function tlsChannelBinding(socket: Duplex): Uint8Array {
+  if (!(socket instanceof TLSSocket)) return new Uint8Array(0);
+  return socket.exportKeyingMaterial(BYTES, LABEL, Buffer.alloc(0));
+}

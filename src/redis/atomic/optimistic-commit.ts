@@ -1,0 +1,190 @@
+// Optimistic concurrency control for transactions and scripts. The commands run on a private view of the keys
+// (`transaction-view.ts`), and the write set is committed only if the keys still have the versions that were
+// read. Otherwise the whole run is retried.
+//
+// Written and watched keys go to the core as one transaction. Keys that were only read are validated just
+// before the commit instead, so that a widely read key does not serialize all transactions. Only one key can
+// be written while a node of an earlier version is in the cluster, or if the keys exceed the transaction
+// limit. A read-only run on several keys is a consistent snapshot once two passes see the same versions
+// (double collect): all of them were current at some instant between the passes.
+
+import { randomUUID } from "node:crypto";
+import { TRANSACTIONS } from "../../core/capabilities.ts";
+import type { Failure } from "../../core/messages/replies.ts";
+import type { Change, TransactionItem } from "../../core/messages/values.ts";
+import { recordKeyOf } from "../../core/replica/write-intents.ts";
+import { sleep } from "../../io/timers.ts";
+import { TRANSACTION_KEYS_MAX } from "../../wire/limits.ts";
+import { ask, askAll } from "../call.ts";
+import type { Context, Services } from "../context.ts";
+import type { Keyspace } from "../keyspace.ts";
+import { NO_BYTES } from "../protocol/values.ts";
+import { KeyView, type PendingWrite } from "./transaction-view.ts";
+
+/** Attempts before a run gives up because of conflicting writes. */
+const ROUNDS_MAX = 64;
+const PAUSE_MS_MAX = 32;
+/**
+ * Retries after which a read-only run skips validation. Keys that change this fast are returned as they were
+ * within a few milliseconds of each other.
+ */
+const READ_ROUNDS_MAX = 16;
+
+export interface AtomicRun<T> {
+  readonly keyspace: Keyspace;
+  readonly context: Context;
+  /** The version of each key at the time of WATCH; 0 for a key that was absent. */
+  readonly watched: ReadonlyMap<string, number>;
+  /**
+   * Keys that the run may write. Runs on the same key are serialized on this node, so only writers elsewhere
+   * cause a retry.
+   */
+  readonly writes: readonly string[];
+  /** Runs the commands on the view, once per attempt. Other side effects must wait for the commit. */
+  run(view: KeyView, context: Context): Promise<T>;
+}
+
+/** The result of an atomic run. Nothing was written unless it is `done` or a failure that says "maybe". */
+export type Outcome<T> =
+  | { readonly kind: "done"; readonly result: T }
+  /** A watched key has changed. */
+  | { readonly kind: "changed" }
+  /** The run writes several keys, and {@link canWriteSeveral} is false. */
+  | { readonly kind: "several" }
+  /** Every attempt lost to a conflicting write. */
+  | { readonly kind: "busy" }
+  | { readonly kind: "failed"; readonly failure: Failure };
+
+/** Runs commands on a private view and commits their writes atomically, retrying on conflict. */
+export async function runAtomically<T>(atomic: AtomicRun<T>): Promise<Outcome<T>> {
+  const { edits } = atomic.context.services;
+  // Lock the keys in sorted order to avoid deadlock.
+  const keys = [...new Set(atomic.writes)].sort();
+  for (const key of keys) await new Promise<void>((resolve) => edits.enter(key, resolve));
+  try {
+    for (let round = 0; round < ROUNDS_MAX; round++) {
+      const outcome = await attempt(atomic, round);
+      if (outcome !== undefined) return outcome;
+      await sleep(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** round));
+    }
+    return { kind: "busy" };
+  } finally {
+    for (const key of keys) edits.leave(key);
+  }
+}
+
+/** Runs the commands once and tries to commit. Returns `undefined` if a conflict requires a retry. */
+async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<Outcome<T> | undefined> {
+  const { keyspace, context, watched } = atomic;
+  const { services } = context;
+  const nowMs = services.wallMs();
+  const view = new KeyView({
+    nowMs,
+    valueBytesMax: services.valueBytesMax,
+    // Use quorum reads for retries and watched keys: a stale replica would fail every attempt.
+    fetch: (key, waiter) =>
+      keyspace.get(key, "entry", waiter, round === 0 && !watched.has(key) ? undefined : "quorum"),
+  });
+  const result = await atomic.run(view, { ...context, services: { ...services, wallMs: () => nowMs } });
+  if (view.failure !== undefined) return { kind: "failed", failure: view.failure };
+  const { versions, writeSet } = view;
+  if ([...watched].some(([key, version]) => (versions.get(key) ?? version) !== version))
+    return { kind: "changed" };
+  if (view.isTorn) return undefined;
+  const isOnlyRead = writeSet.size === 0;
+  const skipsValidation = isOnlyRead && round >= READ_ROUNDS_MAX;
+  // A single read needs no validation, and a written key is validated by its conditional write.
+  const others = [...versions.keys()].filter((key) => !writeSet.has(key) && !watched.has(key));
+  const toValidate =
+    skipsValidation || (isOnlyRead && versions.size <= 1 && watched.size === 0) ? [] : others;
+  const onlyWatched = [...watched.keys()].filter((key) => !writeSet.has(key));
+  const isMultiKey =
+    writeSet.size > 0 &&
+    writeSet.size + onlyWatched.length > 1 &&
+    canWriteSeveral(services, writeSet.size + onlyWatched.length);
+  const now = await versionsOf(services.keyspace, [...onlyWatched, ...toValidate]);
+  if (!(now instanceof Map)) return { kind: "failed", failure: now };
+  if (onlyWatched.some((key) => now.get(key) !== watched.get(key))) return { kind: "changed" };
+  if (toValidate.some((key) => now.get(key) !== versions.get(key))) return undefined;
+  const committed = isMultiKey
+    ? await commitAll(keyspace, itemsOf(writeSet, onlyWatched, new Map([...versions, ...watched])))
+    : await commit(keyspace, writeSet, versions);
+  if (committed === "written") {
+    view.done();
+    return { kind: "done", result };
+  }
+  // The next attempt finds out whether a watched key changed, unless the only written key is watched.
+  if (committed === "changed")
+    return !isMultiKey && [...writeSet.keys()].some((key) => watched.has(key))
+      ? { kind: "changed" }
+      : undefined;
+  return committed === "several" ? { kind: "several" } : { kind: "failed", failure: committed };
+}
+
+/** Whether this many keys fit in one atomic transaction, and all nodes support transactions. */
+export function canWriteSeveral({ keyspace }: Pick<Services, "keyspace">, keys: number): boolean {
+  return keys <= TRANSACTION_KEYS_MAX && keyspace.view.allSupport(TRANSACTIONS);
+}
+
+/** The transaction's items: each write conditional on its version, and a version check per watched key. */
+function itemsOf(
+  writeSet: ReadonlyMap<string, PendingWrite>,
+  watched: readonly string[],
+  versions: ReadonlyMap<string, number>,
+): readonly TransactionItem[] {
+  return [...writeSet.keys(), ...watched].map((key) => {
+    const ifVersion = versions.get(key)!; // it was read, or is watched
+    const condition = ifVersion === 0 ? "absent" : "version";
+    return { key, condition, ifVersion, isRead: !writeSet.has(key), ...(writeSet.get(key) ?? NOTHING) };
+  });
+}
+
+const NOTHING: PendingWrite = Object.freeze({ value: undefined, format: 0, expiresAt: 0 });
+
+/** Commits a multi-key transaction: all items are written if every version condition holds, else none. */
+async function commitAll(
+  keyspace: Keyspace,
+  items: readonly TransactionItem[],
+): Promise<"written" | "changed" | Failure> {
+  const change: Change = { type: "commit", items };
+  const answer = await ask((waiter) => keyspace.write(recordKeyOf(randomUUID()), change, waiter));
+  if (answer.kind === "failed") return answer;
+  return answer.kind === "written" && answer.outcome === true ? "written" : "changed";
+}
+
+/** Commits a write set of at most one key by compare-and-set. */
+async function commit(
+  keyspace: Keyspace,
+  writeSet: ReadonlyMap<string, PendingWrite>,
+  versions: ReadonlyMap<string, number>,
+): Promise<"written" | "changed" | "several" | Failure> {
+  const [first, ...others] = writeSet;
+  if (first === undefined) return "written";
+  if (others.length > 0) return "several";
+  const [key, value] = first;
+  const ifVersion = versions.get(key)!;
+  const condition = ifVersion === 0 ? "absent" : "version";
+  const change: Change = { type: "put", ...value, condition, ifVersion };
+  const answer = await ask((waiter) => keyspace.write(key, change, waiter));
+  if (answer.kind === "failed") return answer;
+  return answer.kind === "written" && answer.outcome !== false ? "written" : "changed";
+}
+
+/** Reads versions by quorum, 0 for absent keys. A stale replica would make every attempt fail. */
+export async function versionsOf(
+  keyspace: Keyspace,
+  keys: readonly string[],
+): Promise<Map<string, number> | Failure> {
+  const answers = await askAll(
+    keys,
+    (key, waiter) => keyspace.get(key, "entry", waiter, "quorum"),
+    (answer) => (answer.kind === "got" ? { ...answer, value: NO_BYTES } : answer),
+  );
+  const versions = new Map<string, number>();
+  for (const [index, key] of keys.entries()) {
+    const answer = answers[index];
+    if (answer?.kind === "failed") return answer;
+    versions.set(key, answer?.kind === "got" && answer.found ? answer.version : 0);
+  }
+  return versions;
+}

@@ -1,0 +1,150 @@
+// The private view of one transaction or script: a read set that gives repeatable reads, and a buffered write
+// set. Time is frozen, so no key expires during the run. Other clients see the writes only after the commit
+// (`optimistic-commit.ts`).
+//
+// Bounds: the view caches `HELD_BYTES_MAX` of values read. A value beyond that is read again when needed, and
+// must still have the same version.
+
+import type { Failure, GetReply } from "../../core/messages/replies.ts";
+import type { Want } from "../../core/messages/requests.ts";
+import type { Change, Entry } from "../../core/messages/values.ts";
+import { decide } from "../../core/replica/write-rules.ts";
+import type { Answer, Keyspace, Waiter } from "../keyspace.ts";
+import { localFailure } from "../protocol/errors.ts";
+import { NO_BYTES } from "../protocol/values.ts";
+
+const HELD_BYTES_MAX = 64 * 1024 * 1024;
+
+export interface KeyViewPorts {
+  /** The run's frozen time, in cluster wall time. */
+  readonly nowMs: number;
+  readonly valueBytesMax: number;
+  /** Limit on the total size of the values that the view caches. @default 64 MiB */
+  readonly heldBytesMax?: number;
+  /** Whether `fetch` answers synchronously, as in a script's worker thread. */
+  readonly isSynchronous?: boolean;
+  /** Reads a key's entry from the underlying keyspace. */
+  fetch(key: string, waiter: Waiter): void;
+}
+
+/** A buffered write. An `undefined` value deletes the key. */
+export type PendingWrite = Pick<Entry, "value" | "format" | "expiresAt">;
+
+/** A keyspace that records the versions it reads and buffers its writes. */
+export class KeyView implements Keyspace {
+  readonly isPrivateView = true;
+  readonly isSynchronous: boolean;
+  readonly #ports: KeyViewPorts;
+  /** The read set. A value is `undefined` if it did not fit in the cache. */
+  readonly #read = new Map<string, Omit<GetReply, "value"> & { readonly value: Uint8Array | undefined }>();
+  readonly #written = new Map<string, GetReply>();
+  readonly #whenDone: (() => void)[] = [];
+  #heldBytes = 0;
+  #failure: Failure | undefined;
+  #isTorn = false;
+
+  constructor(ports: KeyViewPorts) {
+    this.#ports = ports;
+    this.isSynchronous = ports.isSynchronous ?? false;
+  }
+
+  /** Versions of the keys that were read, 0 for absent ones. */
+  get versions(): ReadonlyMap<string, number> {
+    return new Map([...this.#read].map(([key, { found, version }]) => [key, found ? version : 0]));
+  }
+
+  /** The buffered writes, by key. */
+  get writeSet(): ReadonlyMap<string, PendingWrite> {
+    return new Map([...this.#written].map(([key, entry]) => [key, pendingWriteOf(entry)]));
+  }
+
+  /** Registers `action` to run after the commit. It never runs if the attempt is abandoned. */
+  whenDone(action: () => void): void {
+    this.#whenDone.push(action);
+  }
+
+  /** Runs the {@link KeyView.whenDone} actions. Called after the commit. */
+  done(): void {
+    for (const action of this.#whenDone) action();
+  }
+
+  /** The first read failure, if any. The run must then not commit. */
+  get failure(): Failure | undefined {
+    return this.#failure;
+  }
+
+  /** Whether a key that had to be read twice was changed in between. */
+  get isTorn(): boolean {
+    return this.#isTorn;
+  }
+
+  get(key: string, _want: Want, waiter: Waiter): void {
+    this.#load(key, waiter, (entry) => waiter.settle(entry));
+  }
+
+  write(key: string, change: Change, waiter: Waiter): void {
+    this.#load(key, waiter, (entry) => waiter.settle(this.#change(key, change, entry)));
+  }
+
+  #load(key: string, waiter: Waiter, use: (entry: GetReply) => void): void {
+    const known = this.#written.get(key) ?? this.#read.get(key);
+    if (known?.value !== undefined) {
+      use(this.#live({ ...known, value: known.value }));
+      return;
+    }
+    const settle = (answer: Answer): void => {
+      if (answer.kind === "got") use(this.#live(this.#note(key, answer)));
+      else {
+        if (answer.kind === "failed") this.#failure ??= answer;
+        waiter.settle(answer);
+      }
+    };
+    this.#ports.fetch(key, { settle });
+  }
+
+  /** Adds an answer to the read set, copying its borrowed bytes. */
+  #note(key: string, answer: GetReply): GetReply {
+    const entry = { ...answer, value: Uint8Array.prototype.slice.call(answer.value) };
+    const before = this.#read.get(key);
+    if (before !== undefined && (before.found !== entry.found || before.version !== entry.version))
+      this.#isTorn = true;
+    const isHeld = this.#heldBytes + entry.value.length <= (this.#ports.heldBytesMax ?? HELD_BYTES_MAX);
+    if (isHeld) this.#heldBytes += entry.value.length;
+    this.#read.set(key, isHeld ? entry : { ...entry, value: undefined });
+    return entry;
+  }
+
+  #live(entry: GetReply): GetReply {
+    const isExpired = entry.expiresAt !== 0 && entry.expiresAt <= this.#ports.nowMs;
+    return entry.found && isExpired ? { ...entry, ...ABSENT } : entry;
+  }
+
+  #change(key: string, change: Change, entry: GetReply): Answer {
+    const { nowMs, valueBytesMax } = this.#ports;
+    const decision = decide(change, entry.found ? entry : undefined, nowMs);
+    if (decision.type === "refuse") return localFailure(decision.code, decision.message);
+    if (decision.type === "write") {
+      const { value, format, expiresAt } = decision;
+      if ((value?.length ?? 0) > valueBytesMax)
+        return localFailure("ERR_TOO_LARGE", "The value is too large");
+      const version = entry.version + 1;
+      const found = value !== undefined;
+      this.#written.set(key, {
+        kind: "got",
+        id: 0,
+        found,
+        format,
+        value: value ?? NO_BYTES,
+        version,
+        expiresAt,
+      });
+    }
+    return { kind: "written", id: 0, outcome: decision.outcome };
+  }
+}
+
+const ABSENT = { found: false, format: 0, value: NO_BYTES, expiresAt: 0 } as const;
+
+function pendingWriteOf({ found, format, value, expiresAt }: GetReply): PendingWrite {
+  return found ? { value, format, expiresAt } : { value: undefined, format: 0, expiresAt: 0 };
+}

@@ -1,0 +1,109 @@
+// Authorization (ACL) of Redis commands: which command classes a user needs, and on which keys. The check
+// runs before a command is run or queued, so one denied key rejects the whole command, and one denied command
+// the whole transaction.
+//
+// A command with keys that is not listed here needs `write` or `read` on each key, according to its flags. An
+// unlisted command without keys (PING, MULTI, HELLO, ...) is open to every authenticated user, so a new
+// command that affects other connections or all keys must be listed.
+
+import { type CommandClass, type Grants, mayUse, mayUseAllKeys, mayUseKey } from "../base/acl-grants.ts";
+import type { Access } from "../io/link.ts";
+import { type CommandSpec, isWrite, keyIndexes } from "./protocol/command-table.ts";
+import { globPrefix } from "./protocol/glob.ts";
+import { ErrorReply } from "./protocol/reply.ts";
+import type { Request } from "./protocol/request.ts";
+
+/** Required classes of key commands for which the flags alone are not enough. */
+const KEY_CLASSES: Readonly<Record<string, readonly CommandClass[]>> = {
+  del: ["delete"],
+  unlink: ["delete"],
+  getdel: ["read", "delete"],
+  getex: ["read", "write"],
+  getset: ["read", "write"],
+  copy: ["read", "write"],
+  rename: ["read", "write", "delete"],
+  renamenx: ["read", "write", "delete"],
+  // Returns the previous bit.
+  setbit: ["read", "write"],
+  watch: ["read"],
+  // Each command inside a script is checked separately.
+  ...{ eval: [], evalsha: [], eval_ro: [], evalsha_ro: [] },
+};
+
+/** Commands on the whole keyspace, and the permission that the user needs on all keys to run them. */
+const ALL_KEYS: Readonly<Record<string, CommandClass>> = {
+  dbsize: "read",
+  randomkey: "read",
+  flushall: "delete",
+  flushdb: "delete",
+  "cluster|countkeysinslot": "read",
+  "cluster|getkeysinslot": "read",
+};
+
+/** Commands that list keys. Keys that the user may not see are omitted from the reply. */
+const LISTING: ReadonlySet<string> = new Set(["keys", "scan"]);
+
+/** Admin-only commands on shared channels and scripts, in addition to those that Redis flags as `admin`. */
+const FOR_ADMINS: ReadonlySet<string> = new Set([
+  ...["pubsub|channels", "pubsub|numpat", "pubsub|numsub"],
+  ...["script|flush", "script|kill"],
+]);
+
+/** Returns a NOPERM error if the user may not run the request, and otherwise `undefined`. */
+export function checkAccess(spec: CommandSpec, request: Request, access: Access): ErrorReply | undefined {
+  const { grants } = access;
+  if (grants === undefined || isGranted(spec, request, grants)) return undefined;
+  // The error code is that of Redis; the text differs.
+  return new ErrorReply(
+    `NOPERM User ${access.user} has no permission for '${spec.name}' or for one of its keys`,
+  );
+}
+
+function isGranted(spec: CommandSpec, request: Request, grants: Grants): boolean {
+  const args = request.all;
+  const { name, flags } = spec;
+  const allKeys = ALL_KEYS[name];
+  if (allKeys !== undefined) return mayUseAllKeys(grants, allKeys);
+  if (LISTING.has(name)) return mayUse(grants, "read");
+  if (name === "client|tracking") return mayTrack(args, grants);
+  if (flags.includes("admin") || FOR_ADMINS.has(name)) return mayUse(grants, "admin");
+  const classes = classesOf(spec, args);
+  return keysIn(spec, request).every((key) => classes.every((one) => mayUseKey(grants, one, key)));
+}
+
+function classesOf(spec: CommandSpec, args: readonly Uint8Array[]): readonly CommandClass[] {
+  const named = KEY_CLASSES[spec.name];
+  if (named !== undefined) return named;
+  if (spec.name === "set" && args.slice(3).some((arg) => text(arg).toLowerCase() === "get"))
+    return ["read", "write"];
+  if (spec.name === "publish") return ["write"];
+  return isWrite(spec) ? ["write"] : ["read"];
+}
+
+/** The names to authorize: keys, channels, or the literal prefix of each channel pattern. */
+function keysIn(spec: CommandSpec, request: Request): readonly string[] {
+  const args = request.all;
+  if (spec.name === "publish") return [text(args[1])];
+  if (spec.name === "subscribe") return args.slice(1).map(text);
+  if (spec.name === "psubscribe") return args.slice(1).map((pattern) => globPrefix(text(pattern)));
+  return keyIndexes(spec, request).map((index) => text(args[index]));
+}
+
+/**
+ * Whether the user may read every key for which the connection would get invalidations. Without BCAST it gets
+ * them only for keys that it has read.
+ */
+function mayTrack(args: readonly Uint8Array[], grants: Grants): boolean {
+  const words = args.slice(2).map(text);
+  const isBroadcast = words.some((word) => word.toLowerCase() === "bcast");
+  if (!isBroadcast || mayUseAllKeys(grants, "read")) return true;
+  const prefixes = words.filter((_, index) => words[index - 1]?.toLowerCase() === "prefix");
+  return prefixes.length > 0 && prefixes.every((prefix) => mayUseKey(grants, "read", prefix));
+}
+
+/** Decodes an argument. Invalid UTF-8 matches only a user with access to all keys; the command rejects it. */
+function text(bytes: Uint8Array | undefined): string {
+  return bytes === undefined
+    ? ""
+    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("utf8");
+}

@@ -1,0 +1,236 @@
+// Change subscriptions for client-side caching: subscribes to a slot before clients cache its keys, and
+// detects missed notifications.
+//
+// Before a key is read for a tracking client, every reachable replica of its slot has confirmed a
+// subscription (slot-change-notifications.ts). Any later write is therefore stored by a replica that reports
+// it. Losses are detected by consecutive sequence numbers, which a heartbeat compares every `HEARTBEAT_MS`. A
+// gap, a silent member, or a change of membership or ring ends the current round of subscriptions: all
+// earlier reads are invalidated (`onLost`), and a new round starts empty.
+//
+// Bounds: 2 KiB per member; subscription requests time out after `ANSWER_MS_MAX`.
+
+import type { MemberId, Slot } from "../../base/ids.ts";
+import { SlotSet } from "../../base/slot-set.ts";
+import type { ClusterView } from "../../core/cluster/cluster-view.ts";
+import type { Changed, ChangedKey, Watch, Watching } from "../../core/messages/redis-server.ts";
+import { clearInterval, setInterval } from "../../io/timers.ts";
+
+/** Heartbeat interval: the longest that a client keeps a stale value because of a lost message. */
+const HEARTBEAT_MS = 250;
+/** A member that is silent for this long may have stopped reporting changes. */
+const SILENCE_MS_MAX = 1_000;
+/** Timeout for subscribing to a slot. After it the read proceeds, and its key is invalidated at once. */
+const ANSWER_MS_MAX = 300;
+
+export interface SlotWatchPorts {
+  readonly view: ClusterView;
+  /** Sends to a member or to this node. Returns false if the member has no link or runs an older version. */
+  send(member: MemberId, message: Watch): boolean;
+  nowMs(): number;
+  /** Number of the first subscription round: positive, and higher after each restart of the node. */
+  readonly firstRound: number;
+  onChanged(items: readonly ChangedKey[]): void;
+  /** Called when changes may have been missed: all earlier reads must be invalidated. */
+  onLost(): void;
+}
+
+interface Subscription {
+  readonly slots: SlotSet;
+  isAll: boolean;
+  /** Sequence number of the last message; `undefined` until the round's first answer. */
+  seq: number | undefined;
+  heardMs: number;
+}
+
+interface PendingRequest {
+  readonly member: MemberId;
+  readonly sinceMs: number;
+  readonly isAll: boolean;
+  readonly slots: readonly Slot[];
+  readonly settle: (isAnswered: boolean) => void;
+}
+
+/** Keeps this node's subscriptions to changes in slots. Idle until {@link SlotWatch.start}. */
+export class SlotWatch {
+  readonly #ports: SlotWatchPorts;
+  readonly #subscriptions = new Map<MemberId, Subscription>();
+  readonly #pending = new Map<number, PendingRequest>();
+  #round: number;
+  #lastId = 0;
+  #members = "";
+  #heartbeat: NodeJS.Timeout | undefined;
+
+  constructor(ports: SlotWatchPorts) {
+    this.#ports = ports;
+    this.#round = ports.firstRound;
+  }
+
+  get isOn(): boolean {
+    return this.#heartbeat !== undefined;
+  }
+
+  start(): void {
+    if (this.#heartbeat !== undefined) return;
+    this.#members = this.#membersNow();
+    this.#heartbeat = setInterval(() => this.check(), HEARTBEAT_MS);
+  }
+
+  /** Cancels all subscriptions, when no client is tracking any more. */
+  stop(): void {
+    if (this.#heartbeat === undefined) return;
+    clearInterval(this.#heartbeat);
+    this.#heartbeat = undefined;
+    const members = [...this.#subscriptions.keys()];
+    this.#startRound();
+    for (const member of members) this.#ports.send(member, this.#message({ round: 0 }));
+  }
+
+  /** Whether every reachable replica reports changes in the slot. */
+  isWatched(slot: Slot): boolean {
+    const { view } = this.#ports;
+    if (!this.isOn || view.ring === undefined) return false;
+    for (const member of view.ring.preferenceList(slot)) {
+      if (this.#subscriptions.get(member)?.slots.has(slot) !== true && view.isUsable(member)) return false;
+    }
+    return true;
+  }
+
+  /** Subscribes to the slot. Resolves to {@link SlotWatch.isWatched}. */
+  async watch(slot: Slot): Promise<boolean> {
+    const { view } = this.#ports;
+    if (!this.isOn) return false;
+    this.#maybeReset();
+    const missing = (view.ring?.preferenceList(slot) ?? []).filter(
+      (member) => view.isUsable(member) && this.#subscriptions.get(member)?.slots.has(slot) !== true,
+    );
+    await Promise.all(missing.map((member) => this.#ask(member, { slots: [slot] })));
+    return this.isWatched(slot);
+  }
+
+  /** Whether every reachable member reports changes in all slots. */
+  get isWatchingAll(): boolean {
+    const { view } = this.#ports;
+    const members = view.ring?.members ?? [];
+    return (
+      members.length > 0 &&
+      members.every(({ id }) => this.#subscriptions.get(id)?.isAll || !view.isUsable(id))
+    );
+  }
+
+  /** Subscribes to all slots on every reachable member. Resolves to whether all of them confirmed. */
+  async watchAll(): Promise<boolean> {
+    const { view } = this.#ports;
+    if (!this.isOn) return false;
+    this.#maybeReset();
+    const round = this.#round;
+    const members = (view.ring?.members ?? []).map(({ id }) => id).filter((id) => view.isUsable(id));
+    const missing = members.filter((id) => this.#subscriptions.get(id)?.isAll !== true);
+    const answers = await Promise.all(missing.map((id) => this.#ask(id, { isAll: true })));
+    return members.length > 0 && answers.every((isAnswered) => isAnswered) && round === this.#round;
+  }
+
+  /** Handles a member's confirmation or change notification. */
+  heard(member: MemberId, message: Watching | Changed): void {
+    if (message.round !== this.#round) return;
+    const subscription = this.#subscriptions.get(member);
+    if (subscription !== undefined) subscription.heardMs = this.#ports.nowMs();
+    if (message.kind === "watching") this.#answered(member, message);
+    else if (subscription?.seq === undefined || message.seq !== subscription.seq + 1) this.#reset();
+    else {
+      subscription.seq = message.seq;
+      if (message.isCleared) this.#ports.onLost();
+      else this.#ports.onChanged(message.items);
+    }
+  }
+
+  /** Checks for missed notifications, at each heartbeat and when the cluster changes. */
+  check(): void {
+    if (!this.isOn || this.#maybeReset()) return;
+    const nowMs = this.#ports.nowMs();
+    for (const [id, request] of [...this.#pending]) {
+      if (nowMs - request.sinceMs < ANSWER_MS_MAX) continue;
+      this.#pending.delete(id);
+      request.settle(false);
+    }
+    for (const { heardMs } of this.#subscriptions.values()) {
+      if (nowMs - heardMs <= SILENCE_MS_MAX) continue;
+      this.#reset();
+      return;
+    }
+    for (const member of this.#subscriptions.keys()) this.#ports.send(member, this.#message({}));
+  }
+
+  /** Handles a link that opened or closed: the member's notifications may have been lost. */
+  linkChanged(member: MemberId): void {
+    if (this.#subscriptions.has(member)) this.#reset();
+  }
+
+  #ask(
+    member: MemberId,
+    { isAll = false, slots = [] }: { readonly isAll?: boolean; readonly slots?: readonly Slot[] },
+  ): Promise<boolean> {
+    return new Promise((resolve) => {
+      const message = this.#message({ isAll, slots });
+      const sinceMs = this.#ports.nowMs();
+      this.#pending.set(message.id, { member, sinceMs, isAll, slots, settle: resolve });
+      if (this.#ports.send(member, message)) return;
+      this.#pending.delete(message.id);
+      resolve(false);
+    });
+  }
+
+  #message(part: Partial<Watch>): Watch {
+    this.#lastId = (this.#lastId + 1) >>> 0;
+    return { kind: "watch", id: this.#lastId, round: this.#round, isAll: false, slots: [], ...part };
+  }
+
+  #answered(member: MemberId, { id, seq }: Watching): void {
+    let subscription = this.#subscriptions.get(member);
+    if (subscription?.seq !== undefined && subscription.seq !== seq) {
+      this.#reset();
+      return;
+    }
+    const request = this.#pending.get(id);
+    if (request === undefined || request.member !== member) return;
+    if (subscription === undefined) {
+      subscription = { slots: new SlotSet(), isAll: false, seq, heardMs: this.#ports.nowMs() };
+      this.#subscriptions.set(member, subscription);
+    }
+    subscription.seq = seq;
+    if (request.isAll) subscription.slots.addAll();
+    else for (const slot of request.slots) subscription.slots.add(slot);
+    subscription.isAll ||= request.isAll;
+    this.#pending.delete(id);
+    request.settle(true);
+  }
+
+  /** Ends the round if the ring or its reachable members have changed, and returns whether it did. */
+  #maybeReset(): boolean {
+    const members = this.#membersNow();
+    if (members === this.#members) return false;
+    this.#members = members;
+    this.#reset();
+    return true;
+  }
+
+  #membersNow(): string {
+    const { view } = this.#ports;
+    const { ring } = view;
+    if (ring === undefined) return "";
+    const usable = ring.members.map(({ id }) => id).filter((id) => view.isUsable(id));
+    return `${ring.id}:${usable.join()}`;
+  }
+
+  #reset(): void {
+    this.#startRound();
+    this.#ports.onLost();
+  }
+
+  #startRound(): void {
+    this.#round++;
+    this.#subscriptions.clear();
+    const pending = [...this.#pending.values()];
+    this.#pending.clear();
+    for (const { settle } of pending) settle(false);
+  }
+}

@@ -1,0 +1,253 @@
+// Cluster-wide key iteration for SCAN, KEYS, RANDOMKEY, DBSIZE and FLUSHALL. The cursor is a single number
+// that is valid on any node.
+//
+// A cursor encodes a slot and the hash of the last key returned from it: lower slots are done, and so are the
+// slot's keys up to that one, in key order. A key that exists throughout the scan is therefore returned,
+// whichever node serves the next page and however membership changes. A key may be returned twice. A bounded
+// cache maps cursors to keys, so only a node that did not issue the cursor has to search for the hash.
+//
+// On a hash collision the cursor means the first colliding key, so that no key is skipped. A page that would
+// end at a later colliding key is extended, because its cursor would send the client back forever.
+
+import { batchesOf } from "../base/batches.ts";
+import { type Hashes, slotOfKey } from "../base/hash.ts";
+import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
+import type { ScanReply } from "../core/messages/replies.ts";
+import { sleep } from "../io/timers.ts";
+import { SCAN_KEYS_MAX, SLOTS_MAX } from "../wire/limits.ts";
+import { ask, failureOf } from "./call.ts";
+import type { Answer, CoreKeyspace, Waiter } from "./keyspace.ts";
+import { CommandError, errorOf } from "./protocol/errors.ts";
+
+/** One page of a scan: its keys, and the cursor for the next page, which is 0 when the scan is complete. */
+export interface Page {
+  readonly keys: readonly string[];
+  readonly cursor: number;
+}
+
+/** Progress of a scan: all slots below `slot` are done, as are the keys of `slot` up to `after`. */
+interface Position {
+  readonly slot: number;
+  readonly after: string;
+}
+
+interface ScanRange {
+  readonly slots: readonly Slot[];
+  readonly limit: number;
+  readonly prefix: string;
+}
+
+const HASHES = 2 ** 32;
+/** Size of the cursor cache. The oldest entries are dropped first. */
+const POSITIONS_MAX = 4_096;
+/** Retry rounds on other replicas before a page fails. */
+const ROUNDS_MAX = 10;
+const ROUND_PAUSE_MS = 30;
+
+/** Lists, counts and deletes keys across the cluster, slot by slot. */
+export class KeyScan {
+  readonly #keyspace: CoreKeyspace;
+  readonly #hashes: Hashes;
+  readonly #positions = new Map<number, string>();
+  readonly #scope: () => readonly Slot[];
+
+  /**
+   * @param scope The slots to list and count, ascending: all slots, or in cluster mode, where clients ask
+   * every node, those that the slot map assigns to this node.
+   */
+  constructor(keyspace: CoreKeyspace, hashes: Hashes, scope: () => readonly Slot[] = () => EVERY_SLOT) {
+    this.#keyspace = keyspace;
+    this.#hashes = hashes;
+    this.#scope = scope;
+  }
+
+  /**
+   * Returns the next keys with this prefix: about `count`, and fewer only at the end of the scan.
+   * @throws {CommandError} when no replica of some slot answers
+   */
+  async page(cursor: number, count: number, prefix: string): Promise<Page> {
+    let position = await this.#positionOf(cursor);
+    const slots = this.#scope();
+    const keys: string[] = [];
+    // The store limits the number of keys per hash, so the page stays bounded.
+    while (position.slot < SLOT_COUNT && (keys.length < count || this.#isAmbiguous(position))) {
+      const limit = Math.min(SCAN_KEYS_MAX, Math.max(10, count - keys.length));
+      position = await this.#advance(position, { slots, limit, prefix }, keys);
+    }
+    return { keys, cursor: position.slot >= SLOT_COUNT ? 0 : this.#cursorOf(position) };
+  }
+
+  /** Counts the keys, asking one replica per slot. */
+  async count(): Promise<number> {
+    let total = 0;
+    await this.#eachBatch(
+      (member, slots, waiter) => this.#keyspace.count(member, slots, waiter),
+      (answer) => {
+        if (answer.kind === "counted") total += answer.count;
+      },
+      this.#scope(),
+    );
+    return total;
+  }
+
+  /** Deletes all keys that existed when the call began. */
+  async clear(): Promise<void> {
+    const batches: Slot[][] = [];
+    for (let first = 0; first < SLOT_COUNT; first += SLOTS_MAX)
+      batches.push(EVERY_SLOT.slice(first, first + SLOTS_MAX));
+    const answers = await Promise.all(
+      batches.map((slots) => ask((waiter) => this.#keyspace.clear(slots, waiter))),
+    );
+    const failure = failureOf(answers);
+    if (failure !== undefined) throw new CommandError(errorOf(failure, true).text);
+  }
+
+  /** A random key, not uniformly distributed, though any key can be chosen. `undefined` if there is none. */
+  async randomKey(): Promise<string | undefined> {
+    const slots = this.#scope();
+    const start = slots[Math.floor(Math.random() * slots.length)] ?? 0;
+    for (const slot of [start, 0]) {
+      const { keys } = await this.page(slot * 2 * HASHES, 10, "");
+      if (keys.length > 0) return keys[Math.floor(Math.random() * keys.length)];
+    }
+    return undefined;
+  }
+
+  /** Up to `limit` keys of one slot. */
+  async keysInSlot(slot: number, limit: number): Promise<readonly string[]> {
+    const keys: string[] = [];
+    let position: Position = { slot, after: "" };
+    while (position.slot === slot && keys.length < limit) {
+      const part = { slots: [slot as Slot], limit: Math.min(SCAN_KEYS_MAX, limit - keys.length), prefix: "" };
+      position = await this.#advance(position, part, keys);
+    }
+    return keys.filter((key) => slotOfKey(key) === slot).slice(0, limit);
+  }
+
+  async countInSlot(slot: number): Promise<number> {
+    const member = this.#replicaOf(slot as Slot, new Set());
+    const answer = await ask((waiter) => this.#keyspace.count(member, [slot as Slot], waiter));
+    if (answer.kind === "failed") throw new CommandError(errorOf(answer, false).text);
+    return answer.kind === "counted" ? answer.count : 0;
+  }
+
+  #numberOf({ slot, after }: Position): number {
+    return slot * 2 * HASHES + (after === "" ? 0 : HASHES + this.#hashes.hash32(after));
+  }
+
+  /** Whether a hash collision makes this position's cursor resolve to an earlier key of the slot. */
+  #isAmbiguous(position: Position): boolean {
+    const known = this.#positions.get(this.#numberOf(position));
+    return known !== undefined && known < position.after;
+  }
+
+  #cursorOf(position: Position): number {
+    const cursor = this.#numberOf(position);
+    const { after } = position;
+    if (after === "") return cursor;
+    const known = this.#positions.get(cursor);
+    // On a hash collision keep the earlier key: going back repeats keys, but going forward would skip some.
+    if (known === undefined || after < known) {
+      this.#positions.delete(cursor);
+      this.#positions.set(cursor, after);
+    }
+    if (this.#positions.size > POSITIONS_MAX) this.#positions.delete(this.#positions.keys().next().value!);
+    return cursor;
+  }
+
+  async #positionOf(cursor: number): Promise<Position> {
+    const slot = Math.floor(cursor / (2 * HASHES));
+    const rest = cursor - slot * 2 * HASHES;
+    if (slot >= SLOT_COUNT || rest < HASHES) return { slot, after: "" };
+    return { slot, after: this.#positions.get(cursor) ?? (await this.#findHash(slot, rest - HASHES)) };
+  }
+
+  /** Finds the slot's first key with this hash. Returns "" if there is none, which rescans the slot. */
+  async #findHash(slot: number, hash: number): Promise<string> {
+    let position: Position = { slot, after: "" };
+    while (position.slot === slot) {
+      const keys: string[] = [];
+      const part = { slots: [slot as Slot], limit: SCAN_KEYS_MAX, prefix: "" };
+      position = await this.#advance(position, part, keys);
+      const found = keys.find((key) => this.#hashes.hash32(key) === hash);
+      if (found !== undefined) return found;
+    }
+    return "";
+  }
+
+  /** Scans up to `SLOTS_MAX` slots from `position`, appends their keys, and returns the new position. */
+  async #advance(position: Position, { slots, limit, prefix }: ScanRange, keys: string[]): Promise<Position> {
+    const from = slots.findIndex((slot) => slot >= position.slot);
+    if (from === -1) return { slot: SLOT_COUNT, after: "" };
+    const part = slots.slice(from, from + SLOTS_MAX);
+    const end = slots[from + SLOTS_MAX] ?? SLOT_COUNT;
+    const pages: { slots: readonly Slot[]; reply: ScanReply }[] = [];
+    await this.#eachBatch(
+      (member, batch, waiter) => {
+        const after = batch[0] === position.slot ? position.after : "";
+        this.#keyspace.scan(member, { slots: batch, after, prefix, limit }, waiter);
+      },
+      (answer, batch) => {
+        if (answer.kind === "scanned") pages.push({ slots: batch, reply: answer });
+      },
+      part,
+    );
+    // Stop at the first slot that a replica has not finished. Later keys belong to a later page.
+    let next: Position = { slot: end, after: "" };
+    for (const { slots: batch, reply } of pages) {
+      const slot = batch[reply.slotsDone];
+      if (slot !== undefined && slot < next.slot) next = { slot, after: reply.after };
+    }
+    for (const { reply } of pages) {
+      for (const key of reply.keys) {
+        const slot = slotOfKey(key);
+        if (slot < next.slot || (slot === next.slot && key <= next.after)) keys.push(key);
+      }
+    }
+    return next;
+  }
+
+  /** Queries one reachable replica per slot, and fails over to other replicas. */
+  async #eachBatch(
+    start: (member: MemberId, slots: readonly Slot[], waiter: Waiter) => void,
+    take: (answer: Answer, slots: readonly Slot[]) => void,
+    slots: readonly Slot[],
+  ): Promise<void> {
+    const avoided = new Set<MemberId>();
+    let left = slots;
+    for (let round = 0; left.length > 0; round++) {
+      const failed: Slot[] = [];
+      let problem: Answer | undefined;
+      const batches = batchesOf(left, (slot) => this.#replicaOf(slot, avoided), SLOTS_MAX);
+      await Promise.all(
+        batches.map(async ({ to: member, items: batch }) => {
+          const answer = await ask((waiter) => start(member, batch, waiter));
+          if (answer.kind !== "failed") {
+            take(answer, batch);
+            return;
+          }
+          problem = answer;
+          avoided.add(member);
+          failed.push(...batch);
+        }),
+      );
+      if (problem?.kind === "failed" && round >= ROUNDS_MAX)
+        throw new CommandError(errorOf(problem, false).text);
+      left = failed.sort((a, b) => a - b);
+      if (left.length > 0) await sleep(ROUND_PAUSE_MS);
+    }
+  }
+
+  /** Picks a usable replica, preferably this node. Picks from `avoided` only as a last resort. */
+  #replicaOf(slot: Slot, avoided: Set<MemberId>): MemberId {
+    const { view } = this.#keyspace;
+    const list = view.ring?.preferenceList(slot) ?? [];
+    const usable = list.filter((member) => view.isUsable(member) && view.mayBeInSync(member));
+    const fresh = usable.filter((member) => !avoided.has(member));
+    if (fresh.length === 0) for (const member of usable) avoided.delete(member);
+    const candidates = fresh.length > 0 ? fresh : usable;
+    return candidates.find((member) => member === view.self) ?? candidates[0] ?? view.self;
+  }
+}
+
+const EVERY_SLOT = Object.freeze(Array.from({ length: SLOT_COUNT }, (_, slot) => slot as Slot));

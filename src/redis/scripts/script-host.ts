@@ -1,0 +1,122 @@
+// The worker thread's side of scripting: one Lua VM for all scripts, and the host functions that they call.
+
+import { createHash } from "node:crypto";
+import { REDIS_VERSION } from "../protocol/version.ts";
+import { BIT } from "./bit-library.ts";
+import { errorTable } from "./conversions.ts";
+import { WIDE_INTEGERS } from "./int64-wrappers.ts";
+import { fromJson, toJson } from "./json.ts";
+import { KILLED, SCRIPT_BYTES_MAX, SCRIPT_STEPS_MAX } from "./limits.ts";
+import { untilZero } from "./line-replies.ts";
+import { LUA_NULL, Lua, LuaError, LuaStopped, type LuaValue } from "./lua.ts";
+import { type Libraries, LuaBroken } from "./lua-stack.ts";
+import { unpackAll, unpackLimit, unpackOne } from "./msgpack-decoder.ts";
+import { packMessages } from "./msgpack-encoder.ts";
+import { formatNumber } from "./number-format.ts";
+import { BOOT } from "./sandbox.ts";
+import { Run } from "./script-run.ts";
+import { STRUCT } from "./struct-library.ts";
+import type { ScriptJob, ScriptResult } from "./worker-messages.ts";
+
+/** The VM's memory never shrinks, so a VM that has grown beyond this is replaced. */
+const VM_BYTES_MAX = 32 * 1024 * 1024;
+
+const LIBRARIES: Libraries = {
+  ...WIDE_INTEGERS,
+  bit: BIT,
+  cmsgpack: { pack: packMessages, unpack: unpackAll, unpack_one: unpackOne, unpack_limit: unpackLimit },
+  struct: STRUCT,
+};
+
+/** Runs script jobs in a Lua VM, which it creates and replaces as needed. */
+export class ScriptHost {
+  #lua: Lua | undefined;
+  #run: Run | undefined;
+
+  take({ id, sha, source, run }: ScriptJob): ScriptResult {
+    const lua = this.#vm();
+    this.#run = run === undefined ? undefined : new Run(run);
+    try {
+      const code = withoutShebang(source);
+      const [outcome, value, line] = lua.call([sha, code, run?.keys, run?.args, run?.seed]);
+      if (outcome === "syntax")
+        return failed(id, `ERR Error compiling script (new function): ${String(value)}`);
+      const missing = this.#run?.missing;
+      if (missing !== undefined) return { id, kind: "missing", ...missing };
+      if (outcome === "memory") throw new LuaBroken(String(value));
+      if (outcome === "error") return failed(id, withPosition(String(value), sha, Number(line)));
+      return { id, kind: "done", ...(this.#run?.result(value) ?? NOTHING) };
+    } catch (error) {
+      if (error instanceof LuaStopped) return failed(id, withPosition(`ERR ${KILLED}`, sha, 1));
+      if (!(error instanceof LuaBroken)) throw error;
+      this.#lua = undefined;
+      return failed(
+        id,
+        withPosition(`OOM ${error.message}: a script may use ${SCRIPT_BYTES_MAX} bytes`, sha, 1),
+      );
+    }
+  }
+
+  #vm(): Lua {
+    if (this.#lua === undefined || this.#lua.memoryBytes > VM_BYTES_MAX) {
+      const limits = { memoryBytesMax: SCRIPT_BYTES_MAX, stepsMax: SCRIPT_STEPS_MAX, stepsMessage: KILLED };
+      const setup = { boot: BOOT, libraries: LIBRARIES };
+      this.#lua = new Lua(setup, (name, args) => this.#answer(name, args), limits);
+    }
+    return this.#lua;
+  }
+
+  #answer(name: string, args: readonly LuaValue[]): LuaValue {
+    switch (name) {
+      case "call":
+      case "pcall": {
+        const reply = this.#run!.command(args);
+        if (name === "call" && reply instanceof Map && reply.has("err")) throw new LuaError(reply);
+        return reply;
+      }
+      case "encode":
+        return toJson(args[0]);
+      case "decode":
+        return fromJson(textOf(args[0]));
+      case "null":
+        return LUA_NULL;
+      case "version":
+        return REDIS_VERSION;
+      case "sha1hex":
+        if (args.length !== 1) throw new LuaError(errorTable("ERR wrong number of arguments"));
+        return createHash("sha1").update(textOf(args[0]), "latin1").digest("hex");
+      case "log":
+        // `redis.log` is accepted, and its output is discarded.
+        return undefined;
+      case "setresp":
+        if (args[0] !== 2 && args[0] !== 3)
+          throw new LuaError(errorTable("ERR RESP version must be 2 or 3."));
+        this.#run!.protocol = args[0];
+        return undefined;
+      default:
+        throw new Error(`No host function is named ${name}`);
+    }
+  }
+}
+
+const NOTHING = { reply: new Uint8Array(0), writeSet: new Map(), published: [] };
+
+/** Blanks the shebang, which is not Lua, and preserves the line numbers. */
+function withoutShebang(source: string): string {
+  return source.replace(/^#![^\n]*/, "");
+}
+
+function failed(id: number, text: string): ScriptResult {
+  return { id, kind: "failed", text };
+}
+
+/** Appends the script and line to an error, in Redis' format. */
+function withPosition(text: string, sha: string, line: number): string {
+  return `${untilZero(text)} script: ${sha}, on @user_script:${line}.`;
+}
+
+/** A string or number as Lua's `tostring` gives it; empty for other values. */
+function textOf(value: LuaValue): string {
+  if (typeof value === "number") return formatNumber(value, 14);
+  return typeof value === "string" ? value : "";
+}

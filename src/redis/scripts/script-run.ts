@@ -1,0 +1,149 @@
+// One run of a script. Its commands use the Redis server's normal handlers, on a view of the entries in the
+// job.
+
+import { KeyView } from "../atomic/transaction-view.ts";
+import { checkAccess } from "../authorization.ts";
+import { Call } from "../call.ts";
+import { BIT_COMMANDS } from "../commands/bit-commands.ts";
+import { KEY_COMMANDS } from "../commands/keys.ts";
+import { EditQueue } from "../commands/read-modify-write.ts";
+import { STRING_COMMANDS } from "../commands/strings.ts";
+import { type KeyHandler, newCounters } from "../context.ts";
+import { COMMANDS, type CommandSpec, fitsArity, isWrite, specOf } from "../protocol/command-table.ts";
+import { NO_SUCH_DATABASE, replyToError } from "../protocol/errors.ts";
+import { ErrorReply, OK, PONG, type Reply, ReplyWriter, timeReply } from "../protocol/reply.ts";
+import { Request } from "../protocol/request.ts";
+import { NOT_FOUND } from "../protocol/values.ts";
+import { errorTable, replyOf, utf8Bytes, valueOfReply } from "./conversions.ts";
+import type { LuaValue } from "./lua.ts";
+import { formatNumber } from "./number-format.ts";
+import type { Published, ScriptRun } from "./worker-messages.ts";
+
+const HANDLERS: Readonly<Record<string, KeyHandler>> = {
+  ...STRING_COMMANDS,
+  ...BIT_COMMANDS,
+  ...KEY_COMMANDS,
+};
+const WRONG_ARGUMENT = "ERR Lua redis lib command arguments must be strings or integers";
+/** If Redis would allow the command, its name is appended, since the script's author expects no error. */
+const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
+/** Maximum length of a command name quoted in an error message. */
+const QUOTED_BYTES_MAX = 128;
+
+/** Executes the Redis commands of one script run, and collects their writes and published messages. */
+export class Run {
+  /** The protocol that determines how replies convert to Lua values: see `redis.setresp`. */
+  protocol: 2 | 3 = 2;
+  readonly #run: ScriptRun;
+  readonly #view: KeyView;
+  readonly #missingKeys = new Set<string>();
+  readonly #missingChannels = new Set<string>();
+  readonly #published: Published[] = [];
+
+  constructor(run: ScriptRun) {
+    this.#run = run;
+    const { nowMs, valueBytesMax, entries } = run;
+    this.#view = new KeyView({
+      ...{ nowMs, valueBytesMax, isSynchronous: true },
+      fetch: (key, waiter) => {
+        const entry = entries.get(key);
+        if (entry === undefined) this.#missingKeys.add(key);
+        waiter.settle(entry ?? NOT_FOUND);
+      },
+    });
+  }
+
+  /** Keys and channels that the script needed and the job lacked. If there are any, the run is discarded. */
+  get missing(): { readonly keys: readonly string[]; readonly channels: readonly string[] } | undefined {
+    const [keys, channels] = [[...this.#missingKeys], [...this.#missingChannels]];
+    return keys.length + channels.length === 0 ? undefined : { keys, channels };
+  }
+
+  result(value: LuaValue) {
+    const writer = new ReplyWriter();
+    const client = this.#run.protocol;
+    writer.write(replyOf(value, { client, script: this.protocol }), client);
+    const writes = [...this.#view.writeSet].map(
+      ([key, one]) => [key, { ...one, value: one.value && copyBytes(one.value) }] as const,
+    );
+    return { reply: copyBytes(writer.take()), writeSet: new Map(writes), published: this.#published };
+  }
+
+  /** Executes a command for `redis.call` or `redis.pcall`. An error is returned as an `{err}` table. */
+  command(args: readonly LuaValue[]): LuaValue {
+    if (args.length === 0)
+      return errorTable("ERR Please specify at least one argument for this redis lib call");
+    const words = args.map((arg) => (typeof arg === "number" ? formatNumber(arg, 17) : arg));
+    if (!words.every((word) => typeof word === "string")) return errorTable(WRONG_ARGUMENT);
+    const request = Request.of(words.map((word) => Buffer.from(word as string, "latin1")));
+    const spec = specOf(request);
+    const problem = this.#validate(spec, request);
+    if (problem !== undefined) return errorTable(problem);
+    return valueOfReply(this.#reply(spec!, request), this.protocol);
+  }
+
+  #validate(spec: CommandSpec | undefined, request: Request): string | undefined {
+    const { access, isReadOnly } = this.#run;
+    if (spec === undefined) return `ERR Unknown Redis command called from script: '${nameOf(request)}'`;
+    if (!fitsArity(spec, request.length)) return "ERR Wrong number of args calling Redis command from script";
+    if (HANDLERS[spec.name] === undefined && !KEYLESS_COMMANDS.has(spec.name))
+      return spec.flags.includes("noscript") ? NOT_ALLOWED : `${NOT_ALLOWED}: '${nameOf(request)}'`;
+    if (isReadOnly && (isWrite(spec) || spec.name === "publish"))
+      return "ERR Write commands are not allowed from read-only scripts.";
+    const refusal = access === undefined ? undefined : checkAccess(spec, request, access);
+    return refusal === undefined ? undefined : utf8Bytes(refusal.text);
+  }
+
+  #reply(spec: CommandSpec, request: Request): Reply {
+    switch (spec.name) {
+      case "echo":
+        return request.at(1);
+      case "ping":
+        return request.length === 1 ? PONG : request.at(1);
+      case "time":
+        return timeReply(this.#run.nowMs);
+      case "select":
+        return request.text(1) === "0" ? OK : new ErrorReply(NO_SUCH_DATABASE);
+      case "publish":
+        return this.#publish(request.at(1), request.at(2));
+      default:
+        return this.#onKeys(spec, request);
+    }
+  }
+
+  #publish(channel: Uint8Array, payload: Uint8Array): number {
+    const name = Buffer.from(channel).toString("latin1");
+    const receivers = this.#run.receivers.get(name);
+    if (receivers === undefined) this.#missingChannels.add(name);
+    this.#published.push({ channel: copyBytes(channel), payload: copyBytes(payload) });
+    return receivers ?? 0;
+  }
+
+  #onKeys(spec: CommandSpec, request: Request): Reply {
+    const call = new Call(spec, request, this.#view, { callDone: () => {} });
+    const { nowMs, valueBytesMax } = this.#run;
+    const services = { wallMs: () => nowMs, valueBytesMax, counters: newCounters(), edits: new EditQueue() };
+    try {
+      const result = HANDLERS[spec.name]!(call, { services });
+      if (result !== undefined) call.done(result);
+    } catch (error) {
+      call.done(replyToError(error));
+    }
+    // The view answers synchronously, so the call has ended.
+    return call.reply!;
+  }
+}
+
+const KEYLESS_COMMANDS: ReadonlySet<string> = new Set(["echo", "ping", "time", "select", "publish"]);
+
+/** Returns the command name, and any subcommand name, as the script spelled them. */
+function nameOf(request: Request): string {
+  const name = request.text(0);
+  const hasSubcommand = request.length > 1 && (COMMANDS.get(name.toLowerCase())?.subcommands.size ?? 0) > 0;
+  return (hasSubcommand ? `${name} ${request.text(1)}` : name).slice(0, QUOTED_BYTES_MAX);
+}
+
+/** Copies bytes out of their backing buffer, all of which `postMessage` would otherwise clone. */
+function copyBytes(bytes: Uint8Array): Uint8Array {
+  return new Uint8Array(bytes);
+}

@@ -1,0 +1,54 @@
+// Messages to and from the script worker thread. A run is a pure function of its job: it reads only the
+// entries that it is given, and returns its writes with its reply. If it needs a missing entry, the run is
+// discarded and repeated with that entry.
+
+import type { GetReply } from "../../core/messages/replies.ts";
+import type { Access } from "../../io/link.ts";
+import type { PendingWrite } from "../atomic/transaction-view.ts";
+import type { Protocol } from "../protocol/reply.ts";
+
+export interface ScriptJob {
+  readonly id: number;
+  /** SHA-1 of the source, in hexadecimal. */
+  readonly sha: string;
+  /** The script's source as a Latin-1 string, one character per byte. */
+  readonly source: string;
+  /** `undefined` to compile the script without running it. */
+  readonly run: ScriptRun | undefined;
+}
+
+export interface ScriptRun {
+  readonly keys: readonly string[];
+  readonly args: readonly string[];
+  /** The entries fetched for the script so far. */
+  readonly entries: ReadonlyMap<string, GetReply>;
+  /** Number of receivers on this node, for each channel looked up so far. */
+  readonly receivers: ReadonlyMap<string, number>;
+  readonly nowMs: number;
+  /** Random seed, so that a repeated run draws the same numbers. */
+  readonly seed: number;
+  readonly valueBytesMax: number;
+  readonly isReadOnly: boolean;
+  readonly access: Access | undefined;
+  readonly protocol: Protocol;
+}
+
+/** A message to publish after the script's writes are committed. */
+export interface Published {
+  readonly channel: Uint8Array;
+  readonly payload: Uint8Array;
+}
+
+export type ScriptResult = { readonly id: number } & (
+  | {
+      readonly kind: "done";
+      /** The serialized reply. */
+      readonly reply: Uint8Array;
+      readonly writeSet: ReadonlyMap<string, PendingWrite>;
+      readonly published: readonly Published[];
+    }
+  /** The script used keys or channels that the job did not include. */
+  | { readonly kind: "missing"; readonly keys: readonly string[]; readonly channels: readonly string[] }
+  /** The script failed; `text` is the error reply as a Latin-1 string. */
+  | { readonly kind: "failed"; readonly text: string }
+);

@@ -1,0 +1,111 @@
+// Builds this node's dashboard report: current status, plus traffic samples and events since a given time.
+// The only background cost is one sample every few seconds; the rest is computed on request.
+
+import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
+import type { ClusterView } from "../../core/cluster/cluster-view.ts";
+import type { NodeEvent } from "../../core/events.ts";
+import type { NodeStatus, TrafficStatus } from "../../core/status.ts";
+import type { Store } from "../../core/store/store.ts";
+import type { NodeReport } from "../../dashboard/report.ts";
+import { readNow } from "../../io/clock.ts";
+import { BUCKETS_MS, type RequestMetrics } from "../observability/request-metrics.ts";
+import { Journal } from "./event-log.ts";
+import { type KeyStats, sampleKeyStats } from "./key-stats.ts";
+import { Samples } from "./traffic-samples.ts";
+
+/** How long the sampled key statistics are cached. */
+const CENSUS_MS = 10_000;
+
+export interface OwnReportPorts {
+  coreStatus(): NodeStatus;
+  readonly view: ClusterView;
+  /** The node's store; `undefined` when a test supplies the core. */
+  store(): Store | undefined;
+  clients(): number;
+  readonly metrics: RequestMetrics;
+}
+
+/** Records this node's samples and events, and builds its report. */
+export class OwnReport {
+  readonly #ports: OwnReportPorts;
+  readonly #journal = new Journal();
+  readonly #samples = new Samples();
+  readonly #begun = readNow();
+  #lateMs = 0;
+  #safe = { isSafe: false, sinceMs: this.#begun.wallMs };
+  #census: { readonly atMs: number; readonly of: KeyStats } | undefined;
+
+  constructor(ports: OwnReportPorts) {
+    this.#ports = ports;
+    this.say("started", "news");
+  }
+
+  /** The wall time at startup plus the monotonic time since, which never decreases. */
+  get nowMs(): number {
+    return this.#begun.wallMs + readNow().monoMs - this.#begun.monoMs;
+  }
+
+  get traffic(): TrafficStatus {
+    return this.#samples.traffic;
+  }
+
+  note(event: NodeEvent): void {
+    this.#journal.note(event, this.nowMs);
+  }
+
+  /** Logs a message that has no corresponding event. */
+  say(what: string, degree: "good" | "news" | "bad"): void {
+    this.#journal.say(what, degree, this.nowMs);
+  }
+
+  /** Called on each heartbeat; takes a sample when one is due. */
+  beat(lateMs: number): void {
+    this.#lateMs = Math.max(this.#lateMs, lateMs);
+    const atMs = this.nowMs;
+    if (!this.#samples.isDue(atMs)) return;
+    const status = this.#ports.coreStatus();
+    this.#noteSafety(status, atMs);
+    const { evictionsTotal, bytes, bytesMax } = status.store;
+    this.#samples.add(atMs, {
+      ...{ evictionsTotal, bytes, bytesMax, lateMs: this.#lateMs },
+      totals: this.#ports.metrics.totals,
+      clients: this.#ports.clients(),
+    });
+    this.#lateMs = 0;
+  }
+
+  /** Builds the report, with the samples and events after `sinceMs`. */
+  make(sinceMs: number): NodeReport {
+    const untilMs = this.nowMs;
+    const status = this.#ports.coreStatus();
+    this.#noteSafety(status, untilMs);
+    const { slotsDone, slotsTotal, elapsedMs } = status.change;
+    return {
+      id: status.id,
+      ...{ untilMs, uptimeMs: status.uptimeMs },
+      ...{ isSafe: status.isSafe, verdict: status.verdict, safeSinceMs: this.#safe.sinceMs },
+      keys: status.store.entries,
+      ...{ slotsDone, slotsTotal, copyingMs: elapsedMs },
+      boundsMs: BUCKETS_MS,
+      samples: this.#samples.since(sinceMs),
+      journal: this.#journal.since(sinceMs),
+      busiest: this.#ports.metrics.hotKeys.top(),
+      ...this.#censusAt(untilMs, status.id),
+    };
+  }
+
+  #noteSafety({ isSafe }: NodeStatus, atMs: number): void {
+    if (isSafe !== this.#safe.isSafe) this.#safe = { isSafe, sinceMs: atMs };
+  }
+
+  #censusAt(atMs: number, self: string): KeyStats {
+    if (this.#census !== undefined && atMs - this.#census.atMs < CENSUS_MS) return this.#census.of;
+    const [ring, store] = [this.#ports.view.ring, this.#ports.store()];
+    if (ring === undefined || store === undefined) return { prefixes: [], largest: [] };
+    const owned: Slot[] = [];
+    for (let slot = 0 as Slot; slot < SLOT_COUNT; slot++) if (ring.ownerOf(slot) === self) owned.push(slot);
+    const of = sampleKeyStats(owned, store, Math.random);
+    this.#census = { atMs, of };
+    return of;
+  }
+}

@@ -1,0 +1,245 @@
+// Admission control for connections, before any byte is read. Limits total connections, connections and
+// unauthenticated connections per address, the time to authenticate, and the rate of failed authentications.
+//
+// A connection is unauthenticated until it becomes a link, is admitted as a Redis client, or makes an
+// authorised HTTP request. A refusal costs only an accept and a close. Established connections are not
+// affected.
+//
+// The gate sits in front of a server's listeners, which see a connection only once it has sent data, so no
+// parser, TLS state or timer is set up for refused or silent ones. Node accepts one connection per event loop
+// turn, and the gate passes on one per turn; otherwise a burst would block all other clients until it was
+// parsed and answered. Timed-out connections are closed in small batches too: a burst times out together, and
+// closing 500 sockets at once blocks the loop for 40 ms.
+//
+// Rate limiting: each address has a token bucket of `FAILURES_MAX` failed authentications, refilled at
+// `FAILURES_PER_SECOND`. While the bucket is not full, the address may have only as many unauthenticated
+// connections as it has tokens. This also affects legitimate clients that share an attacker's address while
+// the guessing lasts, but those already connected stay connected.
+
+import type { Server, Socket } from "node:net";
+import { ignoreError } from "../../io/ignore-socket-error.ts";
+import { RoundRobinScheduler } from "../../io/round-robin-scheduler.ts";
+import { clearTimeout, setTimeout } from "../../io/timers.ts";
+
+/** Maximum IP addresses tracked. At the limit, those without connections are forgotten, failures included. */
+const ADDRESSES_MAX = 10_000;
+/** Time to authenticate, including TLS and HTTP. With the sweep interval, it stays within 5 s. */
+const UNAUTHENTICATED_MS_MAX = 4_500;
+const SWEEP_INTERVAL_MS = 250;
+/** Timed-out connections closed per event loop turn, which takes half a millisecond. */
+const CLOSES_MAX = 8;
+/** Uses up the turn's budget, so that only one connection is passed on per turn. */
+const WHOLE_TURN = Number.POSITIVE_INFINITY;
+/** Unauthenticated connections per address: enough for many clients reconnecting from behind one NAT. */
+const UNAUTHENTICATED_PER_ADDRESS_MAX = 512;
+/**
+ * Token bucket size for failed authentications: enough for misconfigured peers, which retry several times a
+ * second. A failed attempt costs under a millisecond, and a 128-bit secret cannot be guessed at any rate.
+ */
+const FAILURES_MAX = 100;
+const FAILURES_PER_SECOND = 20;
+
+/** Why a connection was dropped; `accept` means that the OS failed to accept it. */
+export type GateReason = "total" | "address" | "strangers" | "back-off" | "time" | "accept";
+
+export interface GateOptions {
+  /** Maximum connections across all attached servers. */
+  readonly connectionsMax: number;
+  readonly connectionsPerAddressMax: number;
+  nowMs(): number;
+  onRefused(reason: GateReason, address: string): void;
+}
+
+interface Source {
+  open: number;
+  unauthenticated: number;
+  /** Tokens left for failed authentications, as of `refilledMs`. */
+  tokens: number;
+  refilledMs: number;
+}
+
+interface Unauthenticated {
+  readonly socket: Socket;
+  readonly source: Source;
+  readonly address: string;
+  readonly sinceMs: number;
+}
+
+/** Admits or drops incoming connections, and closes those that do not authenticate in time. */
+export class ConnectionGate {
+  readonly #options: GateOptions;
+  readonly #sources = new Map<string, Source>();
+  /** Keyed by server index and remote `host:port` (a port may connect to several servers); oldest first. */
+  readonly #unauthenticated = new Map<string, Unauthenticated>();
+  #servers = 0;
+  /** Queues the connections that have sent data, to pass them to the server's listeners one per turn. */
+  readonly #turns = new RoundRobinScheduler();
+  #open = 0;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(options: GateOptions) {
+    this.#options = options;
+  }
+
+  get count(): number {
+    return this.#open;
+  }
+
+  get unauthenticatedCount(): number {
+    return this.#unauthenticated.size;
+  }
+
+  /**
+   * Guards a server. Its existing listeners get an admitted connection once its first bytes arrive (the
+   * client always speaks first).
+   *
+   * @param isOpen The server needs no authentication, so connections may stay silent and are passed on at
+   * once.
+   */
+  attach(server: Server, isOpen = false): void {
+    const listeners = server.listeners("connection") as ((socket: Socket) => void)[];
+    const number = this.#servers++;
+    server.removeAllListeners("connection");
+    // An accept fails when the process is out of file descriptors or memory. Later accepts may succeed.
+    server.on("error", () => this.#options.onRefused("accept", ""));
+    server.on("connection", (socket: Socket) => {
+      if (!this.#admit(socket, number)) return;
+      socket.on("error", ignoreError);
+      const passToListeners = () => {
+        for (const listener of listeners) listener.call(server, socket);
+      };
+      if (isOpen) passToListeners();
+      else socket.once("readable", () => this.#onFirstBytes(socket, passToListeners));
+    });
+  }
+
+  /** Marks the connections from `host:port` as authenticated. */
+  markAuthenticated(remoteAddress: string): void {
+    for (let number = 0; number < this.#servers; number++) this.#forget(`${number} ${remoteAddress}`);
+  }
+
+  /** Records a failed authentication from `host:port`. */
+  recordAuthFailure(remoteAddress: string): void {
+    const source = this.#source(addressOf(remoteAddress));
+    source.tokens = Math.max(0, this.#refill(source) - 1);
+  }
+
+  /** Closes unauthenticated connections and stops the sweep timer. */
+  stop(): void {
+    clearTimeout(this.#timer);
+    for (const { socket } of this.#unauthenticated.values()) socket.destroy();
+  }
+
+  /** Called when an unauthenticated connection has sent its first bytes, or has ended without any. */
+  #onFirstBytes(socket: Socket, passToListeners: () => void): void {
+    if (socket.readableLength === 0) {
+      socket.destroy();
+      return;
+    }
+    this.#turns.next(() => {
+      if (socket.destroyed) return 0;
+      passToListeners();
+      return WHOLE_TURN;
+    });
+  }
+
+  #forget(key: string): void {
+    const connection = this.#unauthenticated.get(key);
+    if (connection === undefined) return;
+    this.#unauthenticated.delete(key);
+    connection.source.unauthenticated--;
+  }
+
+  /** Registers a new connection, or destroys it if it exceeds a limit. Returns whether it was admitted. */
+  #admit(socket: Socket, server: number): boolean {
+    const remote = `${socket.remoteAddress ?? "unknown"}:${socket.remotePort ?? 0}`;
+    const address = addressOf(remote);
+    const source = this.#source(address);
+    const reason = this.#refusalReason(source);
+    if (reason !== undefined) {
+      socket.destroy();
+      this.#options.onRefused(reason, address);
+      return false;
+    }
+    this.#open++;
+    source.open++;
+    source.unauthenticated++;
+    const key = `${server} ${remote}`;
+    // An entry with the same endpoints is a closed connection whose `close` event has not arrived yet.
+    this.#forget(key);
+    this.#unauthenticated.set(key, { socket, source, address, sinceMs: this.#options.nowMs() });
+    this.#timer ??= this.#sweepIn(SWEEP_INTERVAL_MS);
+    socket.once("close", () => {
+      this.#open--;
+      source.open--;
+      if (this.#unauthenticated.get(key)?.socket === socket) this.#forget(key);
+    });
+    return true;
+  }
+
+  #refusalReason(source: Source): GateReason | undefined {
+    const { connectionsMax, connectionsPerAddressMax } = this.#options;
+    if (this.#open >= connectionsMax) return "total";
+    if (source.open >= connectionsPerAddressMax) return "address";
+    if (source.unauthenticated >= UNAUTHENTICATED_PER_ADDRESS_MAX) return "strangers";
+    // Each unauthenticated connection may cost a token. An address with a full bucket is not throttled.
+    const tokens = this.#refill(source);
+    return tokens < FAILURES_MAX && source.unauthenticated + 1 > tokens ? "back-off" : undefined;
+  }
+
+  /** Refills the token bucket and returns its level. */
+  #refill(source: Source): number {
+    const nowMs = this.#options.nowMs();
+    const earned = ((nowMs - source.refilledMs) / 1_000) * FAILURES_PER_SECOND;
+    source.tokens = Math.min(FAILURES_MAX, source.tokens + earned);
+    source.refilledMs = nowMs;
+    return source.tokens;
+  }
+
+  #source(address: string): Source {
+    const known = this.#sources.get(address);
+    if (known !== undefined) return known;
+    if (this.#sources.size >= ADDRESSES_MAX) {
+      for (const [other, { open }] of this.#sources) if (open === 0) this.#sources.delete(other);
+    }
+    const source = { open: 0, unauthenticated: 0, tokens: FAILURES_MAX, refilledMs: this.#options.nowMs() };
+    this.#sources.set(address, source);
+    return source;
+  }
+
+  #sweepIn(ms: number): NodeJS.Timeout {
+    return setTimeout(() => this.#sweep(), ms).unref();
+  }
+
+  /** Closes connections that did not authenticate in time, oldest first, a few per event loop turn. */
+  #sweep(): void {
+    const oldestMs = this.#options.nowMs() - UNAUTHENTICATED_MS_MAX;
+    let delayMs = SWEEP_INTERVAL_MS;
+    let closes = 0;
+    for (const [key, { socket, address, sinceMs }] of this.#unauthenticated) {
+      if (sinceMs > oldestMs) break;
+      if (closes++ === CLOSES_MAX) {
+        delayMs = 1;
+        break;
+      }
+      this.#forget(key);
+      socket.destroy();
+      this.#options.onRefused("time", address);
+    }
+    this.#timer = this.#unauthenticated.size > 0 ? this.#sweepIn(delayMs) : undefined;
+  }
+}
+
+/** The key for per-address limits: the IPv4 address, or the IPv6 /64 prefix, since a host picks the rest. */
+export function addressOf(remoteAddress: string): string {
+  const host = remoteAddress.slice(0, remoteAddress.lastIndexOf(":"));
+  const v4 = /^(?:::ffff:)?(\d+\.\d+\.\d+\.\d+)$/i.exec(host)?.[1];
+  if (v4 !== undefined || !host.includes(":")) return v4 ?? host;
+  const [head = "", tail = ""] = host.split("%")[0]!.split("::");
+  const front = head === "" ? [] : head.split(":");
+  const back = tail === "" ? [] : tail.split(":");
+  const zeros = host.includes("::")
+    ? new Array<string>(Math.max(0, 8 - front.length - back.length)).fill("0")
+    : [];
+  return `${[...front, ...zeros, ...back].slice(0, 4).join(":")}::/64`;
+}

@@ -1,0 +1,276 @@
+// The outgoing channel to one member (or seed address) on one path: its open links, the dial in flight, and
+// the messages queued for a link.
+//
+// A link is dialled on demand. Failed dials use exponential backoff from 50 ms to 1 s, with jitter so that a
+// cluster does not redial in lockstep. A link lost right after opening is a failure too: the peer may have
+// rejected it. Queued messages may be dropped, because the core times out and retries: they are kept for at
+// most two seconds, and the oldest go first when the queue is full.
+
+import type { GossipMessage } from "../../core/messages/members.ts";
+import type { Message, PeerMessage } from "../../core/messages/message.ts";
+import { changeBytes } from "../../core/replica/write-rules.ts";
+import type { Link } from "../../io/link.ts";
+import { clearTimeout, setTimeout } from "../../io/timers.ts";
+import { capabilityFor } from "../../wire/handshake.ts";
+import { downgradeFor } from "./legacy-peers.ts";
+
+export type NodeMessage = PeerMessage | GossipMessage;
+
+export interface ChannelLimits {
+  /** Maximum messages queued while no link is open. Above it, the oldest is dropped. */
+  readonly messagesMax: number;
+  /** Maximum estimated bytes queued. Above it the oldest messages are dropped, but never the newest. */
+  readonly bytesMax: number;
+  /** Age at which a queued message is dropped, because its sender has timed out by then. */
+  readonly ageMsMax: number;
+  /** Initial and maximum backoff between dials. */
+  readonly backoffMsMin: number;
+  readonly backoffMsMax: number;
+  /** A link that closes before this age counts as a failed dial. */
+  readonly stableMsMin: number;
+}
+
+export const CHANNEL_LIMITS: ChannelLimits = Object.freeze({
+  messagesMax: 1_000,
+  bytesMax: 4 * 1024 * 1024,
+  ageMsMax: 2_000,
+  backoffMsMin: 50,
+  backoffMsMax: 1_000,
+  stableMsMin: 1_000,
+});
+
+export interface ChannelPorts {
+  /** Opens a link and passes it to the channel's owner; rejects with the reason on failure. */
+  dial(address: string): Promise<unknown>;
+  nowMs(): number;
+  /** Returns a random number in [0, 1), for jitter. */
+  random(): number;
+  /** Called with the number of queued messages that were dropped unsent. */
+  onDropped(count: number): void;
+  /** Called for a message that was not sent because the peer's release does not support it. */
+  onUnknown(message: NodeMessage): void;
+}
+
+interface QueuedMessage {
+  readonly message: NodeMessage;
+  readonly bytes: number;
+  readonly sinceMs: number;
+}
+
+/** Sends messages to one peer, queueing them and dialling with backoff while no link is open. */
+export class Channel {
+  readonly #ports: ChannelPorts;
+  readonly #limits: ChannelLimits;
+  /** Open links, oldest first. All lead to the same process of the member. */
+  readonly #links: Link[] = [];
+  /** When the newest link opened. */
+  #openedMs = 0;
+  #queue: QueuedMessage[] = [];
+  #queuedBytes = 0;
+  /** The address to dial, from the latest send. */
+  #address = "";
+  #isDialing = false;
+  #isClosed = false;
+  /** Failed dials since the last stable link. */
+  #failures = 0;
+  #retryAtMs = 0;
+  #retryTimer: NodeJS.Timeout | undefined;
+
+  constructor(ports: ChannelPorts, limits: ChannelLimits = CHANNEL_LIMITS) {
+    this.#ports = ports;
+    this.#limits = limits;
+  }
+
+  /** The newest open link, which is the most likely to work and so carries all sends; `undefined` if none. */
+  get link(): Link | undefined {
+    return this.#links.at(-1);
+  }
+
+  get links(): readonly Link[] {
+    return this.#links;
+  }
+
+  /**
+   * Whether there is no link, queued message or dial, so that discarding the channel loses only its backoff.
+   */
+  get isIdle(): boolean {
+    return this.#links.length === 0 && this.#queue.length === 0 && !this.#isDialing;
+  }
+
+  /** Sends on the open link, or queues the message and schedules a dial. */
+  send(message: NodeMessage, address: string): void {
+    if (this.#isClosed) return;
+    this.#address = address;
+    const link = this.link;
+    if (link !== undefined) {
+      this.#sendOn(link, message);
+      return;
+    }
+    this.#enqueue(message);
+    this.#dialSoon();
+  }
+
+  /** Adds an open link, which carries all sends from now on. */
+  add(link: Link): void {
+    this.#links.push(link);
+    this.#openedMs = this.#ports.nowMs();
+  }
+
+  /** Sends the queued messages. Call it once an added link is ready. */
+  flush(): void {
+    const link = this.link;
+    if (link === undefined) return;
+    this.#dropOld();
+    const waiting = this.#queue;
+    this.#queue = [];
+    this.#queuedBytes = 0;
+    for (const { message } of waiting) this.#sendOn(link, message);
+  }
+
+  #sendOn(link: Link, message: NodeMessage): void {
+    if (mayReceive(link, message)) link.send(downgradeFor(link, message));
+    else this.#ports.onUnknown(message);
+  }
+
+  /** Removes a link. Returns whether it belonged to this channel. */
+  remove(link: Link): boolean {
+    const index = this.#links.indexOf(link);
+    if (index === -1) return false;
+    this.#links.splice(index, 1);
+    if (this.#links.length === 0) {
+      if (this.#ports.nowMs() - this.#openedMs >= this.#limits.stableMsMin) this.#failures = 0;
+      else this.#backOff();
+    }
+    return true;
+  }
+
+  /**
+   * Dials at once despite the backoff, unless already dialling. `address` is used if nothing was sent yet.
+   */
+  dialNow(address = ""): void {
+    if (this.#address === "") this.#address = address;
+    if (this.#isDialing || this.#isClosed || this.#address === "") return;
+    clearTimeout(this.#retryTimer);
+    this.#retryTimer = undefined;
+    void this.#dial(this.#address);
+  }
+
+  /** Drops the queue and stops dialling. The caller closes the links. */
+  close(): void {
+    this.#isClosed = true;
+    clearTimeout(this.#retryTimer);
+    this.#drop(this.#queue.length);
+  }
+
+  #dialSoon(): void {
+    if (this.#isDialing || this.#retryTimer !== undefined) return;
+    const delayMs = this.#retryAtMs - this.#ports.nowMs();
+    if (delayMs <= 0) {
+      this.dialNow();
+      return;
+    }
+    this.#retryTimer = setTimeout(() => {
+      this.#retryTimer = undefined;
+      this.#dropOld();
+      if (this.#queue.length > 0 && this.link === undefined) this.dialNow();
+    }, delayMs);
+  }
+
+  async #dial(address: string): Promise<void> {
+    this.#isDialing = true;
+    try {
+      await this.#ports.dial(address);
+    } catch {
+      // The core times out its own requests. The next dial is scheduled below.
+    }
+    this.#isDialing = false;
+    if (this.#isClosed) return;
+    if (this.link !== undefined) return this.flush();
+    this.#backOff();
+    this.#dropOld();
+    if (this.#queue.length > 0) this.#dialSoon();
+  }
+
+  /** Records a failure, and delays the next dial by 50 to 100 % of the backoff. */
+  #backOff(): void {
+    const { backoffMsMin, backoffMsMax } = this.#limits;
+    const backoffMs = Math.min(backoffMsMax, backoffMsMin * 2 ** Math.min(20, this.#failures));
+    this.#retryAtMs = this.#ports.nowMs() + backoffMs * (0.5 + this.#ports.random() / 2);
+    this.#failures++;
+  }
+
+  #enqueue(message: NodeMessage): void {
+    const bytes = roughBytes(message);
+    this.#queue.push({ message, bytes, sinceMs: this.#ports.nowMs() });
+    this.#queuedBytes += bytes;
+    let excess = Math.max(0, this.#queue.length - this.#limits.messagesMax);
+    let excessBytes = this.#queuedBytes - this.#limits.bytesMax;
+    for (let index = 0; index < this.#queue.length - 1 && excessBytes > 0; index++) {
+      excessBytes -= this.#queue[index]!.bytes;
+      excess = Math.max(excess, index + 1);
+    }
+    this.#drop(excess);
+  }
+
+  #dropOld(): void {
+    const oldestMs = this.#ports.nowMs() - this.#limits.ageMsMax;
+    const fresh = this.#queue.findIndex(({ sinceMs }) => sinceMs >= oldestMs);
+    this.#drop(fresh === -1 ? this.#queue.length : fresh);
+  }
+
+  /** Drops the `count` oldest queued messages. */
+  #drop(count: number): void {
+    if (count === 0) return;
+    for (const { bytes } of this.#queue.splice(0, count)) this.#queuedBytes -= bytes;
+    this.#ports.onDropped(count);
+  }
+}
+
+/** Whether the peer's version supports the message. */
+export function mayReceive(link: Link, message: NodeMessage): boolean {
+  const needed = capabilityFor(message);
+  return needed === undefined || link.remote.capabilities.includes(needed);
+}
+
+/** A message's approximate size, for the queue limit: its values and strings plus a fixed overhead. */
+export function roughBytes(message: Message): number {
+  const rest = 128;
+  switch (message.kind) {
+    case "replicate":
+      return rest + message.entry.key.length + (message.entry.value?.length ?? 0);
+    case "readReply":
+      return rest + (message.entry?.value?.length ?? 0);
+    case "forward":
+      return rest + (message.request.kind === "write" ? roughBytes(message.request) : 0);
+    case "write":
+      return rest + message.key.length + changeBytes(message.change);
+    case "publish":
+      return rest + message.channel.length + message.payload.length;
+    case "listeners":
+      return message.names.reduce((sum, { length }) => sum + 16 + length, rest);
+    case "listening":
+      return message.items.reduce((sum, { name }) => sum + 32 + name.length, rest);
+    case "forwarded":
+      return rest + (message.reply.kind === "got" ? message.reply.value.length : 0);
+    case "changed":
+      return message.items.reduce((sum, { key }) => sum + rest + key.length, rest);
+    case "pull":
+      return rest + 32 * message.slots.length;
+    case "pulled":
+      return message.entries.reduce(
+        (sum, { key, value }) => sum + rest + key.length + (value?.length ?? 0),
+        rest,
+      );
+    case "sync":
+      return rest + 256 * message.records.length;
+    case "departed":
+      return rest + 64 * message.boots.length;
+    case "gossip":
+    case "probe":
+    case "ack":
+    case "probeRequest":
+      return rest + 256 * message.updates.length;
+    default:
+      return rest;
+  }
+}

@@ -1,0 +1,60 @@
+// Tracks secret rotation. Nodes exchange the fingerprints of their secrets, so that a node that missed a
+// rotation step is reported before the next step would lock it out.
+//
+// The majority's list is taken as the cluster's (this node's own when there is no majority); a member with a
+// different list is behind. Fingerprints are sent only over authenticated links.
+
+import { equalLists } from "../../base/acl-grants.ts";
+import type { MemberId } from "../../base/ids.ts";
+import type { MemberStatus, SecretsStatus } from "../../core/status.ts";
+
+/** Maximum members whose fingerprints are recorded; further ones are ignored. */
+const MEMBERS_MAX = 4_096;
+
+/** Records each member's secret fingerprints, and finds the members that differ from the majority. */
+export class SecretRotationTracker {
+  readonly #self: MemberId;
+  readonly #fingerprints = new Map<MemberId, readonly string[]>();
+
+  constructor(self: MemberId) {
+    this.#self = self;
+  }
+
+  /** Records the fingerprints of a member's secrets, the active one first. */
+  record(member: MemberId, fingerprints: readonly string[]): void {
+    if (this.#fingerprints.has(member) || this.#fingerprints.size < MEMBERS_MAX)
+      this.#fingerprints.set(member, fingerprints);
+  }
+
+  /**
+   * Compares `own` (this node's fingerprints) and the members' with the majority's. Forgets dead and departed
+   * members, but not suspected ones, which do not resend their fingerprints on recovery.
+   */
+  status(own: readonly string[], members: readonly Pick<MemberStatus, "id" | "liveness">[]): SecretsStatus {
+    const present = new Set(members.filter(({ liveness }) => liveness !== "dead").map(({ id }) => id));
+    for (const member of this.#fingerprints.keys())
+      if (!present.has(member)) this.#fingerprints.delete(member);
+    const all = new Map<MemberId, readonly string[]>([[this.#self, own], ...this.#fingerprints]);
+    const common = majorityList([...all.values()], own);
+    const behind = [...all]
+      .filter(([, list]) => !equalLists(list, common))
+      .map(([member, list]) => ({ member, difference: differenceOf(list, common) }))
+      .sort((a, b) => (a.member < b.member ? -1 : 1));
+    return { inUse: own[0] ?? "", accepted: own, behind };
+  }
+}
+
+/** The fingerprint list held by a majority of members; this node's own list if there is no majority. */
+function majorityList(lists: readonly (readonly string[])[], own: readonly string[]): readonly string[] {
+  const counts = new Map<string, number>();
+  for (const list of lists) counts.set(list.join(), (counts.get(list.join()) ?? 0) + 1);
+  return lists.find((list) => 2 * counts.get(list.join())! > lists.length) ?? own;
+}
+
+/** Describes how a member's list differs from the majority's, most urgent difference first. */
+function differenceOf(list: readonly string[], common: readonly string[]): string {
+  const missing = common.find((name) => !list.includes(name));
+  if (missing !== undefined) return `does not accept ${missing}`;
+  if (list[0] !== common[0]) return `uses ${list[0] ?? "none"} and not ${common[0] ?? "none"}`;
+  return `still accepts ${list.find((name) => !common.includes(name)) ?? "others in another order"}`;
+}

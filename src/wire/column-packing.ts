@@ -1,0 +1,435 @@
+// Packed columns of numbers, texts and bytes: the encoding of frequent messages. A column costs one array
+// access per message and no object, whereas msgpack spends a header and a branch on every value.
+//
+// A column of numbers uses frame-of-reference encoding:
+// - a head byte, `16 * base + width`;
+// - a base of `base` bytes: 1 or 4 for an unsigned integer, 8 for a double;
+// - for each message an unsigned integer of `width` bytes (0, 1, 2 or 4) that is added to the base.
+//
+// With `base` 0 and `width` 8 there is a double for each message. Times, versions and sequence numbers in one
+// batch differ little, and flags usually not at all.
+//
+// A column of texts: their lengths in bytes as numbers, then all of them as one UTF-8 text. Bytes likewise.
+// Numbers of several bytes are little-endian.
+//
+// Writing trusts its input. Reading checks every length against the remaining bytes, and never allocates on
+// the strength of a declared length alone.
+
+import { check, InvalidField } from "./field-codecs.ts";
+
+/**
+ * Consecutive frames share a block of this size until it is full. Larger than most frames, and small enough
+ * to be garbage-collected soon.
+ */
+const BLOCK_BYTES = 64 * 1024;
+/** A frame does not start in a block with less room than this, because outgrowing a block costs a copy. */
+const ROOM_BYTES_MIN = 4 * 1024;
+/**
+ * Pool of blocks from large frames that were sent. Allocating off-heap memory for each frame would keep the
+ * garbage collector busy. Further blocks, and larger ones, are not pooled.
+ */
+const SPARES_MAX = 4;
+const SPARE_BYTES_MAX = 4 * 1024 * 1024;
+/** A pooled block is used only if it is at most this many times the size needed. */
+const SPARE_EXCESS = 4;
+/** Up to this many bytes, a loop is faster than `TypedArray.set`. */
+const LOOP_BYTES_MAX = 24;
+/** Up to this many characters, such as a single key, a loop is faster than `TextEncoder`. */
+const LOOP_CHARACTERS_MAX = 64;
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true, fatal: true });
+
+/** A scratch array for numbers being encoded or decoded, reused from column to column. */
+export type Scratch = Float64Array<ArrayBuffer>;
+
+/** Writes one frame at a time: call {@link begin}, then the write methods, then {@link finish}. */
+export class PackedWriter {
+  #bytes = new Uint8Array(BLOCK_BYTES);
+  #view = new DataView(this.#bytes.buffer);
+  #start = 0;
+  #end = 0;
+  /** The shared block to return to, while the current frame has a block of its own. */
+  #shared: { readonly bytes: Uint8Array<ArrayBuffer>; readonly end: number } | undefined;
+  readonly #spares: Uint8Array<ArrayBuffer>[] = [];
+  #scratch: Scratch = new Float64Array(256);
+
+  begin(): void {
+    this.#start = this.#end;
+    if (this.#bytes.length - this.#end < ROOM_BYTES_MIN) this.#replace(BLOCK_BYTES);
+  }
+
+  /** The bytes written since {@link begin}. The caller owns them: later frames do not overwrite them. */
+  finish(): Uint8Array {
+    const frame = this.#bytes.subarray(this.#start, this.#end);
+    if (this.#shared !== undefined) {
+      const { bytes, end } = this.#shared;
+      this.#shared = undefined;
+      this.#use(bytes);
+      this.#end = end;
+    }
+    return frame;
+  }
+
+  /** Pools the block of a frame that is no longer referenced, if the frame had a block of its own. */
+  release(frame: Uint8Array): void {
+    const { buffer } = frame;
+    const isSpare = buffer.byteLength > BLOCK_BYTES && buffer.byteLength <= SPARE_BYTES_MAX;
+    if (isSpare && this.#spares.length < SPARES_MAX) this.#spares.push(new Uint8Array(buffer as ArrayBuffer));
+  }
+
+  /** Bytes written since {@link begin}. */
+  get length(): number {
+    return this.#end - this.#start;
+  }
+
+  /**
+   * A read-only view of the bytes written since offset `start`, which stays valid after the frame is sent.
+   * `undefined` for large frames, whose memory is reused.
+   */
+  writtenSince(start: number): Uint8Array | undefined {
+    const isKept = this.#bytes.length <= BLOCK_BYTES;
+    return isKept ? this.#bytes.subarray(this.#start + start, this.#end) : undefined;
+  }
+
+  /** A reused array for `count` numbers, to pass to {@link numbers}. Writing texts or bytes overwrites it. */
+  scratch(count: number): Scratch {
+    if (this.#scratch.length < count) this.#scratch = new Float64Array(2 * count);
+    return this.#scratch;
+  }
+
+  byte(value: number): void {
+    this.#ensure(1);
+    this.#bytes[this.#end++] = value;
+  }
+
+  /** Reserves four bytes for {@link patchUint32}, big-endian as in msgpack. Returns their offset. */
+  reserveUint32(): number {
+    this.#ensure(4);
+    const at = this.length;
+    this.#end += 4;
+    return at;
+  }
+
+  patchUint32(at: number, value: number): void {
+    this.#view.setUint32(this.#start + at, value);
+  }
+
+  uint32(value: number): void {
+    this.#ensure(4);
+    this.#view.setUint32(this.#end, value, true);
+    this.#end += 4;
+  }
+
+  raw(bytes: Uint8Array): void {
+    this.#ensure(bytes.length);
+    this.#copy(bytes);
+  }
+
+  /** Writes a column of `count` numbers. `widthMin` 1 forces a byte per number even if all are equal. */
+  numbers(values: Scratch, count: number, widthMin: 0 | 1 = 0): void {
+    this.#ensure(9 + 8 * count);
+    let least = values[0]!;
+    let most = least;
+    let isWhole = true;
+    for (let index = 0; index < count; index++) {
+      const value = values[index]!;
+      if (value < least) least = value;
+      else if (value > most) most = value;
+      if (isWhole && value !== Math.floor(value)) isWhole = false;
+    }
+    const range = most - least;
+    const width = range === 0 ? widthMin : isWhole ? widthOf(range) : 8;
+    if (width === 8) {
+      this.#bytes[this.#end++] = 8;
+      for (let index = 0; index < count; index++, this.#end += 8)
+        this.#view.setFloat64(this.#end, values[index]!, true);
+      return;
+    }
+    this.#base(least, width);
+    const bytes = this.#bytes;
+    let end = this.#end;
+    if (width === 1) {
+      for (let index = 0; index < count; index++) bytes[end++] = values[index]! - least;
+    } else if (width === 2) {
+      for (let index = 0; index < count; index++, end += 2) {
+        const offset = values[index]! - least;
+        bytes[end] = offset;
+        bytes[end + 1] = offset >>> 8;
+      }
+    } else if (width === 4) {
+      for (let index = 0; index < count; index++, end += 4)
+        this.#view.setUint32(end, values[index]! - least, true);
+    }
+    this.#end = end;
+  }
+
+  #base(base: number, width: number): void {
+    if (base >= 0 && base < 0x100 && base === Math.floor(base)) {
+      this.#bytes[this.#end++] = 0x10 + width;
+      this.#bytes[this.#end++] = base;
+    } else if (base >= 0 && base <= 0xffff_ffff && base === Math.floor(base)) {
+      this.#bytes[this.#end++] = 0x40 + width;
+      this.#view.setUint32(this.#end, base, true);
+      this.#end += 4;
+    } else {
+      this.#bytes[this.#end++] = 0x80 + width;
+      this.#view.setFloat64(this.#end, base, true);
+      this.#end += 8;
+    }
+  }
+
+  texts(values: readonly string[]): void {
+    const count = values.length;
+    const lengths = this.scratch(count);
+    let total = 0;
+    for (let index = 0; index < count; index++) {
+      const { length } = values[index]!;
+      lengths[index] = length;
+      total += length;
+    }
+    const start = this.length;
+    this.numbers(lengths, count);
+    this.#ensure(total);
+    if (total <= LOOP_CHARACTERS_MAX && this.#maybeCopyAscii(values)) return;
+    // Joining the texts for one native call takes a third of the time of a loop over their characters.
+    const room = this.#bytes.subarray(this.#end, this.#end + total);
+    if (encoder.encodeInto(values.join(""), room).read === total) {
+      this.#end += total;
+    } else {
+      // Not ASCII, so the byte lengths differ: rewind. The frame may have moved to another block.
+      this.#end = this.#start + start;
+      this.bytes(values.map((value) => encoder.encode(value)));
+    }
+  }
+
+  /** Copies the texts if all are ASCII, and returns whether it did. The caller must have reserved space. */
+  #maybeCopyAscii(values: readonly string[]): boolean {
+    const bytes = this.#bytes;
+    let end = this.#end;
+    for (const value of values) {
+      for (let index = 0; index < value.length; index++) {
+        const unit = value.charCodeAt(index);
+        if (unit >= 0x80) return false;
+        bytes[end++] = unit;
+      }
+    }
+    this.#end = end;
+    return true;
+  }
+
+  /** Writes a column of byte arrays, copying them into the frame. */
+  bytes(values: readonly Uint8Array[]): void {
+    const count = values.length;
+    const lengths = this.scratch(count);
+    let total = 0;
+    for (let index = 0; index < count; index++) {
+      const { length } = values[index]!;
+      lengths[index] = length;
+      total += length;
+    }
+    this.numbers(lengths, count);
+    this.#ensure(total);
+    for (let index = 0; index < count; index++) this.#copy(values[index]!);
+  }
+
+  #copy(bytes: Uint8Array): void {
+    const { length } = bytes;
+    if (length > LOOP_BYTES_MAX) {
+      this.#bytes.set(bytes, this.#end);
+    } else {
+      for (let index = 0; index < length; index++) this.#bytes[this.#end + index] = bytes[index]!;
+    }
+    this.#end += length;
+  }
+
+  #ensure(count: number): void {
+    if (this.#bytes.length - this.#end < count)
+      // Double the size, unless this write dominates: large values come in one column, and little follows it.
+      this.#replace(Math.max(BLOCK_BYTES, this.length + count + Math.max(this.length, ROOM_BYTES_MIN)));
+  }
+
+  /**
+   * Moves the current frame to a new block. Earlier frames stay in the old one. If this frame needs a block
+   * of its own, later frames continue in the old one.
+   */
+  #replace(bytesMin: number): void {
+    const written = this.#bytes.subarray(this.#start, this.#end);
+    if (bytesMin > BLOCK_BYTES) this.#shared ??= { bytes: this.#bytes, end: this.#start };
+    this.#use(this.#takeSpare(bytesMin) ?? new Uint8Array(bytesMin));
+    this.#bytes.set(written);
+    this.#start = 0;
+    this.#end = written.length;
+  }
+
+  #use(bytes: Uint8Array<ArrayBuffer>): void {
+    this.#bytes = bytes;
+    this.#view = new DataView(bytes.buffer);
+  }
+
+  #takeSpare(bytesMin: number): Uint8Array<ArrayBuffer> | undefined {
+    const index = this.#spares.findIndex(
+      ({ length }) => length >= bytesMin && length <= SPARE_EXCESS * bytesMin,
+    );
+    return index === -1 ? undefined : this.#spares.splice(index, 1)[0];
+  }
+}
+
+/** The bytes per number that hold integer offsets up to `range`; 8 means doubles. */
+function widthOf(range: number): number {
+  if (range < 0x100) return 1;
+  if (range < 0x1_0000) return 2;
+  return range <= 0xffff_ffff ? 4 : 8;
+}
+
+/** Decodes the output of {@link PackedWriter}. Its methods throw `InvalidField` on malformed input. */
+export class PackedReader {
+  readonly #bytes: Uint8Array;
+  readonly #view: DataView;
+  #position = 0;
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes;
+    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  }
+
+  /** Bytes not read yet. */
+  get left(): number {
+    return this.#bytes.length - this.#position;
+  }
+
+  uint32(): number {
+    return this.#view.getUint32(this.#take(4), true);
+  }
+
+  byte(): number {
+    return this.#bytes[this.#take(1)]!;
+  }
+
+  /** Reads a column of `count` numbers within `range` into `out`, and returns it. Allows fractions. */
+  numbers(out: Scratch, count: number, range: NumberRange): Scratch {
+    this.#column(out, count, range);
+    return out;
+  }
+
+  /** Reads a column. Returns whether its base and width alone prove that all values are safe integers. */
+  #column(out: Scratch, count: number, { min, max, expected }: NumberRange): boolean {
+    const head = this.byte();
+    const width = head & 0x0f;
+    const base = this.#readBase(head >> 4, width);
+    const bytes = this.#bytes;
+    let at = this.#take(width * count);
+    if (width === 0) {
+      for (let index = 0; index < count; index++) out[index] = base;
+    } else if (width === 1) {
+      for (let index = 0; index < count; index++) out[index] = base + bytes[at++]!;
+    } else if (width === 2) {
+      for (let index = 0; index < count; index++, at += 2)
+        out[index] = base + bytes[at]! + 256 * bytes[at + 1]!;
+    } else if (width === 4) {
+      for (let index = 0; index < count; index++, at += 4) out[index] = base + this.#view.getUint32(at, true);
+    } else {
+      for (let index = 0; index < count; index++, at += 8) out[index] = this.#view.getFloat64(at, true) + 0;
+    }
+    const most = base + (width === 4 ? 0xffff_ffff : (1 << (8 * width)) - 1);
+    // Check each value unless base and width prove the range. The comparisons also reject NaN.
+    if (!(width < 8 && base >= min && most <= max))
+      for (let index = 0; index < count; index++) check(out[index]! >= min && out[index]! <= max, expected);
+    return width < 8 && Number.isSafeInteger(base) && most <= Number.MAX_SAFE_INTEGER;
+  }
+
+  /** Like {@link numbers}, but rejects values that are not safe integers. */
+  integers(out: Scratch, count: number, range: NumberRange): Scratch {
+    if (this.#column(out, count, range)) return out;
+    for (let index = 0; index < count; index++) check(Number.isSafeInteger(out[index]), range.expected);
+    return out;
+  }
+
+  #readBase(size: number, width: number): number {
+    check(width === 0 || width === 1 || width === 2 || width === 4 || width === 8, "a valid column width");
+    if (width === 8) {
+      check(size === 0, "doubles without a base");
+      return 0;
+    }
+    if (size === 1) return this.byte();
+    if (size === 4) return this.uint32();
+    check(size === 8, "a column base of 1, 4 or 8 bytes");
+    return this.#view.getFloat64(this.#take(8), true) + 0;
+  }
+
+  /** Reads a column of texts whose lengths in bytes are within `range`. */
+  texts(count: number, lengths: Scratch, range: NumberRange): string[] {
+    const total = this.#readLengths(lengths, count, range);
+    const start = this.#take(total);
+    const all = textOf(this.#bytes.subarray(start, start + total));
+    const texts = new Array<string>(count);
+    let at = 0;
+    if (all.length === total) {
+      // The text has one UTF-16 code unit per byte, so it is all ASCII and can be sliced by byte lengths.
+      for (let index = 0; index < count; index++) {
+        const end = at + lengths[index]!;
+        texts[index] = all.slice(at, end);
+        at = end;
+      }
+      return texts;
+    }
+    at = start;
+    for (let index = 0; index < count; index++) {
+      const end = at + lengths[index]!;
+      texts[index] = textOf(this.#bytes.subarray(at, end));
+      at = end;
+    }
+    return texts;
+  }
+
+  /** Reads a column of byte arrays, as views of the frame. */
+  bytes(count: number, lengths: Scratch, range: NumberRange): Uint8Array[] {
+    const total = this.#readLengths(lengths, count, range);
+    let at = this.#take(total) + this.#bytes.byteOffset;
+    const { buffer } = this.#bytes;
+    const parts = new Array<Uint8Array>(count);
+    for (let index = 0; index < count; index++) {
+      const length = lengths[index]!;
+      parts[index] = new Uint8Array(buffer, at, length);
+      at += length;
+    }
+    return parts;
+  }
+
+  #readLengths(lengths: Scratch, count: number, range: NumberRange): number {
+    this.integers(lengths, count, range);
+    let total = 0;
+    for (let index = 0; index < count; index++) total += lengths[index]!;
+    return total;
+  }
+
+  /** Advances by `count` bytes and returns their start offset. Throws if the frame is too short. */
+  #take(count: number): number {
+    check(count <= this.left, "a length within the frame");
+    const at = this.#position;
+    this.#position += count;
+    return at;
+  }
+}
+
+/**
+ * Decodes strict UTF-8. Lenient decoding would turn each invalid byte into three, and the next receiver would
+ * reject the text.
+ *
+ * @throws {InvalidField}
+ */
+function textOf(bytes: Uint8Array): string {
+  try {
+    return decoder.decode(bytes);
+  } catch {
+    throw new InvalidField("expected text in UTF-8");
+  }
+}
+
+/** The valid range of a column's numbers. */
+export interface NumberRange {
+  readonly min: number;
+  readonly max: number;
+  /** Describes the range in error messages. */
+  readonly expected: string;
+}

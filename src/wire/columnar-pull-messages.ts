@@ -1,0 +1,184 @@
+// Columnar encoding (`columnar-messages.ts`) of `pull` and `pulled`, which carry anti-entropy and slot
+// transfers. The lists of all messages in a run are concatenated into one column, and their lengths form
+// another. A slot whose digests match thus costs the requester about 11 bytes and the source 4, with no
+// intermediate objects.
+//
+// Invariant: the lists of a run hold at most FRAME_ITEMS_MAX values, and those of a message what `schema.ts`
+// allows.
+
+import { SLOT_COUNT, type Slot } from "../base/ids.ts";
+import type { Pull, PullReply, SlotDigest } from "../core/messages/replicas.ts";
+import type { Entry } from "../core/messages/values.ts";
+import type { NumberRange, PackedReader, PackedWriter, Scratch } from "./column-packing.ts";
+import {
+  BOOL,
+  COUNT,
+  type Columns,
+  choice,
+  range,
+  readEntries,
+  readIntegers,
+  readRingIds,
+  scratchPool,
+  small,
+  UINT32,
+  write,
+  writeEntries,
+  writeIds,
+  writeRingIds,
+} from "./columnar-fields.ts";
+import { check } from "./field-codecs.ts";
+import { FRAME_ITEMS_MAX, KEY_BYTES_MAX, PULL_ENTRIES_MAX, SLOTS_MAX } from "./limits.ts";
+import { ringStatus } from "./value-codecs.ts";
+
+const STATUS = choice(ringStatus);
+const SLOT = range(0, SLOT_COUNT - 1, "a slot");
+const KEY_PART = range(0, KEY_BYTES_MAX, `text of at most ${KEY_BYTES_MAX} bytes`);
+
+/** Writes the items of all messages' lists as one column. Writes nothing if all lists are empty. */
+function writeLists<M, T>(
+  run: readonly M[],
+  out: PackedWriter,
+  list: (message: M) => readonly T[],
+  read: (value: T) => number,
+): void {
+  let total = 0;
+  for (const message of run) total += list(message).length;
+  if (total === 0) return;
+  const scratch = out.scratch(total);
+  let at = 0;
+  for (const message of run) for (const value of list(message)) scratch[at++] = read(value);
+  out.numbers(scratch, total);
+}
+
+/** Reads the column with the length of each message's list. Returns the lengths and their sum. */
+function readLengths(bytes: PackedReader, count: number, lengthMax: number) {
+  const lengths = readIntegers(bytes, count, range(0, lengthMax, `a list of at most ${lengthMax} items`));
+  let total = 0;
+  for (let index = 0; index < count; index++) total += lengths[index]!;
+  check(total <= FRAME_ITEMS_MAX, "no more values than a frame may hold");
+  return { lengths, total };
+}
+
+function readList(bytes: PackedReader, total: number, range: NumberRange): Scratch {
+  return total === 0 ? scratchPool.take(0) : readIntegers(bytes, total, range);
+}
+
+/** Reads each message's cursor (`after`): a key, or "" at the start of a slot. */
+function readAfters(bytes: PackedReader, count: number): string[] {
+  return bytes.texts(count, scratchPool.take(count), KEY_PART);
+}
+
+export const pull: Columns<Pull> = {
+  takes: () => true,
+  write(run, out) {
+    writeIds(run, out);
+    writeRingIds(run, out);
+    write(run, out, ({ isRehearsal }) => Number(isRehearsal));
+    out.texts(run.map(({ after }) => after));
+    write(run, out, ({ slots }) => slots.length);
+    writeLists(run, out, ({ slots }) => slots, Number);
+    const digestsOf = ({ digests }: Pull) => digests;
+    writeLists(run, out, digestsOf, ({ sum }) => sum);
+    writeLists(run, out, digestsOf, ({ count }) => count);
+  },
+  read(bytes, count) {
+    const ids = readIntegers(bytes, count, UINT32);
+    const ringIds = readRingIds(bytes, count);
+    const preCopies = readIntegers(bytes, count, BOOL);
+    const afters = readAfters(bytes, count);
+    const { lengths, total } = readLengths(bytes, count, SLOTS_MAX);
+    const slots = readList(bytes, total, SLOT);
+    const sums = readList(bytes, total, COUNT);
+    const counts = readList(bytes, total, UINT32);
+    const messages = new Array<Pull>(count);
+    let at = 0;
+    for (let index = 0; index < count; index++) {
+      const end = at + lengths[index]!;
+      const asked: Slot[] = [];
+      const digests: SlotDigest[] = [];
+      for (; at < end; at++) {
+        check(asked.length === 0 || slots[at]! > asked[asked.length - 1]!, "ascending slots");
+        asked.push((slots[at]! | 0) as Slot);
+        digests.push({ sum: sums[at]!, count: small(counts[at]!) });
+      }
+      messages[index] = {
+        kind: "pull",
+        id: ids[index]! >>> 0,
+        ringId: ringIds[index]!,
+        isRehearsal: preCopies[index] === 1,
+        slots: asked,
+        digests,
+        after: afters[index]!,
+      };
+    }
+    return messages;
+  },
+};
+
+export const pulled: Columns<PullReply> = {
+  takes: () => true,
+  write(run, out) {
+    writeIds(run, out);
+    write(run, out, ({ status }) => STATUS.numbers[status]);
+    write(run, out, ({ isBusy }) => Number(isBusy));
+    out.texts(run.map(({ after }) => after));
+    write(run, out, ({ slotsDone }) => slotsDone);
+    writeLists(run, out, ({ floors }) => floors, Number);
+    writeLists(run, out, ({ cleared }) => cleared, Number);
+    writeLists(run, out, ({ entitled }) => entitled, Number);
+    writeLists(run, out, ({ isSame }) => isSame, Number);
+    write(run, out, ({ entries }) => entries.length);
+    const entries = run.length === 1 ? run[0]!.entries : run.flatMap((message) => message.entries);
+    if (entries.length > 0) writeEntries(entries, out);
+  },
+  read(bytes, count) {
+    const ids = readIntegers(bytes, count, UINT32);
+    const statuses = readIntegers(bytes, count, STATUS.range);
+    const busies = readIntegers(bytes, count, BOOL);
+    const afters = readAfters(bytes, count);
+    const { lengths, total } = readLengths(bytes, count, SLOTS_MAX);
+    const floors = readList(bytes, total, COUNT);
+    const cleared = readList(bytes, total, COUNT);
+    const entitled = readList(bytes, total, BOOL);
+    const isSame = readList(bytes, total, BOOL);
+    const entryCounts = readLengths(bytes, count, PULL_ENTRIES_MAX);
+    const entries: readonly Entry[] = entryCounts.total === 0 ? [] : readEntries(bytes, entryCounts.total);
+    const messages = new Array<PullReply>(count);
+    let at = 0;
+    let entryAt = 0;
+    for (let index = 0; index < count; index++) {
+      const slotsDone = lengths[index]!;
+      const end = at + slotsDone;
+      const entryEnd = entryAt + entryCounts.lengths[index]!;
+      messages[index] = {
+        kind: "pulled",
+        id: ids[index]! >>> 0,
+        status: STATUS.values[statuses[index]!]!,
+        entries: entries.slice(entryAt, entryEnd),
+        slotsDone,
+        floors: numbersOf(floors, at, end),
+        cleared: numbersOf(cleared, at, end),
+        entitled: flagsOf(entitled, at, end),
+        isSame: flagsOf(isSame, at, end),
+        after: afters[index]!,
+        isBusy: busies[index] === 1,
+      };
+      at = end;
+      entryAt = entryEnd;
+    }
+    return messages;
+  },
+};
+
+function numbersOf(column: Scratch, start: number, end: number): number[] {
+  const numbers: number[] = [];
+  for (let at = start; at < end; at++) numbers.push(small(column[at]!));
+  return numbers;
+}
+
+function flagsOf(column: Scratch, start: number, end: number): boolean[] {
+  const flags: boolean[] = [];
+  for (let at = start; at < end; at++) flags.push(column[at] === 1);
+  return flags;
+}

@@ -1,0 +1,269 @@
+// Codecs of the values inside messages: enumerations with their wire numbers, entries, changes, members. A
+// constant's number and the order of fields are the protocol, as in `schema.ts`.
+
+import type { ErrorCode } from "../base/errors.ts";
+import type { AbsenceCause } from "../core/messages/eviction-notices.ts";
+import type {
+  DepartedBoot,
+  Liveness,
+  MemberRecord,
+  Place,
+  RingState,
+  Update,
+} from "../core/messages/members.ts";
+import type { ChangedKey, ListenedTo } from "../core/messages/redis-server.ts";
+import type {
+  Decide,
+  DecidedOperation,
+  ReadReplicaReply,
+  RememberedOperation,
+  RepeatedOperation,
+  Replicate,
+  ReplicateStatus,
+  SlotDigest,
+} from "../core/messages/replicas.ts";
+import type { TopologyMember } from "../core/messages/replies.ts";
+import type { Want } from "../core/messages/requests.ts";
+import type {
+  Change,
+  Condition,
+  Entry,
+  ReadMode,
+  ReadScope,
+  TransactionItem,
+  ValueFormat,
+  WriteMode,
+} from "../core/messages/values.ts";
+import {
+  address,
+  bool,
+  bytes,
+  type Constant,
+  check,
+  count,
+  type Field,
+  finite,
+  integer,
+  key,
+  list,
+  memberId,
+  memberIdOrNone,
+  millis,
+  oneOf,
+  optional,
+  outcome,
+  positive,
+  ringIdOrNone,
+  shortName,
+  struct,
+  uint32,
+} from "./field-codecs.ts";
+import { MEMBERS_MAX, TRANSACTION_KEYS_MAX } from "./limits.ts";
+
+/** A value format is already its wire number. */
+export const format = integer(0, 3) as Field<ValueFormat>;
+export const writeMode = oneOf<WriteMode>({ async: 0, quorum: 1, all: 2 });
+export const readMode = oneOf<ReadMode>({ one: 0, quorum: 1 });
+export const readScope = oneOf<ReadScope>({ one: 0, quorum: 1, any: 2 });
+export const want = oneOf<Want>({ value: 0, entry: 1, exists: 2 });
+export const condition = oneOf<Condition>({ none: 0, absent: 1, present: 2, version: 3 });
+export const readStatus = oneOf<ReadReplicaReply["status"]>({ ok: 0, ring: 1, notReplica: 2 });
+export const purpose = oneOf<Replicate["purpose"]>({ client: 0, repair: 1, hint: 2, rehearsal: 3 });
+export const replicateStatus = oneOf<ReplicateStatus>({
+  stored: 0,
+  newer: 1,
+  fenced: 2,
+  late: 3,
+  clock: 4,
+  ring: 5,
+  notReplica: 6,
+  full: 7,
+});
+export const basis = oneOf<Decide["basis"]>({ held: 0, promised: 1, again: 2 });
+export const absenceCause = oneOf<AbsenceCause>({
+  aboveFloor: 0,
+  missed: 1,
+  gone: 2,
+  superseded: 3,
+  unsure: 4,
+  retry: 5,
+});
+export const ringStatus = oneOf<"ok" | "ring">({ ok: 0, ring: 1 });
+export const clearStatus = oneOf<"ok" | "ring" | "fenced">({ ok: 0, ring: 1, fenced: 2 });
+export const liveness = oneOf<Liveness>({ alive: 0, suspect: 1, dead: 2 });
+export const ringState = oneOf<RingState>({
+  joining: 0,
+  warming: 1,
+  active: 2,
+  leaving: 3,
+  condemned: 4,
+  left: 5,
+  evicted: 6,
+});
+const knownErrorCode = oneOf<ErrorCode>({
+  ERR_INVALID_OPTION: 0,
+  ERR_INVALID_ARGUMENT: 1,
+  ERR_TOO_LARGE: 2,
+  ERR_NO_QUORUM: 3,
+  ERR_TIMEOUT: 4,
+  ERR_OVERLOADED: 5,
+  ERR_UNREACHABLE: 6,
+  ERR_UNAUTHORIZED: 7,
+  ERR_CLOSED: 8,
+  ERR_PROTOCOL: 9,
+  ERR_NOT_A_NUMBER: 10,
+  ERR_FORBIDDEN: 11,
+  ERR_UNSUPPORTED: 12,
+  ERR_LOCKED: 13,
+  ERR_CONFLICT: 14,
+  ERR_FULL: 15,
+});
+/** An unknown code from a later version decodes as ERR_PROTOCOL; the message still says what went wrong. */
+export const errorCode: Constant<ErrorCode> = {
+  ...knownErrorCode,
+  parse: (raw) =>
+    Number.isSafeInteger(raw) && (raw as number) >= knownErrorCode.values.length
+      ? "ERR_PROTOCOL"
+      : knownErrorCode.parse(raw),
+};
+
+export const value: Field<Uint8Array | undefined> = optional(bytes);
+
+export const entry = struct<Entry>({
+  key,
+  version: positive,
+  origin: uint32,
+  expiresAt: millis,
+  format,
+  value,
+  opClient: count,
+  opSeq: count,
+  opAttempt: uint32,
+});
+
+const changeSet = struct<Omit<Extract<Change, { type: "set" }>, "type" | "wantsVersion">>({
+  value: bytes,
+  format,
+  ttlMs: millis,
+  condition,
+  ifVersion: count,
+});
+const changeTouch = struct<{ ttlMs: number }>({ ttlMs: millis });
+const putFields = { value, format, expiresAt: millis, condition, ifVersion: count };
+const changePut = struct<Omit<Extract<Change, { type: "put" }>, "type">>(putFields);
+const changeIncrement = struct<{ by: number; ttlMs: number }>({ by: finite, ttlMs: millis });
+
+const changeTaggedIncrement = struct<{ by: number; ttlMs: number; isPinned: boolean; terms: Uint8Array }>({
+  by: finite,
+  ttlMs: millis,
+  isPinned: bool,
+  terms: bytes,
+});
+
+const transactionItem = struct<TransactionItem>({ key, ...putFields, isRead: bool });
+const transactionItems = list(transactionItem, TRANSACTION_KEYS_MAX);
+
+/** The codec of a write's operation, encoded as `[type number, fields]`. */
+export const change: Field<Change> = {
+  pack(value) {
+    if (value.type === "set") return [value.wantsVersion ? 7 : 0, changeSet.pack(value)];
+    if (value.type === "delete") return [1, null];
+    if (value.type === "touch") return [2, changeTouch.pack(value)];
+    if (value.type === "put") return [4, changePut.pack(value)];
+    if (value.type === "commit") return [6, transactionItems.pack(value.items)];
+    const { terms } = value;
+    if (terms !== undefined)
+      return [9, changeTaggedIncrement.pack({ ...value, isPinned: value.isPinned === true, terms })];
+    return [value.isPinned ? 8 : value.integersOnly ? 5 : 3, changeIncrement.pack(value)];
+  },
+  parse(raw) {
+    check(Array.isArray(raw), "an array");
+    check(raw.length >= 2, "2 fields");
+    if (raw[0] === 0) return { type: "set", ...changeSet.parse(raw[1]) };
+    if (raw[0] === 2) return { type: "touch", ...changeTouch.parse(raw[1]) };
+    if (raw[0] === 3) return { type: "increment", ...changeIncrement.parse(raw[1]) };
+    if (raw[0] === 4) return { type: "put", ...changePut.parse(raw[1]) };
+    if (raw[0] === 5) return { type: "increment", ...changeIncrement.parse(raw[1]), integersOnly: true };
+    if (raw[0] === 7) return { type: "set", ...changeSet.parse(raw[1]), wantsVersion: true };
+    if (raw[0] === 8) return { type: "increment", ...changeIncrement.parse(raw[1]), isPinned: true };
+    if (raw[0] === 9) {
+      const { isPinned, ...rest } = changeTaggedIncrement.parse(raw[1]);
+      return { type: "increment", ...rest, ...(isPinned ? { isPinned } : {}) };
+    }
+    if (raw[0] === 6) return { type: "commit", items: transactionItems.parse(raw[1]) };
+    check(raw[0] === 1 && raw[1] === null, "a known change");
+    return { type: "delete" };
+  },
+  weigh(value, cost) {
+    if (value.type === "set") changeSet.weigh?.(value, cost);
+    else if (value.type === "put") changePut.weigh?.(value, cost);
+    else if (value.type === "commit") transactionItems.weigh?.(value.items, cost);
+    else if (value.type === "increment" && value.terms !== undefined) bytes.weigh?.(value.terms, cost);
+    // The other changes fit in a message's fixed cost.
+  },
+};
+
+/** The fields that identify one attempt of a client's write, in wire order. */
+export const operation = { opClient: count, opSeq: count, attempt: uint32 };
+export const decidedOperation = struct<DecidedOperation>({ ...operation, number: finite });
+export const repeatedOperation = struct<RepeatedOperation>(operation);
+export const rememberedOperation = struct<RememberedOperation>({ version: count, number: finite });
+
+export const changedKey = struct<ChangedKey>({ key, version: count, opClient: count, opSeq: count });
+
+export const listenedTo = struct<ListenedTo>({ name: bytes, count });
+
+export const weight = integer(1, 64);
+export const replicas = integer(1, 7);
+
+const placedMember = { id: memberId, address, zone: shortName, weight };
+export const topologyMember = struct<TopologyMember>({ ...placedMember, liveness, ringState });
+
+const place = struct<Place>({ seq: positive, zone: shortName, weight });
+const settledRecord = struct<Omit<MemberRecord, "placeSeq" | "wanted">>({
+  ...placedMember,
+  generation: positive,
+  incarnation: count,
+  liveness,
+  ringSeq: count,
+  ringState,
+  settledRingId: ringIdOrNone,
+  preparedRingId: ringIdOrNone,
+});
+const placeChange = struct<Pick<MemberRecord, "placeSeq" | "wanted">>({
+  placeSeq: count,
+  wanted: optional(place),
+});
+
+/**
+ * A member record. A change of zone or weight is appended only if there was one: versions that predate such
+ * changes reject that record, but read all others.
+ */
+export const memberRecord: Field<MemberRecord> = {
+  pack(record) {
+    const packed = settledRecord.pack(record) as readonly unknown[];
+    const hasMoved = record.placeSeq > 0 || record.wanted !== undefined;
+    return hasMoved ? [...packed, placeChange.pack(record)] : packed;
+  },
+  parse(raw) {
+    check(Array.isArray(raw), "a member record");
+    const moved: unknown = raw[RECORD_FIELDS] ?? null;
+    return { ...settledRecord.parse(raw), ...(moved === null ? NOT_MOVED : placeChange.parse(moved)) };
+  },
+  weigh(record, cost) {
+    settledRecord.weigh?.(record, cost);
+    placeChange.weigh?.(record, cost);
+  },
+};
+const RECORD_FIELDS = 11;
+const NOT_MOVED = { placeSeq: 0, wanted: undefined };
+
+export const updates = list(struct<Update>({ record: memberRecord, accuser: memberIdOrNone }), MEMBERS_MAX);
+export const departedBoot = struct<DepartedBoot>({
+  id: memberId,
+  address,
+  generation: positive,
+  outForMs: count,
+});
+export const digest = struct<SlotDigest>({ sum: count, count: uint32 });
+export const known = struct<{ version: number; outcome: boolean | number }>({ version: positive, outcome });

@@ -1,0 +1,104 @@
+import { describe, expect, test } from "vitest";
+import type { MemberId } from "../../src/base/ids.ts";
+import { diagnose, type Sample } from "../../src/cli/health-checks.ts";
+import type { MemberStatus, NodeStatus } from "../../src/core/status.ts";
+import { aStatus } from "../server/fakes.ts";
+
+const IDS = ["n1", "n2", "n3"] as MemberId[];
+
+function member(id: MemberId, changes: Partial<MemberStatus> = {}): MemberStatus {
+  return {
+    ...{ id, address: `${id}:7400`, zone: "", weight: 1, liveness: "alive", ringState: "active" },
+    ...{ isReachable: true, isSettled: true, slotsOwned: 1, slotsReplicated: 1, share: 1, shareIdeal: 1 },
+    ...changes,
+  };
+}
+
+/** Three healthy nodes, and what is different about some of them. */
+function look(atMs: number, changes: Readonly<Record<string, Partial<NodeStatus>>> = {}, lagMs = 0): Sample {
+  const members = IDS.map((id) => member(id));
+  const answers = new Map(IDS.map((id) => [id as string, aStatus({ id, members, ...changes[id] })]));
+  return { atMs, answers, lagMs: new Map([["n1", lagMs]]) };
+}
+
+const seen = (of: (member: MemberStatus) => Partial<MemberStatus>) =>
+  IDS.map((id) => member(id, of(member(id))));
+const everywhere = (changes: Partial<NodeStatus>) => Object.fromEntries(IDS.map((id) => [id, changes]));
+const store = (changes: Partial<NodeStatus["store"]>) => ({
+  store: { ...aStatus().store, bytesMax: 1_000, ...changes },
+});
+
+describe("diagnose", () => {
+  test("says nothing about a healthy cluster", () => {
+    expect(diagnose(look(0), look(5_000))).toEqual([]);
+  });
+
+  test.each<[string, Sample, RegExp]>([
+    ["a clock that is off", look(5_000, { n2: { clockSkewMs: -2_000 } }), /clock of n2 is 2.0 s behind/],
+    [
+      "snapshots that fail",
+      look(5_000, { n2: { snapshots: { writtenTotal: 3, failuresTotal: 1, problem: "a full disk" } } }),
+      /n2 cannot write snapshots: a full disk/,
+    ],
+    [
+      "a link that works one way",
+      look(5_000, { n1: { members: seen(({ id }) => ({ isReachable: id !== "n3" })) } }),
+      /n1 cannot reach n3, although n3 reaches it/,
+    ],
+    [
+      "one zone for everything",
+      look(5_000, everywhere({ members: seen(() => ({ zone: "east" })) })),
+      /all nodes are in one zone, east/,
+    ],
+    [
+      "fewer zones than copies",
+      look(5_000, everywhere({ members: seen(({ id }) => ({ zone: id === "n1" ? "a" : "b" })) })),
+      /3 copies in 2 zones/,
+    ],
+    [
+      "a node without a zone",
+      look(5_000, everywhere({ members: seen(({ id }) => ({ zone: id === "n1" ? "" : id })) })),
+      /n1 have no zone/,
+    ],
+    ["memory that fills up", look(5_000, { n1: store({ bytes: 900 }) }), /n1 will be full in 1 min/],
+    [
+      "memory that is full",
+      look(5_000, { n1: store({ evictionsTotal: 50 }) }),
+      /n1 is full: it evicts 10 entries/,
+    ],
+    ["an earlier build", look(5_000, { n1: { lacking: { loads: [IDS[1]!] } } }), /n2 run an earlier build/],
+    ["different options", look(5_000, { n1: { replicas: 2 } }), /n1 2, n2 3, n3 3/],
+    ["an event loop that stalls", look(5_000, {}, 900), /n1 stalled for 900 ms/],
+    [
+      "missing copies",
+      look(5_000, { n1: { isSafe: false, verdict: "UNSAFE: 5 slots lack a copy" } }),
+      /UNSAFE: 5/,
+    ],
+    [
+      "secrets that lag",
+      look(5_000, {
+        n1: {
+          secrets: { inUse: "a", accepted: ["a"], behind: [{ member: IDS[1]!, difference: "lacks b" }] },
+        },
+      }),
+      /n2 has other secrets: lacks b/,
+    ],
+  ])("finds %s, and nothing else", (_, now, what) => {
+    const findings = diagnose(look(0, { n1: store({ bytes: 800 }) }), now);
+
+    expect(findings.map((finding) => finding.what)).toEqual([expect.stringMatching(what)]);
+    expect(findings[0]!.cure).not.toBe("");
+  });
+
+  test("finds nodes that are dead, and such as do not answer", () => {
+    const members = seen(({ id }) => (id === "n2" ? { liveness: "dead" } : {}));
+    const answers = new Map([["n1", aStatus({ members })]]);
+
+    const findings = diagnose(look(0), { atMs: 1, answers, lagMs: new Map() });
+
+    expect(findings.map(({ what }) => what)).toEqual([
+      "n2 is dead",
+      "n3 (n3:7400) does not report its status",
+    ]);
+  });
+});

@@ -1,0 +1,156 @@
+import { describe, expect, test } from "vitest";
+import type { MemberId } from "../../../src/base/ids.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { FounderElection, type Verdict } from "../../../src/core/membership/founder-election.ts";
+import type { DiscoveryResult, NodeIdentity } from "../../../src/core/state-machine.ts";
+import { FormationModel } from "./formation-model.ts";
+
+const SEEDS: readonly string[] = ["a:1", "b:1", "c:1"];
+
+function introductionOf(id: string, patch: Partial<NodeIdentity> = {}): NodeIdentity {
+  return {
+    id: id as MemberId,
+    generation: 1,
+    address: `${id}:1`,
+    genesisId: "",
+    founds: true,
+    ...patch,
+  };
+}
+
+function sightsOf(...met: NodeIdentity[]): readonly DiscoveryResult[] {
+  return met.map((each) => ({ at: each.address, met: [each], isWhole: true }));
+}
+
+const formationOf = (self: string, seeds = SEEDS) => new FounderElection(self as MemberId, seeds);
+const B = introductionOf("b");
+const C = introductionOf("c");
+
+describe("FounderElection", () => {
+  test("lets the lowest name found the cluster once two looks met the same nodes without one", () => {
+    const formation = formationOf("a");
+
+    expect(formation.looked(sightsOf(B, C), 0)).toBe("look again");
+    expect(formation.looked(sightsOf(B, C), 1)).toBe("found");
+  });
+
+  test.each([
+    ["somebody does not answer", [...sightsOf(B), { at: "c:1", met: [], isWhole: false }]],
+    ["somebody knows a cluster", sightsOf(B, introductionOf("c", { genesisId: "g" }))],
+    ["a lower name is there", sightsOf(B, introductionOf("Z"))],
+  ])("waits while %s", (_, sights) => {
+    const formation = formationOf("a");
+
+    for (let look = 0; look < 9; look++) expect(formation.looked(sights, look * 60_000)).toBe("wait");
+  });
+
+  test("starts again when another process answers than before", () => {
+    const formation = formationOf("a");
+    formation.looked(sightsOf(B, C), 0);
+
+    const restarted = introductionOf("c", { generation: 2 });
+
+    expect(formation.looked(sightsOf(B, restarted), 1)).toBe("look again");
+    expect(formation.looked(sightsOf(B, restarted), 2)).toBe("found");
+  });
+
+  test.each([
+    ["a lower name", introductionOf("Z")],
+    ["a member of a cluster", introductionOf("z", { genesisId: "g" })],
+  ])("starts again when %s has called", (_, caller) => {
+    const formation = formationOf("a");
+    formation.looked(sightsOf(B, C), 0);
+    formation.called(caller);
+
+    expect(formation.looked(sightsOf(B, C), 1)).toBe("wait");
+    expect(formation.looked(sightsOf(B, C), 2)).toBe("look again");
+    expect(formation.looked(sightsOf(B, C), 3)).toBe("found");
+  });
+
+  test("does not leave it to nodes of earlier builds, which found none", () => {
+    const formation = formationOf("b");
+    const old = introductionOf("a", { founds: false });
+    formation.called(old);
+
+    formation.looked(sightsOf(old, C), 0);
+
+    formation.called(old);
+    expect(formation.looked(sightsOf(old, C), 1)).toBe("found");
+  });
+
+  test("founds a cluster of one where only this node is named", () => {
+    const formation = formationOf("a", ["a:1"]);
+    const own = [{ at: "a:1", met: [], hasSelf: true, isWhole: true }];
+
+    formation.looked(own, 0);
+
+    expect(formation.looked(own, 10_000)).toBe("found");
+  });
+
+  test("gives a name that shows this node five seconds to show others, and one that does not twenty", () => {
+    const look = (hasSelf: boolean, ...met: NodeIdentity[]) => [
+      { at: "cache:7400", met, hasSelf, isWhole: true },
+    ];
+    const verdictsOf = (hasSelf: boolean, seeds: readonly string[]) => {
+      const formation = formationOf("a", seeds);
+      formation.looked(look(hasSelf, B), 0);
+      formation.looked(look(hasSelf, B, C), 1_000);
+      return [1_001, 5_999, 6_000, 20_999, 21_000].map((ms) => formation.looked(look(hasSelf, B, C), ms));
+    };
+
+    expect(verdictsOf(true, ["cache:7400"])).toEqual(["wait", "wait", "found", "found", "found"]);
+    expect(verdictsOf(false, ["cache:7400"])).toEqual(["wait", "wait", "wait", "wait", "found"]);
+    expect(verdictsOf(true, ["cache:7400", "d:7400"])[2]).toBe("found");
+  });
+});
+
+/** Runs worlds until one has two clusters; returns what happened there. */
+function firstViolation(worlds: number, Kind: typeof FounderElection): string | undefined {
+  for (let seed = 1; seed <= worlds; seed++) {
+    const model = new FormationModel(new Prng(seed), (self, seeds) => new Kind(self, seeds));
+    model.run(seed % 6);
+    if (model.violation !== undefined) return `seed ${seed}: ${model.violation}`;
+  }
+  return undefined;
+}
+
+/** Takes whoever does not answer for not there. */
+class Hasty extends FounderElection {
+  override looked(sights: readonly DiscoveryResult[], nowMs: number): Verdict {
+    return super.looked(
+      sights.map((sight) => ({ ...sight, isWhole: true })),
+      nowMs,
+    );
+  }
+}
+
+/** Takes one look for two. */
+class Superficial extends FounderElection {
+  override looked(sights: readonly DiscoveryResult[], nowMs: number): Verdict {
+    const verdict = super.looked(sights, nowMs);
+    return verdict === "look again" ? super.looked(sights, nowMs) : verdict;
+  }
+}
+
+/** Does not heed who calls while it looks. */
+class Deaf extends FounderElection {
+  override called(): void {}
+}
+
+describe("FounderElection in any order of events, while processes die and are replaced", () => {
+  test("never founds a second cluster", () => {
+    expect(firstViolation(20_000, FounderElection)).toBeUndefined();
+  });
+
+  test.each([Hasty, Superficial, Deaf])("founds one when a rule is left out: %o", (Kind) => {
+    expect(firstViolation(20_000, Kind)).toMatch(/founds beside/);
+  });
+
+  test("founds one in the end", () => {
+    for (let seed = 1; seed <= 500; seed++) {
+      const model = new FormationModel(new Prng(seed), (self, seeds) => new FounderElection(self, seeds));
+      model.run(seed % 6);
+      expect(model.isOne, `seed ${seed}`).toBe(true);
+    }
+  });
+});

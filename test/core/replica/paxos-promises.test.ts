@@ -1,0 +1,52 @@
+import { describe, expect, it } from "vitest";
+import type { Slot } from "../../../src/base/ids.ts";
+import { PROMISE_MS, Promises } from "../../../src/core/replica/paxos-promises.ts";
+
+const SLOT = 3 as Slot;
+const v = (version: number, origin = 1) => ({ version, origin });
+
+describe("Promises", () => {
+  it("takes nothing that is older than what was promised, and just that", () => {
+    const promises = new Promises();
+    promises.make(SLOT, "k", v(10), 0);
+
+    expect([v(9), v(10), v(10, 2), v(11)].map((each) => promises.mayStore(SLOT, "k", each))).toEqual([
+      false,
+      true,
+      false,
+      true,
+    ]);
+    expect(promises.mayStore(SLOT, "other", v(1))).toBe(true);
+  });
+
+  it("is free of a promise once something at least as new is held", () => {
+    const promises = new Promises();
+    promises.make(SLOT, "k", v(10), 0);
+
+    promises.stored("k", 9);
+    const before = promises.of(SLOT, "k");
+    promises.stored("k", 10);
+
+    expect([before, promises.of(SLOT, "k")]).toEqual([10, 0]);
+  });
+
+  it("forgets what nobody can use any more", () => {
+    const promises = new Promises();
+    promises.make(SLOT, "old", v(20), 0);
+    promises.make(SLOT, "new", v(30), 500);
+
+    promises.review(PROMISE_MS);
+
+    expect([promises.of(SLOT, "old"), promises.of(SLOT, "new")]).toEqual([0, 30]);
+  });
+
+  it("keeps its promises past the bound, for the slots of the oldest", () => {
+    const promises = new Promises();
+
+    for (let index = 0; index <= 10_000; index++) promises.make(SLOT, `k${index}`, v(100 + index), 0);
+
+    expect(promises.mayStore(SLOT, "k0", v(99))).toBe(false);
+    expect(promises.mayStore(SLOT, "never promised", v(100))).toBe(false);
+    expect(promises.mayStore(SLOT, "never promised", v(101))).toBe(true);
+  });
+});

@@ -1,0 +1,167 @@
+import { beforeAll, describe, expect, it } from "vitest";
+import { type Hashes, slotOfKey } from "../../../src/base/hash.ts";
+import type { TransactionItem } from "../../../src/core/messages/values.ts";
+import { prepareChange, preparedOver, recordKeyOf } from "../../../src/core/replica/write-intents.ts";
+import { isPrepared } from "../../../src/core/store/entry.ts";
+import { loadHashes } from "../../../src/io/hashes.ts";
+import { entry, version, WALL_MS } from "../fixture.ts";
+import { setTo, Trio, textOf } from "../trio.ts";
+
+let hashes: Hashes;
+let trio: Trio;
+/** Keys and a record that `a` decides about. */
+let keys: readonly string[];
+let record: string;
+let otherRecord: string;
+
+beforeAll(async () => {
+  hashes = await loadHashes();
+});
+
+function makeTrio(): void {
+  trio = new Trio(hashes);
+  const isOwn = (key: string) => trio.a.ring.ownerOf(slotOfKey(key)) === "a";
+  const first = (names: (index: number) => string) =>
+    Array.from({ length: 200 }, (_, index) => names(index)).filter(isOwn);
+  keys = first((index) => `k${index}`).slice(0, 2);
+  [record, otherRecord] = first((index) => recordKeyOf(`t${index}`)) as [string, string];
+}
+
+const encoder = new TextEncoder();
+
+function item(key: string, over: Partial<TransactionItem> = {}): TransactionItem {
+  const value = encoder.encode("new");
+  const plain = { value, format: 1, expiresAt: 0, condition: "none", ifVersion: 0, isRead: false } as const;
+  return { key, ...plain, ...over };
+}
+
+/** What a node leaves that dies before it has decided: both keys are prepared on all replicas. */
+function leavePrepared(): void {
+  for (const key of keys) {
+    const before = { value: encoder.encode("old"), format: 1, expiresAt: 0, version: version(1) } as const;
+    const { value } = prepareChange(item(key), record, WALL_MS);
+    const held = entry({ key, ...preparedOver(value, before), version: version(900) });
+    for (const member of ["a", "b", "c"]) trio.put(member, held);
+  }
+}
+
+const heldBy = (member: string) => keys.map((key) => trio.entryIn(member, key)!);
+
+describe("a transaction", () => {
+  it("changes all keys, on all replicas", () => {
+    makeTrio();
+
+    const id = trio.write(record, { type: "commit", items: keys.map((key) => item(key)) });
+
+    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
+    expect(keys.map((key) => textOf(trio.reply(trio.get(key, "one"))))).toEqual(["new", "new"]);
+    for (const member of ["a", "b", "c"]) expect(heldBy(member).some(isPrepared)).toBe(false);
+  });
+
+  it("changes nothing when one condition does not hold", () => {
+    makeTrio();
+    trio.write(keys[0]!, setTo("old"));
+
+    const items = [item(keys[0]!), item(keys[1]!, { condition: "version", ifVersion: 5 })];
+    const id = trio.write(record, { type: "commit", items });
+
+    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: false });
+    expect(keys.map((key) => textOf(trio.reply(trio.get(key))))).toEqual(["old", undefined]);
+  });
+
+  it("is not run again when it is repeated", () => {
+    makeTrio();
+    const change = { type: "commit", items: keys.map((key) => item(key)) } as const;
+    trio.write(record, change);
+    trio.write(keys[0]!, setTo("newer"));
+
+    const repeated = trio.write(record, change, { attempt: 2 });
+
+    expect(trio.reply(repeated)).toMatchObject({ kind: "written", outcome: true });
+    expect(textOf(trio.reply(trio.get(keys[0]!)))).toBe("newer");
+  });
+
+  it("is aborted by the attempt after one that nobody has decided", () => {
+    makeTrio();
+    leavePrepared();
+
+    const repeated = trio.write(
+      record,
+      { type: "commit", items: keys.map((key) => item(key)) },
+      { attempt: 2 },
+    );
+
+    expect(trio.reply(repeated)).toMatchObject({ kind: "written", outcome: false });
+    expect(keys.map((key) => textOf(trio.reply(trio.get(key))))).toEqual(["old", "old"]);
+  });
+});
+
+describe("what is prepared and not decided", () => {
+  it("is to readers what was there before", () => {
+    makeTrio();
+    leavePrepared();
+
+    const found = keys.map((key) =>
+      [trio.get(key, "one"), trio.get(key)].map((id) => textOf(trio.reply(id))),
+    );
+
+    expect(found).toEqual([
+      ["old", "old"],
+      ["old", "old"],
+    ]);
+  });
+
+  it.each([
+    ["a plain write", setTo("mine"), "mine"],
+    ["a condition", setTo("mine", { condition: "present" }), "mine"],
+    ["a delete", { type: "delete" }, undefined],
+  ] as const)("holds up %s, which aborts it in the end", (_, change, left) => {
+    makeTrio();
+    leavePrepared();
+
+    const id = trio.write(keys[0]!, change);
+    trio.run(100);
+    const early = trio.reply(id);
+    trio.run(1_000);
+
+    expect(early).toBeUndefined();
+    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: true });
+    expect(keys.map((key) => textOf(trio.reply(trio.get(key))))).toEqual([left, "old"]);
+  });
+
+  it("is compared among its replicas once it was given up, for one may hold it under a later version", () => {
+    makeTrio();
+    leavePrepared();
+    const { transactions } = trio.a;
+    for (const key of keys) transactions.prepared(trio.entryIn("a", key)!, trio.now);
+
+    trio.run(3_000);
+
+    expect([...new Set(trio.a.repaired)].sort()).toEqual([...keys].sort());
+  });
+
+  it("tells another transaction of a conflict at once", () => {
+    makeTrio();
+    leavePrepared();
+
+    const id = trio.write(otherRecord, { type: "commit", items: [item(keys[0]!)] });
+
+    expect(trio.reply(id)).toMatchObject({ kind: "written", outcome: false });
+  });
+
+  it("is not replaced by what a hint or a copy brings", () => {
+    makeTrio();
+    leavePrepared();
+    const stray = entry({ key: keys[0]!, version: version(950) });
+
+    const b = trio.node("b");
+    const repair = b.replica.replicate(
+      b.replicate({ entry: stray, purpose: "repair" }),
+      trio.a.view.self,
+      trio.now,
+    );
+
+    expect(repair.status).toBe("ring");
+    expect(isPrepared(trio.entryIn("b", keys[0]!)!)).toBe(true);
+  });
+});

@@ -1,0 +1,72 @@
+import { expect, test } from "vitest";
+import type { MemberStatus } from "../../src/core/status.ts";
+import { verdictOf } from "../../src/dashboard/health-banner.ts";
+import { stepsFor } from "../../src/dashboard/operator-commands.ts";
+import { type ClusterReport, type NodeReport, parseReport } from "../../src/dashboard/report.ts";
+
+const node = (parts: Partial<NodeReport>): NodeReport => ({
+  ...parseReport('{"id":"n1"}')!,
+  isSafe: true,
+  verdict: "SAFE: every key has 3 copies",
+  ...parts,
+});
+
+function clusterOf(
+  nodes: readonly NodeReport[],
+  {
+    phase = "none",
+    dead = [],
+    replicas = 3,
+  }: { phase?: ClusterReport["phase"]; dead?: string[]; replicas?: number } = {},
+): ClusterReport {
+  const members = dead.map(
+    (id) => ({ id, liveness: "dead", ringState: "active" }) as unknown as MemberStatus,
+  );
+  return { self: "n1", nodes, members, phase, replicas } as unknown as ClusterReport;
+}
+
+test("verdictOf is safe since the last node is", () => {
+  const nodes = [node({ safeSinceMs: 5 }), node({ id: "n2", safeSinceMs: 9 })];
+
+  expect(verdictOf(clusterOf(nodes))).toMatchObject({ degree: "safe", sinceMs: 9 });
+});
+
+test("verdictOf takes the word of whoever doubts, since the first one does", () => {
+  const verdict = "DEGRADED: 5 of 16384 slots lack a copy";
+  const nodes = [
+    node({}),
+    ...["n2", "n3"].map((id, index) => node({ id, isSafe: false, verdict, safeSinceMs: 9 - index })),
+  ];
+
+  expect(verdictOf(clusterOf(nodes))).toMatchObject({
+    degree: "degraded",
+    sentence: `${verdict} (as n2 sees it)`,
+    sinceMs: 8,
+  });
+});
+
+test.each([
+  [{ dead: ["n3"] }, "DEGRADED: x", "Start n3 again"],
+  [{ dead: ["n3"], phase: "rehearsing" as const }, "DEGRADED: x", "Other nodes are copying the slots of n3"],
+  [{ phase: "settling" as const }, "DEGRADED: x", "Slots are being copied"],
+  [{}, "UNSAFE: every key has 1 copy", "Add nodes"],
+  [{ replicas: 1 }, "UNSAFE: every key has 1 copy", "--replicas 3"],
+])("verdictOf says what to do: %j %s", (facts, verdict, advice) => {
+  expect(verdictOf(clusterOf([node({ isSafe: false, verdict })], facts))?.advice).toContain(advice);
+});
+
+test("verdictOf says nothing before its node has", () => {
+  expect(verdictOf(clusterOf([]))).toBeUndefined();
+});
+
+test("stepsFor names the look at what would move first, in words that a shell takes as they are", () => {
+  const members = [{ id: "n1", address: "10.0.0.1:7400" }] as unknown as MemberStatus[];
+  const input = { member: "n1", value: "it's $(x)", members, isSecured: true };
+
+  expect(stepsFor({ ...input, change: "zone" }).map(({ command }) => command)).toEqual([
+    "ringhold member set n1 --zone 'it'\\''s $(x)' --dry-run --server 10.0.0.1:7400 --secret-file FILE",
+    "ringhold member set n1 --zone 'it'\\''s $(x)' --server 10.0.0.1:7400 --secret-file FILE",
+  ]);
+  for (const change of ["add", "remove"] as const)
+    expect(stepsFor({ ...input, change })[0]!.command).toContain(`--simulate ${change}`);
+});

@@ -1,0 +1,53 @@
+import { describe, expect, test } from "vitest";
+import type { MemberId } from "../../../src/base/ids.ts";
+import { JOURNAL_MAX } from "../../../src/dashboard/report.ts";
+import { Journal } from "../../../src/server/dashboard/event-log.ts";
+
+const member = "n2" as MemberId;
+
+describe("Journal", () => {
+  test("has what people want to know, in order, and nothing that happens with each call", () => {
+    const journal = new Journal();
+    journal.note({ type: "memberLiveness", member, liveness: "alive", incarnation: 1, by: "" }, 0.5);
+    journal.note({ type: "memberRingState", member, ringState: "active" }, 0.5);
+
+    journal.note({ type: "memberLiveness", member, liveness: "suspect", incarnation: 1, by: "" }, 1);
+    journal.note({ type: "hintStored", target: member }, 2);
+    journal.note({ type: "memberLiveness", member, liveness: "dead", incarnation: 1, by: "" }, 3);
+    journal.note({ type: "memberRingState", member, ringState: "evicted" }, 4);
+    journal.note({ type: "overload", isOverloaded: true, waitedMs: 30 }, 5);
+
+    expect(journal.since(1).map(({ atMs, member, what }) => `${atMs} ${member} ${what}`)).toEqual([
+      "3 n2 is dead",
+      "4 n2 was evicted",
+      "5  is overloaded and refuses calls",
+    ]);
+  });
+
+  test("does not take for news what a node learns of the others as it starts", () => {
+    const journal = new Journal();
+
+    journal.note({ type: "memberLiveness", member, liveness: "alive", incarnation: 1, by: "" }, 1);
+    journal.note({ type: "memberRingState", member, ringState: "joining" }, 1);
+    journal.note({ type: "memberRingState", member, ringState: "active" }, 2);
+
+    expect(journal.since(0).map(({ what }) => what)).toEqual(["joined the ring"]);
+  });
+
+  test("says once what is done many times in a row", () => {
+    const journal = new Journal();
+
+    for (let time = 1; time <= 120_001; time += 1_000) journal.say("refuses connections", "bad", time);
+
+    expect(journal.since(0).map(({ atMs }) => atMs)).toEqual([1, 60_001, 120_001]);
+  });
+
+  test("forgets the oldest", () => {
+    const journal = new Journal();
+    for (let ms = 0; ms <= JOURNAL_MAX + 5; ms++)
+      journal.note({ type: "memberRingState", member, ringState: "active" }, ms);
+
+    expect(journal.since(0)).toHaveLength(JOURNAL_MAX);
+    expect(journal.since(0)[0]!.atMs).toBe(6);
+  });
+});
