@@ -15,8 +15,14 @@ beforeAll(async () => {
   hashes = await loadHashes();
 });
 
-const reads = (trio: Trio, member: string) =>
-  trio.sent.filter(({ to, message }) => to === member && message.kind === "read").length;
+/** Both write engines, each with the message kind by which it asks the current replicas about a retry. */
+const ENGINES = [
+  { hasPaxos: true, kind: "promise" },
+  { hasPaxos: false, kind: "read" },
+] as const;
+
+const reads = (trio: Trio, member: string, kind: "read" | "promise" = "read") =>
+  trio.sent.filter(({ to, message }) => to === member && message.kind === kind).length;
 
 const valued = (key: string, text: string, ms: number) =>
   entry({ key, value: new TextEncoder().encode(text), format: 1, version: version(ms) });
@@ -53,15 +59,18 @@ describe("ReadRound", () => {
     expect(trio.reply(id)?.kind).toBe("got");
   });
 
-  test("without Paxos, hands on as before its process began what began before this node's", () => {
-    const trio = new Trio(hashes, undefined, { hasPaxos: false });
-    trio.write("k", setTo("v"), { attempt: 2, begunAt: 1 });
+  test.each(ENGINES)(
+    "passes on that a retried write began before this process (Paxos: $hasPaxos)",
+    ({ hasPaxos, kind }) => {
+      const trio = new Trio(hashes, undefined, { hasPaxos });
+      trio.write("k", setTo("v"), { attempt: 2, begunAt: 1 });
 
-    const asked = trio.sent.flatMap(({ message }) => (message.kind === "read" ? [message.begunAt] : []));
+      const asked = trio.sent.flatMap(({ message }) => (message.kind === kind ? [message.begunAt] : []));
 
-    expect(asked.length).toBeGreaterThan(0);
-    expect(new Set(asked)).toEqual(new Set([1]));
-  });
+      expect(asked.length).toBeGreaterThan(0);
+      expect(new Set(asked)).toEqual(new Set([1]));
+    },
+  );
 
   test("a read of one that asks others waits a moment for the last where one has nothing: it may have evicted what is newer", () => {
     const trio = new Trio(hashes);
@@ -195,46 +204,57 @@ describe("ReadRound", () => {
       expect(trio.entryIn("b", key)).toBeUndefined();
     });
 
-    test("without Paxos, hears of it from those who lost the slot", () => {
-      const { trio, key } = changedRing({ hasPaxos: false });
-      trio
-        .node("d")
-        .operations.record(7, 50, { version: version(1), attempt: 1, number: 0, isCounted: true });
-      trio.put("a", entry({ key, version: version(2) }));
-
-      const id = trio.write(key, setTo("again"), again);
-      trio.run(2_000);
-
-      expect(trio.reply(id)).toMatchObject({ kind: "failed", applied: "maybe" });
-      expect(trio.entryIn("a", key)?.version).toBe(version(2));
-    });
-
-    test("without Paxos, is asked about by a first attempt as well that was to decide when the ring changed", () => {
-      const trio = new Trio(hashes, ["a", "b", "c", "d", "e"], { hasPaxos: false });
-      const key = trio.keyOf("b", "a", "c");
-      trio.run(1_000);
-      trio.held.add("b").add("c");
-      const increment = { type: "increment", by: 1, ttlMs: 0 } as const;
-      const id = trio.write(key, increment, { opSeq: 50, begunAt: 800, isDecidedHere: true });
-      goOnUnder(trio, key, ["a", "d", "e"]);
-      // A second attempt was made without this one, and something came after it.
-      for (const member of ["b", "c"])
+    test.each(ENGINES)(
+      "does not repeat a write that a former replica knows (Paxos: $hasPaxos)",
+      ({ hasPaxos }) => {
+        const { trio, key } = changedRing({ hasPaxos });
         trio
-          .node(member)
-          .operations.record(7, 50, { version: version(1), attempt: 2, number: 1, isCounted: true });
-      for (const member of ["d", "e"])
-        trio.put(
-          member,
-          entry({ key, version: version(2), value: new TextEncoder().encode("2"), format: 3 }),
-        );
+          .node("d")
+          .operations.record(7, 50, { version: version(1), attempt: 1, number: 0, isCounted: true });
+        trio.put("a", valued(key, "later", 2));
 
-      trio.coordinator.ringChanged(trio.now);
-      for (const member of ["b", "c"]) trio.release(member);
-      trio.run(2_000);
+        const id = trio.write(key, setTo("again"), again);
+        trio.run(2_000);
 
-      expect(trio.reply(id)).toMatchObject({ kind: "failed", applied: "maybe" });
-      expect(trio.entryIn("d", key)?.version).toBe(version(2));
-    });
+        expect(trio.reply(id)).toMatchObject({ kind: "failed", applied: "maybe" });
+        expect(new TextDecoder().decode(trio.entryIn("a", key)?.value)).toBe("later");
+        // Only a holds that value, so the prepare phase writes it back under its ballot.
+        if (!hasPaxos) expect(trio.entryIn("a", key)?.version).toBe(version(2));
+      },
+    );
+
+    test.each(ENGINES)(
+      "treats a first attempt as a retry after a ring change (Paxos: $hasPaxos)",
+      ({ hasPaxos }) => {
+        const trio = new Trio(hashes, ["a", "b", "c", "d", "e"], { hasPaxos });
+        const key = trio.keyOf("b", "a", "c");
+        trio.run(1_000);
+        trio.held.add("b").add("c");
+        const increment = { type: "increment", by: 1, ttlMs: 0 } as const;
+        const id = trio.write(key, increment, { opSeq: 50, begunAt: 800, isDecidedHere: true });
+        goOnUnder(trio, key, ["a", "d", "e"]);
+        // A second attempt was made without this one, and something came after it.
+        for (const member of ["b", "c"])
+          trio
+            .node(member)
+            .operations.record(7, 50, { version: version(1), attempt: 2, number: 1, isCounted: true });
+        for (const member of ["d", "e"])
+          trio.put(
+            member,
+            entry({ key, version: version(2), value: new TextEncoder().encode("2"), format: 3 }),
+          );
+
+        trio.coordinator.ringChanged(trio.now);
+        for (const member of ["b", "c"]) trio.release(member);
+        trio.run(2_000);
+
+        // Only Paxos takes the outcome from a majority of the former replicas. Neither engine increments again.
+        const expected = hasPaxos ? { kind: "written", outcome: 1 } : { kind: "failed", applied: "maybe" };
+        expect(trio.reply(id)).toMatchObject(expected);
+        expect(new TextDecoder().decode(trio.entryIn("d", key)?.value)).toBe("2");
+        if (!hasPaxos) expect(trio.entryIn("d", key)?.version).toBe(version(2));
+      },
+    );
 
     test("counts the coordinator that has just lost the slot as one who did", () => {
       const trio = new Trio(hashes, ["a", "b", "c", "d", "e"]);
@@ -255,15 +275,18 @@ describe("ReadRound", () => {
       expect(trio.reply(id)).toMatchObject({ kind: "failed", applied: "maybe" });
     });
 
-    test("without Paxos, leaves those in peace who lost the slot, once nobody in it is new to the operation", () => {
-      const { trio, key } = changedRing({ hasPaxos: false });
-      trio.a.change.peersAheadMs = 0;
+    test.each(ENGINES)(
+      "asks no former replica if no replica is new to the write (Paxos: $hasPaxos)",
+      ({ hasPaxos, kind }) => {
+        const { trio, key } = changedRing({ hasPaxos });
+        trio.a.change.peersAheadMs = 0;
 
-      trio.write(key, setTo("again"), { ...again, begunAt: 950 });
+        trio.write(key, setTo("again"), { ...again, begunAt: 950 });
 
-      expect(reads(trio, "b")).toBe(1);
-      expect(reads(trio, "d") + reads(trio, "e")).toBe(0);
-    });
+        expect(reads(trio, "b", kind)).toBe(1);
+        expect(trio.sent.filter(({ to }) => to === "d" || to === "e")).toEqual([]);
+      },
+    );
 
     test("shuts out its earlier attempts where the slot was lost", () => {
       const { trio, key } = changedRing();
