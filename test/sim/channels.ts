@@ -5,8 +5,10 @@
 import type { MemberId } from "../../src/base/ids.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import type { Message, Path } from "../../src/core/messages/message.ts";
+import { ONE_LINK } from "../../src/wire/handshake.ts";
 import type { Connection, Connections, Endpoint, SideIndex } from "./connections.ts";
 import type { EventQueue } from "./event-queue.ts";
+import { downgraded, isCarried } from "./releases.ts";
 
 const WAITING_MAX = 1000;
 const WAITING_MS_MAX = 2000;
@@ -52,7 +54,9 @@ export interface ChannelsParts {
   /** Does the work now, or when the process reads again. */
   accept(work: () => void): void;
   /** A connection to a member opened on this path, or the last one closed. */
-  news(member: MemberId, path: "peer" | "gossip", isUp: boolean): void;
+  news(member: MemberId, path: "peer" | "gossip", isUp: boolean, capabilities?: readonly string[]): void;
+  /** A message was not sent, because the link to the member lacks its capability. */
+  unsupported(member: MemberId, message: Message): void;
 }
 
 /** The channels of one process; a new process has new ones. */
@@ -77,7 +81,7 @@ export class Channels {
     channel.address = destination.address;
     const link = channel.links.at(-1);
     if (link !== undefined) {
-      this.#parts.connections.send(link, this.#sideOf(link), messages);
+      this.#sendOn(link, messages);
       return;
     }
     const sinceMs = this.#parts.queue.nowMs;
@@ -106,7 +110,7 @@ export class Channels {
     this.#peers.set(connection.id, peer);
     channel.links.push(connection);
     channel.openedMs = this.#parts.queue.nowMs;
-    this.#parts.news(peer.id, path, true);
+    this.#parts.news(peer.id, path, true, connection.capabilities);
     this.#flush(channel);
   }
 
@@ -183,7 +187,8 @@ export class Channels {
   #sharedChannel(destination: Destination): Channel | undefined {
     if (destination.path !== "gossip" || this.#channel(destination).links.length > 0) return undefined;
     const data = this.#channel({ ...destination, path: "peer" });
-    return data.links.length > 0 ? data : undefined;
+    const link = data.links.at(-1);
+    return link !== undefined && link.capabilities?.includes(ONE_LINK) !== false ? data : undefined;
   }
 
   #dialSoon(channel: Channel): void {
@@ -245,9 +250,23 @@ export class Channels {
     const link = channel.links.at(-1);
     this.#dropOld(channel);
     const messages = channel.waiting.splice(0).map(({ message }) => message);
-    if (link !== undefined && messages.length > 0) {
-      this.#parts.connections.send(link, this.#sideOf(link), messages);
+    if (link !== undefined && messages.length > 0) this.#sendOn(link, messages);
+  }
+
+  /** Sends what the link's capabilities allow, downgraded where necessary. */
+  #sendOn(link: Connection, messages: readonly Message[]): void {
+    const { connections, unsupported } = this.#parts;
+    const { capabilities } = link;
+    if (capabilities === undefined) {
+      connections.send(link, this.#sideOf(link), messages);
+      return;
     }
+    const carried: Message[] = [];
+    for (const message of messages) {
+      if (isCarried(capabilities, message)) carried.push(downgraded(capabilities, message));
+      else unsupported(this.#peers.get(link.id)!.id, message);
+    }
+    if (carried.length > 0) connections.send(link, this.#sideOf(link), carried);
   }
 
   #dropOld(channel: Channel): void {

@@ -123,7 +123,13 @@ export type ClientInput =
       readonly read: ReadMode;
       readonly timeoutMs: number;
     }
-  | { readonly kind: "link"; readonly address: string; readonly isUp: boolean }
+  | {
+      readonly kind: "link";
+      readonly address: string;
+      readonly isUp: boolean;
+      /** Of a node of an earlier release. */
+      readonly capabilities?: readonly string[];
+    }
   | { readonly kind: "message"; readonly address: string; readonly message: ClientReply };
 
 export type ClientEffect =

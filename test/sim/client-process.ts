@@ -234,7 +234,8 @@ export class ClientProcess implements Endpoint {
               return;
             }
             this.#links.set(address, connection);
-            this.#step({ kind: "link", address, isUp: true });
+            const { capabilities } = connection;
+            this.#step({ kind: "link", address, isUp: true, ...(capabilities && { capabilities }) });
           });
         },
         onFailure: () => {

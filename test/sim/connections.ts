@@ -12,6 +12,7 @@ import type { CheckedCodec, Frame, Role } from "./codec.ts";
 import type { TraceDigest } from "./digest.ts";
 import type { EventQueue } from "./event-queue.ts";
 import type { Network } from "./network.ts";
+import { checkDecodable, type Release, sharedCapabilities } from "./releases.ts";
 
 /** A process at one end of connections. */
 export interface Endpoint {
@@ -20,6 +21,8 @@ export interface Endpoint {
   /** A node's member id: two hosts may claim one. A client's name. */
   readonly id: string;
   readonly role: Role;
+  /** The earlier release that it runs. @default the current build */
+  readonly release?: Release | undefined;
   /** Number of the process on this host: changes with every start. */
   readonly epoch: number;
   readonly isRunning: boolean;
@@ -46,6 +49,7 @@ export type DialFailure = "refused" | "timeout" | "mismatch";
 interface Side {
   readonly endpoint: Endpoint;
   readonly epoch: number;
+  readonly release: Release | undefined;
   isOpen: boolean;
   /** Earliest instant at which this side's next frame may arrive: keeps the order. */
   arrivesAfterMs: number;
@@ -61,6 +65,8 @@ export interface Connection {
   readonly id: number;
   readonly path: Path;
   readonly sides: readonly [Side, Side];
+  /** What the handshake negotiated; `undefined` if both sides run the current build. */
+  readonly capabilities: readonly string[] | undefined;
 }
 
 /** How long a dial waits for an answer. */
@@ -198,6 +204,8 @@ export class Connections {
   send(connection: Connection, from: SideIndex, messages: readonly Message[]): void {
     const side = connection.sides[from];
     if (!side.isOpen) return;
+    const { release } = connection.sides[from === 0 ? 1 : 0];
+    if (release !== undefined) checkDecodable(release, messages, this.#hosts(connection, from).join(" to "));
     const frame = this.#codec.encode(messages, connection.path, side.endpoint.role);
     if (this.#network.profile.mode === "stream") this.#sendInOrder(connection, from, frame);
     else this.#sendLoosely(connection, from, frame);
@@ -234,6 +242,7 @@ export class Connections {
       id: this.#nextId++,
       path,
       sides: [newSide(dialler), newSide(acceptor)],
+      capabilities: sharedCapabilities(dialler.release, acceptor.release),
     };
     for (const { endpoint } of connection.sides) {
       let open = this.#open.get(endpoint.host);
@@ -379,6 +388,7 @@ function newSide(endpoint: Endpoint): Side {
   return {
     endpoint,
     epoch: endpoint.epoch,
+    release: endpoint.release,
     isOpen: false,
     arrivesAfterMs: 0,
     held: [],

@@ -1,6 +1,7 @@
 // Deliberately broken variants, made by wrapping: a campaign that does not catch them proves nothing. None of
 // them needs a hook in the code under test.
 
+import { EXACT } from "../../src/core/capabilities.ts";
 import type { Effect, Input, Now } from "../../src/core/machine.ts";
 import type { FollowReply } from "../../src/core/messages/replies.ts";
 import type { ClearRequest, ClientRequest, WriteRequest } from "../../src/core/messages/requests.ts";
@@ -123,6 +124,25 @@ class HastyFounder extends WrappedNode {
   override step(input: Input, now: Now): readonly Effect[] {
     if (input.kind !== "looked") return super.step(input, now);
     return super.step({ ...input, sights: input.sights.map((sight) => ({ ...sight, isWhole: true })) }, now);
+  }
+}
+
+/** Runs each retry as a new write while a peer lacks Paxos. In a cluster of current nodes it is correct. */
+class NoPaxosRepeater extends WrappedNode {
+  readonly #withoutPaxos = new Set<string>();
+
+  override step(input: Input, now: Now): readonly Effect[] {
+    if (input.kind === "link" && input.isUp) {
+      const { member, capabilities = "all" } = input;
+      if (capabilities === "all" || capabilities.includes(EXACT)) this.#withoutPaxos.delete(member);
+      else this.#withoutPaxos.add(member);
+    }
+    if (input.kind !== "client" || this.#withoutPaxos.size === 0) return super.step(input, now);
+    const { request } = input;
+    if (request.kind !== "write" || request.attempt === 1) return super.step(input, now);
+    // Far from the numbers that the client itself gives.
+    const fresh = request.attempt * 1e6 + request.opSeq;
+    return super.step({ ...input, request: withoutOperationIds(request, fresh) }, now);
   }
 }
 
@@ -562,6 +582,13 @@ export const CONTROLS: readonly Control[] = [
     overrides: { createNode: createWith(EmptyCopier) },
     scenario: "ring-changes",
     catches: RING_CATCHES,
+  },
+  {
+    name: "no-paxos-repeats",
+    title: "the write engine without Paxos does not deduplicate retries",
+    overrides: { createNode: createWith(NoPaxosRepeater) },
+    scenario: "mixed-versions",
+    catches: ["applied once", "no acknowledged write lost", "linearizable"],
   },
   ...PURGE_MUTANTS,
 ];

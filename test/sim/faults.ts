@@ -210,7 +210,7 @@ function revive(world: World, node: NodeProcess, strength: number): void {
 }
 
 /** Every node that ever started and has not left runs, is in the ring, and has filled its slots. */
-function isMemoryComplete(world: World): boolean {
+export function isMemoryComplete(world: World): boolean {
   for (const node of world.nodes.values()) {
     if (node.hasLeft) continue;
     const status = node.status;

@@ -116,7 +116,7 @@ export class Lockers extends Callers {
     const { client, machine, what } = locker;
     if (machine.phase === "asking" && request.kind === "write") locker.sleptMs = client.sleptMs;
     this.call(client, { f: "lock", key: what.key, request }, (result) => {
-      this.#step(locker, (nowMs) => machine.answered(request, answerIn(result), nowMs));
+      this.#step(locker, (nowMs) => machine.answered(request, answerIn(request, result), nowMs));
     });
   }
 
@@ -206,7 +206,10 @@ export class Lockers extends Callers {
   }
 }
 
-function answerIn(result: Settled) {
+function answerIn(request: LockRequest, result: Settled) {
   if (result.ok && result.lock !== undefined) return result.lock;
+  // As in client/locks/ports.ts: a node of an earlier release keeps no wait queue.
+  if (request.kind === "queue" && !result.ok && result.code === "ERR_UNSUPPORTED")
+    return { kind: "queued", status: "none" } as const;
   return { kind: "failed", error: result, isPassing: true } as const;
 }

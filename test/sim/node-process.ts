@@ -5,6 +5,7 @@
 import type { Hashes } from "../../src/base/hash.ts";
 import type { MemberId, RingId } from "../../src/base/ids.ts";
 import type { Prng } from "../../src/base/prng.ts";
+import { TOPOLOGY_NEWS } from "../../src/core/capabilities.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
 import type { ClientHandle, Effect, Input, Introduction, Machine, Now } from "../../src/core/machine.ts";
 import { type GossipMessage, isGossip } from "../../src/core/messages/members.ts";
@@ -24,6 +25,7 @@ import type { Connection, Connections, Endpoint, SideIndex } from "./connections
 import type { EventQueue } from "./event-queue.ts";
 import { ProcessLoop } from "./process.ts";
 import { prngFor } from "./randomness.ts";
+import { downgraded, type Release } from "./releases.ts";
 import { load, type Snapshot, SnapshotWriting } from "./snapshots.ts";
 import { Violation } from "./violation.ts";
 
@@ -102,6 +104,8 @@ export class NodeProcess implements Endpoint {
   hasStopped = false;
   /** Whether it is of a build that founds clusters with others; earlier ones wait for one. */
   founds = true;
+  /** The earlier release that it runs; `undefined` for the current build. Set only while it is stopped. */
+  release: Release | undefined;
   /** Its files, the oldest first: they outlive its processes. */
   readonly disk: Snapshot[] = [];
   /** Whether the running process has loaded copies. */
@@ -413,9 +417,11 @@ export class NodeProcess implements Endpoint {
         this.#env.observer.reply(this, client, message);
         add(`client ${client}`, message, (messages) => this.#reply(client, messages));
       } else if (effect.kind === "publish") {
-        const { news } = effect;
-        for (const client of this.#clients.keys())
-          add(`client ${client}`, news, (messages) => this.#reply(client, messages));
+        for (const [client, { connection }] of this.#clients) {
+          const update =
+            connection.capabilities?.includes(TOPOLOGY_NEWS) === false ? effect.topology : effect.news;
+          add(`client ${client}`, update, (messages) => this.#reply(client, messages));
+        }
       } else if (effect.kind === "event") {
         if (effect.event.type === "ringChanged") this.ringId = effect.event.ringId;
         this.#env.observer.event(this, effect.event);
@@ -437,7 +443,11 @@ export class NodeProcess implements Endpoint {
 
   #reply(client: ClientHandle, messages: readonly Message[]): void {
     const entry = this.#clients.get(client);
-    if (entry !== undefined) this.#env.connections.send(entry.connection, entry.side, messages);
+    if (entry === undefined) return;
+    const { capabilities } = entry.connection;
+    const sent =
+      capabilities === undefined ? messages : messages.map((each) => downgraded(capabilities, each));
+    this.#env.connections.send(entry.connection, entry.side, sent);
   }
 
   #newChannels(): Channels {
@@ -448,7 +458,21 @@ export class NodeProcess implements Endpoint {
       connections,
       prng: this.#prng,
       accept: (work) => this.loop.accept(work),
-      news: (member, path, isUp) => this.#step({ kind: "link", member, path, isUp }),
+      news: (member, path, isUp, capabilities) =>
+        this.#step({ kind: "link", member, path, isUp, ...(capabilities && { capabilities }) }),
+      unsupported: (member, message) => this.#sendBack(member, message),
+    });
+  }
+
+  /** As in server/links/peer-links.ts: a forward that the member does not support fails as not applied. */
+  #sendBack(from: MemberId, message: Message): void {
+    if (message.kind !== "forward") return;
+    const { epoch } = this;
+    const failure = { code: "ERR_UNREACHABLE", message: `Node ${from} is older`, applied: "no" } as const;
+    const reply = { kind: "failed", id: message.request.id, ...failure, elsewhere: true } as const;
+    const input = { kind: "peer", from, message: { kind: "forwarded", id: message.id, reply } } as const;
+    this.#env.queue.after(0, () => {
+      if (this.epoch === epoch && this.isRunning) this.loop.accept(() => this.#step(input));
     });
   }
 

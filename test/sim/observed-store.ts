@@ -19,12 +19,15 @@ export interface StoreObserver {
   readonly watch: StoreWatch;
 
   evicted(key: string, value: string): void;
+  /** Anti-entropy dropped the value, because another replica lacks it below its floor. */
+  discarded(key: string, value: string): void;
 }
 
 export class ObservedStore extends SegmentStore {
   readonly #told: { isTold: boolean };
+  readonly #discarded: StoreObserver["discarded"];
 
-  constructor(options: SegmentStoreOptions, hashes: Hashes, { watch, evicted }: StoreObserver) {
+  constructor(options: SegmentStoreOptions, hashes: Hashes, { watch, evicted, discarded }: StoreObserver) {
     const told = { isTold: false };
     const decoder = new TextDecoder();
     const held = new Map<string, { readonly text: string; readonly isBound: boolean }>();
@@ -48,6 +51,7 @@ export class ObservedStore extends SegmentStore {
     };
     super(options, hashes, watchBoth(watch, onlooker));
     this.#told = told;
+    this.#discarded = discarded;
   }
 
   override applyPurge(purged: HashedVersion, isFinal: boolean): PurgeResult {
@@ -55,6 +59,8 @@ export class ObservedStore extends SegmentStore {
   }
 
   override discard(slot: Slot, key: string): void {
+    const entry = isFiller(key) ? undefined : this.peek(slot, key);
+    if (entry?.value !== undefined) this.#discarded(key, new TextDecoder().decode(bareValue(entry).value));
     this.#whileTold(() => super.discard(slot, key));
   }
 

@@ -37,6 +37,7 @@ import { CALM, type Heal, Network, type NetworkProfile } from "./network.ts";
 import { type NodeEnvironment, type NodeFactory, type NodeObserver, NodeProcess } from "./node-process.ts";
 import { ObservedStore } from "./observed-store.ts";
 import { prngFor } from "./randomness.ts";
+import type { Release } from "./releases.ts";
 import { createCoreClient, createCoreNode, WIRE_CODEC } from "./subjects.ts";
 import { Transfers } from "./transfers.ts";
 import { Violation } from "./violation.ts";
@@ -67,6 +68,8 @@ export interface WorldOptions {
   readonly tombstoneShare?: number;
   /** Whether stores are full and keys keep expiring (full-load.ts). @default in half of the seeds */
   readonly isFull?: boolean;
+  /** Which keys clients pin. @default on full stores, those of `isPinnedWhenFull` */
+  readonly pins?: (key: string) => boolean;
   /** Replaces the stores; for mutants. */
   readonly Store?: typeof ObservedStore;
   /** How often nodes write snapshots. @default never: they have none */
@@ -115,6 +118,10 @@ export class World implements NodeObserver {
   readonly eventCounts = new Map<string, number>();
   /** Called for every node event, after the standing checks. */
   onEvent: (node: NodeProcess, event: NodeEvent) => void = () => {};
+  /** Called for every message that a core addresses to another node. */
+  onSent: (message: Message) => void = () => {};
+  /** The release that new nodes start on; `undefined` for the current build. */
+  release: Release | undefined;
   /** What names stand for now, by `name:port`. */
   readonly names = new Map<string, () => readonly string[]>();
   /** When each host last was at the edge of a cut (virtual ms). */
@@ -186,6 +193,7 @@ export class World implements NodeObserver {
   ): NodeProcess {
     const { isFounder = this.nodes.size === 0, ...overrides } = input;
     const node = this.nodes.get(id) ?? new NodeProcess(id, this.#env);
+    if (!this.nodes.has(id)) node.release = this.release;
     this.nodes.set(id, node);
     const others = [...this.nodes.values()].filter((each) => each !== node && each.address !== "");
     node.start({
@@ -195,7 +203,7 @@ export class World implements NodeObserver {
       genesisId: isFounder ? `genesis-${this.seed}-${this.nowMs}` : "",
       ...overrides,
     });
-    this.trace("world", () => `start ${id} at ${node.address}`);
+    this.trace("world", () => `start ${id} at ${node.address} ${node.release?.name ?? ""}`.trimEnd());
     return node;
   }
 
@@ -267,7 +275,7 @@ export class World implements NodeObserver {
         seeds: addresses,
         hashes: this.#options.hashes,
         now: loop.now,
-        pins: (key) => this.isFull && isPinnedWhenFull(key),
+        pins: this.#options.pins ?? ((key) => this.isFull && isPinnedWhenFull(key)),
       });
     });
     this.clients.set(name, client);
@@ -455,6 +463,11 @@ export class World implements NodeObserver {
     return [...this.nodes.values()].filter(({ isRunning }) => isRunning);
   }
 
+  /** Whether a member, running or not, is of an earlier release. */
+  get isMixed(): boolean {
+    return [...this.nodes.values()].some(({ release, hasLeft }) => release !== undefined && !hasLeft);
+  }
+
   get statuses(): NodeStatus[] {
     return this.running.map((node) => node.status!);
   }
@@ -533,6 +546,7 @@ export class World implements NodeObserver {
   }
 
   sent(message: Message): void {
+    this.onSent(message);
     if (message.kind === "decide") this.#auditor.decided(message);
     if (message.kind === "absenceReply") this.count(`sim: absent, ${message.cause}`);
   }
@@ -557,7 +571,13 @@ export class World implements NodeObserver {
       this.count("sim: checked keys evicted");
       this.#fullLoad?.evicted(node, key);
     };
-    return new Store({ bytesMax, segmentBytes, tombstoneShare }, hashes, { watch, evicted });
+    // Without purge logs on every node, replicas cannot tell a missed write from an evicted value.
+    const discarded = (key: string, value: string) => {
+      if (!this.isFull || !this.isMixed) return;
+      this.evicted.add(key, { value, atMs: this.nowMs });
+      this.count("sim: checked keys discarded during an upgrade");
+    };
+    return new Store({ bytesMax, segmentBytes, tombstoneShare }, hashes, { watch, evicted, discarded });
   }
 
   #numbered(error: unknown): unknown {

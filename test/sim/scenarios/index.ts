@@ -10,6 +10,7 @@ import { eviction } from "./eviction.ts";
 import { formation } from "./formation.ts";
 import { gray } from "./gray.ts";
 import { joinAndLeave, twin } from "./membership.ts";
+import { mixedVersions } from "./mixed-versions.ts";
 import { overlap } from "./overlap.ts";
 import { evictedPair, longCut, oneWay, partition } from "./partitions.ts";
 import { pause } from "./pauses.ts";
@@ -48,6 +49,7 @@ export const SCENARIOS: readonly Scenario[] = [
   twin,
   replacement,
   surge,
+  mixedVersions,
   clockOffset,
   clockOfPair,
   swarm,
