@@ -1,5 +1,5 @@
-// What callers of a special kind share: clients of their own, pauses between calls, and what a campaign is
-// told of them. They stop when the run's load does.
+// Base class of the specialised callers: gives them their own clients, pauses between calls, and counters for
+// the campaign report. They stop with the run's workloads.
 
 import type { Prng } from "../../src/base/prng.ts";
 import type { Operation, Settled, SpecialOperation } from "./client-adapter.ts";

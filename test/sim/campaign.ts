@@ -1,4 +1,4 @@
-// A campaign: many seeds of many scenarios, what they found, and how long it took.
+// A campaign: runs many seeds of many scenarios, and sums up their violations and running times.
 
 import type { RunResult } from "./run-seed.ts";
 

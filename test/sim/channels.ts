@@ -1,6 +1,6 @@
-// A node's way to the other nodes, as server/links/peer-links.ts and server/links/channel.ts go it:
-// connections are dialled when there is something to send, what waits meanwhile is kept for two seconds at
-// most, and attempts that fail come further and further apart.
+// A node's links to its peers, modelled on server/links/peer-links.ts and server/links/channel.ts. A
+// connection is dialled on demand, messages wait for it for at most two seconds, and failed dials back off
+// exponentially.
 
 import type { MemberId } from "../../src/base/ids.ts";
 import type { Prng } from "../../src/base/prng.ts";

@@ -1,6 +1,6 @@
-// What the simulator asks of a client, in its own words: operations on text values in, settled results out.
-// One class maps this onto the real ClientCore, so that the rest of the simulator does not depend on the
-// core's exact shape.
+// The simulator's interface to a client: operations on text values in, settled results out. One class in
+// `subjects.ts` maps it onto the real ClientCore, so the rest of the simulator is independent of the core's
+// API.
 
 import type { ErrorCode } from "../../src/base/errors.ts";
 import type { LockAnswer, LockRequest } from "../../src/client/locks/lock-machine.ts";

@@ -1,5 +1,5 @@
-// A client's process: the client machine and the shell around it. Connections are named by address, as the
-// client knows them.
+// A simulated client process: the client's state machine and its I/O layer. Connections are keyed by address,
+// as in the real client.
 
 import type { Message } from "../../src/core/messages/message.ts";
 import type { ClientReply } from "../../src/core/messages/replies.ts";

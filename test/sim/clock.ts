@@ -1,5 +1,5 @@
-// The two clocks of a host on virtual time. The monotonic one starts anywhere but never goes back; the wall
-// clock may be off, drift and jump, as on machines whose time daemon failed.
+// A host's two clocks on virtual time. The monotonic clock starts at any value and never goes back. The wall
+// clock can be skewed, drift and jump, as on a machine whose time daemon has failed.
 
 import { SteadyClock } from "../../src/base/steady-clock.ts";
 import type { Now } from "../../src/core/machine.ts";

@@ -1,5 +1,4 @@
-// Every frame crosses the real codec, and what comes out must equal what went in: the codec is part of what
-// is simulated.
+// Passes frames through the real wire codec, and checks that decoding returns what was encoded.
 
 import { isDeepStrictEqual } from "node:util";
 import type { Message, Path } from "../../src/core/messages/message.ts";

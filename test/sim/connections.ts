@@ -1,10 +1,9 @@
-// Connections as the operating system gives them: dialled, accepted, carrying frames in order, closed with or
-// without a word.
+// Simulated TCP connections: dialled, accepted, carrying frames in order, and closed with or without notice.
 //
-// Each side has its own view of a connection. A crash closes it at once on the dead side; the other side
-// hears of it after a short delay (FIN or RST), unless the host lost power, is cut off, or the news is lost:
-// then only silence tells. What was under way when a side closed may still arrive. Nothing ever crosses from
-// one process to the next one under the same address.
+// Each side has its own view of a connection. A crash closes the crashed side at once. The other side learns
+// of it after a short delay (FIN or RST), unless the host lost power, is partitioned, or the notification is
+// lost. Frames in flight when a side closes may still arrive. No frame reaches a later process at the same
+// address.
 
 import type { Introduction } from "../../src/core/machine.ts";
 import type { Message, Path } from "../../src/core/messages/message.ts";

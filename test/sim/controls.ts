@@ -1,5 +1,5 @@
-// Deliberately broken variants, made by wrapping: a campaign that does not catch them proves nothing. None of
-// them needs a hook in the code under test.
+// Mutants: deliberately broken nodes and clients, which show that the checkers can detect bugs. Each wraps
+// the real core, so the code under test needs no hooks.
 
 import { EXACT } from "../../src/core/capabilities.ts";
 import type { Effect, Input, Now } from "../../src/core/machine.ts";

@@ -1,6 +1,5 @@
-// A running fingerprint of everything that happens in a run. Two runs of one seed must end with the same
-// fingerprint: any difference means that chance, real time or iteration order leaked into code that must be
-// deterministic.
+// A running fingerprint of all events in a run. Two runs of one seed must end with the same fingerprint. A
+// difference means that randomness, real time or iteration order has leaked into deterministic code.
 
 /** Order-sensitive fingerprint over numbers, texts and bytes (two FNV-1a streams; not for security). */
 export class TraceDigest {

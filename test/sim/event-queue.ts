@@ -1,5 +1,5 @@
-// Virtual time: events in the order of their instant; those of one instant in an order drawn by the
-// scheduler's generator, so that no run relies on an order that real life does not promise.
+// Virtual time: runs events in time order. Simultaneous events run in a seeded random order, so that no run
+// relies on an order that a real system does not guarantee.
 
 import { Heap } from "../../src/base/heap.ts";
 import type { Prng } from "../../src/base/prng.ts";

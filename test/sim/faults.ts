@@ -1,10 +1,9 @@
-// The fault schedule of a swarm run, as data: drawn from the seed before the run begins, so that it can be
-// printed and shrunk. Each seed first draws which kinds of faults exist at all and how often they come; runs
-// with few kinds reach states that runs with all of them never do.
+// The fault schedule of a swarm run. It is drawn from the seed before the run begins, so that it can be
+// printed and shrunk. Each seed first selects which fault types are enabled and how often they occur, because
+// runs with few types reach states that runs with all types never do.
 //
-// One rule keeps the promises meaningful: a process is killed only while every other copy is in place
-// (nothing is warming, nobody is down), because the loss of W copies at once is a loss that nobody promises
-// against. Who is evicted gives up its copies as well.
+// A process is killed only while all other replicas are running and in sync, because the guarantees do not
+// cover the loss of W copies at once. An evicted member also counts as a lost copy.
 
 import { isInRing } from "../../src/core/messages/members.ts";
 import type { Sleep } from "./clock.ts";

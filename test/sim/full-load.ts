@@ -1,9 +1,8 @@
-// The ordinary state of a cache, in half of the seeds of every scenario: stores are full, and keys keep
-// expiring. Filler keys share their slots with the keys that the checkers judge, so those slots' floors rise
-// all the time.
+// Keeps stores full and keys expiring, the normal state of a cache, in half of the seeds of every scenario.
+// Filler keys share slots with the checked keys, so the floors of those slots keep rising.
 //
-// Some hot keys are written once and then only read. Promise: while the cluster is healthy, no replica evicts
-// a key that is in use at another.
+// Some hot keys are written once and then only read. Invariant: while the cluster is healthy, no replica
+// evicts a key that is in use on another replica.
 
 import type { ReadMode } from "../../src/core/messages/values.ts";
 import { Callers } from "./callers.ts";

@@ -1,9 +1,10 @@
-// What callers saw, in a form that can be judged. Each caller has one operation under way at a time and takes
-// a new name after an unknown outcome; values are never written twice. The three ends of an operation:
-// - ok: it happened, and this is what it returned;
-// - fail: the system said that it certainly did not happen (and will not);
-// - info: nobody knows. It may have happened, may happen later, or never. Calling an info a fail is the
-//   commonest lie of a harness.
+// The history of calls that the checkers examine. Each caller has one operation in flight at a time, and
+// takes a new name after an unknown outcome. Written values are unique. An operation ends in one of three
+// ways:
+// - ok: it was applied, and its result is recorded;
+// - fail: it was definitely not applied, and never will be;
+// - info: the outcome is unknown. It may have been applied, or may be applied later, so it must never be
+//   treated as a failure.
 
 import type { ErrorCode } from "../../src/base/errors.ts";
 import type { Operation, Settled } from "./client-adapter.ts";

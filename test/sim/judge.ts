@@ -1,5 +1,5 @@
-// The end of a run: faults stop, the cluster must come to rest within a bound, its replicas must agree, every
-// key is read once more, and then the whole history is judged.
+// The end of a run: faults stop, the cluster must stabilize in time and its replicas must converge. Then
+// every key is read once more, and the checkers examine the whole history.
 
 import { checkChanges } from "./checkers/changes.ts";
 import { findDivergence } from "./checkers/convergence.ts";

@@ -1,5 +1,4 @@
-// Keys that are written once, before the trouble begins, and then only read: the plainest loss there could
-// be.
+// Keys that are written once before any fault and then only read: the simplest test for data loss.
 
 import type { ReadMode, WriteMode } from "../../src/core/messages/values.ts";
 import type { Operation } from "./client-adapter.ts";

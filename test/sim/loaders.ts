@@ -1,7 +1,7 @@
-// Callers that load through the cache. There is a source outside the cluster with a number for each key,
-// which grows. Whoever raises it then deletes the key, or invalidates its tag. Whoever misses it claims the
-// right to load, reads the source some time later, and keeps what it read, some time after that. Promise: a
-// quorum read that began after a change was acknowledged never finds a number from before it.
+// Callers that use read-through loading. A source outside the cluster holds a rising number for each key. A
+// caller that raises it then deletes the key or invalidates its tag. A caller that misses takes the load
+// lease, reads the source after a delay, and stores the result after another. Invariant: a quorum read that
+// began after a change was acknowledged never returns a number from before that change.
 
 import { ABANDONED_REST_MS } from "../../src/core/messages/requests.ts";
 import { Callers } from "./callers.ts";

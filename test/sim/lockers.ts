@@ -1,13 +1,12 @@
-// Callers that take, hold and free locks, and do under them what locks are for: each writes to a storage
-// outside the cluster, which refuses tokens lower than the highest that it has seen. Their processes stand
-// still for longer than a lease, die with a lock, and have clocks that are set wrong. Promises:
-// 1. Tokens rise with every holder.
-// 2. When somebody gets a lock, whoever had it has it no more, as it would say itself at that moment. Only a
-//    process that stands still says nothing.
-// 3. So storage never refuses who has the lock.
+// Callers that acquire, hold and release distributed locks. A holder writes to external storage, which
+// rejects fencing tokens below the highest it has seen. Their processes pause for longer than a lease, crash
+// while holding a lock, and have wrong clocks. Invariants:
+// 1. Each holder's token is higher than the previous holder's.
+// 2. When a caller acquires a lock, no earlier holder still considers it held. Paused processes are exempt.
+// 3. So the storage never rejects the current holder.
 //
-// A machine that slept while the lock was on its way to it may hear of that after later holders. Its token is
-// lower than theirs, and storage refuses it.
+// A machine that was suspended while its grant was in flight may receive it after later holders. Its token is
+// lower than theirs, and the storage rejects it.
 
 import { LockMachine, type LockRequest } from "../../src/client/locks/lock-machine.ts";
 import type { Now } from "../../src/core/machine.ts";

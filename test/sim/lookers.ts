@@ -1,6 +1,5 @@
-// Callers of what the other callers do not do: they walk over all keys, count them, and give keys of their
-// own new times to live. They have a client and generators of their own, so that a seed with them has the
-// luck that it would have without.
+// Callers that scan and count all keys, and change the TTLs of their own keys. They have their own client and
+// random generators, so they do not change a seed's other random choices.
 
 import type { Prng } from "../../src/base/prng.ts";
 import { checkCount, checkScan, checkTouched } from "./checkers/lookers.ts";

@@ -1,5 +1,5 @@
-// Membership alone at any size, `npm run sim -- --nodes 300`: how long news takes until every node knows, how
-// much is said, and whether anybody healthy is declared dead. The world is that of
+// Simulates membership alone at any cluster size (`npm run sim -- --nodes 300`). Measures how long an update
+// takes to reach every node, the gossip traffic, and whether a healthy node is declared dead. Runs on
 // test/core/membership/swim-sim.ts.
 
 import { Prng } from "../../src/base/prng.ts";

@@ -1,6 +1,5 @@
-// Shrinks a failing plan: drops faults, callers, clients and nodes, and shortens what is left, as long as the
-// same promise breaks (delta debugging, Zeller and Hildebrandt 2002). What one run costs is paid a few
-// hundred times.
+// Shrinks a failing plan by delta debugging (Zeller and Hildebrandt 2002): removes faults, callers, clients
+// and nodes, and shortens the rest, as long as the same invariant is violated. Takes a few hundred runs.
 
 import type { SwarmPlan } from "./swarm-plan.ts";
 

@@ -1,6 +1,6 @@
-// Callers that keep what they have read (`client/near`). One client writes numbers that grow, two others read
-// them near. Promises, by virtual time and so to the millisecond: nothing is answered from near that was
-// replaced longer ago than allowed, and nothing that is older than what its client has read before.
+// Callers with a near cache (`client/near`). One client writes rising numbers, and two others read them
+// through their near caches. Invariants, checked on virtual time: a near cache hit is within the staleness
+// bound, and is never older than a value that the same client has already read.
 
 import type { Hashes } from "../../src/base/hash.ts";
 import { slotOfKey } from "../../src/base/hash.ts";

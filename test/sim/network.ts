@@ -1,9 +1,9 @@
-// The network between hosts: how long a frame takes, whether it is lost or repeated, and which ways are cut.
-// It only decides; `connections.ts` carries the decisions out.
+// The network model: decides a frame's delay, loss and duplication, and which directions are cut.
+// `connections.ts` carries out those decisions.
 //
-// Two modes. `stream` is TCP as it is: order kept within a connection, a lost packet or a short cut only
-// delays (retransmission with doubling pauses), nothing is repeated. `datagram` is harsher than reality: each
-// frame may be lost, repeated or overtaken. The core's rules allow both, so both must be survived.
+// Mode `stream` behaves like TCP: a connection keeps its order and never duplicates, and a lost packet or a
+// short cut only causes delay (retransmission with exponential backoff). Mode `datagram` is harsher than
+// reality: any frame can be lost, duplicated or reordered. The core must tolerate both.
 
 import type { Prng } from "../../src/base/prng.ts";
 import type { Path } from "../../src/core/messages/message.ts";

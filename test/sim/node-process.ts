@@ -1,6 +1,6 @@
-// A node's process: a NodeCore and the shell around it as server/driver would build it: connections dialled
-// when something is to be sent, at most one frame per turn and destination, link news fed back, seeds dialled
-// until a genesis id is learnt.
+// A simulated node process: a NodeCore and an I/O layer modelled on server/driver.ts. It dials on demand,
+// sends at most one frame per step and destination, reports link changes to the core, and dials the seeds
+// until it has a cluster ID.
 
 import type { Hashes } from "../../src/base/hash.ts";
 import type { MemberId, RingId } from "../../src/base/ids.ts";

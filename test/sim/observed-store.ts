@@ -1,6 +1,5 @@
-// A node's store with an onlooker: tells which values it evicts for want of room. What a store removes
-// because another replica said so is not among them, and so has to be explained by an eviction somewhere
-// else.
+// A store that reports the values it evicts for lack of memory. Removals on another replica's purge notice
+// are not reported, so an eviction on some other node must explain them.
 
 import type { Hashes } from "../../src/base/hash.ts";
 import type { Slot } from "../../src/base/ids.ts";

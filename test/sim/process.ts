@@ -1,5 +1,5 @@
-// What node and client processes share: a machine with one armed tick, an inbox that fills while the process
-// is paused or its event loop stalls, and the order in which a driver catches up afterwards.
+// The event loop of node and client processes: one armed timer, an inbox that fills while the process is
+// paused or stalled, and the order in which a driver catches up afterwards.
 
 import type { Now } from "../../src/core/machine.ts";
 import { HostClock, type Sleep } from "./clock.ts";

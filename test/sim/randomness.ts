@@ -1,6 +1,5 @@
-// One generator per concern, each derived from the run's seed and the concern's name. Taking away a fault, a
-// client or a message then never reshuffles the chance of anything else, which is what makes a failing run
-// shrinkable.
+// One random generator per concern, derived from the run's seed and the concern's name. Removing a fault, a
+// client or a message then changes no other random choice, so a failing run can be shrunk.
 
 import { Prng } from "../../src/base/prng.ts";
 

@@ -1,5 +1,5 @@
-// Seeds that once broke a promise, with the cause in one line. They are run for ever: a change of the core
-// reshuffles what happens in them, but they cost little, and they say what kinds of bad luck have mattered.
+// Seeds that once violated an invariant, each with its cause. A change to the core alters what happens in
+// them, but they are cheap to keep running, and they record which kinds of fault have mattered.
 
 export interface Regression {
   readonly scenario: string;

@@ -1,5 +1,4 @@
-// One run: a scenario with a seed. Every run that is judged is made twice, and both must leave the same
-// fingerprint.
+// Runs one scenario with one seed. `runSeed` runs it twice and requires equal fingerprints.
 
 import type { Hashes } from "../../src/base/hash.ts";
 import { Violation } from "./violation.ts";

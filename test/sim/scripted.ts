@@ -1,5 +1,4 @@
-// A stand-in for a node's core that does what a test tells it and remembers what it was given: for tests of
-// the simulator itself.
+// A scripted stand-in for a node's core that records its inputs, for tests of the simulator itself.
 
 import type { MemberId } from "../../src/base/ids.ts";
 import type { Effect, Input, Now } from "../../src/core/machine.ts";

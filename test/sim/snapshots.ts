@@ -1,5 +1,5 @@
-// Snapshots of simulated nodes: bytes in the format of real ones, written a few slots at a time while the
-// node goes on, and kept when its process dies.
+// Snapshots of simulated nodes. They have the real file format, are written a few slots at a time while the
+// node runs, and survive a crash.
 
 import type { Store } from "../../src/core/store/store.ts";
 import type { WarmStart } from "../../src/core/warm-start.ts";

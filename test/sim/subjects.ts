@@ -1,4 +1,4 @@
-// The real things under test, fitted to the simulator's sockets: NodeCore, ClientCore and the wire codec.
+// Adapts the code under test to the simulator's interfaces: NodeCore, ClientCore and the wire codec.
 
 import { CacheError } from "../../src/base/errors.ts";
 import type { Hashes } from "../../src/base/hash.ts";

@@ -1,6 +1,5 @@
-// Everything that a swarm run draws from its seed, as data: it can be printed, shrunk and repeated without
-// its seed's draws. Each concern has a generator of its own, so that taking a fault, a caller or a node away
-// reshuffles nothing else.
+// The plan of a swarm run: everything drawn from its seed, as data that can be printed, shrunk and replayed.
+// Each concern has its own random generator, so removing a fault, a caller or a node changes nothing else.
 
 import type { MembershipOptions, ReplicationOptions } from "../../src/core/options.ts";
 import { drawFaults, drawNetwork, type Fault, scheduleFaults } from "./faults.ts";

@@ -1,7 +1,6 @@
-// Callers that use several keys at once: transactions that read two accounts and write both, or that read all
-// of them, and beside them plain reads, writes and deletes of single accounts. Promise: strict
-// serializability. There is one order of all that happened, in which each read finds what was written last,
-// and which agrees with real time.
+// Callers that run transactions, which read and write two accounts or read all of them, mixed with plain
+// reads, writes and deletes of single accounts. Invariant: strict serializability. All operations have one
+// order that agrees with real time, and in which each read returns the latest write.
 
 import { checkKey, type KeyOperation } from "../../cluster/linearizability.ts";
 import { recordKeyOf } from "../../src/core/replica/prepared.ts";

@@ -1,4 +1,5 @@
-// What a checker throws: the name of the promise that was broken, and enough to repeat the run.
+// The error that a checker throws: the name of the violated invariant, and the details needed to find it
+// again.
 
 /** A broken promise found by a checker. */
 export class Violation extends Error {

@@ -1,5 +1,5 @@
-// Callers: each has one operation under way at a time and records what it saw. Background load is just more
-// callers.
+// The general workload: callers that each have one operation in flight at a time, and record its result in
+// the history.
 
 import type { Prng } from "../../src/base/prng.ts";
 import type { ReadMode, WriteMode } from "../../src/core/messages/values.ts";

@@ -1,9 +1,7 @@
-// A whole cluster with its clients on one virtual clock: the second driver of the machines that server/ and
-// client/ drive on real time. Scenarios are plain programs over a World: start nodes, run for a while, break
-// something, look.
+// A cluster and its clients on one virtual clock. It drives the same state machines that server/ and client/
+// drive on real time. A scenario is a plain program over a World: start nodes, run, inject a fault, check.
 //
-// Everything that chance decides comes from generators derived from the run's seed, one per concern; nothing
-// reads real time.
+// All randomness comes from generators derived from the run's seed, one per concern. Nothing reads real time.
 
 import type { Hashes } from "../../src/base/hash.ts";
 import type { NodeEvent } from "../../src/core/events.ts";

@@ -1,4 +1,4 @@
-// The base of mutants of a node.
+// Base class of node mutants.
 
 import type { Effect, Input, Now } from "../../src/core/machine.ts";
 import type { NodeCoreOptions } from "../../src/core/options.ts";

@@ -1,10 +1,9 @@
-// The strongest check of durability: at the very moment at which a node tells a client that a quorum write
-// happened, enough of the key's natural replicas must hold it, or something newer. It finds a lost write at
-// its cause, long before a reader would.
+// Durability checker: at the moment a node acknowledges a quorum write, enough of the key's replicas must
+// hold that write or a newer one. This finds a lost write at its cause, long before a read would.
 //
-// Not judged, because the onlooker cannot tell: writes during which the ring changed (also for the node alone
-// that gave the version), during which a replica of the key crashed, writes that every replica has replaced
-// already, and values with a ttl once a replica's clock has been off.
+// The checker skips writes that it cannot assess: those during which the ring changed (even if only on the
+// node that assigned the version) or a replica of the key crashed, those that every replica has already
+// replaced, and values with a ttl once a replica's clock has been wrong.
 
 import { slotOfKey } from "../../../src/base/hash.ts";
 import type { RingId } from "../../../src/base/ids.ts";

@@ -1,4 +1,4 @@
-// What must stay within its bound at every moment, whatever happens: memory, hints, requests under way.
+// Checks that memory, hints and in-flight requests stay within their limits under every fault.
 
 import { SLOT_COUNT } from "../../../src/base/ids.ts";
 import { Violation } from "../violation.ts";

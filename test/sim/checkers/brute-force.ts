@@ -1,5 +1,5 @@
-// The slow, obviously right judge of small register histories, for comparison with the fast one: tries every
-// order of every subset of the unknown operations.
+// Brute-force linearizability checker for small register histories, as a reference for the fast one. It tries
+// every order of every subset of the operations with unknown outcomes.
 
 import type { RegisterOperation } from "../../../cluster/linearizability.ts";
 

@@ -1,5 +1,4 @@
-// Judges the histories of keys that are changed in every way: all operations of a key together must be
-// linearizable.
+// Checks that all operations on a key, conditional writes included, are linearizable together.
 
 import { checkKey, type KeyOperation } from "../../../cluster/linearizability.ts";
 import type { Operation } from "../client-adapter.ts";

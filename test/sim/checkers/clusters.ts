@@ -1,5 +1,5 @@
-// Nodes that are told to join each other are one cluster, at any time. Judged by an onlooker who sees what
-// every process knows.
+// Split-brain checker for bootstrap: nodes that are configured to join each other never form two clusters.
+// The checker sees the state of every process.
 
 import type { NodeProcess } from "../node-process.ts";
 import { Violation } from "../violation.ts";

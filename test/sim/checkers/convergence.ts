@@ -1,4 +1,4 @@
-// After quiet, every natural replica of a key holds the same version of it.
+// Convergence checker: once the cluster is idle, all replicas of a key hold the same version.
 
 import { slotOfKey } from "../../../src/base/hash.ts";
 import type { Entry } from "../../../src/core/messages/values.ts";

@@ -1,8 +1,8 @@
-// Judges counters that callers only increment by one and read.
+// Checks counters that callers only read and increment by one.
 //
-// Upper bound, always: no increment takes effect twice, so no number above (acknowledged + unknown) is ever
-// seen. Lower bound, where increments are promised to be atomic: nothing acknowledged is missing, and no two
-// calls are told the same number.
+// Upper bound, always: no increment is applied twice, so no value exceeds the acknowledged increments plus
+// those with unknown outcomes. Lower bound, where increments are atomic: no acknowledged increment is
+// missing, and no two calls return the same number.
 
 import { describeRecorded, type Recorded } from "../history.ts";
 import { Violation } from "../violation.ts";

@@ -1,5 +1,5 @@
-// Who is evicted must really be out of touch, and who evicts must be with the majority. Judged by an onlooker
-// who knows what has been done to every host.
+// Checks member evictions against the injected faults: the evicted node must have been unreachable, and the
+// evicting node must be on the majority side.
 
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { NodeProcess } from "../node-process.ts";

@@ -1,10 +1,9 @@
-// Judges walks over all keys, counts, and times to live that are changed.
+// Checks key scans, key counts and TTL changes.
 //
-// - A walk finds every key that was there all the time that it took and for a while before, in which nodes
-//   notice that others are cut off. It finds none that nobody had written.
-// - A count is never above the number of keys that were ever written.
-// - A key that one caller writes has the times to live that it was given: it is there until the last of them
-//   ends, and is gone then. Touching never brings it back.
+// - A scan returns every key that existed throughout the scan and for long enough before it that nodes could
+//   detect a partition. It returns no key that was never written.
+// - A count never exceeds the number of keys ever written.
+// - A key with a single writer exists until its latest TTL ends, and no longer. A touch never revives it.
 
 import { isFiller } from "../full-load.ts";
 import { describeRecorded, type Recorded } from "../history.ts";

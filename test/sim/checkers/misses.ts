@@ -1,6 +1,5 @@
-// Every miss of an acknowledged key has a cause: a delete, or a value that expired or that some replica
-// evicted for want of room, and that no acknowledged write had replaced when the read began. What a replica
-// forgot about other keys is no cause.
+// Checks that every miss of an acknowledged key has a cause: a delete, or the expiry or eviction of a value
+// that no acknowledged write had replaced when the read began. The eviction of other keys is not a cause.
 
 import { describeRecorded, type Recorded } from "../history.ts";
 import { Violation } from "../violation.ts";

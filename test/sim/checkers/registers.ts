@@ -1,4 +1,4 @@
-// Judges the histories of registers: keys on which callers only get, set without condition, and delete.
+// Checks the histories of registers: keys that callers only get, set unconditionally and delete.
 
 import { checkRegister, type RegisterOperation, type Verdict } from "../../../cluster/linearizability.ts";
 import { describeRecorded, type Recorded } from "../history.ts";

@@ -1,6 +1,5 @@
-// Ring invariants as an onlooker sees them: two nodes that name the same ring id have the same members, hence
-// the same table; every table has its copies on distinct members and keeps to the caps. Keeps the tables by
-// id for the other checkers.
+// Checks ring invariants: equal ring IDs mean equal members and so equal tables, and every table has distinct
+// replicas for each slot and respects the share caps. Keeps the rings by ID for the other checkers.
 
 import type { Hashes } from "../../../src/base/hash.ts";
 import { slotOfKey } from "../../../src/base/hash.ts";

@@ -1,8 +1,8 @@
-// The scaled-down build that the simulator runs: the same source with some constants replaced, so that a ring
-// costs little and branches that are rare in life are common (FoundationDB calls this buggification). Nothing
-// else differs, and `--full` runs the simulator without it.
+// The scaled-down build that the simulator runs: the same source with some constants replaced, so that rings
+// are cheap and rare branches are common (FoundationDB calls this buggification). `--full` runs the simulator
+// with the production constants.
 //
-// A constant that is not found is an error: whoever renames one learns it here.
+// A constant that is not found is an error, so a rename cannot silently disable its scaling.
 
 /** By file below the root: constants and the values that they have in the simulator. */
 export const SCALED: Readonly<Record<string, Readonly<Record<string, number>>>> = {

@@ -1,4 +1,4 @@
-// Packets are lost and event loops stall, everywhere and all the time, but everybody is healthy.
+// Constant packet loss and event loop stalls on all nodes, none of which has failed.
 
 import { finish } from "../judge.ts";
 import type { NetworkProfile } from "../network.ts";

@@ -1,4 +1,4 @@
-// Nothing goes wrong. What does not hold here holds nowhere.
+// The baseline: load without faults.
 
 import { finish } from "../judge.ts";
 import type { Scenario } from "../run-seed.ts";

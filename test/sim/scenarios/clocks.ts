@@ -1,4 +1,4 @@
-// One node's wall clock is an hour off.
+// Clock skew: one node's wall clock is wrong by an hour.
 
 import { finish } from "../judge.ts";
 import { prngFor } from "../randomness.ts";

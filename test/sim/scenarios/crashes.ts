@@ -1,4 +1,4 @@
-// Processes die with everything they knew, and come back empty.
+// Nodes crash, lose their memory, and restart empty.
 
 import { describeRecorded, type Recorded } from "../history.ts";
 import { finish } from "../judge.ts";

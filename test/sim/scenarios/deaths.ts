@@ -1,5 +1,4 @@
-// Clients that die. While one tells the replicas of a key of its write itself, some may have heard of it and
-// others not, and nobody repeats it.
+// Clients crash during direct writes: only some replicas receive the write, and no client retries it.
 
 import { finish } from "../judge.ts";
 import type { Scenario } from "../run-seed.ts";

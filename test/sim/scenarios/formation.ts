@@ -1,5 +1,5 @@
-// Nodes that are configured alike found their cluster together, whatever happens meanwhile; and again after
-// all of them have died.
+// Cluster bootstrap: identically configured nodes form one cluster under faults, and again after all of them
+// have crashed.
 
 import type { Prng } from "../../../src/base/prng.ts";
 import { finish } from "../judge.ts";

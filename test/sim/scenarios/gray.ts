@@ -1,5 +1,5 @@
-// One node answers its heartbeats and serves badly. Nothing is wrong enough for anybody to be declared dead,
-// so callers have to be led around it: a gray failure is measured by what they feel.
+// Gray failure: one node answers heartbeats but serves requests badly. It is never declared dead, so clients
+// must route around it. The scenario measures the effect on callers.
 
 import { Window } from "../../../src/client/flow-control/window.ts";
 import { finish } from "../judge.ts";

@@ -1,4 +1,4 @@
-// Nodes join and leave under load: keys move, and nobody may notice.
+// Nodes join and leave under load: keys move, and callers must not notice.
 
 import { describeRecorded } from "../history.ts";
 import { finish } from "../judge.ts";

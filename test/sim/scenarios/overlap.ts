@@ -1,5 +1,5 @@
-// Two faults that overlap, on replicas that keep no tombstones: the hardest case for telling a missed write
-// from a forgotten delete.
+// Two overlapping faults on replicas that keep no tombstones: the hardest case for telling a missed write
+// from a purged delete.
 
 import { finish } from "../judge.ts";
 import { prngFor } from "../randomness.ts";

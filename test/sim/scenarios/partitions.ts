@@ -1,4 +1,4 @@
-// Cuts: two against three, for seconds or for minutes, and one-way cuts that come and go.
+// Network partitions: two nodes against three, for seconds or minutes, and flapping one-way cuts.
 
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { Prng } from "../../../src/base/prng.ts";

@@ -1,5 +1,5 @@
-// Whole processes stop for seconds and go on as if nothing had been, with requests in their sockets that
-// their clients have long repeated elsewhere.
+// Processes are paused for seconds and then resume, with requests in their sockets that the clients have long
+// since retried on other nodes.
 
 import { finish } from "../judge.ts";
 import { prngFor } from "../randomness.ts";

@@ -1,6 +1,6 @@
-// Instances are replaced by others: as a deployment does it, which starts each with a new name and mostly at
-// a new address, or as a supervisor does it, which starts the program again where it was. Nobody waits for a
-// grace, and nothing acknowledged is lost.
+// Node replacement: by a deployment, which gives each new node a new name and usually a new address, or by a
+// supervisor, which restarts the program in place. No replacement waits for the grace period, and no
+// acknowledged write is lost.
 
 import type { Prng } from "../../../src/base/prng.ts";
 import { describeRecorded } from "../history.ts";

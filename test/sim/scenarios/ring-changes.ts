@@ -1,6 +1,6 @@
-// One change of the ring after another under load, and at a random moment of each something else: a process
-// is killed, a link cut, a host split off, a process paused, or the next change asked for; in some runs
-// members get other weights and zones as well. Short runs, meant for thousands of seeds.
+// Successive ring changes under load, each disturbed at a random moment by a crash, a cut link, a partition,
+// a pause or the next change. Some runs also change weights and zones. Runs are short, for thousands of
+// seeds.
 
 import type { Prng } from "../../../src/base/prng.ts";
 import type { ClientProcess } from "../client-process.ts";

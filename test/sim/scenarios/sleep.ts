@@ -1,5 +1,5 @@
-// Machines that sleep: laptops, and virtual machines that are paused, saved or moved. Their clocks may have
-// stood still as well.
+// Suspended machines: laptops that sleep, and virtual machines that are paused, saved or migrated. Their
+// clocks may stop too.
 
 import type { Sleep } from "../clock.ts";
 import type { Scenario } from "../run-seed.ts";

@@ -1,5 +1,4 @@
-// Everything at once, or only some of it: each seed draws its own kind of bad luck (swarm testing, Groce et
-// al. 2012).
+// Swarm testing (Groce et al. 2012): each seed selects its own subset of the fault types.
 
 import type { Scenario } from "../run-seed.ts";
 import {

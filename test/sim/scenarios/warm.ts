@@ -1,4 +1,4 @@
-// Nodes write snapshots and come back with them: one after the other, and all at once.
+// Warm restarts: nodes write snapshots and restart from them, one at a time and all at once.
 
 import type { Prng } from "../../../src/base/prng.ts";
 import { finish } from "../judge.ts";
