@@ -565,14 +565,14 @@ export class World implements NodeObserver {
     const segmentBytes = bytesMax < 64 * 1024 ? 512 : this.isFull ? 2048 : 4096;
     const evicted = (key: string, value: string) => {
       this.trace(node.host, () => `evicts ${key}`);
-      this.evicted.add(key, { value, atMs: this.nowMs });
+      this.evicted.add(key, { value, atMs: this.nowMs, isIndependent: this.isMixed });
       this.count("sim: checked keys evicted");
       this.#fullLoad?.evicted(node, key);
     };
     // Without purge logs on every node, replicas cannot tell a missed write from an evicted value.
     const discarded = (key: string, value: string) => {
       if (!this.isFull || !this.isMixed) return;
-      this.evicted.add(key, { value, atMs: this.nowMs });
+      this.evicted.add(key, { value, atMs: this.nowMs, isIndependent: true });
       this.count("sim: checked keys discarded during an upgrade");
     };
     return new Store({ bytesMax, segmentBytes, tombstoneShare }, hashes, { watch, evicted, discarded });

@@ -14,7 +14,10 @@ export function findDivergence(world: World, keys: Iterable<string>): string[] {
   for (const key of keys) {
     const held = world.rings.replicasOf(ringId, key).map((id) => {
       const entry = world.nodes.get(id)?.store?.peek(slotOfKey(key), key);
-      return { id, text: describeEntry(entry, EPOCH_MS + world.nowMs) };
+      const text = wasEvictedIndependently(world, entry)
+        ? NOTHING
+        : describeEntry(entry, EPOCH_MS + world.nowMs);
+      return { id, text };
     });
 
     if (held.some(({ text }) => text !== held[0]!.text)) {
@@ -25,6 +28,13 @@ export function findDivergence(world: World, keys: Iterable<string>): string[] {
 }
 
 const NOTHING = "nothing";
+
+/** During an upgrade each replica evicts independently (docs/eviction.md), so the others may keep the value. */
+function wasEvictedIndependently(world: World, entry: Entry | undefined): boolean {
+  if (entry?.value === undefined) return false;
+  const held = new TextDecoder().decode(entry.value);
+  return world.evicted.of(entry.key).some(({ value, isIndependent }) => isIndependent && value === held);
+}
 
 /**
  * Version and origin name a write. What is deleted or expired is as good as absent: nobody is given it any

@@ -11,6 +11,8 @@ const EXPIRY_ALLOWANCE_MS = 1_000;
 interface Eviction {
   readonly value: string;
   readonly atMs: number;
+  /** Whether a member was of an earlier release, so that the other replicas were not told. */
+  readonly isIndependent: boolean;
 }
 
 /** By key: the values that stores have evicted for want of room. */

@@ -12,7 +12,8 @@
 // 6. The load ran on both write engines, and switched whenever the last 0.1.0 node went or the first returned.
 //
 // The protections for a full cache start when the last node is upgraded. Until then a hot key may be evicted
-// (`full-load.ts`), and a value that anti-entropy discards below a floor counts as evicted (`world.ts`).
+// (`full-load.ts`), a value that anti-entropy discards below a floor counts as evicted (`world.ts`), and a
+// value that one replica evicted may stay on the others (`checkers/convergence.ts`).
 
 import type { Prng } from "../../../src/base/prng.ts";
 import { EXACT, LOADS, PURGES, TRANSACTIONS } from "../../../src/core/capabilities.ts";
@@ -218,6 +219,8 @@ class Rollout {
       const read = this.#call({ f: "get", key, read: "quorum" });
       seen = `${JSON.stringify(result)}, then read ${JSON.stringify(read)}`;
       if (!read.ok || (!result.ok && result.code !== "ERR_UNSUPPORTED")) continue;
+      // A transaction that a slow network aborted reports a conflict.
+      if (result.ok && result.outcome === false && older.length === 0 && read.value === undefined) continue;
       const isRefused =
         !result.ok && result.applied === "no" && older.some((id) => result.message.includes(id));
       if (older.length === 0 ? result.ok && read.value === "1" : isRefused && read.value === undefined)
