@@ -2,7 +2,7 @@
 // handshake, and the message kinds that they can decode.
 //
 // A simulated node of an earlier release runs the current core, with links that share only that release's
-// capabilities. This tests the current code's fallbacks. `npm run test:upgrade` runs the released code itself.
+// capabilities. This tests the current code's fallbacks. `npm run test:upgrade` runs the released code.
 //
 // The lists are copied from the released commits and never derived from `src`, so that they also check
 // `capabilityFor`.

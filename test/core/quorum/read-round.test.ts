@@ -248,7 +248,7 @@ describe("ReadRound", () => {
         for (const member of ["b", "c"]) trio.release(member);
         trio.run(2_000);
 
-        // Only Paxos takes the outcome from a majority of the former replicas. Neither engine increments again.
+        // Only Paxos takes the outcome from the former replicas. Neither engine increments again.
         const expected = hasPaxos ? { kind: "written", outcome: 1 } : { kind: "failed", applied: "maybe" };
         expect(trio.reply(id)).toMatchObject(expected);
         expect(new TextDecoder().decode(trio.entryIn("d", key)?.value)).toBe("2");

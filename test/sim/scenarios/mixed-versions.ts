@@ -9,7 +9,8 @@
 //    on. Status and error message name the nodes that lack it.
 // 4. In the seeds without faults, no other call fails.
 // 5. No node is sent a message kind that its release cannot decode (`releases.ts`).
-// 6. The load ran on both write engines, and switched whenever the last 0.1.0 node went or the first returned.
+// 6. The load ran on both write engines, and switched between them at each upgrade from or rollback
+//    to 0.1.0.
 //
 // The protections for a full cache start when the last node is upgraded. Until then a hot key may be evicted
 // (`full-load.ts`), a value that anti-entropy discards below a floor counts as evicted (`world.ts`), and a
