@@ -1,10 +1,9 @@
-// Connections as the operating system gives them: dialled, accepted, carrying frames in order, closed with or
-// without a word.
+// Simulated TCP connections: dialled, accepted, carrying frames in order, and closed with or without notice.
 //
-// Each side has its own view of a connection. A crash closes it at once on the dead side; the other side
-// hears of it after a short delay (FIN or RST), unless the host lost power, is cut off, or the news is lost:
-// then only silence tells. What was under way when a side closed may still arrive. Nothing ever crosses from
-// one process to the next one under the same address.
+// Each side has its own view of a connection. A crash closes the crashed side at once. The other side learns
+// of it after a short delay (FIN or RST), unless the host lost power, is partitioned, or the notification is
+// lost. Frames in flight when a side closes may still arrive. No frame reaches a later process at the same
+// address.
 
 import type { Message, Path } from "../../src/core/messages/message.ts";
 import type { NodeIdentity } from "../../src/core/state-machine.ts";
@@ -12,6 +11,7 @@ import type { CheckedCodec, Frame, Role } from "./codec.ts";
 import type { TraceDigest } from "./digest.ts";
 import type { EventQueue } from "./event-queue.ts";
 import type { Network } from "./network.ts";
+import { checkDecodable, type Release, sharedCapabilities } from "./releases.ts";
 
 /** A process at one end of connections. */
 export interface Endpoint {
@@ -20,6 +20,8 @@ export interface Endpoint {
   /** A node's member id: two hosts may claim one. A client's name. */
   readonly id: string;
   readonly role: Role;
+  /** The earlier release that it runs. @default the current build */
+  readonly release?: Release | undefined;
   /** Number of the process on this host: changes with every start. */
   readonly epoch: number;
   readonly isRunning: boolean;
@@ -46,6 +48,7 @@ export type DialFailure = "refused" | "timeout" | "mismatch";
 interface Side {
   readonly endpoint: Endpoint;
   readonly epoch: number;
+  readonly release: Release | undefined;
   isOpen: boolean;
   /** Earliest instant at which this side's next frame may arrive: keeps the order. */
   arrivesAfterMs: number;
@@ -61,6 +64,8 @@ export interface Connection {
   readonly id: number;
   readonly path: Path;
   readonly sides: readonly [Side, Side];
+  /** What the handshake negotiated; `undefined` if both sides run the current build. */
+  readonly capabilities: readonly string[] | undefined;
 }
 
 /** How long a dial waits for an answer. */
@@ -198,6 +203,8 @@ export class Connections {
   send(connection: Connection, from: SideIndex, messages: readonly Message[]): void {
     const side = connection.sides[from];
     if (!side.isOpen) return;
+    const { release } = connection.sides[from === 0 ? 1 : 0];
+    if (release !== undefined) checkDecodable(release, messages, this.#hosts(connection, from).join(" to "));
     const frame = this.#codec.encode(messages, connection.path, side.endpoint.role);
     if (this.#network.profile.mode === "stream") this.#sendInOrder(connection, from, frame);
     else this.#sendLoosely(connection, from, frame);
@@ -234,6 +241,7 @@ export class Connections {
       id: this.#nextId++,
       path,
       sides: [newSide(dialler), newSide(acceptor)],
+      capabilities: sharedCapabilities(dialler.release, acceptor.release),
     };
     for (const { endpoint } of connection.sides) {
       let open = this.#open.get(endpoint.host);
@@ -379,6 +387,7 @@ function newSide(endpoint: Endpoint): Side {
   return {
     endpoint,
     epoch: endpoint.epoch,
+    release: endpoint.release,
     isOpen: false,
     arrivesAfterMs: 0,
     held: [],

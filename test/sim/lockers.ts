@@ -1,13 +1,12 @@
-// Callers that take, hold and free locks, and do under them what locks are for: each writes to a storage
-// outside the cluster, which refuses tokens lower than the highest that it has seen. Their processes stand
-// still for longer than a lease, die with a lock, and have clocks that are set wrong. Promises:
-// 1. Tokens rise with every holder.
-// 2. When somebody gets a lock, whoever had it has it no more, as it would say itself at that moment. Only a
-//    process that stands still says nothing.
-// 3. So storage never refuses who has the lock.
+// Callers that acquire, hold and release distributed locks. A holder writes to external storage, which
+// rejects fencing tokens below the highest it has seen. Their processes pause for longer than a lease, crash
+// while holding a lock, and have wrong clocks. Invariants:
+// 1. Each holder's token is higher than the previous holder's.
+// 2. When a caller acquires a lock, no earlier holder still considers it held. Paused processes are exempt.
+// 3. So the storage never rejects the current holder.
 //
-// A machine that slept while the lock was on its way to it may hear of that after later holders. Its token is
-// lower than theirs, and storage refuses it.
+// A machine that was suspended while its grant was in flight may receive it after later holders. Its token is
+// lower than theirs, and the storage rejects it.
 
 import { LockMachine, type LockRequest } from "../../src/client/locks/lock-machine.ts";
 import type { Now } from "../../src/core/state-machine.ts";
@@ -116,7 +115,7 @@ export class Lockers extends Callers {
     const { client, machine, what } = locker;
     if (machine.phase === "asking" && request.kind === "write") locker.sleptMs = client.sleptMs;
     this.call(client, { f: "lock", key: what.key, request }, (result) => {
-      this.#step(locker, (nowMs) => machine.answered(request, answerIn(result), nowMs));
+      this.#step(locker, (nowMs) => machine.answered(request, answerIn(request, result), nowMs));
     });
   }
 
@@ -206,7 +205,10 @@ export class Lockers extends Callers {
   }
 }
 
-function answerIn(result: Settled) {
+function answerIn(request: LockRequest, result: Settled) {
   if (result.ok && result.lock !== undefined) return result.lock;
+  // As in client/locks/lock-requests.ts: a node of an earlier release keeps no wait queue.
+  if (request.kind === "queue" && !result.ok && result.code === "ERR_UNSUPPORTED")
+    return { kind: "queued", status: "none" } as const;
   return { kind: "failed", error: result, isPassing: true } as const;
 }

@@ -1,10 +1,11 @@
-// A node's process: a NodeCore and the shell around it as server/driver would build it: connections dialled
-// when something is to be sent, at most one frame per turn and destination, link news fed back, seeds dialled
-// until a genesis id is learnt.
+// A simulated node process: a NodeCore and an I/O layer modelled on server/driver.ts. It dials on demand,
+// sends at most one frame per step and destination, reports link changes to the core, and dials the seeds
+// until it has a cluster ID.
 
 import type { Hashes } from "../../src/base/hash.ts";
 import type { MemberId, RingId } from "../../src/base/ids.ts";
 import type { Prng } from "../../src/base/prng.ts";
+import { TOPOLOGY_NEWS } from "../../src/core/capabilities.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
 import { type GossipMessage, isGossip } from "../../src/core/messages/members.ts";
 import type { Message, PeerMessage } from "../../src/core/messages/message.ts";
@@ -31,6 +32,7 @@ import type { Connection, Connections, Endpoint, SideIndex } from "./connections
 import type { EventQueue } from "./event-queue.ts";
 import { ProcessLoop } from "./process.ts";
 import { prngFor } from "./randomness.ts";
+import { downgraded, type Release } from "./releases.ts";
 import { load, type Snapshot, SnapshotWriting } from "./snapshots.ts";
 import { Violation } from "./violation.ts";
 
@@ -109,6 +111,8 @@ export class NodeProcess implements Endpoint {
   hasStopped = false;
   /** Whether it is of a build that founds clusters with others; earlier ones wait for one. */
   founds = true;
+  /** The earlier release that it runs; `undefined` for the current build. Set only while it is stopped. */
+  release: Release | undefined;
   /** Its files, the oldest first: they outlive its processes. */
   readonly disk: Snapshot[] = [];
   /** Whether the running process has loaded copies. */
@@ -420,9 +424,11 @@ export class NodeProcess implements Endpoint {
         this.#env.observer.reply(this, client, message);
         add(`client ${client}`, message, (messages) => this.#reply(client, messages));
       } else if (effect.kind === "publish") {
-        const { news } = effect;
-        for (const client of this.#clients.keys())
-          add(`client ${client}`, news, (messages) => this.#reply(client, messages));
+        for (const [client, { connection }] of this.#clients) {
+          const update =
+            connection.capabilities?.includes(TOPOLOGY_NEWS) === false ? effect.topology : effect.news;
+          add(`client ${client}`, update, (messages) => this.#reply(client, messages));
+        }
       } else if (effect.kind === "event") {
         if (effect.event.type === "ringChanged") this.ringId = effect.event.ringId;
         this.#env.observer.event(this, effect.event);
@@ -444,7 +450,11 @@ export class NodeProcess implements Endpoint {
 
   #reply(client: ClientHandle, messages: readonly Message[]): void {
     const entry = this.#clients.get(client);
-    if (entry !== undefined) this.#env.connections.send(entry.connection, entry.side, messages);
+    if (entry === undefined) return;
+    const { capabilities } = entry.connection;
+    const sent =
+      capabilities === undefined ? messages : messages.map((each) => downgraded(capabilities, each));
+    this.#env.connections.send(entry.connection, entry.side, sent);
   }
 
   #newChannels(): Channels {
@@ -455,7 +465,21 @@ export class NodeProcess implements Endpoint {
       connections,
       prng: this.#prng,
       accept: (work) => this.loop.accept(work),
-      news: (member, path, isUp) => this.#step({ kind: "link", member, path, isUp }),
+      news: (member, path, isUp, capabilities) =>
+        this.#step({ kind: "link", member, path, isUp, ...(capabilities && { capabilities }) }),
+      unsupported: (member, message) => this.#sendBack(member, message),
+    });
+  }
+
+  /** As in server/links/peer-links.ts: a forward that the member does not support fails as not applied. */
+  #sendBack(from: MemberId, message: Message): void {
+    if (message.kind !== "forward") return;
+    const { epoch } = this;
+    const failure = { code: "ERR_UNREACHABLE", message: `Node ${from} is older`, applied: "no" } as const;
+    const reply = { kind: "failed", id: message.request.id, ...failure, elsewhere: true } as const;
+    const input = { kind: "peer", from, message: { kind: "forwarded", id: message.id, reply } } as const;
+    this.#env.queue.after(0, () => {
+      if (this.epoch === epoch && this.isRunning) this.loop.accept(() => this.#step(input));
     });
   }
 

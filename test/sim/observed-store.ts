@@ -1,6 +1,5 @@
-// A node's store with an onlooker: tells which values it evicts for want of room. What a store removes
-// because another replica said so is not among them, and so has to be explained by an eviction somewhere
-// else.
+// A store that reports the values it evicts for lack of memory. Removals on another replica's purge notice
+// are not reported, so an eviction on some other node must explain them.
 
 import type { Hashes } from "../../src/base/hash.ts";
 import type { Slot } from "../../src/base/ids.ts";
@@ -19,12 +18,15 @@ export interface StoreObserver {
   readonly watch: StoreWatch;
 
   evicted(key: string, value: string): void;
+  /** Anti-entropy dropped the value, because another replica lacks it below its floor. */
+  discarded(key: string, value: string): void;
 }
 
 export class ObservedStore extends SegmentStore {
   readonly #told: { isTold: boolean };
+  readonly #discarded: StoreObserver["discarded"];
 
-  constructor(options: SegmentStoreOptions, hashes: Hashes, { watch, evicted }: StoreObserver) {
+  constructor(options: SegmentStoreOptions, hashes: Hashes, { watch, evicted, discarded }: StoreObserver) {
     const told = { isTold: false };
     const decoder = new TextDecoder();
     const held = new Map<string, { readonly text: string; readonly isBound: boolean }>();
@@ -51,6 +53,7 @@ export class ObservedStore extends SegmentStore {
     };
     super(options, hashes, watchBoth(watch, onlooker));
     this.#told = told;
+    this.#discarded = discarded;
   }
 
   override applyPurge(purged: HashedVersion, isFinal: boolean): PurgeResult {
@@ -58,6 +61,8 @@ export class ObservedStore extends SegmentStore {
   }
 
   override discard(slot: Slot, key: string): void {
+    const entry = isFiller(key) ? undefined : this.peek(slot, key);
+    if (entry?.value !== undefined) this.#discarded(key, new TextDecoder().decode(bareValue(entry).value));
     this.#whileTold(() => super.discard(slot, key));
   }
 

@@ -1,9 +1,7 @@
-// A whole cluster with its clients on one virtual clock: the second driver of the machines that server/ and
-// client/ drive on real time. Scenarios are plain programs over a World: start nodes, run for a while, break
-// something, look.
+// A cluster and its clients on one virtual clock. It drives the same state machines that server/ and client/
+// drive on real time. A scenario is a plain program over a World: start nodes, run, inject a fault, check.
 //
-// Everything that chance decides comes from generators derived from the run's seed, one per concern; nothing
-// reads real time.
+// All randomness comes from generators derived from the run's seed, one per concern. Nothing reads real time.
 
 import type { Hashes } from "../../src/base/hash.ts";
 import type { NodeEvent } from "../../src/core/events.ts";
@@ -37,6 +35,7 @@ import { CALM, type Heal, Network, type NetworkProfile } from "./network.ts";
 import { type NodeEnvironment, type NodeFactory, type NodeObserver, NodeProcess } from "./node-process.ts";
 import { ObservedStore } from "./observed-store.ts";
 import { prngFor } from "./randomness.ts";
+import type { Release } from "./releases.ts";
 import { createCoreClient, createCoreNode, WIRE_CODEC } from "./subjects.ts";
 import { Transfers } from "./transfers.ts";
 import { Violation } from "./violation.ts";
@@ -67,6 +66,8 @@ export interface WorldOptions {
   readonly tombstoneShare?: number;
   /** Whether stores are full and keys keep expiring (full-load.ts). @default in half of the seeds */
   readonly isFull?: boolean;
+  /** Which keys clients pin. @default on full stores, those of `isPinnedWhenFull` */
+  readonly pins?: (key: string) => boolean;
   /** Replaces the stores; for mutants. */
   readonly Store?: typeof ObservedStore;
   /** How often nodes write snapshots. @default never: they have none */
@@ -115,6 +116,10 @@ export class World implements NodeObserver {
   readonly eventCounts = new Map<string, number>();
   /** Called for every node event, after the standing checks. */
   onEvent: (node: NodeProcess, event: NodeEvent) => void = () => {};
+  /** Called for every message that a core addresses to another node. */
+  onSent: (message: Message) => void = () => {};
+  /** The release that new nodes start on; `undefined` for the current build. */
+  release: Release | undefined;
   /** What names stand for now, by `name:port`. */
   readonly names = new Map<string, () => readonly string[]>();
   /** When each host last was at the edge of a cut (virtual ms). */
@@ -186,6 +191,7 @@ export class World implements NodeObserver {
   ): NodeProcess {
     const { isFounder = this.nodes.size === 0, ...overrides } = input;
     const node = this.nodes.get(id) ?? new NodeProcess(id, this.#env);
+    if (!this.nodes.has(id)) node.release = this.release;
     this.nodes.set(id, node);
     const others = [...this.nodes.values()].filter((each) => each !== node && each.address !== "");
     node.start({
@@ -195,7 +201,7 @@ export class World implements NodeObserver {
       genesisId: isFounder ? `genesis-${this.seed}-${this.nowMs}` : "",
       ...overrides,
     });
-    this.trace("world", () => `start ${id} at ${node.address}`);
+    this.trace("world", () => `start ${id} at ${node.address} ${node.release?.name ?? ""}`.trimEnd());
     return node;
   }
 
@@ -267,7 +273,7 @@ export class World implements NodeObserver {
         seeds: addresses,
         hashes: this.#options.hashes,
         now: loop.now,
-        pins: (key) => this.isFull && isPinnedWhenFull(key),
+        pins: this.#options.pins ?? ((key) => this.isFull && isPinnedWhenFull(key)),
       });
     });
     this.clients.set(name, client);
@@ -455,6 +461,11 @@ export class World implements NodeObserver {
     return [...this.nodes.values()].filter(({ isRunning }) => isRunning);
   }
 
+  /** Whether a member, running or not, is of an earlier release. */
+  get isMixed(): boolean {
+    return [...this.nodes.values()].some(({ release, hasLeft }) => release !== undefined && !hasLeft);
+  }
+
   get statuses(): NodeStatus[] {
     return this.running.map((node) => node.status!);
   }
@@ -533,6 +544,7 @@ export class World implements NodeObserver {
   }
 
   sent(message: Message): void {
+    this.onSent(message);
     if (message.kind === "decide") this.#auditor.decided(message);
     if (message.kind === "absenceReply") this.count(`sim: absent, ${message.cause}`);
   }
@@ -553,11 +565,17 @@ export class World implements NodeObserver {
     const segmentBytes = bytesMax < 64 * 1024 ? 512 : this.isFull ? 2048 : 4096;
     const evicted = (key: string, value: string) => {
       this.trace(node.host, () => `evicts ${key}`);
-      this.evicted.add(key, { value, atMs: this.nowMs });
+      this.evicted.add(key, { value, atMs: this.nowMs, isIndependent: this.isMixed });
       this.count("sim: checked keys evicted");
       this.#fullLoad?.evicted(node, key);
     };
-    return new Store({ bytesMax, segmentBytes, tombstoneShare }, hashes, { watch, evicted });
+    // Without purge logs on every node, replicas cannot tell a missed write from an evicted value.
+    const discarded = (key: string, value: string) => {
+      if (!this.isFull || !this.isMixed) return;
+      this.evicted.add(key, { value, atMs: this.nowMs, isIndependent: true });
+      this.count("sim: checked keys discarded during an upgrade");
+    };
+    return new Store({ bytesMax, segmentBytes, tombstoneShare }, hashes, { watch, evicted, discarded });
   }
 
   #numbered(error: unknown): unknown {

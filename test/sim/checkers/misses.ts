@@ -1,6 +1,5 @@
-// Every miss of an acknowledged key has a cause: a delete, or a value that expired or that some replica
-// evicted for want of room, and that no acknowledged write had replaced when the read began. What a replica
-// forgot about other keys is no cause.
+// Checks that every miss of an acknowledged key has a cause: a delete, or the expiry or eviction of a value
+// that no acknowledged write had replaced when the read began. The eviction of other keys is not a cause.
 
 import { describeRecorded, type Recorded } from "../history.ts";
 import { Violation } from "../violation.ts";
@@ -12,6 +11,8 @@ const EXPIRY_ALLOWANCE_MS = 1_000;
 interface Eviction {
   readonly value: string;
   readonly atMs: number;
+  /** Whether a member was of an earlier release, so that the other replicas were not told. */
+  readonly isIndependent: boolean;
 }
 
 /** By key: the values that stores have evicted for want of room. */

@@ -11,6 +11,7 @@ import { formation } from "./formation.ts";
 import { gray } from "./gray.ts";
 import { hotKeys } from "./hot-keys.ts";
 import { joinAndLeave, twin } from "./membership.ts";
+import { mixedVersions } from "./mixed-versions.ts";
 import { overlap } from "./overlap.ts";
 import { evictedPair, longCut, oneWay, partition } from "./partitions.ts";
 import { pause } from "./pauses.ts";
@@ -50,6 +51,7 @@ export const SCENARIOS: readonly Scenario[] = [
   twin,
   replacement,
   surge,
+  mixedVersions,
   clockOffset,
   clockOfPair,
   swarm,
