@@ -255,8 +255,10 @@ export class PackedWriter {
    */
   #replace(bytesMin: number): void {
     const written = this.#bytes.subarray(this.#start, this.#end);
-    if (bytesMin > BLOCK_BYTES) this.#shared ??= { bytes: this.#bytes, end: this.#start };
-    this.#use(this.#takeSpare(bytesMin) ?? new Uint8Array(bytesMin));
+    const isOwnBlock = bytesMin > BLOCK_BYTES;
+    if (isOwnBlock) this.#shared ??= { bytes: this.#bytes, end: this.#start };
+    // A pooled block must never be shared: releasing one of its frames would overwrite the others.
+    this.#use((isOwnBlock ? this.#takeSpare(bytesMin) : undefined) ?? new Uint8Array(bytesMin));
     this.#bytes.set(written);
     this.#start = 0;
     this.#end = written.length;
