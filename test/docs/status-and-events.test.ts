@@ -27,11 +27,19 @@ function fieldsOf(body: string): readonly (readonly [name: string, type: string]
   ]);
 }
 
+/** The fields of an interface, with those of the interface that it extends. */
+function bodyOf(name: string | undefined): string | undefined {
+  const picked = new RegExp(`^export type ${name} = Pick<(.*?)>;`, "ms").exec(core)?.[1];
+  if (picked !== undefined)
+    return [...picked.matchAll(/"(\w+)"/g)].map(([, key]) => `${key}: unknown;`).join("");
+  const declared = new RegExp(`^export interface ${name} (?:extends (\\w+) )?\\{(.*?)^\\}`, "ms").exec(core);
+  return declared === null ? undefined : `${bodyOf(declared[1]) ?? ""}${declared[2]}`;
+}
+
 /** The paths of all leaf fields of a type, such as `members[].id`. */
 function pathsOf(type: string, path: string): readonly string[] {
   const name = /^(?:readonly |Readonly<)?(\w+)/.exec(type)?.[1];
-  const declared = new RegExp(`^export interface ${name} \\{(.*?)^\\}`, "ms").exec(core);
-  const body = (/\{(.*)\}/s.exec(type) ?? declared)?.[1];
+  const body = /\{(.*)\}/s.exec(type)?.[1] ?? bodyOf(name);
   if (body === undefined) return [path];
   const prefix = path === "" ? "" : `${path}${type.endsWith("[]") ? "[]" : ""}.`;
   return fieldsOf(body).flatMap(([field, fieldType]) => pathsOf(fieldType, prefix + field));

@@ -22,7 +22,7 @@ class MapKeyspace implements Keyspace {
   readonly reads: string[] = [];
   /** Whether all nodes know transactions. */
   isNew = false;
-  readonly view = { canAll: () => this.isNew };
+  readonly view = { allSupport: () => this.isNew };
   /** Called before a read or a write. */
   before: (what: string) => void = () => {};
 

@@ -71,7 +71,15 @@ const CORE_ROWS: readonly (readonly string[])[] = [
   ["node"],
   ["node-core"],
 ];
-const CORE_CONTRACT = ["capabilities", "messages", "machine", "events", "options", "metadata", "warm-start"];
+const CORE_CONTRACT = [
+  "capabilities",
+  "messages",
+  "state-machine",
+  "events",
+  "options",
+  "entry-metadata",
+  "warm-start",
+];
 
 const rowOf = (part: string): number => CORE_ROWS.findIndex((row) => row.includes(part));
 

@@ -7,7 +7,7 @@ import type { TopologyView } from "../../../src/client/connections/topology-view
 import { Router } from "../../../src/client/requests/router.ts";
 
 const SLOT = 0 as Slot;
-const WELL = { phase: "up", isResponsive: true, isEjected: false, isWell: true };
+const WELL = { phase: "up", isResponsive: true, isEjected: false, isHealthy: true };
 
 /** A router for one slot with three replicas, the first of which is as told. */
 function routerWith(first: Partial<typeof WELL>): { readonly router: Router; readonly links: object[] } {
@@ -22,7 +22,7 @@ function routerWith(first: Partial<typeof WELL>): { readonly router: Router; rea
   const view = {
     preferenceList: () => ids,
     member: (id: MemberId) => ({ address: id }),
-    isWell: (id: MemberId) => states[Number(id)]!.isWell,
+    isHealthy: (id: MemberId) => states[Number(id)]!.isHealthy,
   };
   const table = {
     reach: (address: string) => links[Number(address)],
@@ -47,7 +47,7 @@ describe("Router", () => {
     ["not connected", { phase: "waiting" }],
     ["silent", { isResponsive: false }],
     ["slow", { isEjected: true }],
-    ["said to be unwell", { isWell: false }],
+    ["said to be unwell", { isHealthy: false }],
   ])("sends it to none that is %s", (_, first) => {
     expect(askedBy(routerWith(first))).toEqual([1, 2]);
   });

@@ -71,6 +71,6 @@ describe("computeReplicaTable", () => {
   });
 
   test("throws when fewer members own slots than there are copies", () => {
-    expect(() => replicasOf(0, [0, 1], "zzzz")).toThrow("as many members");
+    expect(() => replicasOf(0, [0, 1], "zzzz")).toThrow("as many slot owners");
   });
 });
