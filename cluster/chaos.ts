@@ -3,14 +3,14 @@
 // It takes about ten minutes.
 // `npm run chaos -- --nodes N [--zones N] [--rate N] [--keys N] [--json]`: that many nodes on hosts of their
 // own, as root on Linux: joins, a rolling restart, and the loss and return of a zone (zones.ts).
-// `npm run chaos -- --minutes N [--seed S] [--faults NAME,...] [--plain] [--json]`: a tour of faults of
-// hosts, network and clocks (fault-tour.ts), and a table of what each did. All exit 0 only when every
+// `npm run chaos -- --minutes N [--seed S] [--faults NAME,...] [--plain] [--json]`: a chaos run with faults of
+// hosts, network and clocks (chaos-run.ts), and a table of what each did. All exit 0 only when every
 // promise was kept.
 
 import { parseArgs, styleText } from "node:util";
 import { formatCount, renderTable } from "../src/base/text-table.ts";
 import { deletesWhileAway, expiryThroughFailover } from "./aging.ts";
-import { isTourRowKept, runTour, TOUR_KINDS, type TourResult, type TourRow } from "./fault-tour.ts";
+import { type ChaosResult, type ChaosRow, FAULT_NAMES, isChaosRowKept, runChaos } from "./chaos-run.ts";
 import {
   type Check,
   killAll,
@@ -36,7 +36,7 @@ const SCENARIOS: Readonly<Record<string, (options: ScenarioOptions) => Promise<S
 };
 
 /** Runs what was asked for and returns the exit code. */
-async function runChaos(): Promise<number> {
+async function main(): Promise<number> {
   const { values } = parseArgs({
     options: {
       rounds: { type: "string" },
@@ -52,7 +52,7 @@ async function runChaos(): Promise<number> {
       plain: { type: "boolean", default: false },
     },
   });
-  if (values.minutes !== undefined) return tour({ ...values, minutes: values.minutes });
+  if (values.minutes !== undefined) return chaosRun({ ...values, minutes: values.minutes });
   if (values.nodes !== undefined) return zones({ ...values, nodes: values.nodes });
   const names = values.only?.split(",") ?? Object.keys(SCENARIOS);
   const unknown = names.find((name) => SCENARIOS[name] === undefined);
@@ -113,7 +113,7 @@ function countOf(text: string | undefined): number | undefined {
   return Number.isInteger(count) && count > 0 ? count : 0;
 }
 
-async function tour(values: {
+async function chaosRun(values: {
   readonly minutes: string;
   readonly seed?: string | undefined;
   readonly faults?: string | undefined;
@@ -122,25 +122,25 @@ async function tour(values: {
 }): Promise<number> {
   const [minutes, seed] = [Number(values.minutes), Number(values.seed ?? 1)];
   const only = values.faults?.split(",");
-  const unknown = only?.find((name) => !TOUR_KINDS.includes(name));
+  const unknown = only?.find((name) => !FAULT_NAMES.includes(name));
   if (!(minutes > 0) || !Number.isSafeInteger(seed) || unknown !== undefined) {
     process.stderr.write(
-      `usage: chaos --minutes COUNT [--seed NUMBER] [--plain] [--json] [--faults NAME,...], of: ${TOUR_KINDS.join(", ")}\n`,
+      `usage: chaos --minutes COUNT [--seed NUMBER] [--plain] [--json] [--faults NAME,...], of: ${FAULT_NAMES.join(", ")}\n`,
     );
     return 2;
   }
-  const result = await runTour({
+  const result = await runChaos({
     minutes,
     seed,
     isPlain: values.plain,
     ...(only === undefined ? {} : { only }),
     onProgress: (line) => process.stderr.write(`${line}\n`),
   });
-  process.stdout.write(values.json ? `${JSON.stringify(result)}\n` : `${renderTour(result).join("\n")}\n`);
-  return result.rows.length > 0 && result.rows.every(isTourRowKept) ? 0 : 1;
+  process.stdout.write(values.json ? `${JSON.stringify(result)}\n` : `${renderChaos(result).join("\n")}\n`);
+  return result.rows.length > 0 && result.rows.every(isChaosRowKept) ? 0 : 1;
 }
 
-function renderTour({ seed, obstacle, missing, rows }: TourResult): string[] {
+function renderChaos({ seed, obstacle, missing, rows }: ChaosResult): string[] {
   const titles = [
     "calls",
     "failed",
@@ -159,7 +159,7 @@ function renderTour({ seed, obstacle, missing, rows }: TourResult): string[] {
     ...titles.map((title) => ({ title, align: "right" as const })),
     { title: "kept" },
   ];
-  const cells = rows.map(tourCells);
+  const cells = rows.map(chaosCells);
   const kept = columns.length - 1;
   return [
     "",
@@ -173,7 +173,7 @@ function renderTour({ seed, obstacle, missing, rows }: TourResult): string[] {
   ];
 }
 
-function tourCells(row: TourRow): string[] {
+function chaosCells(row: ChaosRow): string[] {
   const { fault, nodes, calls, failed, mayFail, lost, notLinearizable, safeMs } = row;
   const times = [row.silenceMs, row.p99Ms, row.normalMs, row.workedOffMs].map((ms) =>
     formatCount(Math.round(ms)),
@@ -188,7 +188,7 @@ function tourCells(row: TourRow): string[] {
     formatCount(notLinearizable),
     ...times,
     safeMs === undefined ? "never" : formatCount(Math.round(safeMs)),
-    isTourRowKept(row) ? "yes" : "NO",
+    isChaosRowKept(row) ? "yes" : "NO",
   ];
 }
 
@@ -225,7 +225,7 @@ function checkRow(scenario: string, { what, seen, limit, isKept }: Check): strin
 }
 
 try {
-  process.exitCode = await runChaos();
+  process.exitCode = await main();
 } catch (error) {
   process.stderr.write(
     `The run could not go on: ${error instanceof Error ? error.message : String(error)}\n`,

@@ -77,7 +77,7 @@ describe("The installed package", () => {
       "README.md",
       "package.json",
     ]);
-    expect(packed.filter((path) => /attack|chaos|fault-tour|\.map$/.test(path))).toEqual([]);
+    expect(packed.filter((path) => /attack|chaos|\.map$/.test(path))).toEqual([]);
     expect(packed).toContain("dist/LICENSES");
     expect(readdirSync(join(folder, "node_modules"))).not.toContain("pino");
   });

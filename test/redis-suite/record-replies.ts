@@ -3,7 +3,7 @@
 //
 // usage: npx tsx test/redis-suite/record-replies.ts      (needs redis-server 7.0 on the path)
 //
-// A reply that is `null` stays so: there the door differs on purpose, and `redis-door.test.ts` says why.
+// A reply that is `null` stays so: there the door differs on purpose, and `redis-server.test.ts` says why.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { RawRedis } from "../support/raw-redis.ts";

@@ -1,16 +1,16 @@
 import { describe, expect, test } from "vitest";
-import { isTourRowKept, runTour, type TourRow } from "../../cluster/fault-tour.ts";
+import { type ChaosRow, isChaosRowKept, runChaos } from "../../cluster/chaos-run.ts";
 import { HostNetwork } from "../../cluster/namespaces.ts";
 
 const SHORT = { rate: 300, keys: 1_000, seed: 5 };
 
-function broken(rows: readonly TourRow[]): unknown {
-  return rows.filter((row) => !isTourRowKept(row));
+function broken(rows: readonly ChaosRow[]): unknown {
+  return rows.filter((row) => !isChaosRowKept(row));
 }
 
-describe("a tour of faults", () => {
+describe("a chaos run", () => {
   test("loses nothing when plain processes are killed and paused", async () => {
-    const { rows, obstacle } = await runTour({
+    const { rows, obstacle } = await runChaos({
       ...SHORT,
       minutes: 0.2,
       isPlain: true,
@@ -25,7 +25,7 @@ describe("a tour of faults", () => {
   test.skipIf(HostNetwork.obstacle() !== undefined)(
     "loses nothing when a host is cut off, and leaves no network behind",
     async () => {
-      const { rows, obstacle } = await runTour({ ...SHORT, minutes: 0.1, only: ["isolate"] });
+      const { rows, obstacle } = await runChaos({ ...SHORT, minutes: 0.1, only: ["isolate"] });
 
       expect(obstacle).toBeUndefined();
       expect(rows.map(({ fault }) => fault)).toContain("cut off, both ways");

@@ -13,7 +13,7 @@ import { waitFor } from "../../src/local/wait.ts";
 
 const HOSTS = [1, 2, 3];
 const CLIENT = { timeout: 10_000 };
-const SECRET = "the secret of the test of exact changes";
+const SECRET = "the secret of the test of atomic updates";
 /** Callers of each client that increment. */
 const CALLERS = 10;
 /** Increments before each fault and after the last. */
@@ -38,7 +38,7 @@ class Tally {
     }
   }
 
-  expectExact(held: number | undefined): void {
+  expectAtomic(held: number | undefined): void {
     const { numbers, unknown } = this;
     expect(new Set(numbers).size).toBe(numbers.length);
     expect(held).toBeGreaterThanOrEqual(numbers.length);
@@ -53,7 +53,7 @@ async function restock(cache: Cache): Promise<number | undefined> {
 }
 
 /** @param fault Strikes the node of a host, and is over when it resolves. */
-async function expectExactThrough(
+async function expectAtomicThrough(
   { cluster, cache }: LocalSession,
   fault: (host: number) => Promise<void>,
 ): Promise<void> {
@@ -85,13 +85,13 @@ async function expectExactThrough(
     await Promise.all(working);
   }
 
-  visits.expectExact(await cache.get("visits", { read: "quorum" }));
-  stock.expectExact(await cache.get("stock", { read: "quorum" }));
+  visits.expectAtomic(await cache.get("visits", { read: "quorum" }));
+  stock.expectAtomic(await cache.get("stock", { read: "quorum" }));
 }
 
 test("no increment and no set with a condition is lost or made twice while nodes are killed", async () => {
   await withLocalSession({ nodes: HOSTS.length, client: CLIENT }, (session) =>
-    expectExactThrough(session, async (host) => {
+    expectAtomicThrough(session, async (host) => {
       await session.cluster.kill(`node-${host}`);
       await sleep(FAULT_MS);
       await session.cluster.restart(`node-${host}`);
@@ -102,7 +102,7 @@ test("no increment and no set with a condition is lost or made twice while nodes
 test.skipIf(HostNetwork.obstacle() !== undefined)(
   "no increment and no set with a condition is lost or made twice while nodes are cut off",
   async () => {
-    const folder = mkdtempSync(join(tmpdir(), "ringhold-exact-"));
+    const folder = mkdtempSync(join(tmpdir(), "ringhold-atomic-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     const secretFile = join(folder, "secret");
     writeFileSync(secretFile, SECRET, { mode: 0o600 });
@@ -112,7 +112,7 @@ test.skipIf(HostNetwork.obstacle() !== undefined)(
     const client = { ...CLIENT, secret: SECRET };
 
     await withLocalSession({ places, secretFile, basePort: 7400, client }, (session) =>
-      expectExactThrough(session, async (host) => {
+      expectAtomicThrough(session, async (host) => {
         const others = HOSTS.filter((other) => other !== host);
         await network.cut([host], others, { isOneWay: false });
         await sleep(FAULT_MS);

@@ -1,13 +1,13 @@
 import { test } from "vitest";
-import { expectExactConditions, expectExactIncrements } from "../support/exact-changes.ts";
+import { expectAtomicConditions, expectAtomicIncrements } from "../support/atomic-updates.ts";
 
 /** With 610 calls in each: 15,250. */
 const ROUNDS = 25;
 
 test("no increment is lost, and no number told twice, while one client goes around a node", async () => {
-  await expectExactIncrements(ROUNDS);
+  await expectAtomicIncrements(ROUNDS);
 }, 600_000);
 
 test("no set with a condition on the version undoes another, while one client goes around a node", async () => {
-  await expectExactConditions(ROUNDS);
+  await expectAtomicConditions(ROUNDS);
 }, 600_000);

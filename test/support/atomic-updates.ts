@@ -45,7 +45,7 @@ async function repeat(calls: number, call: () => Promise<void>): Promise<void> {
 }
 
 /** No increment is lost, and no number told twice. */
-export async function expectExactIncrements(rounds: number): Promise<void> {
+export async function expectAtomicIncrements(rounds: number): Promise<void> {
   await withLocalSession({ nodes: 3, client: { timeout: 10_000 } }, async (session) => {
     const numbers: number[] = [];
 
@@ -63,7 +63,7 @@ export async function expectExactIncrements(rounds: number): Promise<void> {
  * No set with a condition on the version undoes another. A few may fail, and of some of these nobody knows
  * whether they were done: then one more or less has been counted.
  */
-export async function expectExactConditions(rounds: number): Promise<void> {
+export async function expectAtomicConditions(rounds: number): Promise<void> {
   await withLocalSession({ nodes: 3, client: { timeout: 10_000 } }, async (session) => {
     await session.cache.set("stock", 0);
     let successes = 0;

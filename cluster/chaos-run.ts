@@ -1,4 +1,4 @@
-// A tour of faults: five real nodes, each on a host of its own where that can be made (namespaces.ts), a load
+// A chaos run: five real nodes, each on a host of its own where that can be made (namespaces.ts), a load
 // and a register storm from this process, and one fault after the other, drawn from a seed. After each the
 // cluster must come to rest, every key that was ever written is compared with the ledger, and the storm's
 // history is judged.
@@ -22,7 +22,7 @@ import { HostNetwork, type HostNumber, OBSERVER } from "./namespaces.ts";
 import { RegisterStorm } from "./register-storm.ts";
 
 /** How long and how hard. */
-export interface TourOptions {
+export interface ChaosOptions {
   /** No fault begins after so many minutes. @default 2 */
   readonly minutes?: number;
   /** @default 1 */
@@ -39,7 +39,7 @@ export interface TourOptions {
 }
 
 /** One fault and what came of it. Times in milliseconds. */
-export interface TourRow {
+export interface ChaosRow {
   readonly fault: string;
   /** The numbers of the nodes it was done to. */
   readonly nodes: readonly number[];
@@ -84,13 +84,13 @@ export interface TourRow {
   readonly findings: readonly string[];
 }
 
-export interface TourResult {
+export interface ChaosResult {
   readonly seed: number;
   /** Why there were no hosts; `undefined` where there were. */
   readonly obstacle: string | undefined;
   /** Kinds that could not be done here, with the reason. */
   readonly missing: readonly string[];
-  readonly rows: readonly TourRow[];
+  readonly rows: readonly ChaosRow[];
 }
 
 const NODES = 5;
@@ -103,7 +103,7 @@ const STORM_FAILED_SHARE_MAX = 0.01;
 const LOOK_MS = 500;
 /** A call that takes longer than this is not normal yet. */
 const LONG_CALL_MS = 100;
-const SECRET = "a secret of the fault tour";
+const SECRET = "a secret of the chaos run";
 /** The node whose wall clock can be set; the library that does it costs time at every look at a clock. */
 const FAKED_NODE = NODES;
 const FAKETIME = [
@@ -359,21 +359,21 @@ function hasPrlimit(): boolean {
 }
 
 /** The names of all kinds of faults. */
-export const TOUR_KINDS: readonly string[] = KINDS.map(({ name }) => name);
+export const FAULT_NAMES: readonly string[] = KINDS.map(({ name }) => name);
 
-/** Runs a tour. Heals and removes everything, whatever happens. */
-export async function runTour(options: TourOptions = {}): Promise<TourResult> {
+/** Runs the faults. Heals and removes everything, whatever happens. */
+export async function runChaos(options: ChaosOptions = {}): Promise<ChaosResult> {
   const { seed = 1, isPlain = false, onProgress = () => {} } = options;
   const obstacle = isPlain ? "plain processes were asked for" : HostNetwork.obstacle();
   const network = obstacle === undefined ? HostNetwork.create(NODES) : undefined;
-  const root = mkdtempSync(join(tmpdir(), "ringhold-tour-"));
+  const root = mkdtempSync(join(tmpdir(), "ringhold-chaos-"));
   try {
     if (obstacle !== undefined) onProgress(`no hosts of their own: ${obstacle}`);
     const clock = fakedClock(root);
     const secretFile = join(root, "secret");
     writeFileSync(secretFile, SECRET, { mode: 0o600 });
     const places = placesOf(network, clock?.environment ?? {});
-    // Nobody is to be evicted: the tour is about failing over and coming back.
+    // Nobody is to be evicted: the run is about failing over and coming back.
     const session: LocalClusterOptions = {
       places,
       secretFile,
@@ -386,7 +386,7 @@ export async function runTour(options: TourOptions = {}): Promise<TourResult> {
     if (wanted.length === 0) return { seed, obstacle, missing, rows: [] };
     const client = { timeout: CALL_TIMEOUT_MS, secret: SECRET };
     const rows = await withLocalSession({ ...session, client }, (parts) =>
-      tour(parts, { network, setClock: clock?.set }, wanted, options),
+      injectFaults(parts, { network, setClock: clock?.set }, wanted, options),
     );
     return { seed, obstacle, missing, rows };
   } finally {
@@ -395,19 +395,19 @@ export async function runTour(options: TourOptions = {}): Promise<TourResult> {
   }
 }
 
-async function tour(
+async function injectFaults(
   { cluster, cache }: LocalSession,
   parts: Pick<Tools, "network" | "setClock">,
   kinds: readonly Kind[],
-  options: TourOptions,
-): Promise<TourRow[]> {
+  options: ChaosOptions,
+): Promise<ChaosRow[]> {
   const { seed = 1, minutes = 2, rate = 1_000, keys = 5_000, onProgress = () => {} } = options;
   const prng = new Prng(seed).fork("tour");
   const ends: CallEnd[] = [];
   const load = new LoadGenerator(cache, { keys, rate, seed, callers: 20, onCall: (end) => ends.push(end) });
   await load.fill();
   const untilMs = performance.now() + minutes * 60_000;
-  const rows: TourRow[] = [];
+  const rows: ChaosRow[] = [];
   await using strict = await connect(cluster.url(), {
     timeout: CALL_TIMEOUT_MS,
     secret: SECRET,
@@ -426,7 +426,7 @@ async function tour(
     ends.length = 0;
     const storm = new RegisterStorm(strict, { seed: seed * 10_000 + round });
     rows.push(await oneFault({ cluster, ...parts }, { kind, nodes, lastsMs }, { load, storm, ends }));
-    onProgress(`${rows.length}. ${tourLine(rows.at(-1)!)}`);
+    onProgress(`${rows.length}. ${progressLine(rows.at(-1)!)}`);
   }
   return rows;
 }
@@ -435,7 +435,7 @@ async function oneFault(
   tools: Tools,
   { kind, nodes, lastsMs }: { kind: Kind; nodes: readonly number[]; lastsMs: number },
   { load, storm, ends }: { load: LoadGenerator; storm: RegisterStorm; ends: CallEnd[] },
-): Promise<TourRow> {
+): Promise<ChaosRow> {
   load.takeResult();
   load.start();
   storm.start();
@@ -511,14 +511,14 @@ function p99Of(ends: readonly CallEnd[]): number {
  * Whether what must hold whatever fails did: nothing lost, every history explained, no call failed that need
  * not, and of the storm's no more than one in a hundred.
  */
-export function isTourRowKept(row: TourRow): boolean {
+export function isChaosRowKept(row: ChaosRow): boolean {
   const { lost, notLinearizable, failed, mayFail, safeMs, stormCalls, stormFailed } = row;
   const isServed = mayFail || (failed === 0 && stormFailed <= STORM_FAILED_SHARE_MAX * stormCalls);
   if ((row.saidDead ?? 0) > 0) return false;
   return lost === 0 && notLinearizable === 0 && safeMs !== undefined && isServed;
 }
 
-function tourLine(row: TourRow): string {
+function progressLine(row: ChaosRow): string {
   const { fault, nodes, calls, failed, lost, notLinearizable, silenceMs, safeMs, ownDelayMs } = row;
   const normal = `normal after ${Math.round(row.normalMs)} ms (queues worked off after ${Math.round(row.workedOffMs)} ms)`;
   const storm = `${row.stormFailed} of ${row.stormCalls} of the storm`;
