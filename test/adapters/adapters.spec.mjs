@@ -1,4 +1,4 @@
-// Adapters written for Redis, unmodified, against the Redis door of a running cluster (run.sh).
+// Adapters written for Redis, unmodified, against the Redis server of a running cluster (run.sh).
 
 import { RedisStore } from "connect-redis";
 import session from "express-session";

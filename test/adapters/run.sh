@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Adapters of the package, and programs written for Redis at the nodes' Redis doors, against a cluster of three nodes.
+# Adapters of the package, and programs written for Redis at the nodes' Redis servers, against a cluster of three nodes.
 # Installs the libraries first, the current major versions beside this file and the preceding ones in previous/: they
 # are no dependencies of the project. Arguments go to vitest: `keyv` for those files, `--project current` for one version.
 set -euo pipefail

@@ -116,7 +116,7 @@ describe("A cluster that was stopped from another terminal", () => {
   });
 });
 
-describe("Ports of nodes and of their Redis doors", () => {
+describe("Ports of nodes and of their Redis servers", () => {
   test("differ for a node that is added, also when the two ranges meet", async () => {
     const [port] = await freeRun(6);
     await cluster("start", "--nodes", "1", "--port", `${port}`, "--redis-port", `${port! + 1}`, "--detach");

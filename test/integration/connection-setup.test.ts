@@ -81,7 +81,7 @@ test.each([170, 352])(
   },
 );
 
-test("answers who connects while a node with a Redis door starts", async () => {
+test("answers who connects while a node with a Redis server starts", async () => {
   const answers: string[] = [];
   for (let round = 0; round < 8; round++) {
     const free = createServer().listen(0, "127.0.0.1");

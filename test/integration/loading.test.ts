@@ -217,10 +217,10 @@ describe("An embedded node", () => {
   });
 });
 
-describe("The Redis door", () => {
+describe("The Redis server", () => {
   test("tells the value and its fresh time, and leaves the tags when it changes them", async () => {
     const redis = await RawRedis.open(nodes[1]!.redisAddress!);
-    await one.set("tagged", "ab", { ttl: "1m", tags: ["door"] });
+    await one.set("tagged", "ab", { ttl: "1m", tags: ["redis"] });
     await one.getOrSet("loaded", async () => "cd", { ttl: "1m", staleFor: "1h" });
     await waitFor(async () => (await one.get("loaded")) === "cd", { what: "the loaded value to be kept" });
 
@@ -231,7 +231,7 @@ describe("The Redis door", () => {
     expect(Number((await redis.ask("PTTL loaded")).slice(1))).toBeLessThanOrEqual(60_000);
     expect(await redis.ask("APPEND tagged c")).toBe(":3\r\n");
     expect(await other.get("tagged")).toBe("abc");
-    await one.invalidateTags(["door"]);
+    await one.invalidateTags(["redis"]);
     expect(await redis.ask("GET tagged")).toBe("$-1\r\n");
     redis.close();
   });

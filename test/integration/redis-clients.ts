@@ -24,7 +24,7 @@ export interface TestClient {
 
 export interface ClientKind {
   readonly name: string;
-  /** @param addresses `host:port` of the nodes' doors: a client of one server takes the first. */
+  /** @param addresses `host:port` of the nodes' Redis ports: a client of one server takes the first. */
   connect(addresses: readonly string[]): Promise<TestClient>;
   readonly isCluster: boolean;
 }

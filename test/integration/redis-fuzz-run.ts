@@ -1,4 +1,4 @@
-// `npm run fuzz:redis [-- REQUESTS [SEED]]`: the fuzz of the Redis door at full length, against a node
+// `npm run fuzz:redis [-- REQUESTS [SEED]]`: the fuzz of the Redis server at full length, against a node
 // process of its own.
 
 import { residentBytesOf } from "../../src/io/os-process.ts";

@@ -3,7 +3,7 @@ import { residentBytesOf } from "../../src/io/os-process.ts";
 import { startNodeProcess } from "../../src/local/node-process.ts";
 import { fuzz } from "./redis-fuzz.ts";
 
-test("The Redis door answers honest requests rightly among mutated ones, and keeps its memory", async () => {
+test("The Redis server answers honest requests rightly among mutated ones, and keeps its memory", async () => {
   const node = await startNodeProcess(["--redis", "127.0.0.1:0", "--memory", "64mb"]);
   onTestFinished(() => node.kill());
   const port = Number(node.redisAddress!.split(":")[1]);

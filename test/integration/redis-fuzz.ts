@@ -1,4 +1,4 @@
-// A seeded fuzz of the Redis door: honest requests are mutated (bits, cuts, splices, lengths, arguments) and
+// A seeded fuzz of the Redis server: honest requests are mutated (bits, cuts, splices, lengths, arguments) and
 // sent over real sockets, and after each batch an honest request on another connection must be answered
 // rightly. The same seed sends the same bytes.
 
@@ -65,7 +65,7 @@ const EDGES = [
   "x".repeat(1_100),
 ];
 
-/** @throws {Error} when the door cannot be reached at all */
+/** @throws {Error} when the Redis port cannot be reached at all */
 export async function fuzz({ port, seed, requests, rss }: FuzzOptions): Promise<FuzzReport> {
   const prng = new Prng(seed);
   const startBytes = rss();

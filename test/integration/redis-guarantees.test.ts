@@ -1,4 +1,4 @@
-// Promises of the Redis door about bounds, transactions and values of the SDK, over real connections.
+// Promises of the Redis server about bounds, transactions and values of the SDK, over real connections.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
@@ -20,7 +20,7 @@ function words(...parts: readonly string[]): Buffer {
 afterEach(closeDialled);
 afterAll(stopNodes);
 
-describe("The Redis door", () => {
+describe("The Redis server", () => {
   let node: EmbeddedNode;
   let redis: RawRedis;
 

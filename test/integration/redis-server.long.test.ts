@@ -5,7 +5,7 @@ import { closeDialled, dial, start, stopNodes } from "../support/redis-nodes.ts"
 afterEach(closeDialled);
 afterAll(stopNodes);
 
-test("Redis doors fetch no more large values from another node at a time than the link between them carries", async () => {
+test("Redis servers fetch no more large values from another node at a time than the link between them carries", async () => {
   const closed: unknown[] = [];
   const none = () => {};
   const debug = (facts: object, text: string) => {
@@ -31,7 +31,7 @@ test("Redis doors fetch no more large values from another node at a time than th
   expect(closed).toEqual([]);
 });
 
-test("A Redis door takes more keys in one request than a node has operations under way", async () => {
+test("A Redis server takes more keys in one request than a node has operations under way", async () => {
   const redis = await dial(await start());
   const keys = Array.from({ length: 60_000 }, (_, index) => Buffer.from(`many:${index}`));
   const value = Buffer.from("v");

@@ -1,6 +1,6 @@
-// The Redis door of nodes in this process, spoken to in plain bytes: Redis' own replies, protocols,
+// The Redis server of nodes in this process, spoken to in plain bytes: Redis' own replies, protocols,
 // transactions, limits, secrets, TLS. `golden/` holds what Redis 7.0.15 answered to each request, in their
-// order on one connection (`test/redis-suite/record-replies.ts`); where the door differs on purpose (sums of
+// order on one connection (`test/redis-suite/record-replies.ts`); where the Redis port differs on purpose (sums of
 // fractions are exact; CLIENT SETINFO of Redis 7.2 is known; an unknown command of a script is named) or in
 // order only, there is `null`.
 
@@ -16,7 +16,7 @@ import { closeDialled, closedLater, dial, replyTo, start, stopNodes } from "../s
 afterEach(closeDialled);
 afterAll(stopNodes);
 
-describe("The Redis door", () => {
+describe("The Redis server", () => {
   let node: EmbeddedNode;
   let redis: RawRedis;
 
@@ -360,7 +360,7 @@ describe("The Redis door", () => {
   });
 });
 
-describe("Redis doors of several nodes", () => {
+describe("Redis servers of several nodes", () => {
   test("count the listeners of all of them, as one server; as a cluster each its own", async () => {
     const twoNodes = async (options: NodeOptions) => {
       const first = await start({ name: "one", ...options });
@@ -387,7 +387,7 @@ describe("Redis doors of several nodes", () => {
   });
 });
 
-describe("A Redis door as a cluster", () => {
+describe("A Redis server as a cluster", () => {
   test("runs transactions on one slot, and refuses those on several", async () => {
     const redis = await dial(await start({ redisCluster: true }));
 
@@ -404,7 +404,7 @@ describe("A Redis door as a cluster", () => {
   });
 });
 
-describe("A Redis door with a secret", () => {
+describe("A Redis server with a secret", () => {
   const secret = "0123456789abcdef0123456789abcdef";
   let node: EmbeddedNode;
 
@@ -455,7 +455,7 @@ describe("A Redis door with a secret", () => {
   });
 });
 
-describe("A Redis door with certificates", () => {
+describe("A Redis server with certificates", () => {
   test("speaks TLS only", async () => {
     const ca = AUTHORITY;
     const node = await start({ tls: { cert: NODE_CERTIFICATE, key: NODE_KEY, ca } });
@@ -475,7 +475,7 @@ describe("A Redis door with certificates", () => {
   });
 });
 
-describe("The options of a Redis door", () => {
+describe("The options of a Redis server", () => {
   test.each([
     [{ redis: "nonsense:port" }, "redis"],
     [{ redis: undefined, redisCluster: true }, "redisCluster"],

@@ -344,7 +344,7 @@ describe("CLIENT TRACKING", () => {
     expect(told).toBe(invalidate("member"));
   }, 180_000);
 
-  test("tells to forget everything when all is cleared, by the door and by the SDK", async () => {
+  test("tells to forget everything when all is cleared, by the Redis port and by the SDK", async () => {
     const reader = await caching(0);
     await reader.ask("get any");
     const other = await dial(2);

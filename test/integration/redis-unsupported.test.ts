@@ -1,4 +1,4 @@
-// What real clients notice when they ask for something that the door does not have: another database, events
+// What real clients notice when they ask for something that the Redis port does not have: another database, events
 // of keys that expire. Nobody goes on in the wrong database, and nobody waits in silence.
 
 import { Redis as IoRedis5 } from "ioredis5";

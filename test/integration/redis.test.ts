@@ -1,4 +1,4 @@
-// The Redis door with real clients against real processes: two clusters of three nodes, one that looks like
+// The Redis server with real clients against real processes: two clusters of three nodes, one that looks like
 // single servers and one that looks like a Redis Cluster.
 
 import { mkdtempSync } from "node:fs";
@@ -20,7 +20,7 @@ function start(...nodeArguments: readonly string[]): Promise<LocalCluster> {
   });
 }
 
-function doors(cluster: LocalCluster): string[] {
+function redisAddresses(cluster: LocalCluster): string[] {
   return cluster.nodes().map(({ redisAddress }) => redisAddress!);
 }
 
@@ -52,7 +52,7 @@ if (!hasPython) console.warn("redis-py is missing (apt-get install python3-redis
 describe.each([
   ["one server", false],
   ["a cluster", true],
-] as const)("The Redis door as %s", (_name, isCluster) => {
+] as const)("The Redis server as %s", (_name, isCluster) => {
   let cluster: LocalCluster;
   let cache: Cache;
   const kinds = CLIENT_KINDS.filter((kind) => kind.isCluster === isCluster);
@@ -61,7 +61,7 @@ describe.each([
   const clientOf = async (kind: ClientKind): Promise<TestClient> => {
     const known = clients.get(kind.name);
     if (known !== undefined) return known;
-    const client = await kind.connect(doors(cluster));
+    const client = await kind.connect(redisAddresses(cluster));
     clients.set(kind.name, client);
     return client;
   };
@@ -99,8 +99,8 @@ describe.each([
     const received: string[] = [];
     await client.subscribe("news", (message) => received.push(message));
     const others = CLIENT_KINDS.filter((other) => other.name === "ioredis 6");
-    // Through the last node's door: another one than that of a client of one server.
-    const publisher = await others[0]!.connect(doors(cluster).slice(-1));
+    // Through the last node's Redis port: another one than that of a client of one server.
+    const publisher = await others[0]!.connect(redisAddresses(cluster).slice(-1));
     try {
       await eventually(
         async () => {
@@ -134,7 +134,7 @@ describe.each([
   });
 
   test.skipIf(!hasCli)("serves redis-cli in both protocols", async () => {
-    const [host, port] = doors(cluster)[1]!.split(":") as [string, string];
+    const [host, port] = redisAddresses(cluster)[1]!.split(":") as [string, string];
     const cli = async (...args: string[]) =>
       (await run("redis-cli", ["-h", host, "-p", port, ...args])).trim();
     const mode = isCluster ? ["-c"] : [];
@@ -154,7 +154,7 @@ describe.each([
   });
 
   test.skipIf(!hasBenchmark)("serves redis-benchmark", async () => {
-    const [host, port] = doors(cluster)[0]!.split(":") as [string, string];
+    const [host, port] = redisAddresses(cluster)[0]!.split(":") as [string, string];
     const args = [
       "-h",
       host,
@@ -177,7 +177,7 @@ describe.each([
   });
 
   test.skipIf(!hasPython)("serves redis-py", async () => {
-    const [host, port] = doors(cluster)[0]!.split(":") as [string, string];
+    const [host, port] = redisAddresses(cluster)[0]!.split(":") as [string, string];
     const type = isCluster ? "redis.RedisCluster" : "redis.Redis";
     const script = `
 import redis

@@ -186,7 +186,7 @@ describe("Whoever proves nothing", () => {
       expect((await askNode(address, path)).body).not.toMatch(/member-|the-cluster|127\.0\.0\.1/);
   });
 
-  test("gets one error from the Redis door for any command, and none of what it pipelines behind", async () => {
+  test("gets one error from the Redis server for any command, and none of what it pipelines behind", async () => {
     for (const { name } of COMMANDS.values()) {
       if (["auth", "hello", "quit", "reset"].includes(name)) continue;
       const redis = await RawRedis.open(node.redisAddress!);

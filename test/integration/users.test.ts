@@ -1,4 +1,4 @@
-// Users on real nodes in this process: who may do what through the SDK, the Redis door and HTTP, and what a
+// Users on real nodes in this process: who may do what through the SDK, the Redis server and HTTP, and what a
 // change of the users file does.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -239,7 +239,7 @@ describe("Users of the SDK", () => {
   });
 });
 
-describe("Users of the Redis door", () => {
+describe("Users of the Redis server", () => {
   test("may do exactly what their class and prefix say", async () => {
     const wrong: string[] = [];
     for (const { name, classes, prefixes } of USERS) {

@@ -26,7 +26,7 @@ export class RawRedis {
     });
   }
 
-  /** @param address `host:port` of a door */
+  /** @param address `host:port` of a Redis port */
   static async open(address: string): Promise<RawRedis> {
     const [host, port] = address.split(":");
     const socket = connect(Number(port), host);

@@ -1,4 +1,4 @@
-// Nodes with Redis doors in the test's own process, and plain connections to them. Whoever starts and dials
+// Nodes with Redis servers in the test's own process, and plain connections to them. Whoever starts and dials
 // here ends it in hooks.
 
 import { connect } from "node:net";

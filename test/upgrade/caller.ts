@@ -1,5 +1,5 @@
 // One client in a process of its own: of the released package or of the present one, or a Redis client at the
-// nodes' doors. It makes a load whose every call is judged, and keeps promises of its own to itself
+// nodes' Redis ports. It makes a load whose every call is judged, and keeps promises of its own to itself
 // (`promises.ts`). Its parent asks what has happened after each step, and at the end whether everything that
 // was acknowledged is there.
 
@@ -17,7 +17,7 @@ export interface CallerOrders {
   /** The folder of the client's package; `undefined` for a Redis client. */
   readonly folder: string | undefined;
   readonly url: string;
-  /** Of the doors. */
+  /** Of the Redis ports. */
   readonly redis: readonly string[];
 }
 
