@@ -2,16 +2,20 @@
 # Adapters of the package, and programs written for Redis at the nodes' Redis servers, against a cluster of three nodes.
 # Installs the libraries first, the current major versions beside this file and the preceding ones in previous/: they
 # are no dependencies of the project. Arguments go to vitest: `keyv` for those files, `--project current` for one version.
+# `--install` only installs the libraries, and needs no build.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
-[ -f "$root/dist/src/adapters/express-session.js" ] || (cd "$root" && npm run build)
 for folder in "$here" "$here/previous"; do
-  installed="$folder/node_modules/ringhold"
-  rm -rf "$installed"
+  rm -rf "$folder/node_modules/ringhold"
   if [ ! "$folder/node_modules/.package-lock.json" -nt "$folder/package.json" ]; then
     (cd "$folder" && npm install --ignore-scripts --no-audit --no-fund && touch node_modules/.package-lock.json)
   fi
+done
+[ "${1:-}" != --install ] || exit 0
+[ -f "$root/dist/src/adapters/express-session.js" ] || (cd "$root" && npm run build)
+for folder in "$here" "$here/previous"; do
+  installed="$folder/node_modules/ringhold"
   # A copy, because a link would look for these libraries where it leads.
   mkdir "$installed"
   cp -r "$root/package.json" "$root/dist" "$installed"

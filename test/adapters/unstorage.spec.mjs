@@ -2,9 +2,15 @@
 
 import { connect, startNode } from "ringhold";
 import ringholdDriver from "ringhold/unstorage";
-import { createStorage, restoreSnapshot, snapshot } from "unstorage";
 import { afterAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { AWKWARD_KEYS } from "./support.mjs";
+import { AWKWARD_KEYS, isPrevious } from "./support.mjs";
+
+// Version 0 is installed under an alias, because the manual's example needs the types of version 1.
+const { createStorage, restoreSnapshot, snapshot } = await (isPrevious
+  ? import("unstorage0")
+  : import("unstorage"));
+/** For raw values, batches, TTLs per item and strict serialization, which version 0 does not have. */
+const testSinceVersion1 = test.skipIf(isPrevious);
 
 const url = process.env.RINGHOLD_URL;
 const cache = await connect(url);
@@ -32,7 +38,7 @@ describe.each([
     expect(await storage.hasItem("s1:a")).toBe(true);
     expect((await storage.getKeys()).sort()).toEqual(["s1:a", "s1:deep:b", "s2:a"]);
     expect((await storage.getKeys("s1")).sort()).toEqual(["s1:a", "s1:deep:b"]);
-    expect((await storage.getKeys("", { maxDepth: 1 })).sort()).toEqual(["s1:a", "s2:a"]);
+    if (!isPrevious) expect((await storage.getKeys("", { maxDepth: 1 })).sort()).toEqual(["s1:a", "s2:a"]);
     expect(await snapshot(storage, "s1")).toEqual({ a: "one", "deep:b": "three" });
     await storage.removeItem("s1:a");
     expect(await storage.getItem("s1:a")).toBeNull();
@@ -51,37 +57,40 @@ describe.each([
     expect(await storage.getItem("data:value.json")).toEqual(expected);
   });
 
-  test("refuses what cannot be written as JSON", async () => {
+  testSinceVersion1("refuses what cannot be written as JSON", async () => {
     class Odd {}
     await expect(storage.setItem("odd", new Odd())).rejects.toThrow("Cannot stringify value");
   });
 
-  test("keeps bytes", async () => {
+  testSinceVersion1("keeps bytes", async () => {
     await storage.setItemRaw("raw", new Uint8Array([1, 2, 255]));
     expect([...(await storage.getItemRaw("raw"))]).toEqual([1, 2, 255]);
   });
 
-  test("returns raw bytes as a Buffer", async () => {
+  testSinceVersion1("returns raw bytes as a Buffer", async () => {
     await storage.setItemRaw("raw", Buffer.from("hi"));
 
     expect(await storage.getItemRaw("raw")).toStrictEqual(Buffer.from("hi"));
     expect(await storage.getItemRaw("none")).toBeNull();
   });
 
-  test("takes keys that the cluster would refuse, and lists them as they were written", async () => {
-    const deep = "d".repeat(200);
-    const keys = AWKWARD_KEYS.map((key) => `${deep}:${key}`);
-    await storage.setItems(keys.map((key, value) => ({ key, value })));
-    await storage.setItemRaw(`${deep}s:${AWKWARD_KEYS[1]}`, Buffer.from("hi"));
+  testSinceVersion1(
+    "takes keys that the cluster would refuse, and lists them as they were written",
+    async () => {
+      const deep = "d".repeat(200);
+      const keys = AWKWARD_KEYS.map((key) => `${deep}:${key}`);
+      await storage.setItems(keys.map((key, value) => ({ key, value })));
+      await storage.setItemRaw(`${deep}s:${AWKWARD_KEYS[1]}`, Buffer.from("hi"));
 
-    expect(await storage.getItems(keys)).toEqual(keys.map((key, value) => ({ key, value })));
-    expect((await driver.getKeys(deep)).sort()).toEqual(keys.toSorted());
-    await driver.clear(deep);
-    expect(await storage.getKeys()).toEqual([`${deep}s:${AWKWARD_KEYS[1]}`]);
-    expect(await storage.getItemRaw(`${deep}s:${AWKWARD_KEYS[1]}`)).toStrictEqual(Buffer.from("hi"));
-  });
+      expect(await storage.getItems(keys)).toEqual(keys.map((key, value) => ({ key, value })));
+      expect((await driver.getKeys(deep)).sort()).toEqual(keys.toSorted());
+      await driver.clear(deep);
+      expect(await storage.getKeys()).toEqual([`${deep}s:${AWKWARD_KEYS[1]}`]);
+      expect(await storage.getItemRaw(`${deep}s:${AWKWARD_KEYS[1]}`)).toStrictEqual(Buffer.from("hi"));
+    },
+  );
 
-  test("keeps an item with a ttl of 0, and drops one whose ttl has passed", async () => {
+  testSinceVersion1("keeps an item with a ttl of 0, and drops one whose ttl has passed", async () => {
     await storage.setItem("passed", "old");
 
     await storage.setItem("zero", "kept", { ttl: 0 });
@@ -90,7 +99,7 @@ describe.each([
     expect(await storage.getKeys()).toEqual(["zero"]);
   });
 
-  test("takes many at once", async () => {
+  testSinceVersion1("takes many at once", async () => {
     await storage.setItems([
       { key: "t:1", value: "one" },
       { key: "t:2", value: { n: 2 } },
@@ -102,7 +111,7 @@ describe.each([
     ]);
   });
 
-  test("counts a ttl in seconds", async () => {
+  testSinceVersion1("counts a ttl in seconds", async () => {
     await storage.setItem("a", "x", { ttl: 60 });
     await storage.setItems([{ key: "b", value: "x", options: { ttl: 120 } }], { ttl: 30 });
 

@@ -8,7 +8,7 @@ const PREVIOUS = join(import.meta.dirname, "previous");
 /** The specs of libraries that have a previous major version. */
 const WITH_PREVIOUS = [
   ...["apollo", "express-session", "keyv", "keyv-suite"],
-  ...["manual", "next", "opentelemetry", "rate-limit"],
+  ...["manual", "next", "opentelemetry", "rate-limit", "unstorage"],
 ].map((name) => `${name}.spec.mjs`);
 
 /** Resolves packages as a file in previous/ would: there first, and then in this folder. */
