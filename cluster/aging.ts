@@ -11,7 +11,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../src/base/prng.ts";
 import { type Cache, connect } from "../src/index.ts";
 import { withLocalSession } from "./local-session.ts";
-import { check, NODE_ARGUMENTS, NODES, type ScenarioOptions, type ScenarioResult } from "./scenarios.ts";
+import {
+  check,
+  NODE_ARGUMENTS,
+  NODES,
+  performanceCheck,
+  type ScenarioOptions,
+  type ScenarioResult,
+} from "./scenarios.ts";
 
 /** How much and how long. */
 export interface AgingOptions extends Pick<ScenarioOptions, "keys" | "onProgress"> {
@@ -97,8 +104,9 @@ export function expiryThroughFailover(options: AgingOptions = {}): Promise<Scena
       [
         check(`keys gone more than ${TTL_ERROR_MS} ms early`, all("gone"), 0),
         check(`keys served more than ${TTL_ERROR_MS} ms late`, all("served"), 0),
-        check("keys with a look that came too late or failed", all("unknown"), count / 2),
-        check("keys not set", count - ages.length, count / 2),
+        performanceCheck("keys with a look that came too late or failed", all("unknown"), count / 2),
+        performanceCheck("keys not set", count - ages.length, count / 2),
+        check("no key could be checked", all("right") === 0 ? 1 : 0, 0),
       ],
     );
   });

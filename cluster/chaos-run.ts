@@ -17,6 +17,7 @@ import { connect } from "../src/index.ts";
 import type { LocalCluster, LocalClusterOptions } from "../src/local/local-cluster.ts";
 import type { NodePlace } from "../src/local/state-directory.ts";
 import { type DutyCycle, startDutyCycle } from "./duty-cycle.ts";
+import { loadTarget } from "./load-target.ts";
 import { type LocalSession, withLocalSession } from "./local-session.ts";
 import { HostNetwork, type HostNumber, OBSERVER } from "./namespaces.ts";
 import { RegisterStorm } from "./register-storm.ts";
@@ -25,6 +26,8 @@ import { RegisterStorm } from "./register-storm.ts";
 export interface ChaosOptions {
   /** No fault begins after so many minutes. @default 2 */
   readonly minutes?: number;
+  /** Injects each kind of fault once, however long that takes, and ignores `minutes`. @default false */
+  readonly isOnePass?: boolean;
   /** @default 1 */
   readonly seed?: number;
   /** Calls a second. @default 1000 */
@@ -404,7 +407,13 @@ async function injectFaults(
   const { seed = 1, minutes = 2, rate = 1_000, keys = 5_000, onProgress = () => {} } = options;
   const prng = new Prng(seed).fork("tour");
   const ends: CallEnd[] = [];
-  const load = new LoadGenerator(cache, { keys, rate, seed, callers: 20, onCall: (end) => ends.push(end) });
+  const load = new LoadGenerator(loadTarget(cache), {
+    keys,
+    rate,
+    seed,
+    callers: 20,
+    onCall: (end) => ends.push(end),
+  });
   await load.fill();
   const untilMs = performance.now() + minutes * 60_000;
   const rows: ChaosRow[] = [];
@@ -414,7 +423,8 @@ async function injectFaults(
     read: "quorum",
   });
   let order: Kind[] = [];
-  for (let round = 0; performance.now() < untilMs; round++) {
+  const isOver = () => (options.isOnePass ? rows.length === kinds.length : performance.now() >= untilMs);
+  for (let round = 0; !isOver(); round++) {
     if (order.length === 0) order = shuffled(kinds, prng);
     const kind = order.shift()!;
     const nodes = shuffled(others(kind.needs.endsWith("clock") ? [FAKED_NODE] : []), prng).slice(
@@ -507,15 +517,19 @@ function p99Of(ends: readonly CallEnd[]): number {
   return times[Math.floor(times.length * 0.99)] ?? 0;
 }
 
+/** Whether the guarantees held that do not depend on speed: nothing lost, linearizable, and recovered. */
+export function isRowSafe({ lost, notLinearizable, safeMs }: ChaosRow): boolean {
+  return lost === 0 && notLinearizable === 0 && safeMs !== undefined;
+}
+
 /**
- * Whether what must hold whatever fails did: nothing lost, every history explained, no call failed that need
- * not, and of the storm's no more than one in a hundred.
+ * Whether the row is safe and also met the availability targets, which a busy machine can miss: no avoidable
+ * call failed, at most 1% of the contended calls failed, and no healthy node was declared dead.
  */
-export function isChaosRowKept(row: ChaosRow): boolean {
-  const { lost, notLinearizable, failed, mayFail, safeMs, stormCalls, stormFailed } = row;
+export function isRowKept(row: ChaosRow): boolean {
+  const { failed, mayFail, stormCalls, stormFailed, saidDead = 0 } = row;
   const isServed = mayFail || (failed === 0 && stormFailed <= STORM_FAILED_SHARE_MAX * stormCalls);
-  if ((row.saidDead ?? 0) > 0) return false;
-  return lost === 0 && notLinearizable === 0 && safeMs !== undefined && isServed;
+  return isRowSafe(row) && isServed && saidDead === 0;
 }
 
 function progressLine(row: ChaosRow): string {

@@ -3,14 +3,14 @@
 // It takes about ten minutes.
 // `npm run chaos -- --nodes N [--zones N] [--rate N] [--keys N] [--json]`: that many nodes on hosts of their
 // own, as root on Linux: joins, a rolling restart, and the loss and return of a zone (zones.ts).
-// `npm run chaos -- --minutes N [--seed S] [--faults NAME,...] [--plain] [--json]`: a chaos run with faults of
-// hosts, network and clocks (chaos-run.ts), and a table of what each did. All exit 0 only when every
+// `npm run chaos -- --minutes N [--seed S] [--faults NAME,...] [--plain] [--json]`: a chaos run with faults
+// of hosts, network and clocks (chaos-run.ts), and a table of what each did. All exit 0 only when every
 // promise was kept.
 
 import { parseArgs, styleText } from "node:util";
 import { formatCount, renderTable } from "../src/base/text-table.ts";
 import { deletesWhileAway, expiryThroughFailover } from "./aging.ts";
-import { type ChaosResult, type ChaosRow, FAULT_NAMES, isChaosRowKept, runChaos } from "./chaos-run.ts";
+import { type ChaosResult, type ChaosRow, FAULT_NAMES, isRowKept, runChaos } from "./chaos-run.ts";
 import {
   type Check,
   killAll,
@@ -137,7 +137,7 @@ async function chaosRun(values: {
     onProgress: (line) => process.stderr.write(`${line}\n`),
   });
   process.stdout.write(values.json ? `${JSON.stringify(result)}\n` : `${renderChaos(result).join("\n")}\n`);
-  return result.rows.length > 0 && result.rows.every(isChaosRowKept) ? 0 : 1;
+  return result.rows.length > 0 && result.rows.every(isRowKept) ? 0 : 1;
 }
 
 function renderChaos({ seed, obstacle, missing, rows }: ChaosResult): string[] {
@@ -188,7 +188,7 @@ function chaosCells(row: ChaosRow): string[] {
     formatCount(notLinearizable),
     ...times,
     safeMs === undefined ? "never" : formatCount(Math.round(safeMs)),
-    isChaosRowKept(row) ? "yes" : "NO",
+    isRowKept(row) ? "yes" : "NO",
   ];
 }
 

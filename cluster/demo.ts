@@ -1,8 +1,9 @@
 // `npm run demo`: five real nodes, 50,000 keys, a mixed load; one node is killed with SIGKILL, another is
 // added, and at the end every key is compared with what was acknowledged. Exits 0 only when no call failed
-// and no acknowledged write is lost.
+// and no acknowledged write is lost. With `--safety-only`, failed calls are reported but tolerated: a busy
+// machine causes them.
 
-import { styleText } from "node:util";
+import { parseArgs, styleText } from "node:util";
 import { formatCount, renderFacts } from "../src/base/text-table.ts";
 import { LoadGenerator, type LoadResult, type Verdict } from "../src/benchmarks/traffic/load.ts";
 import { type MovedKeys, movedByJoin } from "../src/benchmarks/traffic/moved-keys.ts";
@@ -10,6 +11,7 @@ import { formatMs, loadFacts, movedFact } from "../src/benchmarks/traffic/report
 import { isPortFree } from "../src/local/free-port.ts";
 import type { LocalCluster } from "../src/local/local-cluster.ts";
 import { waitFor } from "../src/local/wait.ts";
+import { loadTarget } from "./load-target.ts";
 import { type LocalSession, withLocalSession } from "./local-session.ts";
 
 const NODES = 5;
@@ -42,6 +44,7 @@ interface DemoResult extends Seen {
 const startMs = performance.now();
 
 async function runDemo(): Promise<boolean> {
+  const { values } = parseArgs({ options: { "safety-only": { type: "boolean", default: false } } });
   say(`starting ${NODES} nodes, each a process of its own`);
   const basePort = await chooseBasePort();
   const options = {
@@ -51,7 +54,9 @@ async function runDemo(): Promise<boolean> {
     client: { timeout: CALL_TIMEOUT_MS },
   };
   const result = await withLocalSession(options, runStory);
-  const isGood = result.load.failed === 0 && result.verdict.lost === 0 && result.verdict.phantoms === 0;
+  const isServed = result.load.failed === 0;
+  const isSafe = result.verdict.lost === 0 && result.verdict.phantoms === 0;
+  const isGood = isSafe && (isServed || values["safety-only"]);
   const facts = [
     ...loadFacts(result.load, result.verdict),
     ["  until the dead node was known", formatMs(result.killSilenceMs)],
@@ -64,7 +69,7 @@ async function runDemo(): Promise<boolean> {
   const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
   process.stdout.write(
     isGood
-      ? `${styleText("green", "No call failed and nothing was lost.")} (${seconds} s)\n`
+      ? `${styleText("green", isServed ? "No call failed and nothing was lost." : "Nothing was lost.")} (${seconds} s)\n`
       : `${styleText("red", "Something broke: see above.")} (${seconds} s)\n`,
   );
   return isGood;
@@ -72,7 +77,7 @@ async function runDemo(): Promise<boolean> {
 
 async function runStory({ cluster, cache, readyMs }: LocalSession): Promise<DemoResult> {
   say(`${NODES} nodes up in ${(readyMs / 1000).toFixed(1)} s: ${cluster.url()}`);
-  const load = new LoadGenerator(cache, { keys: KEYS, rate: RATE });
+  const load = new LoadGenerator(loadTarget(cache), { keys: KEYS, rate: RATE });
   const fillMs = await timed(() => load.fill());
   say(
     `${formatCount(KEYS)} keys of 100 bytes written, three copies each, in ${(fillMs / 1000).toFixed(1)} s`,

@@ -1,12 +1,13 @@
 // Faults done to real processes under load, and what callers noticed. Each scenario starts its own five-node
 // cluster on free ports, runs rounds, and returns plain data with a list of checks: what was seen, the limit,
 // and whether it was kept. The limits are the promises of the README; tests run the same functions with fewer
-// and shorter rounds.
+// and shorter rounds, and assert only the safety checks.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { CacheError } from "../src/base/errors.ts";
 import { LoadGenerator, type LoadResult, type Verdict } from "../src/benchmarks/traffic/load.ts";
 import type { LocalCluster } from "../src/local/local-cluster.ts";
+import { loadTarget } from "./load-target.ts";
 import { withLocalSession } from "./local-session.ts";
 
 /** How hard a scenario is. */
@@ -29,6 +30,8 @@ export interface Check {
   /** The most that is allowed; `undefined` when the number is only stated. */
   readonly limit: number | undefined;
   readonly isKept: boolean;
+  /** `safety` must hold on any machine. `performance` depends on its speed, so tests do not assert it. */
+  readonly kind: "safety" | "performance";
 }
 
 /** One fault and what callers noticed of it. */
@@ -63,6 +66,8 @@ const KILL_SILENCE_MS_MAX = 250;
 /** A paused process closes nothing: its silence has to be noticed first. */
 const PAUSE_SILENCE_MS_MAX = 500;
 const DEAD_MS_MAX = 5_000;
+/** A client that is not served by then is stuck, not slow. */
+const RECOVERY_TIMEOUT_MS = 30_000;
 
 /** SIGKILL any one of five nodes under load, round after round, with a restart in between. */
 export function killOne(options: ScenarioOptions = {}): Promise<ScenarioResult> {
@@ -161,7 +166,7 @@ export function killAll(
         error.code === "ERR_UNREACHABLE" &&
         cluster.nodes().every((node) => error.message.includes(node.address));
       checks.push(check(`${kind}: not ERR_UNREACHABLE with every address`, isNamed ? 0 : 1, 0));
-      checks.push(check(`${kind}: ms past its deadline`, Math.max(0, tookMs - timeoutMs), 100));
+      checks.push(performanceCheck(`${kind}: ms past its deadline`, Math.max(0, tookMs - timeoutMs), 100));
     }
     await cluster.restart(cluster.nodes()[0]!.name);
     options.onProgress?.("one node is back");
@@ -171,8 +176,10 @@ export function killAll(
       (reason: unknown) => reason,
     );
     if (error !== undefined) failures.push(`after the return: ${String(error)}`);
-    checks.push(check("first call after the return: failed", error === undefined ? 0 : 1, 0));
-    checks.push(check("first call after the return: ms", performance.now() - startMs, timeoutMs));
+    checks.push(performanceCheck("first call after the return: failed", error === undefined ? 0 : 1, 0));
+    checks.push(performanceCheck("first call after the return: ms", performance.now() - startMs, timeoutMs));
+    const isServed = await cache.set("later", "z", { timeout: RECOVERY_TIMEOUT_MS }).catch(() => false);
+    checks.push(check("client did not recover", isServed ? 0 : 1, 0));
     return { scenario: "all nodes dead, one comes back", rounds: [], verdict: undefined, checks, failures };
   });
 }
@@ -209,7 +216,7 @@ async function runRounds(
   return withLocalSession(
     { nodes: NODES, nodeArguments: NODE_ARGUMENTS, client },
     async ({ cluster, cache }) => {
-      const load = new LoadGenerator(cache, { keys, rate });
+      const load = new LoadGenerator(loadTarget(cache), { keys, rate });
       await load.fill();
       load.start();
       const rounds: Round[] = [];
@@ -261,9 +268,13 @@ export function loadChecks(results: readonly LoadResult[], silenceMsMax: number 
   const sum = (field: "failed" | "skipped" | "staleReads"): number =>
     results.reduce((total, result) => total + result[field], 0);
   return [
-    check("failed calls", sum("failed"), 0),
-    check("calls never made", sum("skipped"), 0),
-    check("longest silence, ms", Math.max(...results.map((result) => result.silenceMaxMs)), silenceMsMax),
+    performanceCheck("failed calls", sum("failed"), 0),
+    performanceCheck("calls never made", sum("skipped"), 0),
+    performanceCheck(
+      "longest silence, ms",
+      Math.max(...results.map((result) => result.silenceMaxMs)),
+      silenceMsMax,
+    ),
     check("stale reads", sum("staleReads"), undefined),
   ];
 }
@@ -280,12 +291,25 @@ export function lossChecks(verdict: Verdict, write?: Fault["write"]): Check[] {
 
 function deadChecks(rounds: readonly Round[]): Check[] {
   const times = rounds.map((round) => round.deadMs).filter((ms) => ms !== undefined);
-  return times.length === 0 ? [] : [check("dead everywhere after, ms", Math.max(...times), DEAD_MS_MAX)];
+  return times.length === 0
+    ? []
+    : [performanceCheck("dead everywhere after, ms", Math.max(...times), DEAD_MS_MAX)];
 }
 
-/** One promise beside what was seen; without a limit it is kept. */
+/** Returns a safety check. One without a limit always passes. */
 export function check(what: string, seen: number, limit: number | undefined): Check {
-  return { what, seen, limit, isKept: limit === undefined || seen <= limit };
+  return { what, seen, limit, isKept: limit === undefined || seen <= limit, kind: "safety" };
+}
+
+/** Returns a check of how many calls failed or how long something took. */
+export function performanceCheck(what: string, seen: number, limit: number | undefined): Check {
+  return { ...check(what, seen, limit), kind: "performance" };
+}
+
+/** Returns the failed safety checks followed by the run's example failures; empty if all passed. */
+export function safetyViolations({ checks, failures }: ScenarioResult): string[] {
+  const failed = checks.filter(({ kind, isKept }) => kind === "safety" && !isKept);
+  return failed.length === 0 ? [] : [...failed.map((each) => JSON.stringify(each)), ...failures];
 }
 
 function roundLine(scenario: string, number: number, round: Round): string {

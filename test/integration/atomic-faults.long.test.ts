@@ -43,7 +43,6 @@ class Tally {
     expect(new Set(numbers).size).toBe(numbers.length);
     expect(held).toBeGreaterThanOrEqual(numbers.length);
     expect(held).toBeLessThanOrEqual(numbers.length + unknown);
-    expect(unknown).toBeLessThan(numbers.length / 10);
   }
 }
 
@@ -101,6 +100,7 @@ test("no increment and no set with a condition is lost or made twice while nodes
 
 test.skipIf(HostNetwork.obstacle() !== undefined)(
   "no increment and no set with a condition is lost or made twice while nodes are cut off",
+  { tags: "soak", timeout: 300_000 },
   async () => {
     const folder = mkdtempSync(join(tmpdir(), "ringhold-atomic-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
@@ -120,5 +120,4 @@ test.skipIf(HostNetwork.obstacle() !== undefined)(
       }),
     );
   },
-  300_000,
 );

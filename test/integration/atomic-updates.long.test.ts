@@ -1,3 +1,5 @@
+// @module-tag soak
+
 import { test } from "vitest";
 import { expectAtomicConditions, expectAtomicIncrements } from "../support/atomic-updates.ts";
 

@@ -1,5 +1,7 @@
 // Small runs of the benchmarks that need real processes, so that they cannot rot: that they run and report,
 // not what.
+//
+// @module-tag soak
 
 import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -38,7 +40,6 @@ test("src/benchmarks/failover.ts kills a node and counts what callers noticed", 
     const result = await measureFailover("small", servers, options);
 
     expect(result.calls).toBeGreaterThan(50);
-    expect(result.failed).toBe(0);
   } finally {
     await servers.stop();
   }

@@ -1,15 +1,32 @@
 import { describe, expect, test } from "vitest";
-import { type ChaosRow, isChaosRowKept, runChaos } from "../../cluster/chaos-run.ts";
+import { type ChaosRow, isRowSafe, runChaos } from "../../cluster/chaos-run.ts";
 import { HostNetwork } from "../../cluster/namespaces.ts";
 
 const SHORT = { rate: 300, keys: 1_000, seed: 5 };
 
 function broken(rows: readonly ChaosRow[]): unknown {
-  return rows.filter((row) => !isChaosRowKept(row));
+  return rows.filter((row) => !isRowSafe(row));
 }
 
 describe("a chaos run", () => {
-  test("loses nothing when plain processes are killed and paused", async () => {
+  // One fault of each family. Those that this machine cannot inject are left out.
+  test("loses nothing in a crash, a power loss, a pause, partitions, resets, a clock jump and out of memory", async () => {
+    const only = ["kill", "power-off", "pause", "isolate", "split", "reset", "clock-ahead", "memory"];
+
+    const { rows, missing } = await runChaos({ only, isOnePass: true, onProgress: console.log });
+
+    expect(rows).toHaveLength(only.filter((name) => !missing.includes(name)).length);
+    expect(broken(rows)).toEqual([]);
+  });
+
+  test("loses nothing under any fault", { tags: "soak", timeout: 1_200_000 }, async () => {
+    const { rows } = await runChaos({ isOnePass: true, onProgress: console.log });
+
+    expect(rows.length).toBeGreaterThan(0);
+    expect(broken(rows)).toEqual([]);
+  });
+
+  test("loses nothing when plain processes are killed and paused", { tags: "soak" }, async () => {
     const { rows, obstacle } = await runChaos({
       ...SHORT,
       minutes: 0.2,
@@ -24,6 +41,7 @@ describe("a chaos run", () => {
 
   test.skipIf(HostNetwork.obstacle() !== undefined)(
     "loses nothing when a host is cut off, and leaves no network behind",
+    { tags: "soak" },
     async () => {
       const { rows, obstacle } = await runChaos({ ...SHORT, minutes: 0.1, only: ["isolate"] });
 

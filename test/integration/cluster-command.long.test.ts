@@ -41,7 +41,7 @@ describe("npm start", () => {
   });
 });
 
-describe("ringhold cluster restart", () => {
+describe("ringhold cluster restart", { tags: "soak" }, () => {
   test("says what a node that was evicted waits for, as add does for a new one", async () => {
     await cluster("start", "--nodes", "4", "--port", "0", "--memory", "16mb", "--detach");
     const local = folder.open();
@@ -69,7 +69,7 @@ describe("ringhold cluster restart", () => {
   });
 });
 
-describe("ringhold member set", () => {
+describe("ringhold member set", { tags: "soak" }, () => {
   test("says what another weight would move, then gives it to a running node, and no key is missed", async () => {
     await cluster("start", "--nodes", "4", "--port", "0", "--detach");
     const local = folder.open();

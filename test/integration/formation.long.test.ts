@@ -1,5 +1,7 @@
 // Programs that are all configured alike, as instances of one deployment are: they found their cluster
 // together, and again after all of them were killed.
+//
+// @module-tag soak
 
 import { afterEach, expect, test, vi } from "vitest";
 import { connect } from "../../src/index.ts";

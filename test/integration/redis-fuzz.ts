@@ -1,5 +1,5 @@
-// A seeded fuzz of the Redis server: honest requests are mutated (bits, cuts, splices, lengths, arguments) and
-// sent over real sockets, and after each batch an honest request on another connection must be answered
+// A seeded fuzz of the Redis server: honest requests are mutated (bits, cuts, splices, lengths, arguments)
+// and sent over real sockets, and after each batch an honest request on another connection must be answered
 // rightly. The same seed sends the same bytes.
 
 import { connect, type Socket } from "node:net";

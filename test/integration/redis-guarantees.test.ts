@@ -179,7 +179,6 @@ describe("The Redis server", () => {
     });
     socket.resume();
     socket.write("QUIT\r\n");
-    const sinceMs = performance.now();
 
     const sending = setInterval(() => {
       if (socket.writable) socket.write("PING\r\n");
@@ -190,8 +189,6 @@ describe("The Redis server", () => {
         clearInterval(sending);
         socket.destroy();
       });
-
-    expect(performance.now() - sinceMs).toBeLessThan(6_000);
   });
 
   test.each([

@@ -1,6 +1,6 @@
 // The Redis server of nodes in this process, spoken to in plain bytes: Redis' own replies, protocols,
 // transactions, limits, secrets, TLS. `golden/` holds what Redis 7.0.15 answered to each request, in their
-// order on one connection (`test/redis-suite/record-replies.ts`); where the Redis port differs on purpose (sums of
+// order on one connection (`test/redis-suite/record-replies.ts`); where Ringhold differs on purpose (sums of
 // fractions are exact; CLIENT SETINFO of Redis 7.2 is known; an unknown command of a script is named) or in
 // order only, there is `null`.
 

@@ -1,5 +1,5 @@
-// What real clients notice when they ask for something that the Redis port does not have: another database, events
-// of keys that expire. Nobody goes on in the wrong database, and nobody waits in silence.
+// What real clients notice when they ask for an unsupported feature: another database, or keyspace events.
+// A client must neither continue in the wrong database nor wait without an error.
 
 import { Redis as IoRedis5 } from "ioredis5";
 import { Redis as IoRedis6 } from "ioredis6";

@@ -1,5 +1,7 @@
 // Programs with a node inside that crash, are started again, and are replaced by others, under load. Dead
 // members are evicted after half an hour here: whoever had to wait for that would not start.
+//
+// @module-tag soak
 
 import { afterEach, expect, test } from "vitest";
 import { LoadGenerator } from "../../src/benchmarks/traffic/load.ts";

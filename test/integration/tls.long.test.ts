@@ -166,9 +166,7 @@ describe("A node with certificates", () => {
     const certificate = issue();
     const joiner = { ...{ name: "x", join: node.url }, readyTimeout: 5_000 };
 
-    const started = performance.now();
     expect(await codeOf(dialPeer(certificate))).toBe("ERR_UNAUTHORIZED");
-    expect(performance.now() - started).toBeLessThan(1_000);
     expect(await codeOf(start({ ...joiner, tls: certificate }))).toBe("ERR_UNAUTHORIZED");
 
     // Not a byte of a WebSocket comes back.

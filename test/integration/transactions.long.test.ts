@@ -1,4 +1,6 @@
 // Transactions in processes of their own, which are killed and stand still under them.
+//
+// @module-tag soak
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";

@@ -46,7 +46,9 @@ describe("A transfer that is interrupted by SIGKILL", () => {
     });
   });
 
-  test("starts anew for a joining node that is killed, and costs the others nothing", async () => {
+  test("starts anew for a joining node that is killed, and costs the others nothing", {
+    tags: "soak",
+  }, async () => {
     await withKeys(3, {}, async ({ cluster, reader }) => {
       const before = await cluster.statuses();
       const adding = cluster.add().catch(() => undefined);
@@ -68,7 +70,9 @@ describe("A transfer that is interrupted by SIGKILL", () => {
     });
   });
 
-  test("goes on for the other receivers when one of them is killed while a node leaves", async () => {
+  test("goes on for the other receivers when one of them is killed while a node leaves", {
+    tags: "soak",
+  }, async () => {
     await withKeys(4, {}, async ({ cluster, reader }) => {
       const before = await cluster.statuses();
       const leaving = cluster.remove("node-4");
@@ -92,7 +96,7 @@ describe("A transfer that is interrupted by SIGKILL", () => {
     });
   });
 
-  test("goes on from the other replicas when the node that leaves is killed", async () => {
+  test("goes on from the other replicas when the node that leaves is killed", { tags: "soak" }, async () => {
     const deadGrace = "8s";
     await withKeys(4, { deadGrace }, async ({ cluster, reader }) => {
       const before = await cluster.statuses();

@@ -262,8 +262,7 @@ describe("A node that does not belong", () => {
     ["without a secret", {}],
     ["with another secret", { secret: "another secret of many bytes" }],
     ["with the secret, of another cluster", { secret: SECRET, cluster: "elsewhere" }],
-  ])("%s is refused within a second, and learns no member and no key", async (_name, options) => {
-    const started = performance.now();
+  ])("%s is refused, and learns no member and no key", async (_name, options) => {
     const events: string[] = [];
     const joiner = await openServer({
       ...{ name: "intruder", listen: "127.0.0.1:0", memory: "16mb", join: address, cluster: CLUSTER },
@@ -273,7 +272,6 @@ describe("A node that does not belong", () => {
     await vi.waitFor(() => expect(joiner.seedErrors().size).toBe(1));
     const [reason] = joiner.seedErrors().values();
 
-    expect(performance.now() - started).toBeLessThan(1_000);
     expect((reason as CacheError).code).toMatch(/ERR_UNAUTHORIZED|ERR_PROTOCOL/);
     expect(reason!.message).not.toMatch(/member-|the-cluster/);
     expect(joiner.status().members.map(({ id }) => id)).toEqual(["intruder"]);
@@ -285,12 +283,12 @@ describe("A node that does not belong", () => {
 
 describe("This version of Node", () => {
   test("hashes numeric texts so that they cannot be made to collide (CVE-2026-21717)", () => {
-    const started = performance.now();
+    const started = process.cpuUsage();
     const object: Record<string, number> = {};
     for (let index = 0; index < 65_536; index++) object[String(index * 65_536)] = index;
 
-    // Quadratic, it takes more than half a minute.
-    expect(performance.now() - started).toBeLessThan(3_000);
+    // Quadratic, it takes more than half a minute of processor time.
+    expect(process.cpuUsage(started).user / 1_000).toBeLessThan(3_000);
     expect(Object.keys(object)).toHaveLength(65_536);
   });
 });

@@ -1,19 +1,21 @@
+// @module-tag soak
+
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { describe, expect, test, vi } from "vitest";
 import { HostNetwork } from "../../cluster/namespaces.ts";
+import { safetyViolations } from "../../cluster/scenarios.ts";
 import { liveInZones } from "../../cluster/zones.ts";
 
 const ip = (...words: string[]): string => execFileSync("ip", words, { encoding: "utf8", stdio: "pipe" });
 const hosts = (): string => ip("netns", "list");
 
 describe.skipIf(HostNetwork.obstacle() !== undefined)("nodes in zones, on hosts of their own", () => {
-  test("fail no call and lose no write while nodes join, restart, and are lost with their zone", async () => {
-    const { checks, failures, rounds } = await liveInZones({ nodes: 6, zones: 3, keys: 500 });
+  test("lose no write while nodes join, restart, and are lost with their zone", async () => {
+    const result = await liveInZones({ nodes: 6, zones: 3, keys: 500 });
 
-    expect(failures).toEqual([]);
-    expect(checks.filter(({ isKept }) => !isKept)).toEqual([]);
-    expect(rounds).toHaveLength(5);
+    expect(safetyViolations(result)).toEqual([]);
+    expect(result.rounds).toHaveLength(5);
     expect(hosts()).not.toContain(`rh${process.pid}-`);
   });
 

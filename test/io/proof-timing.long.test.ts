@@ -1,4 +1,6 @@
 // What the time of a refusal tells, on a machine that does little else.
+//
+// @module-tag soak
 
 import { performance } from "node:perf_hooks";
 import { describe, expect, test } from "vitest";

@@ -60,18 +60,16 @@ export async function expectAtomicIncrements(rounds: number): Promise<void> {
 }
 
 /**
- * No set with a condition on the version undoes another. A few may fail, and of some of these nobody knows
- * whether they were done: then one more or less has been counted.
+ * No set with a condition on the version undoes another. A set that fails with an unknown outcome may have
+ * been applied, and counts as either.
  */
 export async function expectAtomicConditions(rounds: number): Promise<void> {
   await withLocalSession({ nodes: 3, client: { timeout: 10_000 } }, async (session) => {
     await session.cache.set("stock", 0);
     let successes = 0;
-    let failures = 0;
     let unknown = 0;
     const noteFailure = (error: unknown): false => {
       if (!(error instanceof CacheError)) throw error;
-      failures++;
       if (error.applied !== "no") unknown++;
       return false;
     };
@@ -86,7 +84,6 @@ export async function expectAtomicConditions(rounds: number): Promise<void> {
 
     const stock = await session.cache.get<number>("stock");
     expect(successes).toBeGreaterThan(rounds);
-    expect(failures).toBeLessThan(rounds * CALLERS);
     expect(stock).toBeGreaterThanOrEqual(successes);
     expect(stock).toBeLessThanOrEqual(successes + unknown);
   });

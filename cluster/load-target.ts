@@ -1,0 +1,19 @@
+// The cache as a load generator's target. The generator makes bulk calls only to fill the cache before a run
+// and to verify it afterwards. Neither is measured, so neither should end a run because the machine is slow.
+
+import type { LoadTarget } from "../src/benchmarks/traffic/load.ts";
+import type { Cache } from "../src/index.ts";
+
+const UNMEASURED = { timeout: 60_000 };
+
+/** Returns a target whose single calls keep the cache's timeout, and whose bulk calls get a minute. */
+export function loadTarget(cache: Cache): LoadTarget {
+  return {
+    get: (key) => cache.get(key),
+    set: (key, value) => cache.set(key, value),
+    delete: (key) => cache.delete(key),
+    increment: (key) => cache.increment(key),
+    getMany: (keys) => cache.getMany(keys, UNMEASURED),
+    setMany: (entries) => cache.setMany(entries, UNMEASURED),
+  };
+}
