@@ -8,6 +8,21 @@ import { scenarioNamed } from "./scenarios/index.ts";
 /** A broken variant that survives this many seeds shows that the checkers do not see it. */
 const SEEDS_MAX = 40;
 
+/**
+ * Seeds that caught a mutant only after others had not. Trying them first saves the search. If a change of
+ * the code makes one miss, the test only takes longer.
+ */
+const CATCHING_SEEDS: Readonly<Record<string, number>> = {
+  "early-ack": 3,
+  "hasty-copies": 12,
+  "no-clear-ids": 6,
+  "no-news": 10,
+  "two-decisions": 4,
+  "private-uses": 5,
+  "sure-teller": 14,
+  "unasked-safez": 4,
+};
+
 let hashes: Hashes;
 
 beforeAll(async () => {
@@ -15,13 +30,17 @@ beforeAll(async () => {
 });
 
 describe("the checkers", () => {
-  test.each(CONTROLS)("catch $name: $title", ({ scenario, overrides, catches, firstSeed = 1 }) => {
+  test.each(CONTROLS)("catch $name: $title", ({ name, scenario, overrides, catches, firstSeed = 1 }) => {
+    const seeds = Array.from({ length: SEEDS_MAX }, (_, index) => firstSeed + index);
+    // Full stores take longer to simulate: only the mutants that ask for them get them.
+    const options = { hashes, overrides: { isFull: false, ...overrides } };
+
     let caught: RunResult | undefined;
-    for (let seed = firstSeed; seed < firstSeed + SEEDS_MAX && caught === undefined; seed++) {
-      // Full stores take longer to simulate: only the mutants that ask for them get them.
-      const options = { hashes, overrides: { isFull: false, ...overrides } };
+    for (const seed of new Set([CATCHING_SEEDS[name] ?? firstSeed, ...seeds])) {
       const result = runOnce(seed, scenarioNamed(scenario), options);
-      if (result.violation !== undefined) caught = result;
+      if (result.violation === undefined) continue;
+      caught = result;
+      break;
     }
 
     // A lost write is often first seen as a miss.

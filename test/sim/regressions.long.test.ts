@@ -7,7 +7,8 @@ import { scenarioNamed } from "./scenarios/index.ts";
 let options: RunOptions;
 
 beforeAll(async () => {
-  options = { hashes: await loadHashes() };
+  // The codec takes a quarter of a run and changes no event. The scenario tests encode every frame.
+  options = { hashes: await loadHashes(), overrides: { codecEvery: 64 } };
 });
 
 describe("what once went wrong", () => {

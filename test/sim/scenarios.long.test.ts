@@ -4,8 +4,19 @@ import { expectHolds, type RunOptions, runOnce, runSeed } from "./run-seed.ts";
 import { SCENARIOS, scenarioNamed } from "./scenarios/index.ts";
 import { swarm } from "./scenarios/swarm.ts";
 
-/** Others than `npm test` has. */
+/** scenarios.test.ts has seed 1. Even seeds run with full stores. */
 const SEED = 2;
+/** The scenarios that neither scenarios.test.ts nor a regression seed runs. */
+const OTHERWISE_UNTESTED = [
+  "long-cut",
+  "surge",
+  "gray",
+  "evicted-pair",
+  "one-way",
+  "rolling-crash",
+  "async-crash",
+  "clock",
+];
 const SWARM_SEEDS = [3, 4, 5, 6, 7, 8];
 
 let options: RunOptions;
@@ -15,11 +26,23 @@ beforeAll(async () => {
 });
 
 describe("a simulated cluster", () => {
-  test.each(SCENARIOS)(`holds in "$name" with seed ${SEED}, twice in the same way: $title`, ({ name }) => {
-    expectHolds(runSeed(SEED, scenarioNamed(name), options));
+  test.each(OTHERWISE_UNTESTED)(`holds in "%s" with seed ${SEED}`, (name) => {
+    expectHolds(runOnce(SEED, scenarioNamed(name), options));
   });
 
-  test.each(SWARM_SEEDS)("breaks no promise in a swarm of faults with seed %i", (seed) => {
+  test("repeats a swarm of faults byte for byte", () => {
+    expectHolds(runSeed(SEED, swarm, options));
+  });
+
+  test.each(SCENARIOS)(
+    `holds in "$name" with seed ${SEED}, twice in the same way: $title`,
+    { tags: "soak" },
+    ({ name }) => {
+      expectHolds(runSeed(SEED, scenarioNamed(name), options));
+    },
+  );
+
+  test.each(SWARM_SEEDS)("breaks no promise in a swarm of faults with seed %i", { tags: "soak" }, (seed) => {
     const result = runOnce(seed, swarm, options);
 
     expectHolds(result);
