@@ -92,7 +92,7 @@ export default function ringholdDriver(options: RingholdDriverOptions) {
       await (await items()).delete(key);
     },
     getKeys: async (below: string) => (await items()).keys(asPrefix(below)),
-    clear: async (below: string) => (await items()).clear(asPrefix(below)),
+    clear: async (below = "") => (await items()).clear(asPrefix(below)),
     /** Closes the connection only if the driver opened it. */
     dispose: async (): Promise<void> => {
       await (await opened)?.close();
