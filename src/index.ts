@@ -36,6 +36,7 @@ export type { Transaction } from "./client/transactions/transaction.ts";
 export type { NodeEvent } from "./core/events.ts";
 export type { Liveness, RingState } from "./core/messages/members.ts";
 export type { ReadMode, WriteMode } from "./core/messages/values.ts";
+export type { RecoverMode } from "./core/options.ts";
 export type { MemberStatus, NodeStatus } from "./core/status.ts";
 export { type EmbeddedNode, type NodeCacheOptions, startNode } from "./embedded.ts";
 export type { TlsOptions } from "./io/link.ts";

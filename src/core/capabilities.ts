@@ -50,5 +50,14 @@ export const LOCK_QUEUES = "lock-queues";
 /** The node invalidates up to a version that the client names, which makes a retry idempotent. */
 export const INVALIDATE_UP_TO = "invalidate-up-to";
 
+/** The node takes part in graceful shutdown and in recovery from a lost majority (`node/recovery.ts`). */
+export const RECOVERY = "recovery";
+
+/**
+ * A state of the process, not a feature of the build: it has loaded data from a snapshot. Such a node takes
+ * precedence in bootstrapping a cluster.
+ */
+export const IS_WARM = "is-warm";
+
 /** The capabilities that stay off until every ring member has them. */
-export const CLUSTER_CAPABILITIES: readonly string[] = [LOADS, EXACT, TRANSACTIONS, PURGES];
+export const CLUSTER_CAPABILITIES: readonly string[] = [LOADS, EXACT, TRANSACTIONS, PURGES, RECOVERY];

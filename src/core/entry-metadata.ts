@@ -128,6 +128,12 @@ export function isLoadPlaceholder({ format, value }: Pick<Entry, "format" | "val
   return hasMetadata(format, value) && (value[7]! & LOADING) !== 0;
 }
 
+/**
+ * A lock's TTL is its lease plus this, so the entry of a dead holder expires if the lock is not requested
+ * again. Expiry uses the nodes' clocks: if most were off by more than this, a held lock could expire.
+ */
+export const LOCK_KEPT_MS = 3_600_000;
+
 /** Whether the entry's metadata exempts it from eviction, as for locks and pinned values. */
 export function isEvictionExempt({ format, value }: Pick<Entry, "format" | "value">): boolean {
   return hasMetadata(format, value) && (value[7]! & EVICTION_EXEMPT) !== 0;

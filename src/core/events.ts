@@ -70,5 +70,17 @@ export type NodeEvent =
   /** This node ignores the member for `ms` because it repeatedly sent invalid messages. */
   | { readonly type: "quarantined"; readonly member: MemberId; readonly ms: number }
   | { readonly type: "evicting"; readonly member: MemberId }
+  /** Writes to `slots` slots have been failing because too many replicas are missing, or work again. */
+  | { readonly type: "availability"; readonly isAvailable: boolean; readonly slots: number }
+  /**
+   * This node gave up on the `missing` members and founded a new cluster. It forgot all but `slotsKept`
+   * slots.
+   */
+  | { readonly type: "majorityRecovered"; readonly missing: readonly MemberId[]; readonly slotsKept: number }
+  /**
+   * This node discards its data and joins the cluster that replaced its own. If `hasDiverged`, that is
+   * emptied.
+   */
+  | { readonly type: "clusterSuperseded"; readonly genesisId: string; readonly hasDiverged: boolean }
   | { readonly type: "leaving" }
   | { readonly type: "released" };

@@ -12,7 +12,7 @@
 import type { Hashes } from "../base/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Prng } from "../base/prng.ts";
-import { PURGES } from "./capabilities.ts";
+import { PURGES, RECOVERY } from "./capabilities.ts";
 import type { ClusterView } from "./cluster/cluster-view.ts";
 import { HybridClock, stampOf } from "./cluster/hybrid-clock.ts";
 import { Outbox } from "./cluster/outbox.ts";
@@ -33,9 +33,12 @@ import { ClientDispatcher } from "./node/client-dispatcher.ts";
 import { ClockSkewMonitor } from "./node/clock-skew-monitor.ts";
 import { Cluster, type ClusterListener } from "./node/cluster.ts";
 import { ClusterTime } from "./node/cluster-time.ts";
+import { GracefulStop } from "./node/graceful-stop.ts";
 import { Heartbeats } from "./node/heartbeats.ts";
 import { MovedSlotCleanup } from "./node/moved-slot-cleanup.ts";
+import { OutageMonitor } from "./node/outage-monitor.ts";
 import { PeerDispatcher } from "./node/peer-dispatcher.ts";
+import { Recovery } from "./node/recovery.ts";
 import { RingLifecycle } from "./node/ring-lifecycle.ts";
 import { SafetyCheck, type SafetyVerdict } from "./node/safety-check.ts";
 import { SnapshotData } from "./node/snapshot-data.ts";
@@ -57,6 +60,7 @@ import { Acceptor } from "./replica/paxos-acceptor.ts";
 import { Promises } from "./replica/paxos-promises.ts";
 import { Replica } from "./replica/replica.ts";
 import { ORIGIN_MAX } from "./replica/write-intents.ts";
+import { type Tolerance, toleranceOf } from "./ring/fault-domains.ts";
 import type { Ring } from "./ring/ring.ts";
 import type { Effect, Input, Machine, Now } from "./state-machine.ts";
 import { countUnderReplicated, type NodeStatus, nodeStatus } from "./status.ts";
@@ -123,11 +127,15 @@ export class NodeCore implements Machine<Input, Effect> {
   readonly #uses: AccessReports;
   readonly #quota: PinnedQuota;
   readonly #safety: SafetyCheck;
+  readonly #stop: GracefulStop;
+  readonly #recovery: Recovery;
+  readonly #outage: OutageMonitor;
   #housekeepingMs: number;
   #sweepMs: number;
   /** How far the wall clock has jumped forward since the last step. */
   #leapMs = 0;
   #underReplicated = { key: "", count: SLOT_COUNT };
+  #tolerance: { key: string; tolerates: Tolerance } = { key: "", tolerates: "nothing" };
 
   constructor(options: NodeCoreOptions, ports: NodeCorePorts, now: Now) {
     const { replication } = options;
@@ -157,7 +165,15 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#clock = clock;
     const loaded = new SnapshotData(store, warm);
     this.#loaded = loaded;
-    const parts = { options, hashes, prng, heartbeats, slots, formerMembers: loaded.formerMembers };
+    const parts = {
+      ...{ options, hashes, prng, heartbeats, slots },
+      formerMembers: () => loaded.formerMembers,
+      // In a ring of two the survivor holds every write, so a plain eviction loses nothing.
+      isAwaitingRecovery: () =>
+        options.recover !== "never" &&
+        this.#cluster.ringMemberIds().length > 2 &&
+        this.#recovery.isMajorityLost,
+    };
     const cluster = new Cluster(parts, this.#listener(), now);
     this.#cluster = cluster;
     const messageIds = new MessageIds(prng.fork("message ids"));
@@ -191,6 +207,7 @@ export class NodeCore implements Machine<Input, Effect> {
     const lockQueues = new LockQueues(store, outbox);
     this.#lockQueues = lockQueues;
     const onStored = (entry: Entry, at: Now) => {
+      outbox.hasWritten = true;
       this.#loads.stored(entry.key, entry.version, at);
       legacyLockWaiters.stored(entry);
       lockQueues.stored(entry.key, at);
@@ -227,6 +244,7 @@ export class NodeCore implements Machine<Input, Effect> {
       startedMs: now.monoMs,
       loadedVersion: warm === undefined ? undefined : stampOf(warm.wallMs - LATE_WRITES_MS),
       received: this.#copied,
+      mayForget: () => this.#mayForget(),
       isServing: (at) => this.#clients.isServing(at),
       lags: (member, key, slot, at) => hints.add(member, { key, slot }, at),
       mayBeStale: (member, slot, at) => this.#askToCompare(member, slot, at),
@@ -269,7 +287,28 @@ export class NodeCore implements Machine<Input, Effect> {
       },
       nextId,
     );
-    const ringLifecycle = new RingLifecycle({ cluster, fill, hints, slots, outbox, copied: this.#copied });
+    const machineZone = options.zone === "" ? options.machineZone : "";
+    const ringLifecycle = new RingLifecycle({
+      cluster,
+      fill,
+      hints,
+      slots,
+      outbox,
+      machineZone,
+      copied: this.#copied,
+    });
+    const bootstrap = new Bootstrap({ options, cluster, outbox, hashes, prng, loaded }, now);
+    const recovery = new Recovery({
+      ...shared,
+      options,
+      cluster,
+      bootstrap,
+      failRequests: (at) => coordinator.giveUp(at),
+    });
+    this.#bootstrap = bootstrap;
+    this.#recovery = recovery;
+    this.#stop = new GracefulStop({ ...shared, cluster, hints, ringLifecycle });
+    this.#outage = new OutageMonitor(cluster, outbox);
     this.#loads = new LoadLeases({
       outbox,
       writePlaceholder: (key, at, then) => coordinator.writePlaceholder(key, at, then),
@@ -278,7 +317,14 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#changes = changes;
     const services = { ...shared, cluster, heartbeats, coordinator, fill, uses };
     const waiters = { loads: this.#loads, legacyLockWaiters, lockQueues };
-    const clients = new ClientDispatcher({ ...services, ...waiters, options, ringLifecycle, changes });
+    const clients = new ClientDispatcher({
+      ...services,
+      ...waiters,
+      options,
+      ringLifecycle,
+      recovery,
+      changes,
+    });
     this.#promises = promises;
     this.#transactions = transactions;
     this.#hints = hints;
@@ -301,9 +347,11 @@ export class NodeCore implements Machine<Input, Effect> {
       notices,
       quota,
       safety: this.#safety,
+      stop: this.#stop,
+      recovery,
+      loaded,
       isInSync: () => this.#isInSync(),
     });
-    this.#bootstrap = new Bootstrap({ options, cluster, outbox, hashes, prng, loaded }, now);
     cluster.refresh(time.at(now));
   }
 
@@ -317,13 +365,24 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#cluster.own.ringState === "active";
   }
 
+  /** Whether the process may exit, some time after the input `stop`. */
+  get mayExit(): boolean {
+    return this.#stop.isDone;
+  }
+
+  /** Whether this node, while it has no cluster, would join the cluster with this ID. */
+  wouldJoin(genesisId: string, now: Now): boolean {
+    return this.#bootstrap.wouldJoin(genesisId, now);
+  }
+
   /**
    * The cluster ID and ring members to record in a snapshot. `undefined` until all slots of this node are in
    * sync, because a snapshot taken earlier would be worse than the previous one.
    */
   get lineage(): Pick<WarmStart, "genesisId" | "members"> | undefined {
     const { ring, membership } = this.#cluster;
-    if (ring === undefined || !this.isReady || this.#slots.warmingCount > 0) return undefined;
+    if (ring === undefined || !this.#cluster.mayBeInSync(this.#cluster.self) || this.#slots.warmingCount > 0)
+      return undefined;
     const members = ring.members
       .flatMap(({ id }) => membership.get(id) ?? [])
       .map(({ id, address, zone, weight, generation }) => ({ id, address, zone, weight, generation }));
@@ -366,7 +425,8 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#cluster.refresh(now);
     this.#bootstrap.review(now);
     // After a data-path input, the ring lifecycle runs only if its own inputs changed.
-    if (isUpkeep(input) || this.#ringLifecycle.hasProgressed) this.#ringLifecycle.advance(now);
+    const isDue = isUpkeep(input) || this.#ringLifecycle.hasProgressed;
+    if (isDue && !this.#recovery.isForgetPending) this.#ringLifecycle.advance(now);
     return this.#outbox.take();
   }
 
@@ -404,6 +464,9 @@ export class NodeCore implements Machine<Input, Effect> {
       copied: this.#copied,
       slots: this.#slots,
       slotsUnderReplicated: this.#countUnderReplicated(),
+      slotsUnavailable: this.#outage.slotsUnavailable,
+      isMajorityLost: this.#recovery.isMajorityLost,
+      tolerates: this.#tolerates(),
       hints: { count: this.#hints.count, bytes: this.#hints.bytes },
       isInSync: this.#isInSync(),
       pending: this.#coordinator.pending,
@@ -424,6 +487,25 @@ export class NodeCore implements Machine<Input, Effect> {
     const slots = this.#slots;
     if (slots.warmingCount > 0 || slots.repairCount > 0 || this.#catchUp.isBehind) return false;
     return this.#coordinator.reads.suspects.size === 0 && this.#hints.count === 0;
+  }
+
+  /**
+   * With `write: "all"` any one copy has every write, and with snapshots the replicas merge those instead.
+   */
+  #mayForget(): boolean {
+    const { recover, defaultWrite } = this.#options;
+    const cluster = this.#cluster;
+    const isAllowed = recover !== "never" && defaultWrite !== "all" && cluster.allSupport(RECOVERY);
+    return isAllowed && cluster.lacksActiveMajority && !cluster.isAnyWarm;
+  }
+
+  #tolerates(): Tolerance {
+    const { ring, membership } = this.#cluster;
+    if (ring === undefined) return "nothing";
+    const addressOf = (member: MemberId) => membership.get(member)?.address ?? "";
+    const key = `${ring.id} ${ring.members.map(({ id }) => addressOf(id)).join()}`;
+    if (this.#tolerance.key !== key) this.#tolerance = { key, tolerates: toleranceOf(ring, addressOf) };
+    return this.#tolerance.tolerates;
   }
 
   #countUnderReplicated(): number {
@@ -497,6 +579,15 @@ export class NodeCore implements Machine<Input, Effect> {
       case "looked":
         this.#bootstrap.looked(input.sights, realNow);
         break;
+      case "rival":
+        this.#recovery.rivalMet(input.node, now);
+        break;
+      case "refused":
+        this.#recovery.connectionRefused(input.member);
+        break;
+      case "stop":
+        this.#stop.begin(now);
+        break;
       case "leave":
         this.#ringLifecycle.leave(realNow);
         break;
@@ -553,7 +644,11 @@ export class NodeCore implements Machine<Input, Effect> {
     if (this.isReady && this.#slots.warmingCount === 0)
       this.#transactions.resume(this.#loaded.preparedKeys, now);
     this.#transactions.tick(now);
+    if (this.isReady && this.#cluster.isSettled) this.#loaded.settled();
     this.#foreignSlots.dropSome();
+    this.#outage.review(now);
+    this.#recovery.review(now);
+    this.#stop.review(now);
     this.#ringLifecycle.review(now);
     const isFillIdle = this.#fill.deadline() === Number.POSITIVE_INFINITY;
     if (isFillIdle && this.#slots.repairCount + this.#slots.warmingCount > 0) this.#fill.wake(now);
@@ -584,7 +679,7 @@ export class NodeCore implements Machine<Input, Effect> {
     const isChange = previous !== undefined;
     const added = this.#slots.adopt(ring, self, isFounder && !isChange, isChange);
     this.#slots.adoptedMs = now.monoMs;
-    const isKept = (slot: Slot) => this.#loaded.isKept || this.#fill.keepsFor(ring, slot);
+    const isKept = (slot: Slot) => this.#loaded.isRestoring || this.#fill.keepsFor(ring, slot);
     for (const slot of added) if (!isKept(slot)) this.#store.drop(slot);
     this.#loaded.placed(added, this.#slots);
     this.#outbox.event({
@@ -597,6 +692,7 @@ export class NodeCore implements Machine<Input, Effect> {
     if (isChange) {
       this.#slots.flagInherited(previous, ring, self);
       this.#flagSharedWithDeparted(previous, ring);
+      if (ring.copies < previous.copies) this.#slots.flagShrunk();
     }
     this.#changes?.restart();
     this.#notices.ringChanged();

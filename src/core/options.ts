@@ -6,6 +6,11 @@ import { isMemberId, isZone, type MemberId } from "../base/ids.ts";
 import { interned } from "../base/string-interning.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "./messages/values.ts";
 
+export const RECOVER_MODES = ["replaced", "always", "never"] as const;
+
+/** When the survivors of a lost majority go on without the missing members (`node/recovery-rules.ts`). */
+export type RecoverMode = (typeof RECOVER_MODES)[number];
+
 /** Timing and limits of failure detection (see `membership/membership.ts` for the formulas). */
 export interface MembershipOptions {
   /** Milliseconds between probes. Lower detects failures sooner, with more false alarms. @default 500 */
@@ -51,6 +56,8 @@ export interface NodeCoreOptions {
   /** The `host:port` that this node advertises to other nodes and clients. */
   readonly address: string;
   readonly zone: string;
+  /** The zone that this node takes if it has none and its cluster uses automatic zones. @default "" */
+  readonly machineZone: string;
   /** This node's relative share of the slots: an integer from 1 to 64. @default 1 */
   readonly weight: number;
   /** The boot number: the start time in Unix ms, greater than at any earlier start with the same id. */
@@ -62,6 +69,8 @@ export interface NodeCoreOptions {
   readonly genesisId: string;
   /** Copies of each key, 1 to 7; the same on all nodes. @default 3 */
   readonly replicas: number;
+  /** @default "replaced" */
+  readonly recover: RecoverMode;
   readonly defaultWrite: WriteMode;
   readonly defaultRead: ReadMode;
   /** The largest value that the node accepts. @default 8 MiB */
@@ -148,6 +157,8 @@ export function resolveNodeCoreOptions(input: NodeCoreInput): NodeCoreOptions {
     id: interned(input.id),
     address: input.address,
     zone: input.zone ?? "",
+    machineZone: input.machineZone ?? "",
+    recover: input.recover ?? "replaced",
     weight: input.weight ?? 1,
     generation: input.generation,
     seeds: Object.freeze([...(input.seeds ?? [])]),
@@ -164,6 +175,7 @@ export function resolveNodeCoreOptions(input: NodeCoreInput): NodeCoreOptions {
   checkInteger("replicas", options.replicas, 1, 7);
   checkInteger("generation", options.generation, 1, Number.MAX_SAFE_INTEGER);
   checkInteger("valueBytesMax", options.valueBytesMax, 1, 256 * 1024 * 1024);
+  checkOneOf("recover", options.recover, RECOVER_MODES);
   checkOneOf("write", options.defaultWrite, WRITE_MODES);
   checkOneOf("read", options.defaultRead, READ_MODES);
   if (!isZone(options.zone)) {

@@ -81,6 +81,12 @@ export type Input =
   | { readonly kind: "called"; readonly by: NodeIdentity }
   /** The cluster ID of the first member to send its table. Ignored if this node has joined a cluster. */
   | { readonly kind: "genesis"; readonly genesisId: string }
+  /** A handshake, in either direction, met a node of a rival cluster (`base/cluster-id.ts`). */
+  | { readonly kind: "rival"; readonly node: NodeIdentity }
+  /** A dial to the member's address was refused: its machine answers, and no process listens there. */
+  | { readonly kind: "refused"; readonly member: MemberId }
+  /** Begins a graceful shutdown. `NodeCore.mayExit` says when the process may exit. */
+  | { readonly kind: "stop" }
   | { readonly kind: "leave" }
   /** The last input before the process exits. The driver must still deliver the resulting sends. */
   | { readonly kind: "farewell" }
@@ -146,8 +152,8 @@ export type Effect =
   | { readonly kind: "publish"; readonly topology: Topology; readonly news: Topology | TopologyNews }
   /** The connection to this member is silent: close it at once and dial again. */
   | { readonly kind: "redial"; readonly member: MemberId; readonly path: "peer" | "gossip" }
-  /** This node has abandoned its cluster: close all links to nodes, and drop the messages queued for them. */
-  | { readonly kind: "unlink" }
+  /** This node has abandoned its cluster: close all links to nodes, and with `hasClients` to clients too. */
+  | { readonly kind: "unlink"; readonly hasClients?: boolean }
   | { readonly kind: "event"; readonly event: NodeEvent }
   /** This node has left the ring and handed over all its data, so the process may exit. */
   | { readonly kind: "released" };

@@ -6,9 +6,10 @@ import { CLUSTER_CAPABILITIES } from "./capabilities.ts";
 import type { SlotStates } from "./cluster/slot-states.ts";
 import { isInRing, type MemberRecord } from "./messages/members.ts";
 import type { TopologyMember } from "./messages/replies.ts";
-import type { NodeCoreOptions } from "./options.ts";
+import type { NodeCoreOptions, RecoverMode } from "./options.ts";
 import type { ChangeStatus } from "./rebalance/ring-change-status.ts";
 import type { CopyCounts } from "./repair/slot-copy-job.ts";
+import type { Tolerance } from "./ring/fault-domains.ts";
 import type { Ring } from "./ring/ring.ts";
 import type { StoreStats } from "./store/store.ts";
 
@@ -39,7 +40,7 @@ export interface NodeStatus {
   readonly isReady: boolean;
   /** Whether every slot has all its replicas in this node's view, so that losing one node loses no data. */
   readonly isSafe: boolean;
-  /** A one-line summary for operators: `SAFE: ...`, or the reason why data is under-replicated. */
+  /** A one-line summary for operators. Starts with SAFE, UNSAFE, DEGRADED, WAITING or UNAVAILABLE. */
   readonly verdict: string;
   readonly members: readonly MemberStatus[];
   /** The ring change in progress. */
@@ -52,6 +53,12 @@ export interface NodeStatus {
   readonly lacking?: Readonly<Record<string, readonly MemberId[]>>;
   /** How many slots lack an in-sync replica, in this node's view. */
   readonly slotsUnderReplicated: number;
+  /** How many slots cannot be written because too many replicas are missing. Missing up to 0.2.0. */
+  readonly slotsUnavailable?: number;
+  /** The largest single failure after which all keys can still be written. Missing up to 0.2.0. */
+  readonly tolerates?: Tolerance;
+  /** This node's `recover` option. Missing up to 0.2.0. */
+  readonly recover?: RecoverMode;
   readonly hints: { readonly count: number; readonly bytes: number };
   readonly pending: number;
   readonly clockSkewMs: number;
@@ -102,6 +109,9 @@ export interface StatusInput {
   readonly copied: CopyCounts;
   readonly slots: SlotStates;
   readonly slotsUnderReplicated: number;
+  readonly slotsUnavailable: number;
+  readonly isMajorityLost: boolean;
+  readonly tolerates: Tolerance;
   readonly hints: { readonly count: number; readonly bytes: number };
   /** Whether all replicas on this node are in sync and no hints await handoff. */
   readonly isInSync: boolean;
@@ -134,6 +144,9 @@ export function nodeStatus(input: StatusInput): NodeStatus {
     slotsWarming: slots.warmingCount,
     lacking: Object.fromEntries(lacking.filter(([, ids]) => ids.length > 0)),
     slotsUnderReplicated,
+    slotsUnavailable: input.slotsUnavailable,
+    tolerates: input.tolerates,
+    recover: options.recover,
     hints: input.hints,
     pending: input.pending,
     clockSkewMs: Math.round(input.clockSkewMs),
@@ -188,18 +201,46 @@ export function countUnderReplicated(
   return count;
 }
 
+const TOLERANCE_TEXTS: Readonly<Record<Tolerance, string>> = {
+  zone: "any one zone may fail",
+  machine: "any one machine may fail",
+  process: "any one process may fail, but not a whole machine",
+  nothing: "a failed node loses no data, but interrupts writes",
+};
+
+const RECOVERY_TEXTS: Readonly<Record<RecoverMode, string>> = {
+  replaced: "the cache continues when they return, or seconds after as many new nodes have started",
+  always: "the cache continues without them in a few seconds",
+  never: "the cache continues when they return, or after `ringhold member remove NAME --force`",
+};
+
+/** Says which calls fail, which members are missing, and what happens next. */
+function outageVerdict(input: StatusInput, missing: readonly MemberStatus[]): string {
+  const { slotsUnavailable, isMajorityLost, options } = input;
+  const share = Math.max(1, Math.round((100 * slotsUnavailable) / SLOT_COUNT));
+  const keys = slotsUnavailable === SLOT_COUNT ? "all keys" : `about ${share} % of the keys`;
+  const next = isMajorityLost
+    ? RECOVERY_TEXTS[options.recover]
+    : "the cache continues when they return, or are evicted or removed (`ringhold member remove NAME`)";
+  const names = missing.map(({ id }) => id).join(", ");
+  return `UNAVAILABLE: writes, locks and quorum reads fail for ${keys}, because nodes are missing (${names}); ${next}`;
+}
+
 function verdict(
-  { options: { replicas }, slotsUnderReplicated, hints }: StatusInput,
+  input: StatusInput,
   facts: { isJoining: boolean; copies: number; isSafe: boolean; members: readonly MemberStatus[] },
 ): string {
+  const { slotsUnderReplicated, hints } = input;
+  const { replicas } = input.options;
   const { copies, isSafe, members } = facts;
   if (copies === 0) return "WAITING: this node is not in a ring yet";
   const away = members.filter(({ ringState, liveness }) => isInRing(ringState) && liveness !== "alive");
+  if (input.slotsUnavailable > 0 && away.length > 0) return outageVerdict(input, away);
   if (facts.isJoining && away.length > 0)
     return `WAITING to join: joins are blocked while these members are dead or suspect and not evicted (${away.map(({ id }) => id).join(", ")})`;
   if (isSafe) {
     const note = copies < replicas ? ` (${replicas} wanted, add nodes)` : "";
-    return `SAFE: every key has ${copies} copies${note}`;
+    return `SAFE: every key has ${copies} copies${note}; ${TOLERANCE_TEXTS[input.tolerates]}`;
   }
   if (copies === 1)
     return `UNSAFE: every key has 1 copy, ${replicas === 1 ? "because replicas is set to 1" : "add nodes"}`;

@@ -10,6 +10,7 @@
 
 import { randomBytes } from "node:crypto";
 import type { ErrorCode } from "../base/errors.ts";
+import { IS_WARM } from "../core/capabilities.ts";
 import type { Path } from "../core/messages/message.ts";
 import {
   CAPABILITIES,
@@ -22,7 +23,6 @@ import {
   type Hello,
   type Identity,
   type Introduction,
-  IS_WARM,
   NONCE_BYTES,
   PROTOCOL_MAX,
   PROTOCOL_MIN,

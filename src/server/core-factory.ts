@@ -6,6 +6,7 @@ import { Prng } from "../base/prng.ts";
 import type { ClusterView } from "../core/cluster/cluster-view.ts";
 import { NodeCore } from "../core/node-core.ts";
 import { type NodeCoreOptions, resolveNodeCoreOptions } from "../core/options.ts";
+import { machineZoneOf } from "../core/ring/fault-domains.ts";
 import type { Effect, Input, Machine, Now } from "../core/state-machine.ts";
 import type { NodeStatus } from "../core/status.ts";
 import { ChangeLog } from "../core/store/change-log.ts";
@@ -30,6 +31,8 @@ export interface NodeMachine extends Machine<Input, Effect> {
   safety: NodeCore["safety"];
   giveBack?(value: Uint8Array): void;
   readonly lineage?: NodeCore["lineage"];
+  readonly mayExit?: boolean;
+  wouldJoin?(genesisId: string, now: Now): boolean;
   isServing?(now: Now): boolean;
 }
 
@@ -55,6 +58,8 @@ export function coreOptions(
     address,
     generation,
     zone: options.zone,
+    machineZone: machineZoneOf(address),
+    recover: options.recover,
     weight: options.weight,
     seeds: options.seeds,
     clusterName: options.cluster,

@@ -36,7 +36,7 @@ export interface DriverPorts {
   now(): Now;
   send(effect: SendEffect): void;
   redial(member: MemberId, path: "peer" | "gossip"): void;
-  unlink(): void;
+  unlink(hasClients: boolean): void;
   /** Runs seed discovery at these addresses. Must feed exactly one `looked` input when done. */
   look(at: readonly string[]): void;
   /** Sends a reply to a client. The last argument is true if another node records the call's metrics. */
@@ -149,7 +149,7 @@ export class Driver {
     else if (effect.kind === "reply") ports.reply(effect.client, effect.message, now.monoMs, effect.isPart);
     else if (effect.kind === "publish") ports.publish(effect);
     else if (effect.kind === "redial") ports.redial(effect.member, effect.path);
-    else if (effect.kind === "unlink") ports.unlink();
+    else if (effect.kind === "unlink") ports.unlink(effect.hasClients === true);
     else if (effect.kind === "look") ports.look(effect.at);
     else if (effect.kind === "event") ports.onEvent(effect.event);
     else if (effect.kind === "released") ports.onReleased();

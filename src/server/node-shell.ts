@@ -139,6 +139,15 @@ export class NodeShell {
     this.#driver.feed({ kind: "leave" });
   }
 
+  /** Tells the core to begin a graceful shutdown. {@link NodeShell.mayExit} says when that is complete. */
+  prepareStop(): void {
+    this.#driver.feed({ kind: "stop" });
+  }
+
+  get mayExit(): boolean {
+    return this.#core.mayExit ?? true;
+  }
+
   status(): NodeStatus {
     const core = this.#core.status(readNow());
     const members = this.#peerRouter.withBuilds(core.members);
@@ -293,6 +302,7 @@ export class NodeShell {
       nowMs: monotonicMs,
       refusal: (id) => nodeStopping(options.name, id),
       self: () => ({ id: options.name, generation, genesisId: this.#core.genesisId }),
+      wouldJoin: (genesisId) => this.#core.wouldJoin?.(genesisId, readNow()) ?? true,
       dial: (address, path, onLink, ip) => this.#endpoint.dial({ address, path, onLink, ip }),
       onEvent: (event) => this.#events.record(event),
       random: Math.random,
@@ -322,7 +332,10 @@ export class NodeShell {
       now: readNow,
       send: (effect) => this.#peers.send(effect),
       redial: (member, path) => this.#peers.redial(member, path),
-      unlink: () => this.#peers.unlink(),
+      unlink: (hasClients) => {
+        this.#peers.unlink();
+        if (hasClients) this.#clients.close();
+      },
       look: (at) => void this.#seedDiscovery.look(at),
       reply: (client, message, atMs, isPart) => this.#clientRouter.reply(client, message, atMs, isPart),
       publish: (effect) => this.#clientRouter.publish(effect),

@@ -3,7 +3,7 @@
 // not wait for a cluster.
 //
 // A node ends in one of three ways:
-// - stop: graceful shutdown, so that it can restart under the same name without a failed call. New requests
+// - stop: graceful shutdown. If the others cannot spare the node, it first transfers its slots. New requests
 //   are rejected so that clients fail over, in-flight requests are answered (up to a timeout), and then the
 //   links close. Clients that still wait retry on another node, and retried writes are deduplicated.
 // - leave: transfers its slots first, then stops.
@@ -70,7 +70,9 @@ export interface RunningServer {
    * ERR_CLOSED when the node ends before it has left
    */
   leave(options?: { readonly timeoutMs?: number }): Promise<void>;
-  /** Stops the node, after {@link RunningServer.leave} if `leaveOnStop` is set. Idempotent. */
+  /**
+   * Stops the node, after handing over its slots if `leaveOnStop` is set or the others need it. Idempotent.
+   */
   stop(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
@@ -240,6 +242,12 @@ class NodeServer implements RunningServer {
     const outcome = Promise.race([this.ready, failed.promise]);
     try {
       await (timeoutMs > 0 ? withTimeout(outcome, timeoutMs, () => this.#lateError(timeoutMs)) : outcome);
+    } catch (error) {
+      // An application must not crash-loop because its cache is down: its new node is what ends the outage.
+      const isLate = error instanceof CacheError && error.code === "ERR_TIMEOUT";
+      const { slotsUnavailable = 0, verdict } = isLate ? this.status() : {};
+      if (slotsUnavailable === 0 || this.#options.recover === "never") throw error;
+      this.#logger.warn({ verdict }, "continuing although this node is not in the ring yet");
     } finally {
       this.#failStart = undefined;
     }
@@ -274,8 +282,19 @@ class NodeServer implements RunningServer {
       } catch (error) {
         this.#logger.warn({ err: error }, "stopping although the slots were not transferred to other nodes");
       }
+    } else if (this.#options.stopTimeoutMs > 0 && this.#closing === undefined) {
+      await this.#awaitHandover();
     }
     await this.close();
+  }
+
+  async #awaitHandover(): Promise<void> {
+    const isDone = () => this.#closing !== undefined || this.#shell.mayExit;
+    this.#shell.prepareStop();
+    await until(isDone, this.#options.stopTimeoutMs);
+    if (isDone()) return;
+    const message = "stopping before the slots were handed over, so keys may be lost: raise stopTimeout";
+    this.#logger.warn({ verdict: this.status().verdict }, message);
   }
 
   async #leaveRing(timeoutMs: number): Promise<void> {
@@ -349,7 +368,8 @@ class NodeServer implements RunningServer {
   }
 
   #readiness(): Verdict {
-    if (this.#closing !== undefined) return { isGood: false, line: "not ready: stopping" };
+    if ((this.#closing ?? this.#stopping) !== undefined)
+      return { isGood: false, line: "not ready: stopping" };
     if (this.#shell.genesisId === "")
       return { isGood: false, line: "not ready: no cluster yet, see the log" };
     const { isReady, verdict } = this.status();

@@ -23,6 +23,7 @@ import {
   MEMBERSHIP_DEFAULTS,
   type MembershipOptions,
   REPLICATION_DEFAULTS,
+  type RecoverMode,
   type ReplicationOptions,
   resolveNodeCoreOptions,
 } from "../core/options.ts";
@@ -40,6 +41,7 @@ export const MEMORY_BYTES_MAX = 32 * 1024 ** 3;
 const VALUE_BYTES_DEFAULT = 8 * 1024 * 1024;
 const VALUE_BYTES_MAX = 256 * 1024 * 1024;
 const READY_TIMEOUT_MS_DEFAULT = 30_000;
+const STOP_TIMEOUT_MS_DEFAULT = 20_000;
 const SNAPSHOT_EVERY_MS_DEFAULT = 5 * 60_000;
 const REDIS_PORT = 6379;
 
@@ -68,7 +70,11 @@ export interface NodeOptions {
    * @default true if `join` is empty
    */
   readonly bootstrap?: boolean | undefined;
-  /** Failure domain, such as a rack. A key's replicas go to different zones where possible. @default "" */
+  /**
+   * Failure domain, such as a rack. A key's replicas go to different zones where possible.
+   * @default the node's machine, by its advertised host; none on 127.0.0.1, or in a cluster without such
+   * zones
+   */
   readonly zone?: string | undefined;
   /** This node's share of the slots relative to other nodes, an integer from 1 to 64. @default 1 */
   readonly weight?: number | undefined;
@@ -126,6 +132,19 @@ export interface NodeOptions {
   /** Whether stopping transfers the node's slots and removes it from the ring permanently. @default false */
   readonly leaveOnStop?: boolean | undefined;
   /**
+   * How long a stop may take to hand this node's slots to the others, if they cannot spare it; in ms or as
+   * `"20s"`. After that the node stops anyway. 0 never hands over.
+   * @default "20s", which leaves time to drain within the 30 s that Kubernetes and ECS allow
+   */
+  readonly stopTimeout?: number | string | undefined;
+  /**
+   * What the survivors do when half of the nodes or more are lost. `"replaced"`: they go on once new nodes
+   * have come for the missing ones. `"always"`: they go on in any case. `"never"`: they wait. Going on can
+   * empty the cache, and in a network partition both sides may go on. Use the same value on all nodes.
+   * @default "replaced"
+   */
+  readonly recover?: RecoverMode | undefined;
+  /**
    * How long to wait for the node to become ready, in ms or as `"30s"`; 0 waits forever. A new node replaces
    * a dead one within seconds, but waits for an eviction (`deadGrace`) while dead nodes outnumber new ones.
    * @default 30000
@@ -179,6 +198,8 @@ export interface ResolvedNodeOptions {
   /** The snapshot interval; 0 writes a snapshot only when the node stops. */
   readonly snapshotEveryMs: number;
   readonly leaveOnStop: boolean;
+  readonly stopTimeoutMs: number;
+  readonly recover: RecoverMode;
   /** How long to wait for the node to become ready; 0 waits forever. */
   readonly readyTimeoutMs: number;
   readonly connectionsMax: number;
@@ -216,6 +237,8 @@ const OPTION_NAMES = Object.keys({
   data: 0,
   snapshotEvery: 0,
   leaveOnStop: 0,
+  stopTimeout: 0,
+  recover: 0,
   readyTimeout: 0,
   connectionsMax: 0,
   connectionsPerAddressMax: 0,
@@ -259,6 +282,7 @@ export function resolveNodeOptions(
     weight: input.weight ?? 1,
     clusterName: text("cluster", "ringhold"),
     replicas: input.replicas ?? 3,
+    recover: input.recover ?? "replaced",
     defaultWrite: input.write ?? "quorum",
     defaultRead: input.read ?? "one",
     // A larger setting is allowed, but such a value would never fit: cap it, so that the client gets a "too
@@ -290,6 +314,8 @@ export function resolveNodeOptions(
     data: file("data", input.data),
     snapshotEveryMs: duration("snapshotEvery", input.snapshotEvery ?? SNAPSHOT_EVERY_MS_DEFAULT),
     leaveOnStop: checkType("leaveOnStop", input.leaveOnStop ?? false, "boolean", "true or false"),
+    stopTimeoutMs: duration("stopTimeout", input.stopTimeout ?? STOP_TIMEOUT_MS_DEFAULT),
+    recover: core.recover,
     readyTimeoutMs: duration("readyTimeout", input.readyTimeout ?? READY_TIMEOUT_MS_DEFAULT),
     connectionsMax,
     connectionsPerAddressMax: integer("connectionsPerAddressMax", perAddress, 1, connectionsMax),

@@ -27,6 +27,7 @@ import {
   PREFIX_BYTES_MAX,
   PREFIXES_MAX,
 } from "../base/acl-grants.ts";
+import { areRivals } from "../base/cluster-id.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import { SLOT_COUNT } from "../base/ids.ts";
 import {
@@ -39,6 +40,7 @@ import {
   LOADS,
   LOCK_QUEUES,
   PURGES,
+  RECOVERY,
   SAFETY,
   SNAPSHOTS,
   TOPOLOGY_NEWS,
@@ -95,12 +97,6 @@ const REPORTS = "reports";
 export const FORMATION = "formation";
 
 /**
- * A state of the process, not a feature of the build: it has loaded data from a snapshot. Such a node takes
- * precedence in bootstrapping a cluster.
- */
-export const IS_WARM = "is-warm";
-
-/**
  * The optional features of this build, beyond its protocol version. Two sides use those that both have.
  * `overloaded`: a client understands that message.
  */
@@ -126,6 +122,7 @@ export const CAPABILITIES: readonly string[] = Object.freeze([
   SAFETY,
   LOCK_QUEUES,
   INVALIDATE_UP_TO,
+  RECOVERY,
 ]);
 
 /** The message kinds that a receiver understands only if it has the capability. */
@@ -148,6 +145,7 @@ const KINDS_BY_CAPABILITY: Readonly<Record<string, readonly Message["kind"][]>> 
   [TOPOLOGY_NEWS]: ["topologyNews"],
   [PURGES]: ["purged", "purgeAck", "absenceQuery", "absenceReply", "used", "idle", "pinnedRoom", "use"],
   [SAFETY]: ["safetyQuery", "safetyReply"],
+  [RECOVERY]: ["stopping", "forget"],
 };
 const CAPABILITY_BY_KIND = new Map(
   Object.entries(KINDS_BY_CAPABILITY).flatMap(([name, kinds]) => kinds.map((kind) => [kind, name] as const)),
@@ -421,6 +419,10 @@ function clusterMismatch(mine: Identity, theirs: Identity): string | undefined {
   if (mine.clusterName !== theirs.clusterName && mine.clusterName !== "" && theirs.clusterName !== "") {
     return `Cluster names differ: "${mine.clusterName}" at ${nameOf(mine)}, "${theirs.clusterName}" at ${nameOf(theirs)}`;
   }
+  // Nodes of rival clusters complete the handshake, so that both learn of the other. Then they close the
+  // link.
+  const areNodes = mine.role === "node" && theirs.role === "node";
+  if (areNodes && areRivals(mine.genesisId, theirs.genesisId)) return undefined;
   if (mine.genesisId !== theirs.genesisId && mine.genesisId !== "" && theirs.genesisId !== "") {
     return (
       `Different clusters of the same name "${mine.clusterName}": cluster ID ${mine.genesisId} at ${nameOf(mine)}, ` +

@@ -417,6 +417,8 @@ const PEER: Schemas<PeerMessage> = {
   pinnedRoom: schema("pinnedRoom", 75, { bytes: count }),
   safetyQuery: schema("safetyQuery", 77, { sentMs: millis }),
   safetyReply: schema("safetyReply", 78, { sentMs: millis, ringId: ringIdOrNone, isInSync: bool }),
+  stopping: schema("stopping", 82, { isStopping: bool, isReply: bool }),
+  forget: schema("forget", 83, { version: count, isReply: bool }),
 };
 
 /** Membership gossip (SWIM) between nodes. */

@@ -55,6 +55,8 @@ export interface ChannelsParts {
   accept(work: () => void): void;
   /** A connection to a member opened on this path, or the last one closed. */
   news(member: MemberId, path: "peer" | "gossip", isUp: boolean, capabilities?: readonly string[]): void;
+  /** A dial to the member was refused. */
+  refused(member: MemberId): void;
   /** A message was not sent, because the link to the member lacks its capability. */
   unsupported(member: MemberId, message: Message): void;
 }
@@ -146,6 +148,12 @@ export class Channels {
     }
   }
 
+  /** Cuts the links to nodes of other clusters. */
+  unlinkExcept(genesisId: string): void {
+    for (const channel of this.#byName.values())
+      if (channel.links.some(({ id }) => this.#peers.get(id)!.genesisId !== genesisId)) this.#cut(channel);
+  }
+
   #cut(channel: Channel): void {
     const { connections, queue, accept } = this.#parts;
     for (const link of [...channel.links]) {
@@ -223,8 +231,12 @@ export class Channels {
       endpoint,
       { address: channel.address, path: channel.path },
       {
-        onFailure: () => {
-          if (this.#isCurrent) accept(failed);
+        onFailure: (why) => {
+          if (!this.#isCurrent) return;
+          accept(() => {
+            if (why === "refused" && channel.to !== "") this.#parts.refused(channel.to);
+            failed();
+          });
         },
         onOpen: (connection) => {
           if (!this.#isCurrent) return;

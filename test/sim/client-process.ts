@@ -32,7 +32,7 @@ export class ClientProcess implements Endpoint {
   /** Counts the processes that there have been. */
   epoch = 1;
   readonly isRunning = true;
-  readonly genesisId = "";
+
   readonly loop: ProcessLoop;
   /** For how long its machine has been asleep in all. */
   sleptMs = 0;
@@ -139,6 +139,11 @@ export class ClientProcess implements Endpoint {
     };
   }
 
+  /** As in the real client: the cluster of its open connections. */
+  get genesisId(): string {
+    return this.#links.values().next().value?.genesisId ?? "";
+  }
+
   introduce(): undefined {
     return undefined;
   }
@@ -231,6 +236,11 @@ export class ClientProcess implements Endpoint {
           this.loop.accept(() => {
             if (!this.#dialling.delete(address)) {
               this.#env.connections.close(connection, 0);
+              return;
+            }
+            if (![connection.genesisId, ""].includes(this.genesisId)) {
+              this.#env.connections.close(connection, 0);
+              this.#step({ kind: "link", address, isUp: false });
               return;
             }
             this.#links.set(address, connection);

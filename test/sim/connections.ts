@@ -33,6 +33,10 @@ export interface Endpoint {
   introduce(): NodeIdentity | undefined;
   /** Somebody called: of interest to a node that knows no cluster. */
   called(by: NodeIdentity): void;
+  /** The node that this one dialled answered, and turned out to be in another cluster or in none. */
+  met?(node: NodeIdentity): void;
+  /** Whether this node, while it has no cluster, would join that one. @default always */
+  wouldJoin?(genesisId: string): boolean;
   /** A connection is ready for use. */
   opened(connection: Connection, side: SideIndex): void;
   received(connection: Connection, side: SideIndex, messages: readonly Message[]): void;
@@ -66,6 +70,8 @@ export interface Connection {
   readonly sides: readonly [Side, Side];
   /** What the handshake negotiated; `undefined` if both sides run the current build. */
   readonly capabilities: readonly string[] | undefined;
+  /** The acceptor's cluster ID at the handshake. */
+  readonly genesisId: string;
 }
 
 /** How long a dial waits for an answer. */
@@ -146,7 +152,14 @@ export class Connections {
       if (!acceptor.isResponsive) return fail("timeout", DIAL_TIMEOUT_MS);
       if (dialler.id === acceptor.id || !isSameCluster(dialler, acceptor)) {
         const by = dialler.introduce();
-        if (by !== undefined && dialler.id !== acceptor.id) acceptor.called(by);
+        const answering = acceptor.introduce();
+        if (by !== undefined && dialler.id !== acceptor.id) {
+          acceptor.called(by);
+          this.#queue.after(
+            backMs,
+            () => dialler.epoch === epoch && dialler.isRunning && dialler.met?.(answering!),
+          );
+        }
         return fail("mismatch", backMs);
       }
       if (dialler.epoch !== epoch || !dialler.isRunning) return;
@@ -158,7 +171,7 @@ export class Connections {
       acceptor.opened(connection, 1);
       this.#queue.at(openMs, () => {
         if (dialler.epoch !== epoch || !dialler.isRunning) return;
-        if (!peer.isOpen) return outcome.onFailure("refused");
+        if (!peer.isOpen) return outcome.onFailure("mismatch");
         here.isOpen = true;
         outcome.onOpen(connection);
         dialler.opened(connection, 0);
@@ -242,6 +255,7 @@ export class Connections {
       path,
       sides: [newSide(dialler), newSide(acceptor)],
       capabilities: sharedCapabilities(dialler.release, acceptor.release),
+      genesisId: acceptor.genesisId,
     };
     for (const { endpoint } of connection.sides) {
       let open = this.#open.get(endpoint.host);
@@ -402,5 +416,6 @@ function newSide(endpoint: Endpoint): Side {
  */
 function isSameCluster(dialler: Endpoint, acceptor: Endpoint): boolean {
   if (acceptor.genesisId === "") return false;
-  return dialler.genesisId === "" || dialler.genesisId === acceptor.genesisId;
+  if (dialler.genesisId === "") return dialler.wouldJoin?.(acceptor.genesisId) ?? true;
+  return dialler.genesisId === acceptor.genesisId;
 }

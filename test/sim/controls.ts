@@ -12,6 +12,7 @@ import type { Store } from "../../src/core/store/store.ts";
 import type { ClientEffect, ClientInput, ClientMachine } from "./client-adapter.ts";
 import type { NodeFactory, NodePorts } from "./node-process.ts";
 import { PURGE_MUTANTS } from "./purge-mutants.ts";
+import { RECOVERY_MUTANTS } from "./recovery-mutants.ts";
 import { createCoreClient, createDirectClient } from "./subjects.ts";
 import type { ClientFactory, WorldOptions } from "./world.ts";
 import { WrappedNode } from "./wrapped-node.ts";
@@ -591,6 +592,7 @@ export const CONTROLS: readonly Control[] = [
     catches: ["applied once", "no acknowledged write lost", "linearizable"],
   },
   ...PURGE_MUTANTS,
+  ...RECOVERY_MUTANTS,
 ];
 
 /** @throws {Error} naming the controls there are */

@@ -54,13 +54,20 @@ export class Lockers extends Callers {
   /** What a program measures time with. */
   readonly #clock: (now: Now) => number;
   readonly #leaseMsMax: number;
+  readonly #leaseMsMin: number;
   #calls = 0;
   #isOver = false;
 
-  constructor(world: World, clock: (now: Now) => number, leaseMsMax = LEASE_MS_MAX) {
+  constructor(
+    world: World,
+    clock: (now: Now) => number,
+    leaseMsMax = LEASE_MS_MAX,
+    leaseMsMin = LEASE_MS_MIN,
+  ) {
     super(world, "locker", "locks", 3);
     this.#clock = clock;
     this.#leaseMsMax = leaseMsMax;
+    this.#leaseMsMin = leaseMsMin;
     this.#protected = Array.from({ length: NAMES }, (_, index) => {
       return { key: `lock:x${index}`, token: 0, seen: 0, holders: new Set<Locker>() };
     });
@@ -76,7 +83,7 @@ export class Lockers extends Callers {
   }
 
   #want(client: ClientProcess): void {
-    const leaseMs = LEASE_MS_MIN + this.chance.below(this.#leaseMsMax - LEASE_MS_MIN);
+    const leaseMs = this.#leaseMsMin + this.chance.below(Math.max(1, this.#leaseMsMax - this.#leaseMsMin));
     const waitMs = this.chance.pick([0, 1_000, Number.POSITIVE_INFINITY])!;
     const wallMs = () => client.loop.now.wallMs;
     const terms = {

@@ -2,6 +2,7 @@
 // sends at most one frame per step and destination, reports link changes to the core, and dials the seeds
 // until it has a cluster ID.
 
+import { areRivals } from "../../src/base/cluster-id.ts";
 import type { Hashes } from "../../src/base/hash.ts";
 import type { MemberId, RingId } from "../../src/base/ids.ts";
 import type { Prng } from "../../src/base/prng.ts";
@@ -45,6 +46,8 @@ export interface NodeMachine extends Machine<Input, Effect> {
   readonly lineage?: NodeCore["lineage"];
   /** See {@link NodeCore.safety}. */
   safety?: NodeCore["safety"];
+  readonly mayExit?: boolean;
+  wouldJoin?: NodeCore["wouldJoin"];
 }
 
 export interface NodePorts {
@@ -261,6 +264,21 @@ export class NodeProcess implements Endpoint {
     });
   }
 
+  /** Stops as a real node does on SIGTERM: hands its slots over if it must, for at most `timeoutMs`. */
+  shutDown(timeoutMs: number): void {
+    const { queue } = this.#env;
+    const { epoch } = this;
+    const untilMs = queue.nowMs + timeoutMs;
+    const poll = () => {
+      if (this.epoch !== epoch || !this.isRunning) return;
+      if (this.#core?.mayExit === false && queue.nowMs < untilMs) queue.after(5, poll);
+      else this.stop();
+    };
+    this.lastFaultMs = queue.nowMs;
+    this.loop.accept(() => this.#step({ kind: "stop" }));
+    poll();
+  }
+
   pause(): void {
     this.lastFaultMs = this.#env.queue.nowMs;
     this.loop.hold();
@@ -311,7 +329,8 @@ export class NodeProcess implements Endpoint {
       const { endpoint } = connection.sides[side === 0 ? 1 : 0];
       if (endpoint.role === "client") return this.#clientOpened(connection, side);
       const peer = endpoint as NodeProcess;
-      this.#channels.opened(connection, peer.introduce());
+      const { genesisId } = side === 0 ? connection : peer;
+      this.#channels.opened(connection, { ...peer.introduce(), genesisId });
     });
   }
 
@@ -361,7 +380,10 @@ export class NodeProcess implements Endpoint {
   /** As in server/links/peer-links.ts: without a cluster, a node takes nothing but a member's table. */
   #isTable({ id, genesisId }: Peer, message: Message): boolean {
     const isTable = message.kind === "sync" && message.records.some((record) => record.id === id);
-    if (isTable && genesisId !== "") this.#step({ kind: "genesis", genesisId });
+    if (isTable && genesisId !== "") {
+      this.#step({ kind: "genesis", genesisId });
+      this.#channels.unlinkExcept(genesisId);
+    }
     return isTable && genesisId !== "";
   }
 
@@ -437,6 +459,7 @@ export class NodeProcess implements Endpoint {
       } else if (effect.kind === "unlink") {
         flush();
         this.#channels.unlink();
+        if (effect.hasClients === true) this.#closeClients();
       } else if (effect.kind === "redial") {
         flush();
         this.#channels.redial(effect.member, effect.path);
@@ -457,6 +480,14 @@ export class NodeProcess implements Endpoint {
     this.#env.connections.send(entry.connection, entry.side, sent);
   }
 
+  #closeClients(): void {
+    const { connections, queue } = this.#env;
+    for (const { connection, side } of this.#clients.values()) {
+      connections.close(connection, side);
+      queue.after(0, () => this.closed(connection, side));
+    }
+  }
+
   #newChannels(): Channels {
     const { queue, connections } = this.#env;
     return new Channels({
@@ -467,6 +498,7 @@ export class NodeProcess implements Endpoint {
       accept: (work) => this.loop.accept(work),
       news: (member, path, isUp, capabilities) =>
         this.#step({ kind: "link", member, path, isUp, ...(capabilities && { capabilities }) }),
+      refused: (member) => this.#step({ kind: "refused", member }),
       unsupported: (member, message) => this.#sendBack(member, message),
     });
   }
@@ -509,7 +541,9 @@ export class NodeProcess implements Endpoint {
         left++;
         connections.call(this, address, (who) => {
           const isSelf = who?.id === this.id && who.generation === this.options?.generation;
-          if (who === undefined || (who.id === this.id && !isSelf)) sight.isWhole = false;
+          if (who !== undefined) this.met(who);
+          const isRejected = who !== undefined && this.#rejects(who.genesisId);
+          if (who === undefined || isRejected || (who.id === this.id && !isSelf)) sight.isWhole = false;
           else if (isSelf) sight.hasSelf = true;
           else sight.met.push(who);
           ended();
@@ -530,6 +564,22 @@ export class NodeProcess implements Endpoint {
 
   called(by: NodeIdentity): void {
     if (this.genesisId === "") this.loop.accept(() => this.#step({ kind: "called", by }));
+    else this.met(by);
+  }
+
+  met(node: NodeIdentity): void {
+    if (areRivals(node.genesisId, this.genesisId))
+      this.loop.accept(() => this.#step({ kind: "rival", node }));
+  }
+
+  wouldJoin(genesisId: string): boolean {
+    return this.#core?.wouldJoin?.(genesisId, this.loop.now) ?? true;
+  }
+
+  /** As in server/links/peer-links.ts: whether a node of that cluster is turned away. */
+  #rejects(genesisId: string): boolean {
+    if (genesisId === "") return false;
+    return this.genesisId === "" ? !this.wouldJoin(genesisId) : genesisId !== this.genesisId;
   }
 
   #forgetConnections(): void {

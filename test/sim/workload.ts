@@ -18,6 +18,8 @@ export interface WorkloadOptions {
   /** Names the callers, their keys' prefix and their generators. */
   readonly name: string;
   readonly callers: number;
+  /** The number of the first caller, where several workloads share a name and its keys. @default 0 */
+  readonly firstCaller?: number;
   /** Keys shared by the callers, of each kind that has a weight. */
   readonly keys: number;
   /** Mean pause between two operations of one caller. */
@@ -106,7 +108,7 @@ export class Workload {
     for (let index = 0; index < parts.options.callers; index++) {
       if (parts.options.only?.includes(index) === false) continue;
       const client = parts.clients[index % parts.clients.length]!;
-      const name = `${parts.options.name}${index}`;
+      const name = `${parts.options.name}${(parts.options.firstCaller ?? 0) + index}`;
       const caller: Caller = {
         name,
         index,

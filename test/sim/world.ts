@@ -236,8 +236,13 @@ export class World implements NodeObserver {
     this.#transfers = new Transfers(this);
   }
 
-  startLockers(leaseMsMax?: number): void {
-    this.#lockers = new Lockers(this, this.#options.lockClock ?? (({ monoMs }) => monoMs), leaseMsMax);
+  startLockers(leaseMsMax?: number, leaseMsMin?: number): void {
+    this.#lockers = new Lockers(
+      this,
+      this.#options.lockClock ?? (({ monoMs }) => monoMs),
+      leaseMsMax,
+      leaseMsMin,
+    );
   }
 
   startLookers(): void {

@@ -21,6 +21,14 @@ export class WrappedNode implements NodeMachine {
     return this.core.lineage;
   }
 
+  get mayExit(): boolean {
+    return this.core.mayExit ?? true;
+  }
+
+  wouldJoin(genesisId: string, now: Now): boolean {
+    return this.core.wouldJoin?.(genesisId, now) ?? true;
+  }
+
   deadline(): number {
     return this.core.deadline();
   }

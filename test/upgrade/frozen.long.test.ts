@@ -7,6 +7,7 @@ import fc from "fast-check";
 import { beforeAll, describe, expect, test } from "vitest";
 import type * as errors from "../../src/base/errors.ts";
 import * as values from "../../src/client/values/value-codec.ts";
+import { IS_WARM } from "../../src/core/capabilities.ts";
 import type { Message } from "../../src/core/messages/message.ts";
 import * as codec from "../../src/wire/codec.ts";
 import * as handshake from "../../src/wire/handshake.ts";
@@ -92,7 +93,7 @@ describe("The released build", () => {
       ...{ role: "node", clusterName: "c", genesisId: "g", id: "n1", generation: 5 },
       ...{ address: "10.0.0.1:7400", clientId: 0, ring: handshake.ringIdentity(3) },
     };
-    const capabilities = [...handshake.CAPABILITIES, handshake.IS_WARM];
+    const capabilities = [...handshake.CAPABILITIES, IS_WARM];
     const protocols = { protocolMin: handshake.PROTOCOL_MIN, protocolMax: handshake.PROTOCOL_MAX };
     const nonce = new Uint8Array(32);
     const hello = { type: "hello", ...protocols, capabilities, isSecured: true, nonce, identity } as const;

@@ -568,6 +568,8 @@ export const MESSAGE_ARBITRARIES = {
   used: fc.record({ kind: kind("used"), keys: packedList(6) }),
   idle: fc.record({ kind: kind("idle"), keys: packedList(6) }),
   pinnedRoom: fc.record({ kind: kind("pinnedRoom"), bytes: count }),
+  stopping: fc.record({ kind: kind("stopping"), isStopping: fc.boolean(), isReply: fc.boolean() }),
+  forget: fc.record({ kind: kind("forget"), version: count, isReply: fc.boolean() }),
   safetyQuery: fc.record({ kind: kind("safetyQuery"), sentMs: millis }),
   safetyReply: fc.record({
     kind: kind("safetyReply"),
@@ -642,6 +644,8 @@ export const peerMessageArbitrary: fc.Arbitrary<PeerMessage> = fc.oneof(
   all.pinnedRoom,
   all.safetyQuery,
   all.safetyReply,
+  all.stopping,
+  all.forget,
   all.catchUp,
   all.catchUpReply,
   all.doorAddress,

@@ -413,6 +413,8 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   pinnedRoom: { bytes: count },
   safetyQuery: { sentMs: millis },
   safetyReply: { sentMs: millis, ringId: or(ringId, none), isInSync: boolean },
+  stopping: { isStopping: boolean, isReply: boolean },
+  forget: { version: count, isReply: boolean },
 };
 
 /** Whether a value is a message whose every field has a type and range that its interface allows. */

@@ -51,6 +51,7 @@ const FEATURE_NAMES: Readonly<Record<string, string>> = {
   loads: "loading, tags and stale values",
   exact: "atomic conditional writes",
   purges: "pinned entries",
+  recovery: "handover on stop, recovery from a lost majority",
   transactions: "transactions",
 };
 

@@ -145,9 +145,12 @@ export class Connections {
   }
 
   #opened(address: string, connection: Connection, link: Link): LinkHandlers {
+    // Concurrent first dials can reach two clusters, such as the two sides of a partition.
+    const isForeign = ![link.remote.genesisId, ""].includes(this.#genesisId());
     connection.link = link;
     this.#grants = link.remote.access.grants;
     if (connection.isDropped) link.terminate("dropped");
+    else if (isForeign) link.terminate("it belongs to another cluster");
     else this.#ports.feed({ kind: "link", address, isUp: true, capabilities: link.remote.capabilities });
     return {
       onMessages: (messages) => {

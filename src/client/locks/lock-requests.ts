@@ -4,7 +4,7 @@
 import { assertNever } from "../../base/assert.ts";
 import { CacheError } from "../../base/errors.ts";
 import type { Hashes } from "../../base/hash.ts";
-import { withMetadata } from "../../core/entry-metadata.ts";
+import { LOCK_KEPT_MS, withMetadata } from "../../core/entry-metadata.ts";
 import type { GetReply } from "../../core/messages/replies.ts";
 import { type Change, VALUE_FORMAT } from "../../core/messages/values.ts";
 import { deleteOf } from "../api/read-modify-write.ts";
@@ -14,11 +14,6 @@ import type { SendLockRequest } from "./lock.ts";
 import type { LockAnswer, LockRequest } from "./lock-machine.ts";
 import { FOREIGN, isLockState, type LockState } from "./lock-state.ts";
 
-/**
- * How long after its lease a dead holder's entry expires, if the lock is not requested again. Expiry uses the
- * nodes' clocks: if most were off by more than this, a held lock could expire.
- */
-const KEPT_MS = 3_600_000;
 /** Far above the size of a state with its longest list of waiters. */
 const STATE_BYTES_MAX = 1_000_000;
 
@@ -103,7 +98,7 @@ function isPassing(error: unknown): boolean {
 function changeTo(state: LockState, ifVersion: number, hashes: Hashes | undefined): Change {
   const { format, bytes } = encodeValue(state, STATE_BYTES_MAX);
   const condition = ifVersion === 0 ? ("absent" as const) : ("version" as const);
-  const ttlMs = Math.ceil(state.leaseMs + KEPT_MS);
+  const ttlMs = Math.ceil(state.leaseMs + LOCK_KEPT_MS);
   if (hashes === undefined) return { type: "set", value: bytes, format, ttlMs, condition, ifVersion };
   // A waiter of an older release watches for this tag to learn that the lock was handed to it.
   const { holder } = state;

@@ -51,11 +51,20 @@ export class SlotStates {
   #repairCount = 0;
   #gainedCount = 0;
   #lostCount = 0;
+  #isShrinking = false;
 
   /** When this node adopted the current ring, in monotonic time. Set by the caller of {@link adopt}. */
   adoptedMs = Number.POSITIVE_INFINITY;
   /** When this node first saw the ring settled. From then on no write completes under an earlier ring. */
   settledMs = Number.POSITIVE_INFINITY;
+
+  /**
+   * Whether keys have just lost a replica for good, and the slots have not been compared since. Until then
+   * this node may lack a write that the departed replica acknowledged.
+   */
+  get isShrinking(): boolean {
+    return this.#isShrinking;
+  }
 
   get warmingCount(): number {
     return this.#warmingCount;
@@ -233,6 +242,12 @@ export class SlotStates {
     for (const slot of inherited) this.flagForRepair(slot);
   }
 
+  /** Flags all slots, after a ring change that reduced the number of replicas. */
+  flagShrunk(): void {
+    for (let index = 0; index < SLOT_COUNT; index++) this.flagForRepair(index as Slot);
+    this.#isShrinking = this.#repairCount > 0;
+  }
+
   /** Notes that anti-entropy starts to compare a flagged slot. */
   compare(slot: Slot): void {
     if (this.#repairStates[slot] === FLAGGED) this.#setRepairState(slot, COMPARED);
@@ -255,5 +270,6 @@ export class SlotStates {
     const before = this.#repairStates[slot]!;
     this.#repairStates[slot] = repairState;
     this.#repairCount += Math.sign(repairState) - Math.sign(before);
+    if (this.#repairCount === 0) this.#isShrinking = false;
   }
 }

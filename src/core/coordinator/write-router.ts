@@ -42,6 +42,7 @@ import type { ReplyTo } from "../quorum/replies.ts";
 import { NOT_IN_RING, OUT_OF_TOUCH, type RequestContext } from "../quorum/request-context.ts";
 import type { Forwards } from "../quorum/request-forwarding.ts";
 import type { TaskContext } from "../quorum/tasks.ts";
+import { mayBeHeldUnseen } from "../replica/forgotten-slots.ts";
 import { changeBytes, needsCurrent } from "../replica/write-rules.ts";
 import type { Now } from "../state-machine.ts";
 import { isPrepared, isRecordKey } from "../store/entry.ts";
@@ -149,6 +150,10 @@ export class WriteRouter {
       return { code: "ERR_TOO_LARGE", message, elsewhere: false };
     }
     if (change.type === "commit") return this.#requestContext.olderMembers("run transactions", TRANSACTIONS);
+    if (change.type === "set" && change.condition === "absent") {
+      const clearedVersion = this.#context.store.clearedVersion(slotOfKey(request.key));
+      if (mayBeHeldUnseen(clearedVersion, change, now.wallMs)) return LOCK_UNKNOWN;
+    }
     if (change.type === "set" && change.wantsVersion) {
       const older = this.#requestContext.olderMembers("return the version of a write", TURNS);
       if (older !== undefined) return older;
@@ -426,6 +431,12 @@ function pinnedFull(member: MemberId, { request }: OwnWrite): WriteResult {
 
 /** A quorum stored the write, but this node's membership lease expired: it may have been evicted. */
 const LEASE_OUTLIVED = Object.freeze(failure("ERR_TIMEOUT", OUT_OF_TOUCH, true));
+
+const LOCK_UNKNOWN = Object.freeze({
+  code: "ERR_NO_QUORUM",
+  message: "The cluster lost this lock's state with its majority: try again when one lease has passed",
+  elsewhere: false,
+} as const);
 
 const NO_SUCH_WRITE = Object.freeze({
   code: "ERR_PROTOCOL",

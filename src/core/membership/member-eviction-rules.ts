@@ -19,7 +19,8 @@
 // Source: Suresh et al., Stable and Consistent Membership at Scale with Rapid (2018), section 4.
 //
 // A process is *gone* when it announced its own shutdown, or another process has its address. It needs no
-// witnesses, and is left out of the total from which the majority is computed.
+// witnesses, and is left out of the total from which the majority is computed. It gets no grace period if a
+// member is leaving, or if too few replicas remain for a quorum.
 //
 // Node replacement: when there is a joining node for each dead member, the newcomers take their places in one
 // ring change. The replicas must be rebuilt anyway, so the grace period and rule 5 protect nothing.
@@ -50,6 +51,8 @@ export interface Candidate {
   readonly zone: string;
   readonly liveness: "alive" | "suspect" | "dead";
   readonly isActive: boolean;
+  /** @default false */
+  readonly isLeaving?: boolean;
   /** Whether the member has copied all slots that the current ring assigns to it. */
   readonly isSettled: boolean;
   /** How long this node has considered the member dead; 0 if the member is not dead. */
@@ -130,9 +133,10 @@ export class EvictionGuard {
    * Decides which members to evict. `ring` has all ring members, including this node, sorted by id. `joining`
    * is the number of live members waiting to enter the ring.
    */
-  decide(ring: readonly Candidate[], nowMs: number, joining = 0): EvictionDecision {
+  decide(ring: readonly Candidate[], nowMs: number, joining = 0, isPrompt = false): EvictionDecision {
     const alive = ring.filter(({ liveness }) => liveness === "alive");
-    const replaceable = this.#replaceable(ring, joining);
+    const replaced = this.#replaceable(ring, joining);
+    const replaceable = replaced.length === 0 && isPrompt ? this.#inTheWay(ring) : replaced;
     const isPastGrace = ({ deadForMs }: Candidate) => deadForMs >= this.#options.deadGraceMs;
     const dead = replaceable.length > 0 ? replaceable : ring.filter(isPastGrace);
     const whole = ring.filter(({ isGone }) => !isGone).length;
@@ -171,7 +175,17 @@ export class EvictionGuard {
     const areAllGone = uncertain.length === 0 && dead.every(isLong);
     const mayGo =
       (areOthersInSync || areAllGone) && uncertain.every(isLong) && uncertain.length <= this.#spareCopies;
-    return mayGo && dead.length <= joining ? dead : [];
+    const isPastGrace = dead.every(({ deadForMs }) => deadForMs >= this.#options.deadGraceMs);
+    return (mayGo || isPastGrace) && dead.length <= joining ? dead : [];
+  }
+
+  /** The members that are gone, if they hold up a member that is leaving, or leave keys without a quorum. */
+  #inTheWay(ring: readonly Candidate[]): readonly Candidate[] {
+    const gone = ring.filter(({ isGone }) => isGone);
+    const isAnyLeaving = ring.some(({ isLeaving, liveness }) => isLeaving === true && liveness === "alive");
+    const spare = Math.min(this.#spareCopies, Math.floor((ring.length - 1) / 2));
+    const isLong = ({ deadForMs }: Candidate) => deadForMs >= this.#options.leaseMs;
+    return isAnyLeaving || (gone.length > spare && gone.every(isLong)) ? gone : [];
   }
 
   #pause(decision: EvictionDecision): EvictionDecision {

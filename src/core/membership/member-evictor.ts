@@ -17,6 +17,12 @@ const CONDEMNED_MS_MAX = 300_000;
 /** The most live members asked for a full sync per eviction check, to confirm a death. */
 const ASKS_MAX = 3;
 
+/**
+ * `prompt`: members that are gone are evicted without a grace period when the ring needs it. `delayed`: they
+ * are not, because an older build is a member. `paused`: the majority is lost, and recovery takes over.
+ */
+export type EvictionPace = "prompt" | "delayed" | "paused";
+
 export interface EvictorParts {
   readonly options: MembershipOptions;
   readonly table: MemberTable;
@@ -28,6 +34,7 @@ export interface EvictorParts {
   readonly condemns: boolean;
   isReachable(member: MemberId): boolean;
   ringId(): RingId | "";
+  pace(): EvictionPace;
 }
 
 /** Periodically runs the eviction rules and gossips the result. */
@@ -45,9 +52,11 @@ export class Evictor {
     const nowMs = step.now.monoMs;
     if (nowMs < this.deadlineMs()) return;
     this.#atMs = nowMs + CHECK_MS;
+    const pace = this.#parts.pace();
+    if (pace === "paused") return;
     const ring = table.all().filter(({ record }) => isInRing(record.ringState));
     const candidates = ring.map((member) => this.#candidate(member, nowMs));
-    const { evict, ask } = guard.decide(candidates, nowMs, this.#joiningCount());
+    const { evict, ask } = guard.decide(candidates, nowMs, this.#joiningCount(), pace === "prompt");
     for (const id of prng.shuffled(ask).slice(0, ASKS_MAX)) {
       const member = table.get(id);
       if (member !== undefined) messenger.askSync(member, step);
@@ -73,7 +82,8 @@ export class Evictor {
       if (isInRing(record.ringState)) firstMs = Math.min(firstMs, livenessSinceMs);
     }
     if (firstMs === Number.POSITIVE_INFINITY) return firstMs;
-    const graceMs = this.#joiningCount() > 0 ? 0 : options.deadGraceMs;
+    const isAnyGone = table.deadPeers().some(({ record, accuser }) => accuser === record.id);
+    const graceMs = isAnyGone || this.#joiningCount() > 0 ? 0 : options.deadGraceMs;
     return Math.max(this.#atMs, firstMs + graceMs);
   }
 
@@ -99,6 +109,7 @@ export class Evictor {
       ...{ id, weight, zone, witnesses: member.witnesses },
       liveness: isSilent ? "suspect" : liveness,
       isActive: ringState === "active",
+      isLeaving: ringState === "leaving",
       isSettled: settledRingId === ringId(),
       deadForMs: liveness === "dead" ? nowMs - member.livenessSinceMs : 0,
       isGone: table.isGone(member),

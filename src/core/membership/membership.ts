@@ -43,7 +43,7 @@ import { formerRecord, initialRecord } from "./initial-records.ts";
 import { LaggingMembers } from "./lagging-members.ts";
 import { Awareness } from "./local-health.ts";
 import { EvictionGuard } from "./member-eviction-rules.ts";
-import { Evictor } from "./member-evictor.ts";
+import { type EvictionPace, Evictor } from "./member-evictor.ts";
 import { type Member, MemberTable } from "./member-table.ts";
 import { View } from "./membership-view.ts";
 import { ProbeScheduler } from "./probe-scheduler.ts";
@@ -72,6 +72,8 @@ export interface MembershipConfig {
   isReachable?(member: MemberId): boolean;
   /** Whether dead members are marked `condemned`, to be evicted by a later ring change. @default false */
   readonly condemns?: boolean;
+  /** How dead members are evicted now. @default always "delayed" */
+  evictionPace?(): EvictionPace;
   /** Returns the current ring's id, to tell which members are in sync with that ring. @default "" */
   ringId?(): RingId | "";
 }
@@ -133,6 +135,7 @@ export class Membership {
     const shared = { options, table, messenger, view };
     const ringId = config.ringId ?? (() => "" as const);
     const isReachable = config.isReachable ?? (() => true);
+    const pace = config.evictionPace ?? (() => "delayed" as const);
     const syncPrng = prng.fork("sync");
     const laggards = new LaggingMembers(table, ringId, prng.fork("laggards"), nowMs);
     this.#options = options;
@@ -145,7 +148,10 @@ export class Membership {
     this.#contacts = contacts;
     this.#finder = new DiscoveryRunner({ table, messenger, contacts });
     this.#guard = guard;
-    this.#evictor = new Evictor({ ...shared, guard, prng: syncPrng, condemns, isReachable, ringId }, nowMs);
+    this.#evictor = new Evictor(
+      { ...shared, guard, prng: syncPrng, condemns, isReachable, ringId, pace },
+      nowMs,
+    );
     this.#syncs = new FullSyncs({ ...shared, laggards, prng: syncPrng }, nowMs);
     this.#sweepAtMs = nowMs + SWEEP_MS;
   }
@@ -201,6 +207,12 @@ export class Membership {
   isGone(id: MemberId): boolean {
     const member = this.#table.get(id);
     return member !== undefined && this.#table.isGone(member);
+  }
+
+  /** Whether the member announced its own shutdown. */
+  hasSaidGoodbye(id: MemberId): boolean {
+    const member = this.#table.get(id);
+    return member?.record.liveness === "dead" && member.accuser === id;
   }
 
   /** Handles a gossip message from another member. `fromAddress` is the sender's advertised address. */

@@ -5,7 +5,15 @@
 import type { PurgeMessage } from "./eviction-notices.ts";
 import type { Forward, Forwarded } from "./forwarding.ts";
 import type { GossipMessage } from "./members.ts";
-import type { About, ReportMessage, SafetyQuery, SafetyReply, Secrets } from "./node-info.ts";
+import type {
+  About,
+  Forget,
+  ReportMessage,
+  SafetyQuery,
+  SafetyReply,
+  Secrets,
+  Stopping,
+} from "./node-info.ts";
 import type { RedisServerMessage } from "./redis-server.ts";
 import type { ReplicationMessage } from "./replicas.ts";
 import type { ClientReply, Pong } from "./replies.ts";
@@ -21,6 +29,8 @@ export type PeerMessage =
   | PurgeMessage
   | SafetyQuery
   | SafetyReply
+  | Stopping
+  | Forget
   | RedisServerMessage
   | Secrets
   | About

@@ -1,5 +1,5 @@
-// Messages about the nodes themselves: secrets, builds, dashboard reports and /safez checks. Only the /safez
-// messages reach the core; the server layer handles the rest.
+// Messages about the nodes themselves. The server layer handles those about secrets, builds and dashboard
+// reports. Those about /safez checks, shutdown and recovery reach the core.
 
 import type { RingId } from "../../base/ids.ts";
 
@@ -47,4 +47,18 @@ export interface SafetyReply {
   readonly ringId: RingId | "";
   /** Whether the sender has no slot left to copy or repair, and no hint for another member. */
   readonly isInSync: boolean;
+}
+
+/** Tells a member that the sender is shutting down, or replies to that (`node/graceful-stop.ts`). */
+export interface Stopping {
+  readonly kind: "stopping";
+  readonly isStopping: boolean;
+  readonly isReply: boolean;
+}
+
+/** Tells a member to remove all entries up to `version`, or confirms that (`node/recovery.ts`). */
+export interface Forget {
+  readonly kind: "forget";
+  readonly version: number;
+  readonly isReply: boolean;
 }

@@ -1,7 +1,9 @@
 // Cluster bootstrap: which cluster this node belongs to. The node founds one at startup, learns the ID from
 // the first member that it meets, or founds one when discovery finds none (membership/founder-election.ts).
-// The cluster ID (`genesisId`) keeps clusters of the same name apart, and never changes.
+// The cluster ID (`genesisId`) keeps clusters of the same name apart. It changes only when the node abandons
+// a cluster that has died or lost its majority (recovery.ts).
 
+import { outranks, successorId } from "../../base/cluster-id.ts";
 import type { Hashes } from "../../base/hash.ts";
 import type { Prng } from "../../base/prng.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -12,7 +14,10 @@ import type { DiscoveryResult, NodeIdentity, Now } from "../state-machine.ts";
 import type { Cluster } from "./cluster.ts";
 import type { SnapshotData } from "./snapshot-data.ts";
 
-/** How long the first node of a restarted cluster waits for former members. Later ones join as new. */
+/**
+ * How long a node waits for the members of its former cluster: as the founder after a full restart, and
+ * before it founds a cluster without them. Later ones join as new members.
+ */
 const FORMER_MS_MAX = 10_000;
 
 /** The shortest time between abandoning two dead clusters, which older builds keep gossiping about. */
@@ -27,26 +32,48 @@ export interface BootstrapParts {
   readonly loaded: SnapshotData;
 }
 
+/** The cluster that a node without one last belonged to, or was about to join. */
+interface FormerCluster {
+  readonly id: string;
+  readonly ringSize: number;
+  /** Until then the node founds no cluster while seeds are silent, and joins no rival of lower rank. */
+  readonly awaitedUntilMs: number;
+}
+
 /** Holds the cluster ID, and bootstraps a new cluster or abandons a dead one. */
 export class Bootstrap {
   readonly #parts: BootstrapParts;
-  readonly #formation: FounderElection;
-  #id: string;
+  #formation: FounderElection;
+  #id = "";
+  #former: FormerCluster | undefined;
   #mayLeaveAtMs = Number.NEGATIVE_INFINITY;
   /** When to evict the snapshot's members that have not returned after a full cluster restart. */
-  #formerUntilMs = Number.POSITIVE_INFINITY;
+  #restoreUntilMs = Number.POSITIVE_INFINITY;
 
   constructor(parts: BootstrapParts, now: Now) {
-    const { id, seeds, genesisId } = parts.options;
+    const { options, loaded } = parts;
     this.#parts = parts;
-    this.#formation = new FounderElection(id, seeds, parts.loaded.isKept);
-    this.#id = "";
-    if (genesisId !== "") this.#founded(genesisId, now);
+    this.#formation = new FounderElection(options.id, options.seeds, loaded.isKept);
+    if (loaded.isKept) this.#noteFormer(loaded.genesisId, loaded.formerMembers.length, now);
+    if (options.genesisId !== "") this.#founded(loaded.successorIdOf(options.genesisId), now);
   }
 
   /** The cluster ID; "" until this node has joined or bootstrapped a cluster. */
   get id(): string {
     return this.#id;
+  }
+
+  /** Whether the cluster was restarted from snapshots, and its former members are still awaited. */
+  get isRestoring(): boolean {
+    const { cluster } = this.#parts;
+    const isAwaited = this.#parts.loaded.isRestoring && cluster.own.ringState !== "active";
+    return this.#restoreUntilMs !== Number.POSITIVE_INFINITY || isAwaited;
+  }
+
+  /** Whether this node, while it has no cluster, would join the cluster with this ID. */
+  wouldJoin(id: string, now: Now): boolean {
+    const former = this.#former;
+    return former === undefined || now.monoMs >= former.awaitedUntilMs || !outranks(former.id, id);
   }
 
   /** Adopts the cluster ID of the first member that sends its table. Does nothing if an ID is known. */
@@ -62,14 +89,33 @@ export class Bootstrap {
    * the node forgets that cluster and restarts discovery, also dialling members that may only be partitioned.
    */
   review(now: Now): void {
-    if (now.monoMs >= this.#formerUntilMs) this.#giveUpFormer(now);
+    if (now.monoMs >= this.#restoreUntilMs) this.#giveUpFormerMembers(now);
     const { cluster, options, outbox } = this.#parts;
     if (!cluster.membership.isClusterDead || now.monoMs < this.#mayLeaveAtMs) return;
     this.#mayLeaveAtMs = now.monoMs + OVER_SPACING_MS;
+    this.#noteFormer(this.#id, cluster.ringMemberIds().length, now);
     this.#id = "";
     outbox.effects.push({ kind: "unlink" });
     const seeds = [...options.seeds, ...cluster.membership.possiblyLiveAddresses];
     cluster.begin(now, { isFounder: false, seeds });
+  }
+
+  /** Abandons the cluster, which has lost its majority, and founds its successor with this node alone. */
+  recover(now: Now): void {
+    const id = successorId(this.#randomId(now), this.#id, now.wallMs);
+    this.#abandon();
+    this.#id = id;
+    this.#emitBootstrapped(true);
+    this.#parts.cluster.startOver(now, { isFounder: true });
+  }
+
+  /** Abandons the cluster, and starts to join the rival cluster of `node`. */
+  follow(node: NodeIdentity, now: Now): void {
+    const { cluster, options } = this.#parts;
+    this.#noteFormer(node.genesisId, cluster.ringMemberIds().length, now);
+    this.#abandon();
+    this.#formation = new FounderElection(options.id, options.seeds);
+    cluster.startOver(now, { isFounder: false, seed: node.address });
   }
 
   called(by: NodeIdentity, now: Now): void {
@@ -78,46 +124,89 @@ export class Bootstrap {
     this.#parts.cluster.membership.called(by, now);
   }
 
-  looked(sights: readonly DiscoveryResult[], now: Now): void {
+  looked(results: readonly DiscoveryResult[], now: Now): void {
     const { cluster, outbox } = this.#parts;
-    cluster.membership.looked(sights, now, outbox.effects);
+    cluster.membership.looked(results, now, outbox.effects);
     if (this.#id !== "") return;
-    const verdict = this.#formation.looked(sights, now.monoMs);
+    const mayIgnore = this.#ignorableSilence(results, now);
+    const judged = results.map((each) => (mayIgnore(each) ? { ...each, isWhole: true } : each));
+    const verdict = this.#formation.looked(judged, now.monoMs);
     if (verdict === "look again") cluster.membership.hurryDiscovery(now);
-    if (verdict === "found") this.#found(now);
+    if (verdict === "found")
+      this.#found(
+        results.every(({ isWhole }) => isWhole),
+        now,
+      );
   }
 
-  #found(now: Now): void {
-    const { cluster, hashes, options, prng } = this.#parts;
-    // The ID mixes random bits with this process's identity.
-    const random = prng.fork("genesis");
-    const identity = `${options.id} ${options.generation} ${random.uint32()}`;
-    const parts = [random.uint32(), hashes.hash32(identity)];
-    this.#founded(parts.map((part) => part.toString(16).padStart(8, "0")).join(""), now);
+  /**
+   * Which silent addresses no longer prevent founding a cluster. The new cluster will be a rival of the
+   * former one, so the two can merge if that was only partitioned. Configured seeds are ignored only if the
+   * nodes that answer would be a majority of the former ring.
+   */
+  #ignorableSilence(results: readonly DiscoveryResult[], now: Now): (result: DiscoveryResult) => boolean {
+    const { recover, seeds } = this.#parts.options;
+    const former = this.#former;
+    if (former === undefined || recover === "never" || now.monoMs < former.awaitedUntilMs) return () => false;
+    const present = 1 + new Set(results.flatMap(({ met }) => met.map(({ id }) => id))).size;
+    const isEnough = recover === "always" || 2 * present > former.ringSize;
+    return ({ at }) => isEnough || !seeds.includes(at);
+  }
+
+  #found(haveAllAnswered: boolean, now: Now): void {
+    const { cluster, loaded, options } = this.#parts;
+    const id = loaded.successorIdOf(this.#randomId(now));
+    const former = haveAllAnswered ? undefined : this.#former;
+    this.#founded(former === undefined ? id : successorId(id, former.id, now.wallMs), now);
     cluster.begin(now, { isFounder: true, seeds: options.seeds });
   }
 
-  /** @param id A newly generated cluster ID. */
+  /** The ID mixes random bits with this process's identity, and with the time: a process may found twice. */
+  #randomId(now: Now): string {
+    const { hashes, options, prng } = this.#parts;
+    const random = prng.fork(`genesis ${now.monoMs}`);
+    const identity = `${options.id} ${options.generation} ${random.uint32()}`;
+    const parts = [random.uint32(), hashes.hash32(identity)];
+    return parts.map((part) => part.toString(16).padStart(8, "0")).join("");
+  }
+
   #founded(id: string, now: Now): void {
     const { loaded } = this.#parts;
-    this.#formerUntilMs = now.monoMs + FORMER_MS_MAX;
-    this.#id = loaded.successorIdOf(id);
-    loaded.belongTo(this.#id);
+    if (loaded.formerMembers.length > 0) this.#restoreUntilMs = now.monoMs + FORMER_MS_MAX;
+    this.#id = id;
+    loaded.belongTo(id);
     this.#emitBootstrapped(true);
+  }
+
+  #abandon(): void {
+    this.#id = "";
+    this.#restoreUntilMs = Number.POSITIVE_INFINITY;
+    this.#parts.loaded.discard();
+    this.#parts.outbox.effects.push({ kind: "unlink", hasClients: true });
+  }
+
+  #noteFormer(id: string, ringSize: number, now: Now): void {
+    this.#former = { id, ringSize, awaitedUntilMs: now.monoMs + FORMER_MS_MAX };
   }
 
   /**
    * Evicts the snapshot's members that have not returned. That needs no majority: this node bootstrapped the
-   * cluster, so they cannot be in another one.
+   * cluster, so they cannot be in it. Nodes with new names enter in the same change, so that the snapshots'
+   * data is spread over all of them at once.
    */
-  #giveUpFormer(now: Now): void {
-    this.#formerUntilMs = Number.POSITIVE_INFINITY;
+  #giveUpFormerMembers(now: Now): void {
+    this.#restoreUntilMs = Number.POSITIVE_INFINITY;
     const { cluster, loaded, outbox } = this.#parts;
-    for (const { id, generation } of loaded.formerMembers) {
+    const absent = loaded.formerMembers.filter(({ id, generation }) => {
       const record = cluster.membership.get(id);
-      const isAbsent = record?.generation === generation && record.liveness === "dead";
-      if (isAbsent && isInRing(record.ringState)) cluster.membership.evict(id, now, outbox.effects);
-    }
+      return record?.generation === generation && record.liveness !== "alive" && isInRing(record.ringState);
+    });
+    if (absent.length === 0) return;
+    const changes = [
+      ...absent.map(({ id }) => ({ id, ringState: "evicted" }) as const),
+      ...cluster.newcomerIds().map((id) => ({ id, ringState: "warming" }) as const),
+    ];
+    cluster.membership.commitRingChange(changes, now, outbox.effects);
     cluster.refresh(now);
   }
 

@@ -20,6 +20,7 @@ import type { ChangeLog } from "../store/change-log.ts";
 import { updateOf } from "../topology-updates.ts";
 import { Admission } from "./admission-control.ts";
 import type { Cluster } from "./cluster.ts";
+import type { Recovery } from "./recovery.ts";
 import type { RingLifecycle } from "./ring-lifecycle.ts";
 
 /** The most request ids in one `overloaded` reply. */
@@ -32,6 +33,7 @@ export interface ClientsParts {
   readonly cluster: Cluster;
   readonly coordinator: Coordinator;
   readonly ringLifecycle: RingLifecycle;
+  readonly recovery: Recovery;
   readonly outbox: Outbox;
   readonly loads: LoadLeases;
   readonly legacyLockWaiters: LegacyLockWaiters;

@@ -10,12 +10,15 @@
 import type { Hashes } from "../../base/hash.ts";
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
+import { IS_WARM, RECOVERY } from "../capabilities.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
+import type { EvictionPace } from "../membership/member-evictor.ts";
 import { Membership } from "../membership/membership.ts";
 import { isInRing, type MemberRecord, wantedPlace } from "../messages/members.ts";
 import type { NodeCoreOptions } from "../options.ts";
-import { planOf, type RingPlan } from "../rebalance/ring-change.ts";
+import { hasMajority, planOf, type RingPlan } from "../rebalance/ring-change.ts";
+import { isMachineZone } from "../ring/fault-domains.ts";
 import { computeRingId, RING_MEMBERS_MAX, Ring, type RingMember, ringParameters } from "../ring/ring.ts";
 import type { Now } from "../state-machine.ts";
 import type { FormerMember } from "../warm-start.ts";
@@ -32,7 +35,9 @@ export interface ClusterParts {
   readonly heartbeats: Heartbeats;
   readonly slots: SlotStates;
   /** The ring members listed in this node's snapshot; empty without a snapshot. */
-  readonly formerMembers: readonly FormerMember[];
+  formerMembers(): readonly FormerMember[];
+  /** Whether the majority is lost, so that evictions must wait for the recovery. */
+  isAwaitingRecovery(): boolean;
 }
 
 /** Receives membership and ring changes synchronously, in the order of these methods. */
@@ -132,7 +137,7 @@ export class Cluster implements ClusterView {
 
   /** Whether this process bootstrapped a brand-new cluster, so that it has no replica to copy from. */
   get isFounder(): boolean {
-    return this.#isFounder && this.#parts.formerMembers.every(({ id }) => id === this.self);
+    return this.#isFounder && this.#parts.formerMembers().every(({ id }) => id === this.self);
   }
 
   get isSettled(): boolean {
@@ -223,6 +228,42 @@ export class Cluster implements ClusterView {
     this.#canAll.clear();
   }
 
+  /** Whether the member is suspect or dead, and its data link does not answer either. */
+  isMissing(member: MemberId): boolean {
+    return this.#membership.get(member)?.liveness !== "alive" && !this.isUsable(member);
+  }
+
+  /** Whether the member answers, and holds all its slots under the current ring. */
+  isHealthy(member: MemberId): boolean {
+    const record = this.#membership.get(member);
+    return record?.ringState === "active" && record.settledRingId === this.ringId && this.isUsable(member);
+  }
+
+  /** Whether a majority of the ring answers, so that the ring can change. */
+  hasMajority(): boolean {
+    const records = this.#membership.records();
+    const isGone = (member: MemberId) => this.#membership.isGone(member);
+    return hasMajority({ records, isGone, isReachable: (member) => this.isResponsive(member) });
+  }
+
+  /** The nodes that are waiting to join the ring, and answer. */
+  newcomerIds(): readonly MemberId[] {
+    const records = this.#membership.records();
+    return records.flatMap(({ id, ringState }) => (ringState === "joining" && this.isUsable(id) ? [id] : []));
+  }
+
+  /** Whether at most half of the ring is alive and holds its slots. */
+  get lacksActiveMajority(): boolean {
+    const ring = this.ringMemberIds();
+    const active = ring.filter((id) => this.mayBeInSync(id) && this.#membership.get(id)?.liveness !== "dead");
+    return 2 * active.length <= ring.length;
+  }
+
+  /** Whether a ring member is known to have loaded a snapshot. */
+  get isAnyWarm(): boolean {
+    return this.ringMemberIds().some((id) => this.#capabilities.get(id)?.includes(IS_WARM) === true);
+  }
+
   ringMemberIds(): readonly MemberId[] {
     return this.#ring?.members.map(({ id }) => id) ?? NO_MEMBERS;
   }
@@ -259,18 +300,21 @@ export class Cluster implements ClusterView {
   }
 
   /**
-   * Rejoins as a new member after this node was evicted. Its data is no longer in sync, but is kept until it
-   * is back in the ring: it may be the last copy of writes that it acknowledged with another evicted member.
+   * Starts a new generation of this node, after an eviction or to change clusters: as the founder of a new
+   * one, or to join the one at `seed`. An evicted node's data is no longer in sync, but is kept until it is
+   * back in the ring: it may be the last copy of writes that it acknowledged with another evicted member.
    */
-  startOver(now: Now): void {
-    const others = this.#membership.records().filter(({ id }) => id !== this.self);
+  startOver(now: Now, as: { readonly isFounder?: boolean; readonly seed?: string } = {}): void {
+    const others = this.#membership
+      .records()
+      .filter(({ id, ringState }) => id !== this.self && ringState !== "left");
     const addresses = others.map(({ address }) => address).slice(0, SEEDS_MAX);
     const outGeneration = this.own.generation;
     const place = wantedPlace(this.own) ?? this.own;
     const generation = Math.max(outGeneration + 1, Math.floor(now.wallMs));
-    const seeds = [...this.#parts.options.seeds, ...addresses];
-    this.#isFounder = false;
-    this.#renew({ generation, seeds, place, outGeneration }, now);
+    const seeds = [...(as.seed === undefined ? [] : [as.seed]), ...this.#parts.options.seeds, ...addresses];
+    this.#isFounder = as.isFounder ?? false;
+    this.#renew({ generation, seeds, place, outGeneration: as.seed === undefined ? outGeneration : 0 }, now);
   }
 
   #renew(boot: Boot, now: Now): void {
@@ -288,24 +332,35 @@ export class Cluster implements ClusterView {
   #newMembership(boot: Boot, now: Now): Membership {
     const { options, heartbeats, prng } = this.#parts;
     const { generation, seeds, place, outGeneration = 0 } = boot;
-    const { zone, weight } = place;
+    const { weight } = place;
+    const formerMembers = this.#isFounder ? this.#parts.formerMembers() : [];
+    // Only a new cluster starts with automatic zones: an existing one would have to move its data.
+    const isNewCluster = this.#isFounder && outGeneration === 0;
+    const hasMachineZones = isNewCluster && formerMembers.every(({ zone }) => isMachineZone(zone));
+    const zone = place.zone === "" && hasMachineZones ? options.machineZone : place.zone;
     const { id, address, membership, replicas } = options;
     return new Membership(
       {
         self: { id, address, zone, weight, generation },
         seeds,
         startsInRing: this.#isFounder,
-        formerMembers: this.#isFounder ? this.#parts.formerMembers : [],
+        formerMembers,
         outGeneration,
         options: membership,
         replicas,
         condemns: true,
         isReachable: (member) => heartbeats.answers(member),
         ringId: () => this.ringId,
+        evictionPace: () => this.#evictionPace(),
       },
       prng.fork("membership"),
       now,
     );
+  }
+
+  #evictionPace(): EvictionPace {
+    if (this.#parts.isAwaitingRecovery()) return "paused";
+    return this.allSupport(RECOVERY) ? "prompt" : "delayed";
   }
 
   #adoptRing(records: readonly MemberRecord[], now: Now): void {
@@ -320,7 +375,10 @@ export class Cluster implements ClusterView {
   /** Computes the ring that the pending change would produce. All its members pre-copy for it. */
   #planRing(records: readonly MemberRecord[], now: Now): void {
     const { replicas } = this.#parts.options;
-    this.#plan = this.#ring === undefined ? undefined : planOf(records, replicas, this.#ring.id);
+    this.#plan =
+      this.#ring === undefined
+        ? undefined
+        : planOf(records, replicas, this.#ring.id, this.allSupport(RECOVERY));
     this.#plannedRing = this.#plan === undefined ? undefined : this.#ringOf(this.#plan.members);
     const isMember = this.#plannedRing?.has(this.self) === true;
     this.#listener.ringPlanned(isMember ? this.#plannedRing : undefined, now);

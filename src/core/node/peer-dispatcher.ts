@@ -29,9 +29,12 @@ import type { Store } from "../store/store.ts";
 import type { Transactions } from "../transactions/commit-participant.ts";
 import type { ClientDispatcher } from "./client-dispatcher.ts";
 import type { Cluster } from "./cluster.ts";
+import type { GracefulStop } from "./graceful-stop.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 import { hasForgedVersion, type Offence, Quarantine } from "./quarantine.ts";
+import type { Recovery } from "./recovery.ts";
 import type { SafetyCheck } from "./safety-check.ts";
+import type { SnapshotData } from "./snapshot-data.ts";
 
 export interface PeersParts {
   readonly cluster: Cluster;
@@ -53,6 +56,9 @@ export interface PeersParts {
   readonly uses: AccessReports;
   readonly quota: PinnedQuota;
   readonly safety: SafetyCheck;
+  readonly stop: GracefulStop;
+  readonly recovery: Recovery;
+  readonly loaded: SnapshotData;
   /** Whether all replicas on this node are in sync and no hints await handoff. */
   isInSync(): boolean;
 }
@@ -261,6 +267,12 @@ export class PeerDispatcher {
           isInSync: this.#parts.isInSync(),
         });
         return;
+      case "stopping":
+        this.#parts.stop.received(from, message, now);
+        return;
+      case "forget":
+        this.#parts.recovery.received(from, message);
+        return;
       case "safetyReply":
         this.#parts.safety.replied(from, message);
         return;
@@ -303,7 +315,11 @@ export class PeerDispatcher {
   #pull(from: MemberId, pull: Pull | PullLoaded | PullNewer, now: Now): void {
     const { clients, cluster: view, hints, outbox, purges, slots, store, uses } = this.#parts;
     this.#parts.invalidationSync.sendUnconfirmed(from);
-    const answer = answerPull(pull, { store, slots, view, purges }, clients.isServing(now));
+    const answer = answerPull(
+      pull,
+      { store, slots, view, purges, isRestoring: this.#parts.loaded.isRestoring },
+      clients.isServing(now),
+    );
     for (const entry of answer.entries) hints.sendOperationList(from, entry);
     outbox.peer(from, answer);
     const done = pull.slots.slice(0, answer.slotsDone);

@@ -105,6 +105,7 @@ function newestVersionIn(message: PeerMessage): number {
     case "purged":
       return unpackVersions(message.versions).reduce((newest, { version }) => Math.max(newest, version), 0);
     case "clearReplica":
+    case "forget":
       return message.version;
     case "clearReplicaReply":
       return Math.max(message.newest, message.known);

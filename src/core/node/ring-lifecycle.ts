@@ -13,6 +13,7 @@ import { changesToEnact, hasMajority, ownNextState } from "../rebalance/ring-cha
 import type { CopyScheduler } from "../repair/copy-scheduler.ts";
 import type { Hints } from "../repair/hinted-handoff.ts";
 import type { CopyCounts } from "../repair/slot-copy-job.ts";
+import { isMachineZone } from "../ring/fault-domains.ts";
 import type { Now } from "../state-machine.ts";
 import type { Cluster } from "./cluster.ts";
 
@@ -30,6 +31,8 @@ export interface RingLifecycleParts {
   readonly outbox: Outbox;
   /** Running totals of the data copied to this node, which show whether a join makes progress. */
   readonly copied: CopyCounts;
+  /** The automatic zone of this node's machine; "" if it has none or its zone was configured. */
+  readonly machineZone: string;
 }
 
 /** Moves this node through its ring states. */
@@ -40,6 +43,7 @@ export class RingLifecycle {
   #isLeaving = false;
   #leftMs = Number.POSITIVE_INFINITY;
   #isReleased = false;
+  #hasChosenZone = false;
   /** How many full syncs this node has requested since leaving. Picks the next member round-robin. */
   #asked = 0;
   /** The inputs of the last {@link advance}. */
@@ -51,6 +55,11 @@ export class RingLifecycle {
 
   constructor(parts: RingLifecycleParts) {
     this.#parts = parts;
+  }
+
+  /** Whether this node has left the ring and is no longer needed. */
+  get isReleased(): boolean {
+    return this.#isReleased;
   }
 
   /** Whether the inputs changed since the last {@link advance}. Cheap, since it runs after every input. */
@@ -66,6 +75,7 @@ export class RingLifecycle {
   /** Moves this node to its next ring state, and commits the pending ring change if it is responsible. */
   advance(now: Now): void {
     const { cluster, fill, outbox } = this.#parts;
+    this.#maybeTakeMachineZone(now);
     const { viewVersion } = cluster;
     const { preparedRingId } = fill;
     this.#lastInputs = { viewVersion, preparedRingId, isFilled: this.#isFilled() };
@@ -106,8 +116,21 @@ export class RingLifecycle {
     this.#maybeRelease(now);
   }
 
+  /** Follows the cluster's automatic zones: when joining, and after a restart on another machine. */
+  #maybeTakeMachineZone(now: Now): void {
+    const { cluster, machineZone, outbox } = this.#parts;
+    if (machineZone === "" || this.#hasChosenZone || cluster.ring === undefined) return;
+    this.#hasChosenZone = true;
+    const { ringState, zone } = cluster.own;
+    const isNew = ringState === "joining" && zone === "";
+    const zones = isNew ? cluster.ring.members.map((member) => member.zone) : [zone];
+    if (!zones.some(isMachineZone)) return;
+    cluster.membership.requestPlacement({ zone: machineZone, weight: undefined }, now, outbox.effects);
+    cluster.refresh(now);
+  }
+
   #isFilled(): boolean {
-    return this.#parts.slots.warmingCount === 0;
+    return this.#parts.slots.warmingCount === 0 && !this.#parts.slots.isShrinking;
   }
 
   /** Gossips the ring that this node is in sync with and the ring it pre-copied. Peers wait for both. */

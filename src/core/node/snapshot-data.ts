@@ -9,22 +9,26 @@
 // until it has been compared (repair/replica-warm-up.ts), and it needs anti-entropy until all replicas have
 // been.
 
+import { familyOf, restartedId } from "../../base/cluster-id.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
 import type { Store } from "../store/store.ts";
 import type { FormerMember, WarmStart } from "../warm-start.ts";
 
-const FAMILY_LENGTH = 8;
 const NO_MEMBERS: readonly FormerMember[] = Object.freeze([]);
 
 /** Keeps or drops the snapshot's data once the cluster and the ring are known. */
 export class SnapshotData {
   readonly #store: Store;
-  readonly #warm: WarmStart | undefined;
+  #warm: WarmStart | undefined;
   /** Keys that were loaded or copied with a prepared transaction value. Kept until this node is in sync. */
   readonly preparedKeys: Set<string>;
   /** True until the ring has assigned slots to this node, or the data turns out to be another cluster's. */
   #isKept: boolean;
+  /**
+   * Like `#isKept`, but true until the ring has settled. Until then other members may need any loaded slot.
+   */
+  #isRestoring: boolean;
 
   /** @param warm The snapshot's state; `undefined` for a node without snapshots. */
   constructor(store: Store, warm: WarmStart | undefined) {
@@ -32,11 +36,21 @@ export class SnapshotData {
     this.#warm = warm;
     this.preparedKeys = new Set(warm?.preparedKeys);
     this.#isKept = (warm?.genesisId ?? "") !== "";
+    this.#isRestoring = this.#isKept;
   }
 
   /** Whether the store has snapshot data that may belong to this cluster. */
   get isKept(): boolean {
     return this.#isKept;
+  }
+
+  get isRestoring(): boolean {
+    return this.#isRestoring;
+  }
+
+  /** The ID of the cluster that wrote the snapshot; "" without one. */
+  get genesisId(): string {
+    return this.#warm?.genesisId ?? "";
   }
 
   /** The snapshot's ring members. A node that bootstraps the cluster again starts with them in its ring. */
@@ -46,9 +60,7 @@ export class SnapshotData {
 
   /** Derives a restarted cluster's ID from the new random `id`, keeping the prefix of the snapshot's ID. */
   successorIdOf(id: string): string {
-    return this.#isKept && this.#warm !== undefined
-      ? familyOf(this.#warm.genesisId) + id.slice(FAMILY_LENGTH)
-      : id;
+    return this.#isKept ? restartedId(this.genesisId, id) : id;
   }
 
   /** Drops snapshot data that comes from an unrelated cluster, or else applies its invalidation rules. */
@@ -58,18 +70,26 @@ export class SnapshotData {
       for (const rules of this.#warm.rules) this.#store.invalidate(rules);
       return;
     }
-    this.#isKept = false;
+    this.discard();
     for (let slot = 0; slot < SLOT_COUNT; slot++) this.#store.drop(slot as Slot);
   }
 
-  /** Flags the first slots that the ring assigns to this node for anti-entropy. */
+  /** Notes that the snapshot no longer applies. The caller removes its entries from the store. */
+  discard(): void {
+    this.#warm = undefined;
+    this.#isKept = false;
+    this.#isRestoring = false;
+  }
+
+  /** Notes that this node is in a ring whose members all hold their slots. */
+  settled(): void {
+    this.#isRestoring = false;
+  }
+
+  /** Flags slots that the ring assigns to this node for anti-entropy, while they may hold loaded data. */
   placed(slots: readonly Slot[], states: SlotStates): void {
-    if (!this.#isKept || slots.length === 0) return;
+    if (!this.#isRestoring || slots.length === 0) return;
     this.#isKept = false;
     for (const slot of slots) states.flagForRepair(slot);
   }
-}
-
-function familyOf(genesisId: string): string {
-  return genesisId.slice(0, FAMILY_LENGTH);
 }

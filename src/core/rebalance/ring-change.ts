@@ -35,6 +35,7 @@
 // not a ring change: the node comes back as `warming` at once.
 
 import { compareIds, type MemberId, type RingId } from "../../base/ids.ts";
+import { sourcesNeeded } from "../cluster/cluster-view.ts";
 import {
   isInRing,
   type MemberRecord,
@@ -80,11 +81,13 @@ export interface RingChangeView {
  *
  * @param replicas The replication factor.
  * @param ringId The ID of the current ring.
+ * @param isGradual Whether leaving members stay until the others can hold every acknowledged write.
  */
 export function planOf(
   records: readonly MemberRecord[],
   replicas: number,
   ringId: RingId | "",
+  isGradual = false,
 ): RingPlan | undefined {
   const staying = records.filter(isStaying);
   const leaving = records.filter((record) => isInRing(record.ringState) && !isStaying(record));
@@ -107,16 +110,20 @@ export function planOf(
     const place = moving.find(({ id }) => id === record.id)?.place;
     return place === undefined ? record : placed(record, place);
   });
-  // A ring needs a live member, so when all live members leave, the lowest ID stays until it is alone.
-  const last = members.every(({ liveness }) => liveness === "dead") ? lowestAlive(leaving) : undefined;
-  if (last !== undefined) members.push(last);
+  // A ring needs a live member, so when all live members leave, the lowest ID stays until it is alone. And of
+  // N replicas, N - W + 1 must remain for one change: fewer might all lack an acknowledged write.
+  const sizeMin = isGradual ? sourcesNeeded(Math.min(replicas, staying.length + leaving.length)) : 0;
+  const isAnyLive = members.some(({ liveness }) => liveness !== "dead");
+  const kept = aliveById(leaving).slice(0, Math.max(isAnyLive ? 0 : 1, sizeMin - members.length));
+  members.push(...kept);
   if (members.length === 0) return undefined;
   const changes: RingStateChange[] = [
     ...moving,
     ...joining.map(({ id }): RingStateChange => ({ id, ringState: "warming" })),
   ];
   for (const { id, liveness } of leaving) {
-    if (id !== last?.id) changes.push({ id, ringState: liveness === "dead" ? "evicted" : "left" });
+    if (kept.every((each) => each.id !== id))
+      changes.push({ id, ringState: liveness === "dead" ? "evicted" : "left" });
   }
   return changes.length === 0 ? undefined : { members, changes };
 }
@@ -160,7 +167,7 @@ export function hasMajority(view: Pick<RingChangeView, "records" | "isReachable"
 
 /** The arbiter, which applies ring changes: the live ring member with the lowest ID. */
 export function arbiterOf(records: readonly MemberRecord[]): MemberId | undefined {
-  return lowestAlive(records.filter(({ ringState }) => isInRing(ringState)))?.id;
+  return aliveById(records.filter(({ ringState }) => isInRing(ringState)))[0]?.id;
 }
 
 /** The transition of a live member that asked for another weight or zone. */
@@ -181,6 +188,6 @@ function isStaying({ ringState, liveness }: MemberRecord): boolean {
   return isInRing(ringState) && (ringState !== "leaving" || liveness === "dead");
 }
 
-function lowestAlive(records: readonly MemberRecord[]): MemberRecord | undefined {
-  return records.filter(({ liveness }) => liveness === "alive").sort((a, b) => compareIds(a.id, b.id))[0];
+function aliveById(records: readonly MemberRecord[]): readonly MemberRecord[] {
+  return records.filter(({ liveness }) => liveness === "alive").sort((a, b) => compareIds(a.id, b.id));
 }

@@ -56,6 +56,7 @@ export class FormerReplicas {
 
   /** Forgets all earlier rings, when the node starts. */
   started(): void {
+    this.#previous = undefined;
     this.#earlier.clear();
     this.#olderRings = [];
     this.#others = othersThan(this.#self);

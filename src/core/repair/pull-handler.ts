@@ -14,7 +14,7 @@ const ANSWER_ENTRIES_MAX = 128;
 /** Builds the reply to one pull. `isBusy`: whether this node is serving client requests. */
 export function answerPull(
   pull: Pull | PullLoaded | PullNewer,
-  parts: Pick<CopyParts, "store" | "slots" | "view" | "purges">,
+  parts: Pick<CopyParts, "store" | "slots" | "view" | "purges"> & { readonly isRestoring?: boolean },
   isBusy: boolean,
 ): PullReply {
   const { store, slots, view, purges } = parts;
@@ -30,7 +30,9 @@ export function answerPull(
   let bytes = 0;
   let after = "";
   for (const [index, slot] of pull.slots.entries()) {
-    if (!slots.isCopySource(slot) && !(isOfLoaded && slots.isWarming(slot))) {
+    // After a restart with other members, a snapshot's slots may be on a node that is not their replica.
+    const isLoaded = slots.isWarming(slot) || (parts.isRestoring === true && store.digest(slot).count > 0);
+    if (!slots.isCopySource(slot) && !(isOfLoaded && isLoaded)) {
       done.push({ slot, isEntitled: false, isSame: slots.isFilling(slot) });
       continue;
     }
@@ -63,7 +65,9 @@ export function answerPull(
     entries,
     slotsDone: done.length,
     // A copy loaded from a snapshot is incomplete, so purges since the load are left out of its floor.
-    floors: done.map(({ slot }) => (slots.isWarming(slot) ? purges.inheritedFloor(slot) : store.floor(slot))),
+    floors: done.map(({ slot }) =>
+      slots.isCopySource(slot) ? store.floor(slot) : purges.inheritedFloor(slot),
+    ),
     cleared: done.map(({ slot }) => store.clearedVersion(slot)),
     entitled: done.map(({ isEntitled }) => isEntitled),
     isSame: done.map(({ isSame }) => isSame),

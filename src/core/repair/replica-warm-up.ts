@@ -7,11 +7,16 @@
 //
 // If too many members were down, no in-sync source has all acknowledged writes. Then nodes with snapshots
 // merge the copies that all reachable replicas loaded from disk, and the newest version of each key wins. No
-// replica is in sync before that merge, so a delete that only some of them know is not lost.
+// replica is in sync before that merge, so a delete that only some of them know is not lost. If the ring has
+// changed since the start, the copies may be on any member.
+//
+// Without snapshots, such a slot is forgotten if the ring lost its majority: the remaining copy may hold
+// values that were overwritten or deleted. After a smaller loss that copy is used (`filledFromFew`).
 
 import type { RingId, Slot } from "../../base/ids.ts";
 import { SNAPSHOTS } from "../capabilities.ts";
 import { majorityOf, sourcesNeeded } from "../cluster/cluster-view.ts";
+import { forgetSlot, forgettingVersion } from "../replica/forgotten-slots.ts";
 import { PROMISE_MS } from "../replica/paxos-promises.ts";
 import { rememberByLists } from "../ring/memoize-list-pairs.ts";
 import type { Ring } from "../ring/ring.ts";
@@ -31,6 +36,8 @@ export interface WarmingParts extends CopyParts {
    * was loaded; `undefined` if snapshots are off.
    */
   readonly loadedVersion: number | undefined;
+  /** Whether the ring is without a majority of members that hold their slots, and may forget in that case. */
+  mayForget?(): boolean;
 }
 
 /** Runs the copy jobs that bring warming slots in sync. */
@@ -51,6 +58,12 @@ export class Warming {
   #slots = 0;
   #sinceMs = 0;
   #filledFromFew = 0;
+  /** Whether the majority was lost at some time since slots began to warm. */
+  #wasMajorityLost = false;
+  /**
+   * The version up to which the current job forgets slots. No write is acknowledged between the loss and it.
+   */
+  #forgettingVersion = 0;
   /** The time until which unreachable members that left in the last ring change are awaited. */
   #leftUntilMs = Number.NEGATIVE_INFINITY;
   #isLeftAwaited = false;
@@ -88,6 +101,8 @@ export class Warming {
     const { slots, view } = this.#parts;
     const isDue = slots.warmingCount > 0 && now.monoMs >= this.#fromMs;
     this.#isLeftAwaited = now.monoMs < this.#leftUntilMs;
+    this.#wasMajorityLost =
+      slots.warmingCount > 0 && (this.#wasMajorityLost || this.#parts.mayForget?.() === true);
     if (this.copy === undefined && isDue && view.ring !== undefined) this.#begin(view.ring, now);
     if (this.copy === undefined) return;
     this.copy.advance(now);
@@ -100,6 +115,7 @@ export class Warming {
     const { slots, outbox } = this.#parts;
     this.#slots = slots.warmingCount;
     this.#sinceMs = now.monoMs;
+    this.#forgettingVersion = forgettingVersion(now.wallMs);
     this.#filledFromFew = 0;
     outbox.event({ type: "fillStarted", slots: slots.warmingCount });
     if ((this.#parts.loadedVersion ?? 0) > 0 && this.#hasSnapshots()) this.#refresh(ring, now);
@@ -148,15 +164,28 @@ export class Warming {
       waitsForFilling: (slot) => !slots.isGained(slot),
       waitsForLeft: () => this.#isLeftAwaited,
       isUrgent,
-      done: (slot, sources, at) => {
-        if (sources >= owed(slot) || !this.#hasSnapshots()) {
-          if (sources < owed(slot)) this.#filledFromFew++;
-          holders.filled(slot);
-          slots.settle(slot, at.monoMs);
-        } else this.#unsourcedSlots.push(slot);
+      done: (slot, sources, at, copied) => {
+        // New replicas that are still empty count as sources, but not while the data may be in snapshots.
+        const mayBeLoaded = copied < owed(slot) && (copied === 0 || (this.#parts.loadedVersion ?? 0) > 0);
+        if (this.#hasSnapshots() && (sources < owed(slot) || mayBeLoaded)) {
+          this.#unsourcedSlots.push(slot);
+          return;
+        }
+        if (sources < owed(slot)) this.#acceptUnsourced(slot, at);
+        holders.filled(slot);
+        slots.settle(slot, at.monoMs);
       },
     });
     this.copy.advance(now);
+  }
+
+  #acceptUnsourced(slot: Slot, now: Now): void {
+    const { store, view, mayBeStale } = this.#parts;
+    this.#filledFromFew++;
+    if (!this.#wasMajorityLost) return;
+    forgetSlot(store, slot, this.#forgettingVersion);
+    for (const member of view.ring?.preferenceList(slot) ?? [])
+      if (member !== view.self) mayBeStale(member, slot, now);
   }
 
   /** Whether replicas can merge their snapshots. Older builds cannot, and would be awaited for ever. */
@@ -169,16 +198,18 @@ export class Warming {
     const { slots } = this.#parts;
     const holders = this.#holders;
     const unsourced = this.#unsourcedSlots;
+    const isOtherRing = holders.previous !== undefined;
+    const others = ring.members.map(({ id }) => id).filter((id) => id !== this.#parts.view.self);
     this.#unsourcedSlots = [];
     this.copy = new Copy(this.#parts, {
       ringId: ring.id,
       isOfLoaded: true,
       slots: unsourced,
-      candidates: (slot) => holders.ofFilling(slot, ring),
-      needed: (slot) => ring.preferenceList(slot).length,
+      candidates: (slot) => (isOtherRing ? others : holders.ofFilling(slot, ring)),
+      needed: () => ring.members.length,
       // Together with this node's copy that makes N - W + 1, so one of them has each write that was
       // acknowledged before all the snapshots were taken.
-      enough: (slot) => sourcesNeeded(ring.preferenceList(slot).length) - 1,
+      enough: () => Math.max(isOtherRing ? 1 : 0, sourcesNeeded(ring.copies) - 1),
       done: (slot, _sources, at) => {
         holders.filled(slot);
         slots.settle(slot, at.monoMs);

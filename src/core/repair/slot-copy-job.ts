@@ -114,7 +114,7 @@ export interface CopyJob {
   /** Whether client requests are waiting for the slot. Such a slot is copied without throttling. */
   isUrgent?(slot: Slot): boolean;
   /** Called per finished slot. `sources` counts the required sources that were copied or never held it. */
-  done?(slot: Slot, sources: number, now: Now): void;
+  done?(slot: Slot, sources: number, now: Now, copied: number): void;
 }
 
 const JOB_DEFAULTS = Object.freeze({
@@ -289,7 +289,7 @@ export class Copy {
   #resolved(slot: Slot, isSettled: boolean, now: Now): void {
     if (isSettled) {
       this.#remaining--;
-      this.#job.done(slot, this.#copied[slot]! + this.#blank[slot]!, now);
+      this.#job.done(slot, this.#copied[slot]! + this.#blank[slot]!, now, this.#copied[slot]!);
       return;
     }
     for (const source of this.#sources.values()) source.status[slot] = SLOT_UNKNOWN;

@@ -15,7 +15,7 @@
 import { slotOfKey } from "../../base/hash.ts";
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { isTooFarAhead } from "../cluster/hybrid-clock.ts";
-import { isFromLoader } from "../entry-metadata.ts";
+import { isFromLoader, LOCK_KEPT_MS } from "../entry-metadata.ts";
 import type {
   Decide,
   DecidedOperation,
@@ -38,6 +38,7 @@ import {
 } from "../store/entry.ts";
 import type { EntryHead } from "../store/store.ts";
 import { ABOVE_HELD, PLAIN } from "./deduplication-table.ts";
+import { mayBeHeldUnseen } from "./forgotten-slots.ts";
 import { isDead, mayBeRepeated, type Replica, type ReplicaParts, wasStored } from "./replica.ts";
 import { isSettledFrom } from "./write-intents.ts";
 import { rememberedOf } from "./write-rules.ts";
@@ -193,6 +194,10 @@ export class Acceptor {
     const isAbandoned = purpose === "client" && this.#isAbandoned(message, held);
     if (isAbandoned || this.#isFenced(message)) return reply("fenced");
     if (basis === "held" && !counts) return reply("ring");
+    const ttlMs = entry.expiresAt - now.wallMs;
+    const isTaking = ttlMs > LOCK_KEPT_MS && !message.hadValue && basis !== "again";
+    if (isTaking && mayBeHeldUnseen(store.clearedVersion(slot), { ...entry, ttlMs }, now.wallMs))
+      return reply("ring");
     const cleared = Math.max(
       store.clearedVersion(slot),
       store.invalidations.versionFor(entry.key, entry.format, entry.value),

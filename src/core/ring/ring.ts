@@ -61,9 +61,9 @@ export class Ring {
   readonly zoneRule: ZoneRule;
   readonly #shares: Shares;
   /** Copies of each slot: `replicas`, or all members where there are fewer. */
-  readonly #copies: number;
+  readonly copies: number;
   readonly #indexes: ReadonlyMap<string, number>;
-  /** The replicas of all slots: `#copies` member indexes per slot. */
+  /** The replicas of all slots: `copies` member indexes per slot. */
   readonly #table: Uint16Array;
   /** The preference list of each slot. Equal lists share one array. */
   readonly #lists: readonly (readonly MemberId[])[];
@@ -89,18 +89,18 @@ export class Ring {
     this.id = computeRingId(this.members, parameters, hashes);
     this.#indexes = new Map(this.members.map(({ id }, index) => [id, index]));
     assert(this.#indexes.size === this.members.length, "unique member ids in the ring");
-    this.#copies = Math.min(parameters.replicas, this.members.length);
+    this.copies = Math.min(parameters.replicas, this.members.length);
     const weights = this.members.map(({ weight }) => weight);
-    this.#shares = computeShares(weights, this.#copies);
+    this.#shares = computeShares(weights, this.copies);
     const scorers = this.members.map(({ id, weight }) => ({ seed: mix32(hashes.hash32(id)), weight }));
     const caps = computeCaps(this.#shares, SLOT_COUNT, parameters.capPercent);
     const { owners, counts } = computeSlotTable(scorers, caps);
     this.#ownedCounts = counts;
-    this.zoneRule = computeZoneRule(this.members, this.#copies);
-    this.#table = computeReplicaTable({ owners, members: this.members, copies: this.#copies });
+    this.zoneRule = computeZoneRule(this.members, this.copies);
+    this.#table = computeReplicaTable({ owners, members: this.members, copies: this.copies });
     this.#replicaCounts = countByMember(this.#table, this.members.length);
     const ids = this.members.map(({ id }) => id);
-    this.#lists = internLists({ table: this.#table, copies: this.#copies, ids });
+    this.#lists = internLists({ table: this.#table, copies: this.copies, ids });
   }
 
   /** The configured replication factor. A slot has fewer replicas while there are fewer members. */
@@ -157,7 +157,7 @@ export class Ring {
     const slots: Slot[] = [];
     if (member === undefined) return slots;
     for (let place = 0; place < this.#table.length; place++) {
-      if (this.#table[place] === member) slots.push(Math.floor(place / this.#copies) as Slot);
+      if (this.#table[place] === member) slots.push(Math.floor(place / this.copies) as Slot);
     }
     return slots;
   }

@@ -17,8 +17,10 @@
 // detector finds it silent. From then on the pair has two links.
 
 import { assert } from "../../base/assert.ts";
+import { areRivals } from "../../base/cluster-id.ts";
 import { CacheError } from "../../base/errors.ts";
 import { isMemberId, type MemberId } from "../../base/ids.ts";
+import { IS_WARM } from "../../core/capabilities.ts";
 import type { NodeEvent } from "../../core/events.ts";
 import { isGossip } from "../../core/messages/members.ts";
 import type { Message, PeerMessage } from "../../core/messages/message.ts";
@@ -28,7 +30,7 @@ import type { Failure } from "../../core/messages/replies.ts";
 import type { Input, NodeIdentity } from "../../core/state-machine.ts";
 import { type Access, type Link, type LinkHandlers, NO_HANDLERS } from "../../io/link.ts";
 import { setTimeout } from "../../io/timers.ts";
-import { FORMATION, IS_WARM, ONE_LINK } from "../../wire/handshake.ts";
+import { FORMATION, ONE_LINK } from "../../wire/handshake.ts";
 import type { SendEffect } from "../driver.ts";
 import { notApplied } from "./failures.ts";
 import { Channel, mayReceive, type NodeMessage } from "./peer-channel.ts";
@@ -50,6 +52,8 @@ const SHARED_BUFFERED_BYTES_MAX = 64 * 1024;
 export interface PeerLinksPorts {
   /** Returns this node's ID, generation and cluster ID ("" while unknown). */
   self(): { readonly id: MemberId; readonly generation: number; readonly genesisId: string };
+  /** Whether this node, while it has no cluster, would join the one with this ID. @default always */
+  wouldJoin?(genesisId: string): boolean;
   /** Opens a link, optionally to one `ip` of a name. `onLink` is called once, before any message arrives. */
   dial(address: string, path: NodePath, onLink: (link: Link) => LinkHandlers, ip?: string): Promise<unknown>;
   /** Feeds an input to the core. Must process it synchronously, unless called within a step. */
@@ -232,12 +236,16 @@ export class PeerLinks {
 
   async #dial(address: string, path: NodePath, member: MemberId): Promise<void> {
     let rejection: Rejection | undefined;
-    await this.#ports.dial(address, path, (link) => {
+    const onLink = (link: Link): LinkHandlers => {
       rejection = this.#rejectionOf(link, true);
       if (rejection !== undefined) return this.#reject(link, rejection);
       // Keep the link for the member that answered, but fail the dial for `member`.
       if (link.remote.id !== member) rejection = temporary(`is member ${link.remote.id} now`);
       return this.#open(link);
+    };
+    await this.#ports.dial(address, path, onLink).catch((error: unknown) => {
+      if (isConnectionRefused(error) && !this.#isClosed) this.#ports.feed({ kind: "refused", member });
+      throw error;
     });
     if (rejection !== undefined) throw new CacheError(rejection.code, `${address} ${rejection.reason}`);
   }
@@ -255,6 +263,8 @@ export class PeerLinks {
     }
     if (self.genesisId === "" && !isDialled) return TOO_EARLY;
     if (genesisId === "" && isDialled) return CLUSTERLESS;
+    if (self.genesisId === "" && this.#ports.wouldJoin?.(genesisId) === false) return SUPERSEDED;
+    if (genesisId !== "" && areRivals(genesisId, self.genesisId)) return RIVAL;
     if (self.genesisId !== "" && genesisId !== "" && genesisId !== self.genesisId) {
       return permanent(`belongs to another cluster (genesis ${genesisId}, here ${self.genesisId})`);
     }
@@ -265,9 +275,13 @@ export class PeerLinks {
     return undefined;
   }
 
-  #reject(link: Link, { reason }: Rejection): LinkHandlers {
+  #reject(link: Link, rejection: Rejection): LinkHandlers {
+    const { reason } = rejection;
     this.#ports.trace("link rejected", { ...describe(link), reason });
-    link.terminate(reason);
+    // A rival that dialled must still receive the handshake reply, to learn of this cluster.
+    if (rejection === RIVAL) link.close();
+    else link.terminate(reason);
+    if (rejection === RIVAL) this.#ports.feed({ kind: "rival", node: introductionOf(link) });
     return NO_HANDLERS;
   }
 
@@ -336,6 +350,10 @@ export class PeerLinks {
     );
     if (!isTable || genesisId === "") return false;
     this.#ports.feed({ kind: "genesis", genesisId });
+    // The far end of any other link still takes this node for one without a cluster, and would accept its
+    // gossip.
+    for (const other of this.#allLinks())
+      if (other.remote.genesisId !== genesisId) this.#terminate(other, "it belongs to another cluster");
     return true;
   }
 
@@ -410,6 +428,14 @@ function permanent(reason: string): Rejection {
 /** Rejects a peer that has no cluster yet. Seed discovery still reports that peer to the core. */
 const CLUSTERLESS = temporary("knows no cluster yet");
 const TOO_EARLY = temporary("connected before this node had joined a cluster");
+
+const RIVAL = temporary("is in a cluster that split from this one");
+const SUPERSEDED = temporary("is in a cluster that has been replaced");
+
+function isConnectionRefused(error: unknown): boolean {
+  const cause = error instanceof CacheError ? error.cause : undefined;
+  return cause instanceof Error && "code" in cause && cause.code === "ECONNREFUSED";
+}
 
 function introductionOf({ remote }: Link): NodeIdentity {
   const { id, generation, address, genesisId, capabilities } = remote;

@@ -57,6 +57,9 @@ const LOG_LINES: Record<NodeEvent["type"], readonly [level: EventDescription["le
   clockOff: ["error", "this node's clock is off: it coordinates no writes until the clock is set right"],
   versionRefused: ["warn", "refused a version from the future: the member's clock is ahead"],
   evicting: ["warn", "evicting a member that is gone"],
+  availability: ["error", "the cache is unavailable: too many nodes are missing, see ringhold status"],
+  majorityRecovered: ["warn", "the majority is lost: continuing in a new cluster without the missing nodes"],
+  clusterSuperseded: ["warn", "another cluster has replaced this one: discarding all data and joining it"],
   leaving: ["info", "leaving"],
   released: ["info", "left the ring"],
 };
@@ -101,6 +104,12 @@ const COUNTERS: Record<NodeEvent["type"], readonly [counter: string, help: strin
   clockOff: ["clock_off_total", "Times this node's clock was found to be off"],
   versionRefused: ["versions_refused_total", "Versions refused because they were too far ahead"],
   evicting: ["members_evicted_total", "Members this node took out of the ring"],
+  availability: ["availability_changes_total", "Times an outage began or ended in this node's view"],
+  majorityRecovered: ["recoveries_total", "Times this node founded a new cluster after a lost majority"],
+  clusterSuperseded: [
+    "clusters_superseded_total",
+    "Times this node discarded its data to join a newer cluster",
+  ],
   leaving: ["leaves_total", "Times this node began to leave"],
   released: ["releases_total", "Times this node finished transferring its slots and left"],
 };
@@ -134,6 +143,9 @@ function detailsOf(event: NodeEvent): Partial<EventDescription> | undefined {
     case "peerReachable":
       if (event.isReachable) return { label: ["reachable", "true"] };
       return { text: "peer unreachable", label: ["reachable", "false"] };
+    case "availability":
+      if (!event.isAvailable) return { label: ["available", "false"] };
+      return { level: "info", text: "the cache is available again", label: ["available", "true"] };
     case "genesis":
       return event.isFounder ? undefined : { text: "found the cluster" };
     case "clockOff":

@@ -1,14 +1,18 @@
 // Split-brain checker for bootstrap: nodes that are configured to join each other never form two clusters.
 // The checker sees the state of every process.
 
+import { areRivals } from "../../../src/base/cluster-id.ts";
 import type { NodeProcess } from "../node-process.ts";
 import { Violation } from "../violation.ts";
 import type { World } from "../world.ts";
 
 /** `node` has founded a cluster: nobody may be in another one. */
 export function checkFounding(world: World, node: NodeProcess): void {
+  // A recovery founds a rival of the old cluster on purpose. The two merge when they meet.
+  const mayMerge = (id: string) => node.options?.recover !== "never" && areRivals(id, node.genesisId);
   const other = world.running.find(
-    ({ genesisId }) => genesisId !== "" && node.genesisId !== "" && genesisId !== node.genesisId,
+    ({ genesisId }) =>
+      genesisId !== "" && node.genesisId !== "" && genesisId !== node.genesisId && !mayMerge(genesisId),
   );
   if (other === undefined) return;
   const text = `${node.id} founds ${node.genesisId} while ${other.id} is in ${other.genesisId}`;

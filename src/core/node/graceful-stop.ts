@@ -1,0 +1,112 @@
+// Graceful shutdown: decides whether a node may simply exit, or must first hand its slots to the others.
+//
+// The node tells all members that it is stopping, and each replies whether it is stopping too. Of two nodes
+// that stop together, at least one learns of the other, so at most one concludes that it can be spared.
+//
+// - A node that can be spared delivers its hints and exits. It keeps its place in the ring, so a restart
+//   moves no data. It can be spared if keys have three or more replicas and every other member is healthy.
+// - Any other node leaves the ring (`ring-lifecycle.ts`), which transfers its slots.
+// - If no node is staying, or no majority answers, there is nothing to gain, and the node exits.
+
+import type { MemberId } from "../../base/ids.ts";
+import { RECOVERY } from "../capabilities.ts";
+import type { Outbox } from "../cluster/outbox.ts";
+import type { SlotStates } from "../cluster/slot-states.ts";
+import { isInRing } from "../messages/members.ts";
+import type { Stopping } from "../messages/node-info.ts";
+import type { Hints } from "../repair/hinted-handoff.ts";
+import type { Now } from "../state-machine.ts";
+import type { Cluster } from "./cluster.ts";
+import type { RingLifecycle } from "./ring-lifecycle.ts";
+
+const RESEND_MS = 200;
+/** A handover starts no sooner, because a signal to the whole cluster reaches the nodes moments apart. */
+const HANDOVER_DELAY_MS = 300;
+/**
+ * The longest wait for what usually takes milliseconds: replies, hinted handoff, the end of a ring change.
+ */
+const SETTLE_MS_MAX = 3_000;
+/** With fewer replicas, a write needs all of them. */
+const SPARE_REPLICAS_MIN = 3;
+
+export interface GracefulStopParts {
+  readonly cluster: Cluster;
+  readonly hints: Hints;
+  readonly slots: SlotStates;
+  readonly outbox: Outbox;
+  readonly ringLifecycle: RingLifecycle;
+}
+
+/** Runs the shutdown protocol for this node, and answers the members that are stopping. */
+export class GracefulStop {
+  readonly #parts: GracefulStopParts;
+  /** The generation of each member that has said that it is stopping. */
+  readonly #stopping = new Map<MemberId, number>();
+  readonly #replied = new Set<MemberId>();
+  #sinceMs: number | undefined;
+  #sentMs = Number.NEGATIVE_INFINITY;
+  #majorityMs = 0;
+  #isDone = false;
+
+  constructor(parts: GracefulStopParts) {
+    this.#parts = parts;
+  }
+
+  /** Whether the process may exit now. Becomes true some time after {@link begin}. */
+  get isDone(): boolean {
+    return this.#isDone || this.#parts.ringLifecycle.isReleased;
+  }
+
+  /** Idempotent. */
+  begin(now: Now): void {
+    this.#sinceMs ??= now.monoMs;
+    this.#majorityMs = now.monoMs;
+    this.review(now);
+  }
+
+  received(from: MemberId, { isStopping, isReply }: Stopping, now: Now): void {
+    const { cluster, outbox } = this.#parts;
+    const generation = cluster.membership.get(from)?.generation;
+    if (isStopping && generation !== undefined) this.#stopping.set(from, generation);
+    if (isReply) this.#replied.add(from);
+    else outbox.peer(from, { kind: "stopping", isStopping: this.#sinceMs !== undefined, isReply: true });
+    this.review(now);
+  }
+
+  /** To be called every 50 ms. */
+  review(now: Now): void {
+    const { cluster, outbox, ringLifecycle } = this.#parts;
+    for (const [id, generation] of this.#stopping)
+      if (cluster.membership.get(id)?.generation !== generation) this.#stopping.delete(id);
+    if (this.#sinceMs === undefined || this.isDone || cluster.own.ringState === "left") return;
+    const others = [...cluster.ringMemberIds(), ...cluster.newcomerIds()].filter((id) => id !== cluster.self);
+    if (now.monoMs - this.#sentMs >= RESEND_MS) {
+      this.#sentMs = now.monoMs;
+      for (const id of others.filter((each) => !this.#replied.has(each) && cluster.can(each, RECOVERY)))
+        outbox.peer(id, { kind: "stopping", isStopping: true, isReply: false });
+    }
+    const action = this.#nextAction(others, now.monoMs - this.#sinceMs, now);
+    if (action === "exit") this.#isDone = true;
+    else if (action === "hand over") ringLifecycle.leave(now);
+  }
+
+  #nextAction(others: readonly MemberId[], waitedMs: number, now: Now): "wait" | "exit" | "hand over" {
+    const { cluster, hints, slots } = this.#parts;
+    if (!isInRing(cluster.own.ringState) || !cluster.allSupport(RECOVERY)) return "exit";
+    if (cluster.hasMajority()) this.#majorityMs = now.monoMs;
+    const isOverdue = waitedMs >= SETTLE_MS_MAX;
+    const staying = others.filter((id) => !this.#stopping.has(id) && !cluster.isMissing(id));
+    // A node that is still copying slots has no complete snapshot to write.
+    if (staying.length === 0) return slots.warmingCount === 0 || isOverdue ? "exit" : "wait";
+    if (now.monoMs - this.#majorityMs >= SETTLE_MS_MAX) return "exit";
+    const members = others.filter((id) => cluster.isMember(id));
+
+    const mayBeSpare =
+      (cluster.ring?.copies ?? 0) >= SPARE_REPLICAS_MIN &&
+      cluster.own.ringState !== "leaving" &&
+      members.every((id) => staying.includes(id));
+    if (mayBeSpare && members.every((id) => this.#replied.has(id) && cluster.isHealthy(id)))
+      return isOverdue || members.every((id) => hints.isHandedOver(id)) ? "exit" : "wait";
+    return (mayBeSpare ? isOverdue : waitedMs >= HANDOVER_DELAY_MS) ? "hand over" : "wait";
+  }
+}

@@ -1,0 +1,44 @@
+// When the survivors of a lost majority give up on the missing members and found a new cluster.
+//
+// A missing member has either died or is behind a partition, and the survivors cannot see which. The mode
+// says what they accept as evidence that it has died:
+// - `replaced`: a new node has come for each missing member. After `deadGraceMs` it is enough that survivors
+//   and new nodes together are a majority. In a ring of two, a refused connection is evidence too: the other
+//   machine answers, and the process is gone.
+// - `always`: silence.
+// - `never`: nothing. Only an operator can order a recovery.
+
+import type { MembershipOptions, RecoverMode } from "../options.ts";
+
+/** In leases: how long the majority must have been missing. Longer than one, so the old lease has ended. */
+const WAIT_LEASES = 1.6;
+/** In leases: the wait when the other of two nodes refuses connections. A quick restart takes less. */
+const REFUSED_WAIT_LEASES = 0.6;
+
+/** Counts of members, as one survivor sees them. */
+export interface Census {
+  /** Ring members that answer, including this node. */
+  readonly survivors: number;
+  /** Ring members that do not answer, and did not announce their shutdown. */
+  readonly missing: number;
+  /** How many of the missing members refuse connections. */
+  readonly refusing: number;
+  /** Live nodes that are waiting to join. */
+  readonly newcomers: number;
+}
+
+export function isMajorityLost({ survivors, missing }: Census): boolean {
+  return missing > 0 && survivors <= missing;
+}
+
+/** How long after losing the majority the survivors recover; `Infinity` if they keep waiting. */
+export function recoveryDelayMs(
+  { survivors, missing, refusing, newcomers }: Census,
+  mode: RecoverMode,
+  { leaseMs, deadGraceMs }: Pick<MembershipOptions, "leaseMs" | "deadGraceMs">,
+): number {
+  if (mode === "never") return Number.POSITIVE_INFINITY;
+  if (survivors === 1 && missing === 1 && refusing === 1) return REFUSED_WAIT_LEASES * leaseMs;
+  if (mode === "always" || newcomers >= missing) return WAIT_LEASES * leaseMs;
+  return 2 * (survivors + newcomers) > survivors + missing ? deadGraceMs : Number.POSITIVE_INFINITY;
+}

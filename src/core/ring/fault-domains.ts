@@ -1,0 +1,48 @@
+// Fault domains: the automatic zone of a machine, and the largest failure that a ring survives.
+
+import { parseAddress } from "../../base/address.ts";
+import type { MemberId } from "../../base/ids.ts";
+import { countSlots } from "./count-slots.ts";
+import type { Ring } from "./ring.ts";
+
+const MACHINE_PREFIX = "machine.";
+const ZONE_LENGTH_MAX = 64;
+
+/** The largest single failure after which every slot can still be written. */
+export type Tolerance = "zone" | "machine" | "process" | "nothing";
+
+/** The automatic zone for a node at this advertised address; "" on the usual loopback addresses. */
+export function machineZoneOf(address: string): string {
+  const host = hostOf(address);
+  return host === "" ? "" : (MACHINE_PREFIX + host.replaceAll(/[^\w.-]/g, "-")).slice(0, ZONE_LENGTH_MAX);
+}
+
+export function isMachineZone(zone: string): boolean {
+  return zone.startsWith(MACHINE_PREFIX);
+}
+
+/** Nodes count as being on one machine if they advertise the same host. Scans all slots. */
+export function toleranceOf(ring: Ring, addressOf: (member: MemberId) => string): Tolerance {
+  const zones = new Map(ring.members.map(({ id, zone }) => [id, zone]));
+  const hosts = new Map(ring.members.map(({ id }) => [id, hostOf(addressOf(id))]));
+  const survives = (domainOf: (member: MemberId) => string | undefined) =>
+    countSlots(ring, (list) => list.some((one) => 2 * sharing(list, one, domainOf) >= list.length)) === 0;
+  if (!survives((member) => member)) return "nothing";
+  const hasNamedZones = ring.members.some(({ zone }) => zone !== "" && !isMachineZone(zone));
+  if (hasNamedZones && survives((member) => zones.get(member))) return "zone";
+  return survives((member) => hosts.get(member)) ? "machine" : "process";
+}
+
+/** How many members of the list are in the fault domain of `one`. */
+function sharing(
+  list: readonly MemberId[],
+  one: MemberId,
+  domainOf: (member: MemberId) => string | undefined,
+): number {
+  return list.filter((other) => domainOf(other) === domainOf(one)).length;
+}
+
+function hostOf(address: string): string {
+  const host = parseAddress(address)?.host.toLowerCase() ?? "";
+  return ["127.0.0.1", "::1", "localhost"].includes(host) ? "" : host;
+}

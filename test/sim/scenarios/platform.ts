@@ -1,0 +1,175 @@
+// A platform runs an application with embedded nodes on full stores: it scales between one and eight
+// instances, deploys, kills and partitions them, in each mode of `recover`. Every instance has a new name.
+//
+// 1. Orderly changes fail no call and lose no key.
+// 2. No quorum read returns a value that was overwritten or deleted, except while both sides of a partition
+//    have gone on. Once they have merged, this also holds for the writes of either side.
+// 3. A lock has one holder and rising tokens, in the seeds in which no partition lets both sides go on.
+// 4. After each change the cluster returns to service without an operator.
+//
+// Kills take one instance, or at least half of them. A loss in between can lose acknowledged writes of the
+// keys that had two replicas on the killed nodes (docs/consistency.md).
+
+import type { Prng } from "../../../src/base/prng.ts";
+import { RECOVER_MODES, type RecoverMode } from "../../../src/core/options.ts";
+import { checkNoStaleReads } from "../checkers/registers.ts";
+import { describeRecorded, type Recorded } from "../history.ts";
+import { loadKeys, readLoadedKeys } from "../load.ts";
+import { Platform } from "../platform.ts";
+import { prngFor } from "../randomness.ts";
+import type { Scenario } from "../run-seed.ts";
+import { Violation } from "../violation.ts";
+import type { World } from "../world.ts";
+
+const INSTANCES_MAX = 8;
+const CHANGES = 4;
+const KEYS = 12;
+/** A third of the default, because most of a seed would otherwise be spent waiting for an eviction. */
+const DEAD_GRACE_MS = 20_000;
+/** Longer than a recovery takes, so that a holder outlives the loss of its entry. */
+const LEASE_MS = 20_000;
+
+export const platform: Scenario = {
+  name: "platform",
+  title:
+    "Instances are scaled, deployed, killed and partitioned: orderly changes lose nothing, no old value is read, and the cache always comes back.",
+  run(make, seed) {
+    const mode = RECOVER_MODES[seed % RECOVER_MODES.length]!;
+    const world = make({
+      isFull: true,
+      hasNearReaders: false,
+      node: { recover: mode, membership: { deadGraceMs: DEAD_GRACE_MS } },
+    });
+    new PlatformRun(world, mode, prngFor(seed, "scenario")).run();
+  },
+};
+
+class PlatformRun {
+  readonly #world: World;
+  readonly #mode: RecoverMode;
+  readonly #chance: Prng;
+  readonly #platform: Platform;
+  /** Whether partitions may let both sides go on. */
+  readonly #maySplit: boolean;
+  readonly #splits: { readonly fromMs: number; readonly untilMs: number }[] = [];
+
+  constructor(world: World, mode: RecoverMode, chance: Prng) {
+    this.#world = world;
+    this.#mode = mode;
+    this.#chance = chance;
+    this.#platform = new Platform(world);
+    this.#maySplit = mode !== "never" && chance.chance(0.5);
+  }
+
+  run(): void {
+    const world = this.#world;
+    this.#platform.start(1 + this.#chance.below(5));
+    this.#platform.awaitService("the first instances");
+    if (!this.#maySplit) world.startLockers(LEASE_MS, LEASE_MS);
+    for (let count = 0; count < CHANGES; count++) {
+      world.run(this.#chance.below(2_000));
+      const [name, change] = this.#chance.pick(this.#possibleChanges())!;
+      world.count(`sim: ${name}`);
+      world.trace("world", () => `${name} with ${this.#platform.instances.join()}`);
+      change();
+      this.#platform.awaitService(`the cluster after "${name}"`);
+    }
+    world.run(2_000);
+    world.drainWorkloads();
+    this.#checkNoOldValues();
+  }
+
+  #possibleChanges(): [string, () => void][] {
+    const size = this.#platform.instances.length;
+    const changes: [string, boolean, () => void][] = [
+      ["scale", true, () => this.#orderly(() => this.#scale())],
+      ["rolling deploy", size <= 4, () => this.#orderly(() => this.#deploy())],
+      ["blue-green", 2 * size <= INSTANCES_MAX, () => this.#orderly(() => this.#blueGreen())],
+      ["kill one", size > (this.#mode === "never" ? 2 : 1), () => this.#kill(1)],
+      ["kill most", size > 2 && this.#mode !== "never", () => this.#killMost()],
+      ["partition", size > 1 && (this.#maySplit || this.#mode !== "always"), () => this.#partition()],
+    ];
+    return changes.flatMap(([name, isPossible, change]) => (isPossible ? [[name, change]] : []));
+  }
+
+  #orderly(change: () => void): void {
+    const world = this.#world;
+    const before = world.history.operations.length;
+    loadKeys(world, this.#platform.anyClient, KEYS);
+    change();
+    this.#platform.awaitService("an orderly change");
+    const lost = readLoadedKeys(world, this.#platform.anyClient, { count: KEYS, read: "quorum" });
+    if (lost[0] !== undefined)
+      throw new Violation("an orderly stop loses nothing", describeRecorded(lost[0]));
+    const isFailed = ({ type, host }: Recorded) => type !== "ok" && type !== "open" && host.startsWith("app");
+    const failed = world.history.operations.slice(before).find(isFailed);
+    if (failed !== undefined) throw new Violation("an orderly stop fails no call", describeRecorded(failed));
+  }
+
+  #scale(): void {
+    const instances = this.#chance.shuffled(this.#platform.instances);
+    const size = 1 + this.#chance.below(INSTANCES_MAX);
+    if (size > instances.length) this.#platform.start(size - instances.length);
+    else this.#platform.stop(instances.slice(size), this.#chance.pick([0, 50, 1_000])!);
+  }
+
+  /** Readiness is the only gate. */
+  #deploy(): void {
+    const isSurge = this.#platform.instances.length === 1 || this.#chance.chance(0.5);
+    for (const old of this.#platform.instances) {
+      if (!isSurge) this.#platform.stop([old]);
+      this.#platform.awaitReady(this.#platform.start(1));
+      if (isSurge) this.#platform.stop([old]);
+    }
+  }
+
+  #blueGreen(): void {
+    const blue = this.#platform.instances;
+    this.#platform.awaitReady(this.#platform.start(blue.length));
+    this.#platform.stop(blue);
+  }
+
+  #kill(count: number, victims = this.#chance.shuffled(this.#platform.instances).slice(0, count)): void {
+    this.#platform.kill(victims, this.#chance.chance(0.5));
+    this.#world.healAll();
+    this.#world.run(this.#chance.pick([0, 1_000, 6_000])!);
+    if (this.#chance.chance(0.3)) this.#platform.restart(victims);
+    else this.#platform.start(count);
+  }
+
+  /** The survivors are cut off first, so that they hold values that were overwritten and deleted since. */
+  #killMost(): void {
+    const instances = this.#chance.shuffled(this.#platform.instances);
+    const half = Math.ceil(instances.length / 2);
+    const victims = instances.slice(0, half + this.#chance.below(instances.length - half));
+    this.#platform.partition(victims);
+    this.#world.run(500 + this.#chance.below(1_000));
+    this.#kill(victims.length, victims);
+  }
+
+  /** A minority is cut off. Where both sides may go on, the platform starts replacements on its side. */
+  #partition(): void {
+    const world = this.#world;
+    const instances = this.#chance.shuffled(this.#platform.instances);
+    const minority = instances.slice(0, 1 + this.#chance.below(Math.floor(instances.length / 2)));
+    const others = instances.filter((id) => !minority.includes(id));
+    const fromMs = world.nowMs;
+    const isReplaced = this.#maySplit && instances.length + others.length <= INSTANCES_MAX;
+    const newcomers = isReplaced ? this.#platform.start(others.length) : [];
+    this.#platform.partition([...minority, ...newcomers]);
+    world.run(this.#chance.pick([3_000, 14_000])!);
+    world.healAll();
+    this.#platform.awaitService("the partition to heal");
+    if (this.#maySplit) this.#splits.push({ fromMs, untilMs: world.nowMs });
+  }
+
+  #checkNoOldValues(): void {
+    const isInSplit = ({ callMs, returnMs }: Recorded) =>
+      this.#splits.some(({ fromMs, untilMs }) => callMs <= untilMs && returnMs >= fromMs);
+    const registers = [...this.#world.history.byKey()].filter(([key]) => key.startsWith("w-r"));
+    checkNoStaleReads("no old value is read", new Map(registers), {
+      isWriteBinding: () => true,
+      isReadBound: (read) => read.value !== undefined && !isInSplit(read),
+    });
+  }
+}
