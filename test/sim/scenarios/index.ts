@@ -15,6 +15,7 @@ import { mixedVersions } from "./mixed-versions.ts";
 import { overlap } from "./overlap.ts";
 import { evictedPair, longCut, oneWay, partition } from "./partitions.ts";
 import { pause } from "./pauses.ts";
+import { platform } from "./platform.ts";
 import { replacement, surge } from "./replacement.ts";
 import { ringChanges } from "./ring-changes.ts";
 import { asleep, sleep } from "./sleep.ts";
@@ -51,6 +52,7 @@ export const SCENARIOS: readonly Scenario[] = [
   twin,
   replacement,
   surge,
+  platform,
   mixedVersions,
   clockOffset,
   clockOfPair,
