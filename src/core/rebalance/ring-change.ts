@@ -110,9 +110,8 @@ export function planOf(
     const place = moving.find(({ id }) => id === record.id)?.place;
     return place === undefined ? record : placed(record, place);
   });
-  // A ring needs a live member, so when all live members leave, the lowest ID stays until it is alone. And of
-  // N replicas, N - W + 1 must remain for one change: fewer might all lack an acknowledged write.
-  const sizeMin = isGradual ? sourcesNeeded(Math.min(replicas, staying.length + leaving.length)) : 0;
+  // A ring needs a live member, so when all live members leave, the lowest ID stays until it is alone.
+  const sizeMin = isGradual ? smallestSafeSize(staying, leaving.length, replicas) : 0;
   const isAnyLive = members.some(({ liveness }) => liveness !== "dead");
   const kept = aliveById(leaving).slice(0, Math.max(isAnyLive ? 0 : 1, sizeMin - members.length));
   members.push(...kept);
@@ -168,6 +167,17 @@ export function hasMajority(view: Pick<RingChangeView, "records" | "isReachable"
 /** The arbiter, which applies ring changes: the live ring member with the lowest ID. */
 export function arbiterOf(records: readonly MemberRecord[]): MemberId | undefined {
   return aliveById(records.filter(({ ringState }) => isInRing(ringState)))[0]?.id;
+}
+
+/**
+ * How far the ring may shrink in one change. Of N replicas, N - W + 1 must remain, because fewer might all
+ * lack an acknowledged write. Dead members that stay must remain a minority of the ring and of each key's
+ * replicas.
+ */
+function smallestSafeSize(staying: readonly MemberRecord[], leaving: number, replicas: number): number {
+  const dead = staying.filter(({ liveness }) => liveness === "dead").length;
+  if (dead > 0) return Math.max(replicas, 2 * dead + 1);
+  return sourcesNeeded(Math.min(replicas, staying.length + leaving));
 }
 
 /** The transition of a live member that asked for another weight or zone. */
