@@ -39,7 +39,8 @@ spec:
     metadata:
       labels: { app: ringhold }
     spec:
-      terminationGracePeriodSeconds: 900
+      # Time to hand 1 GB of entries to the other nodes (RINGHOLD_STOP_TIMEOUT), if they cannot spare this one.
+      terminationGracePeriodSeconds: 130
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -64,6 +65,7 @@ spec:
             - { name: RINGHOLD_JOIN, value: "ringhold:7400" }
             - { name: RINGHOLD_SECRET_FILE, value: /etc/ringhold/ringhold.secret }
             - { name: RINGHOLD_MEMORY, value: 1gb }
+            - { name: RINGHOLD_STOP_TIMEOUT, value: 2m }
           resources:
             requests: { cpu: "1", memory: 1216Mi }
             limits: { memory: 1216Mi }
@@ -73,17 +75,6 @@ spec:
           livenessProbe:
             httpGet: { path: /healthz, port: ringhold }
             failureThreshold: 6
-          lifecycle:
-            preStop:
-              exec:
-                # Delay shutdown until /safez reports that stopping this pod loses no data.
-                command:
-                  - node
-                  - -e
-                  - |
-                    const ask = () =>
-                      fetch("http://127.0.0.1:7400/safez").then(({ ok }) => ok || setTimeout(ask, 1000), () => {});
-                    ask();
           volumeMounts:
             - { name: secret, mountPath: /etc/ringhold, readOnly: true }
       volumes:

@@ -16,6 +16,7 @@ const OTHERWISE_UNTESTED = [
   "rolling-crash",
   "async-crash",
   "clock",
+  "platform",
 ];
 const SWARM_SEEDS = [3, 4, 5, 6, 7, 8];
 

@@ -8,7 +8,7 @@ const SEED = 1;
 /** They take longest, and are left to `npm run test:long`. */
 const LONG: readonly string[] = [
   ...["long-cut", "surge", "gray", "behind", "evicted-pair", "one-way", "rolling-crash", "async-crash"],
-  ...["pause", "clock", "forgetful", "clearing", "dense"],
+  ...["pause", "clock", "forgetful", "clearing", "dense", "platform"],
 ];
 
 let options: RunOptions;

@@ -205,6 +205,13 @@ export class World implements NodeObserver {
     return node;
   }
 
+  /** Gives the node `to`, which need not exist yet, the snapshots of the node `from`. */
+  copyDisk(from: string, to: string): void {
+    const node = this.nodes.get(to) ?? new NodeProcess(to, this.#env);
+    this.nodes.set(to, node);
+    node.disk.splice(0, node.disk.length, ...(this.nodes.get(from)?.disk ?? []));
+  }
+
   /**
    * Starts a second process under the node's id on a host of its own, as an orchestrator does that takes a
    * slow node for gone. From now on it is the node; the process before it goes by `<id>-old`.

@@ -19,8 +19,8 @@
 // Source: Suresh et al., Stable and Consistent Membership at Scale with Rapid (2018), section 4.
 //
 // A process is *gone* when it announced its own shutdown, or another process has its address. It needs no
-// witnesses, and is left out of the total from which the majority is computed. It gets no grace period if a
-// member is leaving, or if too few replicas remain for a quorum.
+// witnesses, and is left out of the total from which the majority is computed. Rule 5 does not apply to it,
+// and it gets no grace period if a member is leaving, or if too few replicas remain for a quorum.
 //
 // Node replacement: when there is a joining node for each dead member, the newcomers take their places in one
 // ring change. The replicas must be rebuilt anyway, so the grace period and rule 5 protect nothing.
@@ -136,7 +136,7 @@ export class EvictionGuard {
   decide(ring: readonly Candidate[], nowMs: number, joining = 0, isPrompt = false): EvictionDecision {
     const alive = ring.filter(({ liveness }) => liveness === "alive");
     const replaced = this.#replaceable(ring, joining);
-    const replaceable = replaced.length === 0 && isPrompt ? this.#inTheWay(ring) : replaced;
+    const replaceable = replaced.length === 0 && isPrompt ? this.#goneAndDue(ring) : replaced;
     const isPastGrace = ({ deadForMs }: Candidate) => deadForMs >= this.#options.deadGraceMs;
     const dead = replaceable.length > 0 ? replaceable : ring.filter(isPastGrace);
     const whole = ring.filter(({ isGone }) => !isGone).length;
@@ -179,13 +179,14 @@ export class EvictionGuard {
     return (mayGo || isPastGrace) && dead.length <= joining ? dead : [];
   }
 
-  /** The members that are gone, if they hold up a member that is leaving, or leave keys without a quorum. */
-  #inTheWay(ring: readonly Candidate[]): readonly Candidate[] {
+  /** The members that are gone, if they are past the grace period, hold up a leaver or prevent a quorum. */
+  #goneAndDue(ring: readonly Candidate[]): readonly Candidate[] {
     const gone = ring.filter(({ isGone }) => isGone);
     const isAnyLeaving = ring.some(({ isLeaving, liveness }) => isLeaving === true && liveness === "alive");
     const spare = Math.min(this.#spareCopies, Math.floor((ring.length - 1) / 2));
     const isLong = ({ deadForMs }: Candidate) => deadForMs >= this.#options.leaseMs;
-    return isAnyLeaving || (gone.length > spare && gone.every(isLong)) ? gone : [];
+    const isPastGrace = gone.every(({ deadForMs }) => deadForMs >= this.#options.deadGraceMs);
+    return isAnyLeaving || isPastGrace || (gone.length > spare && gone.every(isLong)) ? gone : [];
   }
 
   #pause(decision: EvictionDecision): EvictionDecision {

@@ -26,6 +26,10 @@ const HANDOVER_DELAY_MS = 300;
  * The longest wait for what usually takes milliseconds: replies, hinted handoff, the end of a ring change.
  */
 const SETTLE_MS_MAX = 3_000;
+/**
+ * After a ring change, retries of earlier writes still need the former replicas. One default call timeout.
+ */
+const RING_AGE_MS_MIN = 1_000;
 /** With fewer replicas, a write needs all of them. */
 const SPARE_REPLICAS_MIN = 3;
 
@@ -105,8 +109,10 @@ export class GracefulStop {
       (cluster.ring?.copies ?? 0) >= SPARE_REPLICAS_MIN &&
       cluster.own.ringState !== "leaving" &&
       members.every((id) => staying.includes(id));
-    if (mayBeSpare && members.every((id) => this.#replied.has(id) && cluster.isHealthy(id)))
-      return isOverdue || members.every((id) => hints.isHandedOver(id)) ? "exit" : "wait";
+    if (mayBeSpare && members.every((id) => this.#replied.has(id) && cluster.isHealthy(id))) {
+      const isRingOld = now.monoMs - slots.adoptedMs >= RING_AGE_MS_MIN;
+      return isOverdue || (isRingOld && members.every((id) => hints.isHandedOver(id))) ? "exit" : "wait";
+    }
     return (mayBeSpare ? isOverdue : waitedMs >= HANDOVER_DELAY_MS) ? "hand over" : "wait";
   }
 }

@@ -107,7 +107,9 @@ export class Warming {
     if (this.copy === undefined) return;
     this.copy.advance(now);
     if (this.copy.isDone && this.#isRefreshing) this.#copyAll(view.ring!, now); // a copy has a ring
-    if (this.copy.isDone && this.#unsourcedSlots.length > 0) this.#mergeLoaded(view.ring!, now); // as above
+    // After a ring change, the stuck slots may be waiting for a node that waits for this node's merge.
+    const isMergeDue = this.copy.isDone || (this.copy.isStuck && this.#holders.previous !== undefined);
+    if (isMergeDue && this.#unsourcedSlots.length > 0) this.#mergeLoaded(view.ring!, now); // as above
     if (this.copy.isDone) this.#finish(this.copy, now);
   }
 

@@ -286,3 +286,24 @@ describe("EvictionGuard and newcomers", () => {
     }
   });
 });
+
+describe("a member that announced its shutdown", () => {
+  const gone = (name: string, deadForMs: number) => dead(name, "", { isGone: true, deadForMs });
+  const evicted = (ring: Candidate[], isPrompt = true) => guardOf("a").decide(ring, 0, 0, isPrompt).evict;
+
+  test("keeps its place while the others can spare it", () => {
+    expect(evicted([alive("a"), alive("b"), gone("c", GRACE_MS - 1)])).toEqual([]);
+  });
+
+  test("is evicted at once when another member is leaving", () => {
+    expect(evicted([alive("a"), alive("b", { isLeaving: true }), gone("c", 0)])).toEqual(["c"]);
+  });
+
+  test("is evicted after one lease when writes depend on it, unless an older node is a member", () => {
+    const { leaseMs } = MEMBERSHIP_DEFAULTS;
+
+    expect(evicted([alive("a"), gone("b", leaseMs - 1)])).toEqual([]);
+    expect(evicted([alive("a"), gone("b", leaseMs)])).toEqual(["b"]);
+    expect(evicted([alive("a"), gone("b", leaseMs)], false)).toEqual([]);
+  });
+});

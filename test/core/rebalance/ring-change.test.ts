@@ -283,3 +283,18 @@ describe("arbiterOf", () => {
     expect(arbiterOf([JOINER])).toBeUndefined();
   });
 });
+
+describe("a gradual shrink", () => {
+  const kept = (records: readonly MemberRecord[]) =>
+    planOf(records, 3, NOW, true)?.members.map(({ id }) => id);
+  const leavers = [..."cde"].map((id) => member(id, LEAVING));
+
+  test("keeps two of three replicas for one change, so that one of them has each acknowledged write", () => {
+    expect(kept([member("a"), ...leavers])).toEqual(["a", "c"]);
+    expect(kept([member("a"), member("c", LEAVING)])).toEqual(["a"]);
+  });
+
+  test("keeps a dead member in the minority", () => {
+    expect(kept([member("a"), member("b", { liveness: "dead" }), ...leavers])).toEqual(["a", "b", "c"]);
+  });
+});

@@ -20,7 +20,7 @@ import { replacement, surge } from "./replacement.ts";
 import { ringChanges } from "./ring-changes.ts";
 import { asleep, sleep } from "./sleep.ts";
 import { changes, clearing, dense, forgetful, loading, locks, pressure, swarm, transfers } from "./swarm.ts";
-import { warm, warmTransfers } from "./warm.ts";
+import { warm, warmResize, warmTransfers } from "./warm.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   calm,
@@ -43,6 +43,7 @@ export const SCENARIOS: readonly Scenario[] = [
   fullRestart,
   warm,
   warmTransfers,
+  warmResize,
   asyncCrash,
   pause,
   asleep,

@@ -1,9 +1,12 @@
 // Warm restarts: nodes write snapshots and restart from them, one at a time and all at once.
 
 import type { Prng } from "../../../src/base/prng.ts";
+import { describeRecorded } from "../history.ts";
 import { finish } from "../judge.ts";
+import { loadKeys, readLoadedKeys } from "../load.ts";
 import { prngFor } from "../randomness.ts";
 import type { Scenario } from "../run-seed.ts";
+import { Violation } from "../violation.ts";
 import type { World } from "../world.ts";
 
 const NODES = ["n1", "n2", "n3", "n4", "n5"];
@@ -57,6 +60,38 @@ export const warmTransfers: Scenario = {
     }
     world.run(1_000);
     finish(world);
+  },
+};
+
+export const warmResize: Scenario = {
+  name: "warm-resize",
+  title:
+    "Five nodes stop with snapshots, and three to six start from their folders, under the same or other names: they become ready with every key.",
+  run(make, seed) {
+    const chance = prngFor(seed, "scenario");
+    const world = make({ isFull: false, snapshotEveryMs: 5_000 });
+    const count = 200;
+    world.bootCluster(5);
+    loadKeys(world, world.startClient("c1"), count, "all");
+    for (const id of chance.shuffled(NODES)) {
+      world.node(id).shutDown(20_000);
+      world.run(chance.pick([0, 1, 30])!);
+    }
+    world.await("all nodes to end", () => NODES.every((id) => !world.node(id).isRunning), 21_000);
+
+    // Any three of five folders have a copy of every key. A sixth node starts empty.
+    const folders = [...chance.shuffled(NODES), "n6"].slice(0, 3 + chance.below(4));
+    const renamedShare = chance.pick([0, 0.5, 1])!;
+    const ids = folders.map((id) => (chance.chance(renamedShare) ? `new-${id}` : id));
+    const seeds = ids.map((id) => `${id}:7400`);
+    for (const [index, id] of ids.entries()) {
+      world.copyDisk(folders[index]!, id);
+      world.startNode(id, { isFounder: false, seeds });
+      world.run(chance.pick([0, 20, 1_000])!);
+    }
+    world.await("the nodes to be ready", () => ids.every((id) => world.node(id).status?.isReady), 30_000);
+    const [lost] = readLoadedKeys(world, world.startClient("c2", seeds), { count, read: "quorum" });
+    if (lost !== undefined) throw new Violation("no acknowledged write lost", describeRecorded(lost));
   },
 };
 
