@@ -627,7 +627,8 @@ export class NodeCore implements Machine<Input, Effect> {
 
   #runHousekeeping(now: Now): void {
     this.#housekeepingMs = now.monoMs + HOUSEKEEPING_MS;
-    if (this.#cluster.isSettled) this.#slots.settledMs = Math.min(this.#slots.settledMs, now.monoMs);
+    this.#cluster.review(now);
+
     this.#clients.review(now);
     this.#loads.tick(now);
     this.#legacyLockWaiters.tick(now);

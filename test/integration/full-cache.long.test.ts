@@ -113,7 +113,9 @@ describe("A full cache", () => {
       expect(error).toMatchObject({ code: "ERR_FULL" });
     expect(stored.length * FILLER.length).toBeGreaterThan(0.45 * MEMORY_BYTES);
     for (const node of nodes) expect(node.status().store.pinnedBytes).toBeLessThan(0.505 * MEMORY_BYTES);
-    await expect(pinned.set("more", FILLER)).rejects.toMatchObject({ code: "ERR_FULL", applied: "no" });
+    await expect(pinned.set("more", FILLER)).rejects.toMatchObject({ code: "ERR_FULL" });
+    expect(await pinned.get("more", { read: "quorum" })).toBeUndefined();
+
     await expect(pinned.transaction((tx) => tx.set("more", FILLER))).rejects.toMatchObject({
       code: "ERR_FULL",
     });

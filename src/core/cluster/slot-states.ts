@@ -34,6 +34,11 @@ const IN_SYNC = 1;
 const WARMING = 2;
 const FORMER = 3;
 
+/**
+ * After a ring change, retries of earlier writes still need the former replicas. One default call timeout.
+ */
+export const RETRY_WINDOW_MS = 1_000;
+
 /** Anti-entropy state of a slot: flagged, or flagged and being compared since it was last flagged. */
 const FLAGGED = 1;
 const COMPARED = 2;

@@ -12,7 +12,7 @@ import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
 import { IS_WARM, RECOVERY } from "../capabilities.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
-import type { SlotStates } from "../cluster/slot-states.ts";
+import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
 import type { EvictionPace } from "../membership/member-evictor.ts";
 import { Membership } from "../membership/membership.ts";
 import { isInRing, type MemberRecord, wantedPlace } from "../messages/members.ts";
@@ -75,6 +75,9 @@ export class Cluster implements ClusterView {
   #membership: Membership;
   #ring: Ring | undefined;
   #previousRing: Ring | undefined;
+  /** Whether retried writes may still have to ask the members that left with the last ring change. */
+  #needsFormers = false;
+
   #plan: RingPlan | undefined;
   #plannedRing: Ring | undefined;
   #viewVersion = -1;
@@ -293,6 +296,15 @@ export class Cluster implements ClusterView {
     this.#noteChanges(records, ringBefore, now);
   }
 
+  /** Notes when the ring has settled, and some time later stops the heartbeats to members that left. */
+  review(now: Now): void {
+    const { slots, heartbeats } = this.#parts;
+    if (this.#isSettled) slots.settledMs = Math.min(slots.settledMs, now.monoMs);
+    if (!this.#needsFormers || now.monoMs - slots.settledMs < RETRY_WINDOW_MS) return;
+    this.#needsFormers = false;
+    heartbeats.track(this.#idsToReach(this.#membership.records()));
+  }
+
   /** Resets the member table of a node without a ring, to bootstrap a cluster or to find one at `seeds`. */
   begin(now: Now, as: { readonly isFounder: boolean; readonly seeds: readonly string[] }): void {
     this.#isFounder = as.isFounder;
@@ -367,6 +379,8 @@ export class Cluster implements ClusterView {
     const ring = this.#ringOf(records.filter(({ ringState }) => isInRing(ringState)));
     if (ring === undefined || ring.id === this.#ring?.id) return;
     this.#previousRing = this.#ring;
+    this.#needsFormers = true;
+
     this.#ring = ring;
     this.#forgetAnswers();
     this.#listener.ringChanged(ring, this.#previousRing, now);
@@ -409,16 +423,16 @@ export class Cluster implements ClusterView {
     this.#seen = seen;
   }
 
-  /** The members to send heartbeats to: all live members, except those that left and have no data to give. */
+  /** The members to send heartbeats to: all live members, except those that left and are not needed. */
   #idsToReach(records: readonly MemberRecord[]): readonly MemberId[] {
-    const isFilled = this.#parts.slots.warmingCount === 0;
+    const needsLeavers = this.#parts.slots.warmingCount > 0 || this.#needsFormers;
     const hasLeft = ({ id, ringState }: MemberRecord) =>
       ringState === "left" && (this.#seen.get(id)?.ringState ?? "left") === "left";
     return records
       .filter(
         ({ id, liveness, ringState }) => id !== this.self && liveness !== "dead" && ringState !== "evicted",
       )
-      .filter((record) => !(isFilled && hasLeft(record)))
+      .filter((record) => needsLeavers || !hasLeft(record))
       .map(({ id }) => id);
   }
 }

@@ -11,7 +11,7 @@
 import type { MemberId } from "../../base/ids.ts";
 import { RECOVERY } from "../capabilities.ts";
 import type { Outbox } from "../cluster/outbox.ts";
-import type { SlotStates } from "../cluster/slot-states.ts";
+import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
 import { isInRing } from "../messages/members.ts";
 import type { Stopping } from "../messages/node-info.ts";
 import type { Hints } from "../repair/hinted-handoff.ts";
@@ -26,10 +26,7 @@ const HANDOVER_DELAY_MS = 300;
  * The longest wait for what usually takes milliseconds: replies, hinted handoff, the end of a ring change.
  */
 const SETTLE_MS_MAX = 3_000;
-/**
- * After a ring change, retries of earlier writes still need the former replicas. One default call timeout.
- */
-const RING_AGE_MS_MIN = 1_000;
+
 /** With fewer replicas, a write needs all of them. */
 const SPARE_REPLICAS_MIN = 3;
 
@@ -110,7 +107,7 @@ export class GracefulStop {
       cluster.own.ringState !== "leaving" &&
       members.every((id) => staying.includes(id));
     if (mayBeSpare && members.every((id) => this.#replied.has(id) && cluster.isHealthy(id))) {
-      const isRingOld = now.monoMs - slots.adoptedMs >= RING_AGE_MS_MIN;
+      const isRingOld = now.monoMs - slots.adoptedMs >= RETRY_WINDOW_MS;
       return isOverdue || (isRingOld && members.every((id) => hints.isHandedOver(id))) ? "exit" : "wait";
     }
     return (mayBeSpare ? isOverdue : waitedMs >= HANDOVER_DELAY_MS) ? "hand over" : "wait";

@@ -6,7 +6,7 @@
 
 import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
-import type { SlotStates } from "../cluster/slot-states.ts";
+import { RETRY_WINDOW_MS, type SlotStates } from "../cluster/slot-states.ts";
 import { isInRing, type RingState } from "../messages/members.ts";
 import { JoinTimeout, LeaveTimeout } from "../rebalance/join-leave-timeouts.ts";
 import { changesToEnact, hasMajority, ownNextState } from "../rebalance/ring-change.ts";
@@ -42,7 +42,10 @@ export class RingLifecycle {
   readonly #leavePatience = new LeaveTimeout();
   #isLeaving = false;
   #leftMs = Number.POSITIVE_INFINITY;
+  /** When the other members had taken over all of this node's data. */
+  #takenMs = Number.POSITIVE_INFINITY;
   #isReleased = false;
+
   #hasChosenZone = false;
   /** How many full syncs this node has requested since leaving. Picks the next member round-robin. */
   #asked = 0;
@@ -197,7 +200,9 @@ export class RingLifecycle {
       ({ id, liveness, settledRingId }) =>
         liveness === "dead" || (settledRingId === cluster.ring?.id && hasAll(id)),
     );
-    if (isTaken || now.monoMs - this.#leftMs >= RELEASE_PATIENCE_MS) {
+    if (isTaken) this.#takenMs = Math.min(this.#takenMs, now.monoMs);
+    const isUnneeded = isTaken && (others.length === 0 || now.monoMs - this.#takenMs >= RETRY_WINDOW_MS);
+    if (isUnneeded || now.monoMs - this.#leftMs >= RELEASE_PATIENCE_MS) {
       this.#release();
       return;
     }
