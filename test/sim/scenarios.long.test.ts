@@ -17,6 +17,8 @@ const OTHERWISE_UNTESTED = [
   "async-crash",
   "clock",
   "platform",
+  "lost-majority",
+  "split-brain",
 ];
 const SWARM_SEEDS = [3, 4, 5, 6, 7, 8];
 

@@ -4,14 +4,14 @@ import { beforeAll, describe, expect, test } from "vitest";
 import type { Hashes } from "../../../src/base/hash.ts";
 import { slotOfKey } from "../../../src/base/hash.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
-import { withMetadata } from "../../../src/core/entry-metadata.ts";
+import { asPinned, withMetadata } from "../../../src/core/entry-metadata.ts";
 import type { Forward } from "../../../src/core/messages/forwarding.ts";
 import type { WriteRequest } from "../../../src/core/messages/requests.ts";
 import type { Change } from "../../../src/core/messages/values.ts";
 import { NOT_ALONE } from "../../../src/core/read/reads.ts";
 import { loadHashes } from "../../../src/io/hashes.ts";
 import { FIRST_TRY } from "../../first-try.ts";
-import { entry, version } from "../fixture.ts";
+import { at, entry, version } from "../fixture.ts";
 import { setTo, Trio, textOf } from "../trio.ts";
 
 const FIVE = ["a", "b", "c", "d", "e"];
@@ -561,5 +561,21 @@ describe("Coordinator.scan", () => {
     trio.a.slots.reset();
 
     expect(scan(trio)).toMatchObject({ kind: "failed", code: "ERR_NO_QUORUM", elsewhere: true });
+  });
+});
+
+describe("a pinned write that a replica has no room for", () => {
+  test.each([
+    [1, "no"],
+    [2, "maybe"],
+  ])("fails in attempt %i with applied: %s", (attempt, applied) => {
+    const trio = new Trio(hashes);
+    trio.a.quota.received("b" as MemberId, 0, at(0));
+    const change = setTo("", asPinned({ format: 2, value: new Uint8Array(100) }));
+
+    const id = trio.write(trio.keyOf("a"), change, { attempt });
+    trio.a.quota.flush(at(0));
+
+    expect(trio.reply(id)).toMatchObject({ code: "ERR_FULL", applied });
   });
 });

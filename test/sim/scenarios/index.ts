@@ -15,7 +15,7 @@ import { mixedVersions } from "./mixed-versions.ts";
 import { overlap } from "./overlap.ts";
 import { evictedPair, longCut, oneWay, partition } from "./partitions.ts";
 import { pause } from "./pauses.ts";
-import { platform } from "./platform.ts";
+import { lostMajority, platform, splitBrain } from "./platform.ts";
 import { replacement, surge } from "./replacement.ts";
 import { ringChanges } from "./ring-changes.ts";
 import { asleep, sleep } from "./sleep.ts";
@@ -54,6 +54,8 @@ export const SCENARIOS: readonly Scenario[] = [
   replacement,
   surge,
   platform,
+  lostMajority,
+  splitBrain,
   mixedVersions,
   clockOffset,
   clockOfPair,

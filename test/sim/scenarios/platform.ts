@@ -29,44 +29,72 @@ const DEAD_GRACE_MS = 20_000;
 /** Longer than a recovery takes, so that a holder outlives the loss of its entry. */
 const LEASE_MS = 20_000;
 
-export const platform: Scenario = {
-  name: "platform",
-  title:
-    "Instances are scaled, deployed, killed and partitioned: orderly changes lose nothing, no old value is read, and the cache always comes back.",
-  run(make, seed) {
-    const mode = RECOVER_MODES[seed % RECOVER_MODES.length]!;
-    const world = make({
-      isFull: true,
-      hasNearReaders: false,
-      node: { recover: mode, membership: { deadGraceMs: DEAD_GRACE_MS } },
-    });
-    new PlatformRun(world, mode, prngFor(seed, "scenario")).run();
-  },
-};
+/** One kind of change, repeated on a small ring. */
+interface Focus {
+  readonly change: string;
+  readonly maySplit: boolean;
+}
+
+function scenarioOf(name: string, title: string, focus?: Focus): Scenario {
+  const modes = RECOVER_MODES.filter((mode) => focus === undefined || mode !== "never");
+  return {
+    name,
+    title,
+    run(make, seed) {
+      const mode = modes[seed % modes.length]!;
+      const world = make({
+        isFull: true,
+        hasNearReaders: false,
+        node: { recover: mode, membership: { deadGraceMs: DEAD_GRACE_MS } },
+      });
+      new PlatformRun(world, mode, prngFor(seed, "scenario"), focus).run();
+    },
+  };
+}
+
+export const platform = scenarioOf(
+  "platform",
+  "Instances are scaled, deployed, killed and partitioned: orderly changes lose nothing, no old value is read, and the cache always comes back.",
+);
+
+export const lostMajority = scenarioOf(
+  "lost-majority",
+  "Most instances are killed and replaced: no old value is read, and a lock has one holder.",
+  { change: "kill most", maySplit: false },
+);
+
+export const splitBrain = scenarioOf(
+  "split-brain",
+  "Both sides of a partition go on: after they merge, no value that either side overwrote is read.",
+  { change: "partition", maySplit: true },
+);
 
 class PlatformRun {
   readonly #world: World;
   readonly #mode: RecoverMode;
   readonly #chance: Prng;
+  readonly #focus: Focus | undefined;
+
   readonly #platform: Platform;
   /** Whether partitions may let both sides go on. */
   readonly #maySplit: boolean;
   readonly #splits: { readonly fromMs: number; readonly untilMs: number }[] = [];
 
-  constructor(world: World, mode: RecoverMode, chance: Prng) {
+  constructor(world: World, mode: RecoverMode, chance: Prng, focus: Focus | undefined) {
     this.#world = world;
     this.#mode = mode;
     this.#chance = chance;
     this.#platform = new Platform(world);
-    this.#maySplit = mode !== "never" && chance.chance(0.5);
+    this.#focus = focus;
+    this.#maySplit = focus?.maySplit ?? (mode !== "never" && chance.chance(0.5));
   }
 
   run(): void {
     const world = this.#world;
-    this.#platform.start(1 + this.#chance.below(5));
+    this.#platform.start(this.#focus === undefined ? 1 + this.#chance.below(5) : 3);
     this.#platform.awaitService("the first instances");
     if (!this.#maySplit) world.startLockers(LEASE_MS, LEASE_MS);
-    for (let count = 0; count < CHANGES; count++) {
+    for (let count = 0; count < (this.#focus === undefined ? CHANGES : CHANGES / 2); count++) {
       world.run(this.#chance.below(2_000));
       const [name, change] = this.#chance.pick(this.#possibleChanges())!;
       world.count(`sim: ${name}`);
@@ -89,7 +117,9 @@ class PlatformRun {
       ["kill most", size > 2 && this.#mode !== "never", () => this.#killMost()],
       ["partition", size > 1 && (this.#maySplit || this.#mode !== "always"), () => this.#partition()],
     ];
-    return changes.flatMap(([name, isPossible, change]) => (isPossible ? [[name, change]] : []));
+    return changes
+      .filter(([name, isPossible]) => isPossible && name === (this.#focus?.change ?? name))
+      .map(([name, , change]) => [name, change]);
   }
 
   #orderly(change: () => void): void {
