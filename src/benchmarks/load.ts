@@ -59,6 +59,11 @@ function readSettings(args: readonly string[]): Settings | undefined {
     measureMs: parsePositive("seconds", values.seconds) * 1_000,
   };
   const client = oneOf<ClientName>("client", values.client, CLIENT_NAMES);
+  if (work.operation === "setAndWait" && !client.startsWith("ioredis")) {
+    throw new Error(
+      `--operation setAndWait needs --client ioredis or ioredis+auto, received ${client}: for Ringhold, use --operation set with --write quorum or all`,
+    );
+  }
   return {
     client,
     work,

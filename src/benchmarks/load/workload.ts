@@ -79,8 +79,13 @@ async function setWithRetries(target: Target, key: string, value: string): Promi
   }
 }
 
-/** Runs the workload and returns its measurements. {@link fill} must have written the keys first. */
+/**
+ * Runs the workload and returns its measurements. {@link fill} must have written the keys first.
+ *
+ * @throws {Error} if the client does not support the operation
+ */
 export async function measure(target: Target, work: Work, pids: readonly number[]): Promise<Measurement> {
+  if (target[work.operation] === undefined) throw new Error(`This client does not support ${work.operation}`);
   const run = new Run(target, work);
   const ended = run.start();
   await sleep(work.warmupMs);
