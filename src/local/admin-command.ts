@@ -1,7 +1,8 @@
-// Sends admin commands to a node: leave, evict a member, change weight or zone, or write a snapshot. They use
-// the client protocol, but the public client does not offer them: applications should not remove nodes.
+// Sends admin commands to a node: leave, evict a member, change weight or zone, write a snapshot, or recover
+// from a lost majority. They use the client protocol, but the public client does not offer them: applications
+// should not remove nodes.
 
-import { SNAPSHOTS } from "../core/capabilities.ts";
+import { RECOVERY, SNAPSHOTS } from "../core/capabilities.ts";
 import type { CommandReply, Failure } from "../core/messages/replies.ts";
 import type { ClientRequest } from "../core/messages/requests.ts";
 import { clientIdentity, type TlsOptions } from "../io/link.ts";
@@ -15,6 +16,7 @@ import { clearTimeout, setTimeout } from "../io/timers.ts";
 export type NodeCommand =
   | { readonly command: "leave" | "evict"; readonly member: string }
   | { readonly command: "snapshot" }
+  | { readonly command: "recover" }
   | { readonly command: "place"; readonly zone: string | undefined; readonly weight: number | undefined };
 
 export interface NodeCommandOptions {
@@ -29,11 +31,23 @@ export interface NodeCommandOptions {
   readonly answerMs?: number;
 }
 
+/** The node answered a command with a failure. */
+export class CommandRefusedError extends Error {
+  override readonly name = "CommandRefusedError";
+  readonly code: Failure["code"];
+
+  constructor(code: Failure["code"], message: string) {
+    super(message);
+    this.code = code;
+  }
+}
+
 /**
  * Sends an admin command to the node at `address` (`host:port`), and resolves once the node accepts it. After
  * `leave`, the node may still be transferring its slots.
  *
- * @throws {Error} if the node is unreachable, refuses the command, or does not reply
+ * @throws {CommandRefusedError} if the node refuses the command
+ * @throws {Error} if the node is unreachable or does not reply
  */
 export async function sendCommand(
   address: string,
@@ -67,10 +81,15 @@ export async function sendCommand(
   try {
     if (command.command === "snapshot" && !link.remote.capabilities.includes(SNAPSHOTS))
       throw new Error(`${address} runs an older release that does not support snapshots`);
+    if (command.command === "recover" && !link.remote.capabilities.includes(RECOVERY))
+      throw new Error(`${address} runs an older release that does not support recovery`);
     link.send(requestOf(command));
     const answer = await answered;
     if (answer.kind === "failed")
-      throw new Error(`${address} refused \`${command.command}\`: ${answer.message}`);
+      throw new CommandRefusedError(
+        answer.code,
+        `${address} refused \`${command.command}\`: ${answer.message}`,
+      );
   } finally {
     clearTimeout(timer);
     link.close();
@@ -78,7 +97,8 @@ export async function sendCommand(
 }
 
 function requestOf(command: NodeCommand): ClientRequest {
-  if (command.command === "snapshot") return { kind: "snapshot", id: 1 };
+  if (command.command === "snapshot" || command.command === "recover")
+    return { kind: command.command, id: 1 };
   if (command.command !== "place") return { kind: "command", id: 1, ...command };
   return { kind: "place", id: 1, zone: command.zone, weight: command.weight };
 }

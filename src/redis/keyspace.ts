@@ -89,7 +89,7 @@ interface Operation {
   mayBeApplied: boolean;
 }
 
-type Request = Exclude<ClientRequest, { kind: "ping" | "command" | "place" | "snapshot" }>;
+type Request = Exclude<ClientRequest, { kind: "ping" | "command" | "place" | "snapshot" | "recover" }>;
 
 /** The cluster's keys: sends operations to the core in batches, and handles retries and deadlines. */
 export class CoreKeyspace implements Keyspace {

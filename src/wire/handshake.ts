@@ -145,7 +145,7 @@ const KINDS_BY_CAPABILITY: Readonly<Record<string, readonly Message["kind"][]>> 
   [TOPOLOGY_NEWS]: ["topologyNews"],
   [PURGES]: ["purged", "purgeAck", "absenceQuery", "absenceReply", "used", "idle", "pinnedRoom", "use"],
   [SAFETY]: ["safetyQuery", "safetyReply"],
-  [RECOVERY]: ["stopping", "forget"],
+  [RECOVERY]: ["recover", "stopping", "forget"],
 };
 const CAPABILITY_BY_KIND = new Map(
   Object.entries(KINDS_BY_CAPABILITY).flatMap(([name, kinds]) => kinds.map((kind) => [kind, name] as const)),

@@ -228,6 +228,14 @@ describe("Users of the SDK", () => {
     await as("cluster-all");
   });
 
+  test("may order a recovery only if they are of the class cluster, and a healthy node refuses it", async () => {
+    const { address } = nodes[0]!.status();
+    const as = (user: string) => sendCommand(address, { command: "recover", user, secret: secretOf(user) });
+
+    await expect(as("admin-all")).rejects.toMatchObject({ code: "ERR_FORBIDDEN" });
+    await expect(as("cluster-all")).rejects.toMatchObject({ code: "ERR_CONFLICT" });
+  });
+
   test("act as who they proved to be, whatever else they hold", async () => {
     // One connection, one identity: what B could do does not help A.
     const [a, b] = [await connectAs("read-a"), await connectAs("write-all")];

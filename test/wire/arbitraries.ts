@@ -420,6 +420,7 @@ export const MESSAGE_ARBITRARIES = {
     fingerprints: fc.array(fc.stringMatching(/^[0-9a-f]{16}$/), { maxLength: 4 }),
   }),
   snapshot: fc.record({ kind: kind("snapshot"), id }),
+  recover: fc.record({ kind: kind("recover"), id }),
   place: fc.record({
     kind: kind("place"),
     id,
@@ -590,6 +591,7 @@ export const clientRequestArbitrary: fc.Arbitrary<ClientRequest> = fc.oneof(
   all.command,
   all.place,
   all.snapshot,
+  all.recover,
   all.claim,
   all.release,
   all.invalidateAll,

@@ -184,6 +184,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
   count: { id: uint32, slots: slots(1024) },
   command: { id: uint32, command: among("leave", "evict"), member: shortName },
   snapshot: { id: uint32 },
+  recover: { id: uint32 },
   place: { id: uint32, zone: or(shortName, absent), weight: or(weight, absent) },
   ping: { sentMs: millis },
   got: { id: uint32, found: boolean, format, value: bytes, version: count, expiresAt: millis },

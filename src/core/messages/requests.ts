@@ -94,6 +94,15 @@ export interface SnapshotRequest {
   readonly id: number;
 }
 
+/**
+ * An operator's order to go on without a lost majority (`node/recovery.ts`). Answered before the recovery
+ * begins, or with ERR_CONFLICT if the node cannot recover. Needs the capability `recovery`.
+ */
+export interface RecoverRequest {
+  readonly kind: "recover";
+  readonly id: number;
+}
+
 /** A heartbeat on a client or peer connection, answered with {@link Pong}. `sentMs` is sender time. */
 export interface Ping {
   readonly kind: "ping";
@@ -228,6 +237,7 @@ export type ClientRequest =
   | CommandRequest
   | PlaceRequest
   | SnapshotRequest
+  | RecoverRequest
   | ClaimRequest
   | ReleaseRequest
   | InvalidateRequest

@@ -12,7 +12,7 @@ import type { LoadLeases } from "../loading/load-leases.ts";
 import type { LegacyLockWaiters } from "../locks/legacy-lock-waiters.ts";
 import type { LockQueues } from "../locks/lock-queues.ts";
 import { isInRing } from "../messages/members.ts";
-import type { FollowReply, Topology } from "../messages/replies.ts";
+import type { CommandReply, Failure, FollowReply, Topology } from "../messages/replies.ts";
 import type { ClientRequest, FollowRequest } from "../messages/requests.ts";
 import type { NodeCoreOptions } from "../options.ts";
 import type { ClientHandle, Input, Now } from "../state-machine.ts";
@@ -48,6 +48,7 @@ const NEVER_SHED = new Set<RequestKind>([
   "command",
   "place",
   "snapshot",
+  "recover",
   "follow",
   "release",
   "confirm",
@@ -181,6 +182,9 @@ export class ClientDispatcher {
           elsewhere: false,
         });
         return;
+      case "recover":
+        outbox.reply(client, this.#recover(request.id));
+        return;
       case "command":
         this.#command(request, realNow);
         outbox.reply(client, { kind: "commanded", id: request.id });
@@ -255,6 +259,13 @@ export class ClientDispatcher {
     const { cluster, outbox, ringLifecycle } = this.#parts;
     if (command === "leave") ringLifecycle.leave(now);
     else cluster.membership.evict(member as MemberId, now, outbox.effects);
+  }
+
+  #recover(id: number): CommandReply | Failure {
+    const { cluster, recovery } = this.#parts;
+    if (isInRing(cluster.own.ringState) && recovery.force()) return { kind: "commanded", id };
+    const message = "This node is not in a ring that has lost its majority and can recover";
+    return { kind: "failed", id, code: "ERR_CONFLICT", message, applied: "no", elsewhere: false };
   }
 
   #noteOverload(waitedMs: number): void {

@@ -305,6 +305,7 @@ const REQUEST_OF = {
 
 function kindOf(request: ClientRequest): RequestKind {
   if (request.kind === "replicate") return "write";
+  if (request.kind === "recover") return "command";
   if (request.kind === "queue") return "await";
   if (request.kind === "invalidateUpTo") return "invalidateAll";
   return request.kind === "ping" ? "get" : request.kind;

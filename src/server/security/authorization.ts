@@ -63,6 +63,7 @@ export function denialReason(request: ClientRequest, access: Access): string | u
     case "command":
     case "place":
     case "snapshot":
+    case "recover":
       return mayUse(grants, "cluster") ? undefined : denied(access, "change the cluster");
     default:
       // Deny by default: other requests need the cluster's secret.
