@@ -21,7 +21,7 @@ import { sendCommand } from "./admin-command.ts";
 import { choosePorts, nextPort, portsFrom, portsOf } from "./cluster-ports.ts";
 import { isPortFree } from "./free-port.ts";
 import { fetchNodeStatus, httpGet, type NodeHttpOptions } from "./node-http.ts";
-import { commandFile } from "./node-process.ts";
+import { commandFile, nodeEnvironment } from "./node-process.ts";
 import {
   addressOf,
   type ClusterState,
@@ -32,6 +32,7 @@ import {
   STATE_DIRECTORY,
   StateDirectory,
 } from "./state-directory.ts";
+import { stopMsMax, stopProcesses } from "./stop-processes.ts";
 import { waitFor } from "./wait.ts";
 
 export interface LocalClusterOptions {
@@ -88,10 +89,6 @@ const TIMEOUT_SCALE_NODES = 5;
 const JOIN_TIMEOUT_MS = 90_000;
 /** How long a restart waits for the OS to release the port of a killed process. */
 const PORT_TIMEOUT_MS = 1_000;
-/** Time between SIGTERM and SIGKILL. A stopping node needs a second or two to finish its calls. */
-const STOP_TIMEOUT_MS = 10_000;
-/** Extra shutdown time for a node that writes a final snapshot. */
-const SNAPSHOT_TIMEOUT_MS = 60_000;
 /** Time limit for a leaving node to transfer its slots, which takes longer the more data it has. */
 const REMOVE_TIMEOUT_MS = 120_000;
 const NODES_MAX = 64;
@@ -343,22 +340,8 @@ export class LocalCluster {
   }
 
   /** Stops the node with SIGTERM, then SIGKILL after a timeout. The node can be restarted later. */
-  async stopNode(name: string): Promise<void> {
-    const state = this.#read();
-    const entry = state?.nodes.find((node) => node.name === name);
-    if (entry?.process === undefined) return;
-    const timeoutMs = STOP_TIMEOUT_MS + (state?.dataDirectory === undefined ? 0 : SNAPSHOT_TIMEOUT_MS);
-    const { process: identity } = entry;
-    const isGone = () => processState(identity) === "gone";
-    // A paused process handles SIGTERM only after it is resumed.
-    if (processState(identity) === "paused") signalProcess(identity, "SIGCONT");
-    if (!signalProcess(identity, "SIGTERM")) return;
-    try {
-      await waitFor(isGone, { what: `${name} to stop`, timeoutMs, intervalMs: 10 });
-    } catch {
-      signalProcess(identity, "SIGKILL");
-      await waitFor(isGone, { what: `${name} to be gone`, intervalMs: 10 });
-    }
+  stopNode(name: string): Promise<void> {
+    return this.#stopNodes((node) => node.name === name);
   }
 
   /**
@@ -382,7 +365,7 @@ export class LocalCluster {
 
   /** Stops all nodes and deletes `cluster.json`, but keeps the logs. Idempotent. */
   async stop(): Promise<void> {
-    await Promise.all(this.nodes().map((node) => this.stopNode(node.name)));
+    await this.#stopNodes(() => true);
     if (this.#read() !== undefined) this.#directory.clear();
   }
 
@@ -395,6 +378,13 @@ export class LocalCluster {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.destroy();
+  }
+
+  async #stopNodes(matches: (node: NodeEntry) => boolean): Promise<void> {
+    const state = this.#read();
+    if (state === undefined) return;
+    const processes = state.nodes.filter(matches).flatMap((node) => node.process ?? []);
+    await stopProcesses(processes, stopMsMax(state.nodeArguments, state.dataDirectory !== undefined));
   }
 
   /** Returns this cluster's state, or `undefined` if it was stopped or replaced (invariant 1). */
@@ -545,16 +535,6 @@ function nodeArguments(state: ClusterState, entry: NodeEntry, seeds: readonly st
     ...(state.owner === undefined ? [] : ["--owner-pid", String(state.owner.pid)]),
     ...state.nodeArguments,
   ];
-}
-
-/**
- * Returns the environment for node processes. Nodes get their options as flags, so RINGHOLD_* variables are
- * dropped, except the secret. npm's lifecycle variables are dropped so that a node does not exit with npx.
- */
-function nodeEnvironment(): NodeJS.ProcessEnv {
-  const isDropped = (name: string) => name.startsWith("RINGHOLD_") || name.startsWith("npm_lifecycle_");
-  const kept = Object.entries(process.env).filter(([name]) => !isDropped(name) || name === "RINGHOLD_SECRET");
-  return Object.fromEntries(kept);
 }
 
 /** Deletes the state file of a previous cluster. @throws {LocalClusterError} if that cluster still runs */

@@ -59,3 +59,13 @@ export function commandFile(): string {
   if (!existsSync(file)) throw new LocalClusterError(`${file} is missing: run \`npm run build\` first`);
   return file;
 }
+
+/**
+ * Returns the environment for node processes. Nodes get their options as flags, so RINGHOLD_* variables are
+ * dropped, except the secret. npm's lifecycle variables are dropped so that a node does not exit with npx.
+ */
+export function nodeEnvironment(): NodeJS.ProcessEnv {
+  const isDropped = (name: string) => name.startsWith("RINGHOLD_") || name.startsWith("npm_lifecycle_");
+  const kept = Object.entries(process.env).filter(([name]) => !isDropped(name) || name === "RINGHOLD_SECRET");
+  return Object.fromEntries(kept);
+}

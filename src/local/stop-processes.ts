@@ -1,0 +1,49 @@
+// Stops node processes together: SIGTERM, and SIGKILL for those that exceed the time limit of their shutdown.
+
+import { parseDurationMs } from "../base/units.ts";
+import { type ProcessIdentity, processState, signalProcess } from "../io/os-process.ts";
+import { resolveNodeOptions } from "../server/options.ts";
+import { waitFor } from "./wait.ts";
+
+/** Time for a node to finish its calls and close its links after the handover. It needs a second or two. */
+const DRAIN_MS = 10_000;
+/** Extra time for a node that writes a final snapshot. */
+const SNAPSHOT_MS = 60_000;
+/** How long a node with `--leave-on-stop` transfers its slots, instead of its stop timeout. */
+const LEAVE_MS = 300_000;
+
+/** Returns the longest graceful shutdown of a node that was started with these arguments. */
+export function stopMsMax(nodeArguments: readonly string[], hasData: boolean): number {
+  const given = nodeArguments.findLast((_, index) => nodeArguments[index - 1] === "--stop-timeout") ?? "";
+  const stopTimeout = /^\d+$/.test(given) ? Number(given) : parseDurationMs(given);
+  const handoverMs = nodeArguments.includes("--leave-on-stop")
+    ? LEAVE_MS
+    : (stopTimeout ?? resolveNodeOptions({}, () => "node").stopTimeoutMs);
+  return handoverMs + DRAIN_MS + (hasData ? SNAPSHOT_MS : 0);
+}
+
+/**
+ * Stops the processes, and resolves when all are gone. They are signalled at the same moment, because a node
+ * that stops earlier than the others would hand its slots to them.
+ */
+export async function stopProcesses(processes: readonly ProcessIdentity[], timeoutMs: number): Promise<void> {
+  const living = processes.filter((each) => processState(each) !== "gone");
+  // A paused process handles SIGTERM only after it is resumed.
+  for (const signal of ["SIGTERM", "SIGCONT"] as const) for (const { pid } of living) send(pid, signal);
+  const areGone = () => living.every((each) => processState(each) === "gone");
+  try {
+    await waitFor(areGone, { what: "the nodes to stop", timeoutMs, intervalMs: 10 });
+  } catch {
+    for (const each of living) signalProcess(each, "SIGKILL");
+    await waitFor(areGone, { what: "the killed nodes to be gone", intervalMs: 10 });
+  }
+}
+
+/** Signals a process whose identity was just checked. Outside Linux, each check would start `ps`. */
+function send(pid: number, signal: NodeJS.Signals): void {
+  try {
+    process.kill(pid, signal);
+  } catch {
+    // The process has exited since the check.
+  }
+}
