@@ -1,10 +1,12 @@
-// Node configuration flags that `ringhold node` shares with `ringhold cluster start`, which validates them
-// and passes them to every node.
+// The flags that configure a node, and their conversion to node options and back to arguments. `ringhold
+// cluster start` takes the shared ones, validates them and passes them to every node.
 
 import type { Command } from "commander";
 import { CacheError } from "../base/errors.ts";
 import { READ_MODES, type ReadMode, WRITE_MODES, type WriteMode } from "../core/messages/values.ts";
-import { readSecrets } from "./connection.ts";
+import { RECOVER_MODES, type RecoverMode } from "../core/options.ts";
+import type { NodeOptions } from "../server/options.ts";
+import { readFile, readSecrets } from "./connection.ts";
 import { UsageError } from "./errors.ts";
 import { integer, interval, lifetime, option, size, withOptions } from "./options.ts";
 
@@ -17,6 +19,8 @@ export interface SharedNodeFlags {
   readonly valueBytesMax?: number;
   readonly deadGrace?: number;
   readonly snapshotEvery?: number;
+  readonly stopTimeout?: number;
+  readonly recover?: RecoverMode;
   readonly logLevel: "silent" | "error" | "warn" | "info" | "debug";
 }
 
@@ -41,6 +45,8 @@ export interface NodeFlags extends SharedNodeFlags {
   readonly leaveOnStop?: boolean;
   readonly json?: boolean;
   readonly ownerPid?: number;
+  readonly cores?: number | "all";
+  readonly supervised?: boolean;
 }
 
 export function withSharedNodeFlags(command: Command): Command {
@@ -62,6 +68,14 @@ export function withSharedNodeFlags(command: Command): Command {
     option("--snapshot-every <duration>", "how often a snapshot is written to --data (default 5m)", {
       parse: interval,
     }),
+    option(
+      "--stop-timeout <duration>",
+      "how long a stopping node may take to hand over its slots; 0 never hands over (default 20s)",
+      { parse: interval },
+    ),
+    option("--recover <mode>", "when the survivors of a lost majority go on (default replaced)", {
+      choices: RECOVER_MODES,
+    }),
     option("--log-level <level>", "what is logged on stderr, as JSON lines", {
       choices: ["silent", "error", "warn", "info", "debug"],
       fallback: "info",
@@ -79,27 +93,71 @@ export function sharedNodeArguments(flags: SharedNodeFlags): string[] {
     ["--value-bytes-max", flags.valueBytesMax],
     ["--dead-grace", flags.deadGrace === undefined ? undefined : `${flags.deadGrace}ms`],
     ["--snapshot-every", flags.snapshotEvery === undefined ? undefined : `${flags.snapshotEvery}ms`],
+    ["--stop-timeout", flags.stopTimeout === undefined ? undefined : `${flags.stopTimeout}ms`],
+    ["--recover", flags.recover],
     ["--log-level", flags.logLevel],
   ];
   return pairs.flatMap(([flag, value]) => (value === undefined ? [] : [flag, String(value)]));
 }
 
+/** Like {@link sharedNodeArguments}, for all flags that configure one node. */
+export function nodeArguments(flags: NodeFlags): string[] {
+  const { name, listen, advertise, cluster, zone, weight, redis, data } = flags;
+  const values = {
+    ...{ name, listen, advertise, join: flags.join?.join(","), cluster, zone, weight, redis, data },
+    ...{ "secret-file": flags.secretFile, "users-file": flags.usersFile },
+    ...{ "tls-cert": flags.tlsCert, "tls-key": flags.tlsKey, "tls-ca": flags.tlsCa },
+  };
+  const switches = {
+    ...{ bootstrap: flags.bootstrap, json: flags.json },
+    ...{ "redis-cluster": flags.redisCluster, "leave-on-stop": flags.leaveOnStop },
+  };
+  return [
+    ...Object.entries(values).flatMap(([flag, value]) =>
+      value === undefined ? [] : [`--${flag}`, `${value}`],
+    ),
+    ...Object.entries(switches).flatMap(([flag, isOn]) => (isOn === true ? [`--${flag}`] : [])),
+    ...sharedNodeArguments(flags),
+  ];
+}
+
 /** Validates the flags before any node is started. @throws {UsageError} naming the invalid flag */
-export async function checkSharedFlags(
-  flags: SharedNodeFlags & { readonly secretFile?: string; readonly data?: string },
-): Promise<void> {
-  const { memory, replicas, write, read, valueBytesMax, deadGrace, logLevel, secretFile } = flags;
-  const { data, snapshotEvery } = flags;
-  const secret = readSecrets(secretFile);
+export async function checkNodeFlags(flags: NodeFlags): Promise<void> {
   const { resolveNodeOptions } = await import("../server/options.ts");
   try {
-    resolveNodeOptions(
-      { memory, replicas, write, read, valueBytesMax, deadGrace, logLevel, secret, data, snapshotEvery },
-      () => "node-1",
-    );
+    resolveNodeOptions(nodeOptions(flags), () => "node-1");
   } catch (error) {
-    throw toUsageError(error, secretFile);
+    throw toUsageError(error, flags.secretFile);
   }
+}
+
+/** Converts flags to node options. @throws {UsageError} if a file that they name cannot be read */
+export function nodeOptions(flags: NodeFlags): NodeOptions {
+  const { name, listen, advertise, join, bootstrap, cluster, zone, weight } = flags;
+  const { memory, replicas, write, read, valueBytesMax, leaveOnStop, logLevel } = flags;
+  const { redis, redisCluster, usersFile, deadGrace, data, snapshotEvery, stopTimeout, recover } = flags;
+  return {
+    ...{ name, listen, advertise, join, bootstrap, cluster, zone, weight },
+    ...{ memory, replicas, write, read, valueBytesMax, leaveOnStop, logLevel },
+    ...{ redis, redisCluster, usersFile, deadGrace, data, snapshotEvery, stopTimeout, recover },
+    ...secretOptions(flags.secretFile),
+    tls: tlsFiles(flags),
+  };
+}
+
+/** Passes a secret file by name, so that the node can reload it. */
+function secretOptions(secretFile: string | undefined): Pick<NodeOptions, "secret" | "secretFile"> {
+  const secret = readSecrets(secretFile);
+  return secretFile === undefined ? { secret } : { secretFile };
+}
+
+function tlsFiles({ tlsCert, tlsKey, tlsCa }: NodeFlags): NodeOptions["tls"] {
+  if (tlsCert === undefined || tlsKey === undefined || tlsCa === undefined) return undefined;
+  // Fails early, with the flag's name, if a file is unreadable.
+  readFile("--tls-cert", tlsCert);
+  readFile("--tls-key", tlsKey);
+  readFile("--tls-ca", tlsCa);
+  return { certFile: tlsCert, keyFile: tlsKey, caFile: tlsCa };
 }
 
 /**

@@ -10,7 +10,7 @@ import { UsageError } from "./errors.ts";
 import { printNote } from "./output/output.ts";
 
 /** The longest delay that Node's timers support. */
-const TIMEOUT_MS_MAX = 2 ** 31 - 1;
+export const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 /** Parses an option's value. @throws {InvalidArgumentError} stating the expected format */
 export type Parse<T> = (text: string) => T;
@@ -70,6 +70,15 @@ export function integer(min: number, max: number): Parse<number> {
     if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
     throw new InvalidArgumentError(`It must be an integer from ${min} to ${max}.`);
   };
+}
+
+/** The most nodes that one `ringhold node --cores` runs. */
+export const CORES_MAX = 64;
+
+export function coreCount(text: string): number | "all" {
+  if (text === "all") return text;
+  if (isInteger(text) && Number(text) >= 1 && Number(text) <= CORES_MAX) return Number(text);
+  throw new InvalidArgumentError(`It must be an integer from 1 to ${CORES_MAX}, or "all".`);
 }
 
 /** Parses a finite number; returns `undefined` for any other text. */

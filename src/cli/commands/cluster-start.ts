@@ -9,7 +9,7 @@ import type { LocalCluster } from "../../local/local-cluster.ts";
 import { STATE_DIRECTORY } from "../../local/state-directory.ts";
 import { EXIT, QuietExit, UsageError } from "../errors.ts";
 import {
-  checkSharedFlags,
+  checkNodeFlags,
   type SharedNodeFlags,
   sharedNodeArguments,
   withSharedNodeFlags,
@@ -58,7 +58,8 @@ export function clusterStartCommand(): Command {
 
 async function start(options: StartOptions): Promise<void> {
   checkPorts(options);
-  await checkSharedFlags(options);
+  // The Redis ports are assigned later, and `checkPorts` has checked the flags that depend on them.
+  await checkNodeFlags({ ...options, redisCluster: false });
   const startMs = monotonicMs();
   const { LocalCluster } = await import("../../local/local-cluster.ts");
   await untilInterrupted(async (signal) => {

@@ -1,11 +1,11 @@
 // `ringhold node`: runs one node in the foreground. Prints one line on stdout when ready, and logs to stderr.
-// After SIGTERM or SIGINT the node can restart under the same id; with --leave-on-stop it first transfers its
-// slots and leaves the ring. A second signal forces an immediate exit.
+// SIGTERM or SIGINT starts a graceful shutdown, and a second signal forces an immediate exit. With --cores
+// this process is a supervisor that runs one node per core.
 
 import { Command, Option } from "commander";
 import { UsageError } from "../errors.ts";
 import { type NodeFlags, withSharedNodeFlags } from "../node-options.ts";
-import { address, addressList, integer, option, redisAddress, withOptions } from "../options.ts";
+import { address, addressList, coreCount, integer, option, redisAddress, withOptions } from "../options.ts";
 
 export function nodeCommand(): Command {
   const command = withOptions(new Command("node").description("run one node in the foreground"), [
@@ -35,16 +35,23 @@ export function nodeCommand(): Command {
     option("--tls-ca <file>", "authority that signed the nodes' certificates"),
     option("--data <folder>", "folder for snapshots; the latest is loaded at start"),
     option("--leave-on-stop", "transfer the slots and leave the ring permanently when stopped"),
+    option(
+      "--cores <count>",
+      'run this many nodes, or "all" for one per core, on consecutive ports; --memory is for each node',
+      { parse: coreCount },
+    ),
   ]);
   return (
     withSharedNodeFlags(command)
       .addOption(option("--json", "print the ready line as JSON"))
       // Used by local clusters: the node exits when the process with this pid does.
       .addOption(new Option("--owner-pid <pid>").argParser(integer(1, 2 ** 31)).hideHelp())
+      // Used by --cores: the node reports to its parent process, and stops when that exits.
+      .addOption(new Option("--supervised").hideHelp())
       .action(async (flags: NodeFlags) => {
         checkTls(flags);
-        const { runNode } = await import("../process/run-node.ts");
-        await runNode(flags);
+        if (flags.cores === undefined) await (await import("../process/run-node.ts")).runNode(flags);
+        else await (await import("../process/supervisor.ts")).runSupervisor(flags, flags.cores);
       })
   );
 }

@@ -1,6 +1,6 @@
 // Workaround for npx not forwarding signals. npx runs a command in a shell, and a signal to npx ends only
 // that shell, so a node would keep running and hold its port. Nodes of a detached cluster do not inherit
-// npx's variables (`nodeEnvironment` in local/local-cluster.ts).
+// npx's variables (`nodeEnvironment` in local/node-process.ts).
 
 import { clearInterval, setInterval } from "../../io/timers.ts";
 

@@ -64,7 +64,7 @@ function containerLimits(read: ReadText): readonly MemoryLimit[] {
 }
 
 /** The directories of a cgroup and its ancestors. A container may see only the root, which is its own. */
-function foldersUpTo(top: string, path: string | undefined): readonly string[] {
+export function foldersUpTo(top: string, path: string | undefined): readonly string[] {
   if (path === undefined) return [];
   const folders = [top];
   for (let each = path; each.length > 1; each = dirname(each)) folders.push(top + each);

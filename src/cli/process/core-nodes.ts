@@ -1,0 +1,76 @@
+// Derives the flags of each node of `ringhold node --cores` from the flags of the command.
+//
+// Nodes elect a single founder only if the candidates all list each other as seeds
+// (`core/membership/founder-election.ts`). The ports of the other machines are unknown here, so with `--join`
+// only the first node, and those whose port the list names, look for the cluster. The rest start once it is
+// found. Without `--join`, all nodes list each other and start together.
+
+import { join as joinPath } from "node:path";
+import { type Address, DEFAULT_PORT, formatAddress, PORT_MAX, parseAddress } from "../../base/address.ts";
+import { advertisedAddress } from "../../server/links/listen.ts";
+import { UsageError } from "../errors.ts";
+import type { NodeFlags } from "../node-options.ts";
+
+/** One of the nodes that a supervisor runs. */
+export interface CoreNode {
+  /** The advertised `host:port`. */
+  readonly address: string;
+  /** The flags while another node of this supervisor knows the cluster. */
+  readonly joining: NodeFlags;
+  /** The flags while none does; `undefined` if this node has to wait then. */
+  readonly founding: NodeFlags | undefined;
+}
+
+/** Returns `count` nodes with consecutive ports. @throws {UsageError} if the ports cannot be numbered */
+export function coreNodes(flags: NodeFlags, count: number): CoreNode[] {
+  const listen = parse(flags.listen) ?? { host: "127.0.0.1", port: DEFAULT_PORT };
+  const [advertise, redis] = [parse(flags.advertise), parse(flags.redis)];
+  checkPorts({ listen, advertise, redis }, count);
+  const first = advertisedAddress(listen, advertise);
+  const addresses = Array.from({ length: count }, (_, index) => numbered(first, index));
+  const seeds = flags.join ?? [];
+  return addresses.map((address, index) => {
+    const own: NodeFlags = {
+      ...flags,
+      listen: numbered(listen, index),
+      ...(advertise === undefined ? {} : { advertise: address }),
+      ...(redis === undefined ? {} : { redis: numbered(redis, index) }),
+      ...(flags.name === undefined ? {} : { name: `${flags.name}-${index + 1}` }),
+      ...(flags.data === undefined ? {} : { data: joinPath(flags.data, `node-${index + 1}`) }),
+    };
+    const joining = { ...own, bootstrap: false, join: [...new Set([...seeds, ...addresses])] };
+    if (flags.bootstrap) return { address, joining, founding: index === 0 ? own : undefined };
+    if (seeds.length === 0) return { address, joining, founding: joining };
+    const isSeed = index === 0 || seeds.some((seed) => parse(seed)?.port === first.port + index);
+    return { address, joining, founding: isSeed ? own : undefined };
+  });
+}
+
+function checkPorts(
+  addresses: { listen: Address; advertise: Address | undefined; redis: Address | undefined },
+  count: number,
+): void {
+  const { listen, redis } = addresses;
+  if (listen.port === 0)
+    throw new UsageError("--cores needs a fixed port in --listen, because the nodes use consecutive ports");
+  for (const [flag, address] of Object.entries(addresses)) {
+    if (address !== undefined && address.port + count - 1 > PORT_MAX)
+      throw new UsageError(
+        `${count} ports from --${flag} ${address.port} on do not fit below ${PORT_MAX + 1}`,
+      );
+  }
+  if (redis !== undefined && redis.port !== 0 && Math.abs(listen.port - redis.port) < count) {
+    throw new UsageError(
+      `${count} nodes from port ${listen.port} on and their Redis servers from port ${redis.port} on would share ports`,
+    );
+  }
+}
+
+function parse(text: string | undefined): Address | undefined {
+  return text === undefined ? undefined : parseAddress(text);
+}
+
+/** Port 0, which means any free port, stays 0. */
+function numbered({ host, port }: Address, index: number): string {
+  return formatAddress({ host, port: port === 0 ? 0 : port + index });
+}
