@@ -1,10 +1,10 @@
-// Exit codes and error output: 0 for success, 1 for failure, 2 for a usage error. An error is one line on
-// stderr.
+// Exit codes and error output: 0 for success, 1 for failure, 2 for a usage error; 3 and 4 are verdicts of
+// `status --check`. An error is one line on stderr.
 
 import { CacheError } from "../base/errors.ts";
 
 /** Exit codes; scripts rely on them. */
-export const EXIT = { fine: 0, failed: 1, usage: 2 } as const;
+export const EXIT = { fine: 0, failed: 1, usage: 2, notSafe: 3, unavailable: 4 } as const;
 
 /** A usage error: exit code 2. The message names the flag and the value. */
 export class UsageError extends Error {

@@ -63,6 +63,12 @@ describe("ringhold", () => {
       {},
       /2 nodes from --port 7400 on and their Redis servers from --redis-port 7401 on would share ports/,
     ],
+    ["a recover mode that is none", ["node"], { RINGHOLD_RECOVER: "maybe" }, /replaced, always, never/],
+    ["a stop timeout that is none", ["cluster", "start", "--stop-timeout", "soon"], {}, /--stop-timeout/],
+    ["no cores", ["node", "--cores", "0"], {}, /'--cores <count>' argument '0'.*from 1 to 64, or "all"/],
+    ["cores on any free port", ["node", "--cores", "2", "--listen", "127.0.0.1:0"], {}, /needs a fixed port/],
+    ["too little memory for each core", ["node", "--cores", "2", "--memory", "1kb"], {}, /--memory must be/],
+    ["a check that watches", ["status", "--check", "--watch"], {}, /--check.*cannot be used with.*--watch/],
     ["a bad name", ["node", "--name", "a b"], {}, /--name must be.*received "a b"/],
     [
       "a mode that is none",
@@ -297,6 +303,11 @@ describe("ringhold", () => {
     ["no caller", ["--outstanding", "0"], /--outstanding must be/],
     ["a server that is none", ["--server", "http://x"], /--server must be/],
     ["another cache's client and no servers", ["--client", "ioredis"], /--client ioredis needs --server/],
+    [
+      "an operation that the client lacks",
+      ["--operation", "setAndWait"],
+      /setAndWait needs --client ioredis/,
+    ],
   ])(
     "exits 2 when bench load is given %s",
     async (_name, args, line) => {

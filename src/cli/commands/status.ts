@@ -1,20 +1,27 @@
-// `ringhold status`: prints the members table and whether the cluster is SAFE or DEGRADED. `--watch`
-// refreshes the output until Ctrl-C; `--json` prints the queried node's full status.
+// `ringhold status`: prints the members table and the verdict. `--watch` refreshes the output until Ctrl-C;
+// `--check` sets the exit code by the verdict; `--json` prints the queried node's full status.
 
 import type { Command } from "commander";
 import { type ConnectionOptions, httpOptions } from "../connection.ts";
-import { describeError } from "../errors.ts";
+import { describeError, EXIT } from "../errors.ts";
 import { option } from "../options.ts";
-import { type ClusterView, collectView, fetchFirstStatus } from "../output/cluster-view.ts";
+import {
+  type ClusterView,
+  collectView,
+  fetchFirstStatus,
+  isUnavailable,
+  worstStatus,
+} from "../output/cluster-view.ts";
 import { redraw } from "../output/live-view.ts";
 import { renderMembers, renderVerdict } from "../output/members-table.ts";
-import { paintFor, printJson, printLine } from "../output/output.ts";
+import { paintFor, printJson, printResult } from "../output/output.ts";
 import { changeLine } from "../output/rebalance-progress.ts";
 import { untilInterrupted } from "../process/signals.ts";
 import { clientCommand } from "./client-command.ts";
 
 interface StatusOptions extends ConnectionOptions {
   readonly watch?: boolean;
+  readonly check?: boolean;
 }
 
 export function statusCommand(): Command {
@@ -23,14 +30,23 @@ export function statusCommand(): Command {
     "show the members, and whether the cluster can lose a node without data loss",
   )
     .addOption(option("--watch", "refresh the output until Ctrl-C"))
+    .addOption(
+      option("--check", "exit with 0 if SAFE, 4 if UNAVAILABLE, and 3 for any other verdict").conflicts(
+        "watch",
+      ),
+    )
     .action((options: StatusOptions) => (options.watch ? watch(options) : showOnce(options)));
 }
 
 async function showOnce(options: StatusOptions): Promise<void> {
   const http = httpOptions(options);
-  if (options.json) return printJson(await fetchFirstStatus(options.server.seeds, http));
+  if (options.json && !options.check) return printJson(await fetchFirstStatus(options.server.seeds, http));
   const view = await collectView(options.server.seeds, http);
-  for (const line of renderMembers(view, paintFor(process.stdout))) printLine(line);
+  printResult(options, view.asked, ...renderMembers(view, paintFor(process.stdout)));
+  if (!options.check) return;
+  const worst = worstStatus(view);
+  if (isUnavailable(worst)) process.exitCode = EXIT.unavailable;
+  else if (!worst.isSafe) process.exitCode = EXIT.notSafe;
 }
 
 async function watch(options: StatusOptions): Promise<void> {
@@ -54,7 +70,7 @@ async function watch(options: StatusOptions): Promise<void> {
   );
 }
 
-/** Returns the SAFE or DEGRADED line, preceded by the ring change in progress, if any. */
+/** Returns the verdict, preceded by the ring change in progress, if any. */
 function plainLine(view: ClusterView): string {
   const change = changeLine(view);
   return change === undefined ? renderVerdict(view) : `${change}; ${renderVerdict(view)}`;

@@ -58,6 +58,16 @@ export async function fetchFirstStatus(
   throw new CacheError("ERR_UNREACHABLE", `No node answered: ${failures.join("; ")}`);
 }
 
+/** Returns the status with the worst verdict; of equally bad ones, the asked node's. */
+export function worstStatus({ asked, answers }: ClusterView): NodeStatus {
+  const all = [asked, ...answers.values()];
+  return all.find(isUnavailable) ?? all.find(({ isSafe }) => !isSafe) ?? asked;
+}
+
+export function isUnavailable({ verdict }: NodeStatus): boolean {
+  return verdict.startsWith("UNAVAILABLE");
+}
+
 /** Calls {@link collectView} with the running nodes of a local cluster. */
 export function collectLocalView(cluster: LocalCluster): Promise<ClusterView> {
   const addresses = cluster.runningNodes().map((node) => node.address);

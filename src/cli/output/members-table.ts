@@ -1,4 +1,4 @@
-// Renders the output of `ringhold status`: the members table and the verdict (SAFE or DEGRADED). Pure.
+// Renders the output of `ringhold status`: the members table and the verdict. Pure.
 //
 // Members, states and shares come from the queried node. Keys, memory and uptime come from each member's own
 // status, if the member answered.
@@ -6,7 +6,7 @@
 import { formatCount, formatPercent, type Paint, plainPaint, renderTable } from "../../base/text-table.ts";
 import { formatBytes, formatDuration } from "../../base/units.ts";
 import type { MemberStatus, TrafficStatus } from "../../core/status.ts";
-import type { ClusterView, MemberProcess } from "./cluster-view.ts";
+import { type ClusterView, isUnavailable, type MemberProcess, worstStatus } from "./cluster-view.ts";
 import { changeLine } from "./rebalance-progress.ts";
 
 const UNKNOWN = "-";
@@ -90,13 +90,13 @@ function secretLines({ asked }: ClusterView): string[] {
   return behind.map(({ member, difference }) => `SECRETS: ${member} ${difference}`);
 }
 
-/** Returns the SAFE or DEGRADED line. The result is DEGRADED if any node reports the cluster as unsafe. */
+/** Returns the worst verdict that any node reports. */
 export function renderVerdict(view: ClusterView, paint: Paint = plainPaint): string {
-  const { asked, answers } = view;
-  const unsafeNode = [asked, ...answers.values()].find((status) => !status.isSafe);
-  if (unsafeNode === undefined) return paint("green", withPrefix("SAFE", asked.verdict));
-  const verdict = withPrefix("DEGRADED", unsafeNode.verdict);
-  return paint("yellow", unsafeNode === asked ? verdict : `${verdict} (as ${unsafeNode.id} sees it)`);
+  const worst = worstStatus(view);
+  const seenBy = worst === view.asked ? "" : ` (as ${worst.id} sees it)`;
+  if (isUnavailable(worst)) return paint("red", worst.verdict + seenBy);
+  if (worst.isSafe) return paint("green", withPrefix("SAFE", worst.verdict));
+  return paint("yellow", withPrefix("DEGRADED", worst.verdict) + seenBy);
 }
 
 /** Returns a member's most important state, in one word. */
