@@ -1,6 +1,6 @@
 // `ringhold member set NAME`: changes the weight or zone of a running node. The node gossips its new record,
 // and the ring changes as for a join or leave, once every node has copied the slots that it gains.
-// `--dry-run` prints what would move.
+// `--dry-run` prints what would move. `ringhold member remove` is in member-remove.ts.
 
 import { Command } from "commander";
 import { isZone } from "../../base/ids.ts";
@@ -13,6 +13,7 @@ import { collectView } from "../output/cluster-view.ts";
 import { printResult } from "../output/output.ts";
 import { renderPlan } from "../output/ring-table.ts";
 import { simulate } from "../planning/simulate-ring-change.ts";
+import { memberRemoveCommand } from "./member-remove.ts";
 
 interface SetOptions extends ConnectionOptions {
   readonly weight?: number;
@@ -29,8 +30,9 @@ export function memberCommand(): Command {
     option("--dry-run", "only estimate how much data would move and how long it would take"),
   ]);
   return new Command("member")
-    .description("change a member of a running cluster")
-    .addCommand(withConnectionOptions(set).action(setPlace));
+    .description("change or remove a member of a running cluster")
+    .addCommand(withConnectionOptions(set).action(setPlace))
+    .addCommand(memberRemoveCommand());
 }
 
 async function setPlace(name: string, options: SetOptions): Promise<void> {

@@ -1,5 +1,5 @@
 // Turns node statuses and a hypothetical ring change into a plan. Used by `ringhold ring --simulate` and by
-// `--dry-run` of `ringhold cluster add`, `ringhold cluster remove` and `ringhold member set`.
+// `--dry-run` of `ringhold cluster add`, `ringhold cluster remove` and `ringhold member`.
 
 import type { MemberId } from "../../base/ids.ts";
 import { isInRing } from "../../core/messages/members.ts";
@@ -71,7 +71,8 @@ export async function simulate(view: ClusterView, change: SimulatedChange): Prom
   );
 }
 
-function checkPresence(members: readonly MemberStatus[], name: string): void {
+/** @throws {UsageError} if no member has this name */
+export function checkPresence(members: readonly MemberStatus[], name: string): void {
   if (members.some(({ id }) => id === name)) return;
   const names = members.map(({ id }) => id).join(", ");
   throw new UsageError(`${name} is not in the ring: its members are ${names}`);

@@ -1,0 +1,142 @@
+// `ringhold member remove NAME`: removes a member from any cluster. A live member transfers its slots and
+// exits, and a dead one is evicted. If the majority is lost, `--force` drops all missing members.
+
+import type { Command } from "commander";
+import { isInRing } from "../../core/messages/members.ts";
+import type { MemberStatus, NodeStatus } from "../../core/status.ts";
+import { waitFor } from "../../local/wait.ts";
+import { type ConnectionOptions, commandOptions, httpOptions } from "../connection.ts";
+import { option, withOptions } from "../options.ts";
+import { type ClusterView, collectView } from "../output/cluster-view.ts";
+import { printMessage, printNote, printResult } from "../output/output.ts";
+import { Progress } from "../output/progress.ts";
+import { changeLine } from "../output/rebalance-progress.ts";
+import { renderPlan } from "../output/ring-table.ts";
+import type { RemovalPlan } from "../planning/removal-plan.ts";
+import { checkPresence, ringMembersOf, simulate } from "../planning/simulate-ring-change.ts";
+import { namesOf, ringCensus } from "../ring-census.ts";
+import { clientCommand } from "./client-command.ts";
+
+/** The longest wait for the failure detector's verdict on a silent member. It usually takes seconds. */
+const DETECTION_MS_MAX = 30_000;
+/** The longest wait for the removal. A leaving node takes longer the more data it has. */
+const REMOVAL_MS_MAX = 600_000;
+const POLL_MS = 200;
+
+interface RemoveOptions extends ConnectionOptions {
+  readonly dryRun?: boolean;
+  readonly force?: boolean;
+}
+
+export function memberRemoveCommand(): Command {
+  const description = "make a live node transfer its slots and exit, or evict a dead one";
+  return withOptions(clientCommand("remove <name>", description), [
+    option("--dry-run", "only report what would move and what could be lost"),
+    option("--force", "if the majority is lost, drop ALL missing members; this can empty the cache"),
+  ]).action(remove);
+}
+
+async function remove(name: string, options: RemoveOptions): Promise<void> {
+  const view = await decidedView(name, options);
+  const [{ planRemoval }, { loadHashes }] = await Promise.all([
+    import("../planning/removal-plan.ts"),
+    import("../../io/hashes.ts"),
+  ]);
+  // Fails for the only member, whose keys no other node could take.
+  const moves = await simulate(view, { verb: "remove", name });
+  const plan = planRemoval(view.asked, name, await loadHashes());
+  if (options.dryRun) {
+    const lines = plan.needsForce
+      ? [`${forceWarning(plan)}. Nothing was changed.`]
+      : [...renderPlan(moves), `loss   ${plan.loss}`];
+    return printResult(options, { ...summaryOf(plan), ...(plan.needsForce ? {} : { moves }) }, ...lines);
+  }
+  if (plan.needsForce && !options.force) throw new Error(`Cannot remove ${name}. ${forceWarning(plan)}`);
+  const done = await send(plan, name, options);
+  await untilRemoved(done, view.asked, options);
+  const text = `removed ${namesOf(done.removed)}: ${done.loss}`;
+  printResult(options, summaryOf(done), text);
+}
+
+/** Returns a ring member's view, once its failure detector has declared each silent member dead or alive. */
+async function decidedView(name: string, options: RemoveOptions): Promise<ClusterView> {
+  const isDecided = ({ liveness, isReachable }: MemberStatus) =>
+    liveness === (isReachable ? "alive" : "dead");
+  let undecided: readonly MemberStatus[] = [];
+  return waitFor(
+    async () => {
+      const { asked, answers } = await collectView(options.server.seeds, httpOptions(options));
+      const member = [...answers.values()].find(isRingMember);
+      if (member === undefined)
+        throw new Error(`No ring member answers: ${asked.id} is not in the ring (${asked.verdict})`);
+      const view = { asked: member, answers };
+      checkPresence(ringMembersOf(view), name);
+      undecided = ringMembersOf(view).filter((each) => !isDecided(each));
+      return undecided.length === 0 && view;
+    },
+    {
+      what: "the cluster to decide which members are dead",
+      ...{ timeoutMs: DETECTION_MS_MAX, intervalMs: POLL_MS },
+      explain: () => `${namesOf(undecided)} cannot be reached reliably; run \`ringhold doctor\``,
+    },
+  );
+}
+
+function isRingMember({ id, members }: NodeStatus): boolean {
+  return members.some((member) => member.id === id && isInRing(member.ringState));
+}
+
+function forceWarning({ removed, loss }: RemovalPlan): string {
+  return `The majority is lost. --force drops ALL missing members (${namesOf(removed)}) and can empty the cache: ${loss}. Use it only if they are down for good: behind a network partition they may still serve calls and grant locks`;
+}
+
+function summaryOf({ action, removed, needsForce, loss }: RemovalPlan): object {
+  return { action, removed: removed.map(({ id }) => id), needsForce, loss };
+}
+
+/** Sends the plan's commands, and returns the plan that was carried out. */
+async function send(plan: RemovalPlan, name: string, options: RemoveOptions): Promise<RemovalPlan> {
+  const { CommandRefusedError, sendCommand } = await import("../../local/admin-command.ts");
+  const { action, removed, via } = plan;
+  if (action !== "recover") {
+    for (const { id } of removed)
+      await sendCommand(via.address, { command: action, member: id, ...commandOptions(options) });
+    return plan;
+  }
+  try {
+    await sendCommand(via.address, { command: action, ...commandOptions(options) });
+    return plan;
+  } catch (error) {
+    if (!(error instanceof CommandRefusedError) || error.code !== "ERR_CONFLICT") throw error;
+    // The status does not show which members shut down gracefully. The node leaves those out of the count.
+    printNote(`${via.id} needs no recovery, so only ${name} is evicted`);
+    const loss = "keys whose copies were all on missing nodes are lost";
+    const named = removed.filter(({ id }) => id === name);
+    return send({ ...plan, action: "evict", removed: named, loss }, name, options);
+  }
+}
+
+/** Waits until the ring is without the members. After a leave or recovery, also until it has settled. */
+async function untilRemoved(plan: RemovalPlan, before: NodeStatus, options: RemoveOptions): Promise<void> {
+  const isRemoved = ({ id }: MemberStatus) => plan.removed.some((member) => member.id === id);
+  const staying = ringCensus(before).survivors.filter((member) => !isRemoved(member));
+  const addresses = staying.map(({ address }) => address);
+  if (plan.action === "leave" && !options.json) printMessage(`${plan.via.id} is transferring its slots`);
+  const progress = new Progress();
+  let state = "";
+  const isDone = async (): Promise<boolean> => {
+    const view = await collectView(addresses, httpOptions(options));
+    state = changeLine(view) ?? view.asked.verdict;
+    progress.show(() => state.slice(0, (process.stderr.columns ?? 80) - 1));
+    const ring = ringMembersOf(view);
+    if (ring.length === 0 || ring.some(isRemoved)) return false;
+    if (plan.action === "evict") return true;
+    const isFilling = ({ liveness, isSettled }: MemberStatus) => liveness !== "dead" && !isSettled;
+    return !ring.some(isFilling) && [...view.answers.values()].every(({ isReady }) => isReady);
+  };
+  await waitFor(isDone, {
+    what: `the removal of ${namesOf(plan.removed)}`,
+    ...{ timeoutMs: REMOVAL_MS_MAX, intervalMs: POLL_MS },
+    explain: () => `${state}; the cluster keeps trying, see \`ringhold status --watch\``,
+  }).finally(() => progress.clear());
+}

@@ -1,0 +1,79 @@
+// Decides how `ringhold member remove` removes a member, and estimates what that can lose. Pure.
+
+import type { Hashes } from "../../base/hash.ts";
+import { type MemberId, SLOT_COUNT } from "../../base/ids.ts";
+import { formatPercent } from "../../base/text-table.ts";
+import { majorityOf } from "../../core/cluster/cluster-view.ts";
+import { countSlots } from "../../core/ring/count-slots.ts";
+import { Ring, ringParameters } from "../../core/ring/ring.ts";
+import type { MemberStatus, NodeStatus } from "../../core/status.ts";
+import { namesOf, ringCensus } from "../ring-census.ts";
+
+export interface RemovalPlan {
+  /** `leave`: the member transfers its slots. `evict`: it is dropped. `recover`: a new ring is founded. */
+  readonly action: "leave" | "evict" | "recover";
+  readonly removed: readonly MemberStatus[];
+  /** The ring member that receives the command. */
+  readonly via: MemberStatus;
+  /** Whether the majority is lost, so that the removal needs `--force`. */
+  readonly needsForce: boolean;
+  /** What can be lost, as a sentence. */
+  readonly loss: string;
+}
+
+/**
+ * Plans the removal of a ring member, from the status of a node in the ring.
+ *
+ * @throws {Error} if the member is alive but cannot leave, because the majority is lost
+ */
+export function planRemoval(status: NodeStatus, name: string, hashes: Hashes): RemovalPlan {
+  const { survivors, missing, isMajorityLost: needsForce, canRecover } = ringCensus(status);
+  const live = survivors.find(({ id }) => id === name);
+  if (live !== undefined && needsForce) {
+    throw new Error(
+      `${name} is alive, but cannot leave while half of the ring or more is missing (${namesOf(missing)}): restart those nodes, or remove one of them with --force first`,
+    );
+  }
+  if (live !== undefined) {
+    const loss = `nothing is lost: ${name} transfers its keys first`;
+    return { action: "leave", removed: [live], via: live, needsForce, loss };
+  }
+  // The node that reported the status is in the ring, and is never missing in its own view.
+  const via = survivors.find(({ id }) => id === status.id)!;
+  const removed = needsForce ? missing : missing.filter(({ id }) => id === name);
+  const members = [...survivors, ...missing].map(({ id, weight, zone }) => ({ id, weight, zone }));
+  const ring = Ring.build(members, ringParameters(status.replicas), hashes);
+  if (needsForce && canRecover)
+    return { action: "recover", removed, via, needsForce, loss: recoveryLoss(ring, via.id) };
+  return { action: "evict", removed, via, needsForce, loss: evictionLoss(ring, { removed, missing }) };
+}
+
+/** The founder keeps only slots of which it holds every acknowledged write (`core/node/recovery.ts`). */
+function recoveryLoss(ring: Ring, founder: MemberId): string {
+  if (ring.copies > 2)
+    return "the cache is emptied, because the survivors may have missed writes and deletes";
+  const share = formatPercent(ring.slotsReplicatedBy(founder) / SLOT_COUNT);
+  return `only the keys that ${founder} holds in sync are kept: at most ${share} of all keys`;
+}
+
+function evictionLoss(
+  ring: Ring,
+  { removed, missing }: { removed: readonly MemberStatus[]; missing: readonly MemberStatus[] },
+): string {
+  const countIn = (list: readonly MemberId[], members: readonly MemberStatus[]) =>
+    members.filter(({ id }) => list.includes(id)).length;
+  const slotsMissing = (least: (copies: number) => number) =>
+    countSlots(ring, (list) => countIn(list, removed) > 0 && countIn(list, missing) >= least(list.length));
+  const lost = slotsMissing((copies) => copies);
+  const stale = slotsMissing(majorityOf) - lost;
+  const percent = (slots: number) => `${formatPercent(slots / SLOT_COUNT)} of the keys`;
+  const losses = [
+    ...(lost === 0 ? [] : [`${percent(lost)} have no copy on a live node, and are lost`]),
+    ...(stale === 0
+      ? []
+      : [
+          `${percent(stale)} have most copies on missing nodes, and may return an old value (\`ringhold clear --yes\` afterwards prevents that)`,
+        ]),
+  ];
+  return losses.join("; ") || "no write that a quorum acknowledged is lost: live nodes hold a copy of each";
+}

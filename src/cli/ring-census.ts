@@ -1,0 +1,35 @@
+// Counts the ring members that answer and those that are missing, from one node's status. Pure.
+
+import { RECOVERY } from "../core/capabilities.ts";
+import { isInRing } from "../core/messages/members.ts";
+import type { MemberStatus, NodeStatus } from "../core/status.ts";
+
+/** The ring as one node sees it. */
+export interface RingCensus {
+  readonly survivors: readonly MemberStatus[];
+  readonly missing: readonly MemberStatus[];
+  /** How many live nodes are waiting to join. */
+  readonly newcomers: number;
+  /** Whether at least half of the ring is missing. Members that shut down gracefully count as missing. */
+  readonly isMajorityLost: boolean;
+  /** Whether all members run a build that recovers from a lost majority. */
+  readonly canRecover: boolean;
+}
+
+export function ringCensus({ members, recover, lacking }: NodeStatus): RingCensus {
+  const isMissing = ({ liveness, isReachable }: MemberStatus) => liveness !== "alive" && !isReachable;
+  const ring = members.filter(({ ringState }) => isInRing(ringState));
+  const missing = ring.filter(isMissing);
+  return {
+    survivors: ring.filter((member) => !isMissing(member)),
+    missing,
+    newcomers: members.filter((member) => member.ringState === "joining" && !isMissing(member)).length,
+    isMajorityLost: missing.length > 0 && 2 * missing.length >= ring.length,
+    canRecover: recover !== undefined && lacking?.[RECOVERY] === undefined,
+  };
+}
+
+/** Lists the members' names, separated by commas. */
+export function namesOf(members: readonly MemberStatus[]): string {
+  return members.map(({ id }) => id).join(", ");
+}
