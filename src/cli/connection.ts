@@ -65,6 +65,27 @@ async function findLocalCluster(command: Command): Promise<void> {
   if (!isSecretKnown) command.setOptionValueWithSource("secretFile", found.secretFile, "config");
 }
 
+/** Returns the connection flags that were given on the command line, quoted for a POSIX shell. */
+export function connectionArguments(command: Command): string[] {
+  const quoted = (text: string) => (/^[\w.,:/@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
+  const { server, cluster, secretFile, user, tlsCa, tlsCert, tlsKey } = command.opts<ConnectionOptions>();
+  const url = `${server.isTls ? "ringholds://" : ""}${server.seeds.join(",")}`;
+  const values: Readonly<Record<string, string | undefined>> = {
+    server: url,
+    cluster,
+    secretFile,
+    user,
+    tlsCa,
+    tlsCert,
+    tlsKey,
+  };
+  return command.options.flatMap((each) => {
+    const value = values[each.attributeName()];
+    const isGiven = value !== undefined && command.getOptionValueSource(each.attributeName()) === "cli";
+    return isGiven ? [`--${each.name()}`, quoted(value)] : [];
+  });
+}
+
 /** Connects to the cluster, calls `use` with the client, and then closes the client. */
 export async function withCache(
   options: ConnectionOptions,

@@ -5,8 +5,8 @@ import type { Command } from "commander";
 import { monotonicMs } from "../../io/clock.ts";
 import { sleep } from "../../io/timers.ts";
 import type { NodeHttpOptions } from "../../local/node-http.ts";
-import { type ConnectionOptions, httpOptions } from "../connection.ts";
-import { diagnose, type Sample } from "../health-checks.ts";
+import { type ConnectionOptions, connectionArguments, httpOptions } from "../connection.ts";
+import { diagnose, type Sample } from "../doctor/health-checks.ts";
 import { option, timeout, withOptions } from "../options.ts";
 import { collectView } from "../output/cluster-view.ts";
 import { paintFor, printJson, printLine } from "../output/output.ts";
@@ -26,7 +26,7 @@ export function doctorCommand(): Command {
   ]).action(examine);
 }
 
-async function examine(options: DoctorOptions): Promise<void> {
+async function examine(options: DoctorOptions, command: Command): Promise<void> {
   const http = httpOptions(options);
   const before = await takeSample(options, http);
   await sleep(options.for);
@@ -38,9 +38,10 @@ async function examine(options: DoctorOptions): Promise<void> {
     return;
   }
   const paint = paintFor(process.stdout);
-  for (const { degree, what, cure } of findings) {
+  for (const { degree, what, cure, commands = [] } of findings) {
     printLine(`${paint(degree === "wrong" ? "red" : "yellow", degree.toUpperCase())}  ${what}`);
     printLine(`       ${cure}`);
+    for (const line of commands) printLine(`         ${[line, ...connectionArguments(command)].join(" ")}`);
   }
   if (findings.length === 0)
     printLine(`${paint("green", "WELL")}   nothing is wrong with ${now.answers.size} nodes`);

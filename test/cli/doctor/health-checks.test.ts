@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import type { MemberId } from "../../src/base/ids.ts";
-import { diagnose, type Sample } from "../../src/cli/health-checks.ts";
-import type { MemberStatus, NodeStatus } from "../../src/core/status.ts";
-import { aStatus } from "../server/fakes.ts";
+import type { MemberId } from "../../../src/base/ids.ts";
+import { diagnose, type Sample } from "../../../src/cli/doctor/health-checks.ts";
+import type { MemberStatus, NodeStatus } from "../../../src/core/status.ts";
+import { aStatus } from "../../server/fakes.ts";
 
 const IDS = ["n1", "n2", "n3"] as MemberId[];
 

@@ -1,16 +1,12 @@
 // Health checks for `ringhold doctor`: rules that turn node statuses into problems and risks, each with a
 // remedy. Pure; `commands/doctor.ts` collects the statuses.
 
-import { formatDuration } from "../base/units.ts";
-import type { MemberStatus, NodeStatus } from "../core/status.ts";
-
-/** A problem or risk that needs an operator's attention. */
-export interface Finding {
-  /** Severity: `wrong` is a current problem; `risk` will become one later, or at the next node failure. */
-  readonly degree: "wrong" | "risk";
-  readonly what: string;
-  readonly cure: string;
-}
+import { formatDuration } from "../../base/units.ts";
+import { isInRing, isOut } from "../../core/messages/members.ts";
+import type { MemberStatus, NodeStatus } from "../../core/status.ts";
+import type { Finding } from "./finding.ts";
+import { checkOutage } from "./outage-check.ts";
+import { checkPlacement } from "./placement-checks.ts";
 
 /** The statuses of all nodes at one time. */
 export interface Sample {
@@ -32,12 +28,18 @@ const USED_MIN = 0.5;
 /** Returns the findings from two samples taken some seconds apart. */
 export function diagnose(before: Sample, now: Sample): readonly Finding[] {
   const statuses = [...now.answers.values()];
-  const members = new Map(statuses.flatMap(({ members: seen }) => seen.map((member) => [member.id, member])));
+  const known = new Map(statuses.flatMap(({ members: seen }) => seen.map((member) => [member.id, member])));
+  const members = [...known.values()].filter(({ ringState }) => !isOut(ringState));
+  const outage = checkOutage(statuses);
   return [
-    ...checkMembers(now, [...members.values()]),
+    ...outage,
+    ...checkMembers(now, members, outage.length > 0),
     ...checkLinks(now),
-    ...checkReplication(statuses),
-    ...checkZones(statuses, [...members.values()]),
+    ...(outage.length > 0 ? [] : checkReplication(statuses)),
+    ...checkPlacement(
+      statuses[0],
+      members.filter(({ ringState }) => isInRing(ringState)),
+    ),
     ...checkSettings(statuses),
     ...statuses.flatMap(checkSnapshots),
     ...statuses.flatMap((status) => checkClockAndLag(status, now.lagMs.get(status.id) ?? 0)),
@@ -47,11 +49,16 @@ export function diagnose(before: Sample, now: Sample): readonly Finding[] {
   ];
 }
 
-function checkMembers({ answers }: Sample, members: readonly MemberStatus[]): readonly Finding[] {
+function checkMembers(
+  { answers }: Sample,
+  members: readonly MemberStatus[],
+  isOutage: boolean,
+): readonly Finding[] {
   return members.flatMap(({ id, address, liveness }): readonly Finding[] => {
     if (answers.has(id)) return [];
     if (liveness === "dead") {
-      const cure = "restart it or start a replacement; after a minute the other nodes re-replicate its data";
+      const otherwise = `; otherwise the others evict it, after --dead-grace at the earliest, or now with \`ringhold member remove ${id}\``;
+      const cure = `restart it or start a replacement${isOutage ? "" : otherwise}`;
       return [{ degree: "wrong", what: `${id} is dead`, cure }];
     }
     const cure = "check its log, and that its port is reachable from this machine";
@@ -80,27 +87,13 @@ function checkReplication(statuses: readonly NodeStatus[]): readonly Finding[] {
   const unsafe = statuses.find(({ isSafe }) => !isSafe);
   if (unsafe === undefined) return [];
   const isChanging = unsafe.change.phase !== "none" || statuses.some(({ slotsWarming }) => slotsWarming > 0);
+  const settledCure = unsafe.verdict.startsWith("UNSAFE")
+    ? "run at least three nodes, with --replicas 3"
+    : "stop no node; bring back those that are missing";
   const cure = isChanging
     ? "copies are being made: stop no node before `ringhold status` says SAFE"
-    : "stop no node; bring back those that are missing";
+    : settledCure;
   return [{ degree: "wrong", what: unsafe.verdict, cure }];
-}
-
-function checkZones(statuses: readonly NodeStatus[], members: readonly MemberStatus[]): readonly Finding[] {
-  const replicas = Math.min(statuses[0]?.replicas ?? 0, members.length);
-  const named = new Set(members.map(({ zone }) => zone));
-  if (named.has("") && named.size > 1) {
-    const without = members.filter(({ zone }) => zone === "").map(({ id }) => id);
-    const cure = "give every node a --zone, or none";
-    return [{ degree: "risk", what: `${without.join(", ")} have no zone, but other nodes do`, cure }];
-  }
-  if (named.has("") || named.size === 0 || named.size >= replicas) return [];
-  const cure = `run nodes in ${replicas} zones: then each keeps one copy of every key`;
-  const what =
-    named.size === 1
-      ? `all nodes are in one zone, ${[...named][0]}: when it fails, everything is gone`
-      : `${replicas} copies in ${named.size} zones: one zone holds most copies of some keys, so writes to those keys stop if it fails`;
-  return [{ degree: "risk", what, cure }];
 }
 
 /** Checks the settings that must be equal on all nodes. */
@@ -111,6 +104,13 @@ function checkSettings(statuses: readonly NodeStatus[]): readonly Finding[] {
     const told = statuses.map(({ id, replicas }) => `${id} ${replicas}`).join(", ");
     const cure = "start all nodes with the same --replicas";
     findings.push({ degree: "wrong", what: `nodes keep different numbers of copies: ${told}`, cure });
+  }
+  const modes = statuses.filter(({ recover }) => recover !== undefined);
+  if (new Set(modes.map(({ recover }) => recover)).size > 1) {
+    const what = `nodes have different recover modes: ${modes.map(({ id, recover }) => `${id} ${recover}`).join(", ")}`;
+    const cure =
+      "start all nodes with the same --recover: the survivor with the most permissive mode decides";
+    findings.push({ degree: "risk", what, cure });
   }
   const older = new Set(statuses.flatMap(({ lacking = {} }) => Object.values(lacking).flat()));
   if (older.size > 0) {

@@ -1,0 +1,11 @@
+// The result of a health check of `ringhold doctor`.
+
+/** A problem or risk that needs an operator's attention. */
+export interface Finding {
+  /** Severity: `wrong` is a current problem; `risk` will become one later, or at the next node failure. */
+  readonly degree: "wrong" | "risk";
+  readonly what: string;
+  readonly cure: string;
+  /** The commands that apply the cure, without connection flags. */
+  readonly commands?: readonly string[];
+}

@@ -1,0 +1,42 @@
+// The finding of `ringhold doctor` in an outage: which calls fail, and what the nodes will do next. Pure.
+// The predictions follow `core/node/recovery-rules.ts`.
+
+import { SLOT_COUNT } from "../../base/ids.ts";
+import type { NodeStatus } from "../../core/status.ts";
+import { isUnavailable } from "../output/cluster-view.ts";
+import { namesOf, type RingCensus, ringCensus } from "../ring-census.ts";
+import type { Finding } from "./finding.ts";
+
+/** Returns one finding if missing nodes make calls fail. Nodes of earlier builds do not report that. */
+export function checkOutage(statuses: readonly NodeStatus[]): readonly Finding[] {
+  const status = statuses.find(isUnavailable) ?? statuses.find((each) => ringCensus(each).isMajorityLost);
+  if (status === undefined) return [];
+  const census = ringCensus(status);
+  const { missing, survivors } = census;
+  const share = Math.ceil((100 * (status.slotsUnavailable ?? 0)) / SLOT_COUNT);
+  const some = share === 0 ? "some keys" : `about ${share} % of the keys`;
+  const keys = share === 100 || missing.length > survivors.length ? "all keys" : some;
+  const count = `${missing.length} of ${missing.length + survivors.length}`;
+  const what = `UNAVAILABLE: writes, locks and quorum reads fail for ${keys}, because ${count} nodes are missing (${namesOf(missing)})`;
+  return [{ degree: "wrong", what, cure: cureOf(census, statuses) }];
+}
+
+function cureOf(census: RingCensus, statuses: readonly NodeStatus[]): string {
+  const { missing, survivors, newcomers } = census;
+  if (!census.isMajorityLost)
+    return "restart them, or run `ringhold member remove NAME` for each; otherwise the others evict them after --dead-grace, but at most a third of the ring in ten minutes";
+  const force = `\`ringhold member remove ${missing[0]?.id} --force\` drops all missing nodes now, and can empty the cache`;
+  const waits = "the cache does not heal by itself after a crash or partition";
+  if (!census.canRecover) return `${waits}, because some nodes run an earlier build: restart them; ${force}`;
+  // Each survivor applies its own mode, and the others follow the first that recovers.
+  const modes = statuses.filter(({ id }) => survivors.some((each) => each.id === id)).map((it) => it.recover);
+  const continues = "the cache continues without them, possibly empty,";
+  if (modes.includes("always")) return `${continues} within seconds (--recover always)`;
+  if (!modes.includes("replaced")) return `${waits} (--recover never): restart them; ${force}`;
+  const needed = missing.length - newcomers;
+  if (needed <= 0) return `replacements have started: ${continues} within seconds`;
+  const start = `start ${needed} new ${needed === 1 ? "node" : "nodes"} with --join`;
+  if (2 * (survivors.length + newcomers) > survivors.length + missing.length)
+    return `${continues} after --dead-grace, or within seconds if you ${start}`;
+  return `${waits} (--recover replaced): restart them, or ${start}; ${force}`;
+}

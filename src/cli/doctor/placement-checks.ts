@@ -1,0 +1,79 @@
+// Health checks of where the copies of a key are: which failure of a node, machine or zone the cluster would
+// not survive. Pure. Nodes count as being on one machine if they advertise the same host.
+
+import { isMachineZone, machineZoneOf } from "../../core/ring/fault-domains.ts";
+import type { MemberStatus, NodeStatus } from "../../core/status.ts";
+import { namesOf } from "../ring-census.ts";
+import type { Finding } from "./finding.ts";
+
+const DEFAULT_CLUSTER_NAME = "ringhold";
+
+/** Checks the ring's members, given the status of any node. */
+export function checkPlacement(
+  status: NodeStatus | undefined,
+  ring: readonly MemberStatus[],
+): readonly Finding[] {
+  if (status === undefined) return [];
+  const copies = Math.min(status.replicas, ring.length);
+  const mayShare = copies > 1 && status.tolerates !== "machine";
+  const shared = mayShare ? checkMachines(ring, copies) : [];
+  return [
+    ...checkTwoCopies(copies, ring.length),
+    ...(shared.length > 0 ? shared : checkZones(ring, copies)),
+    ...checkName(status, ring),
+  ];
+}
+
+function checkTwoCopies(copies: number, nodes: number): readonly Finding[] {
+  if (copies !== 2) return [];
+  const what = `every key has 2 copies, and a write needs both: if one of the ${nodes} nodes crashes, no data is lost, but writes, locks and quorum reads of its keys fail until it returns or is dropped`;
+  return [{ degree: "risk", what, cure: "run at least three nodes, with --replicas 3" }];
+}
+
+/** The ring keeps copies apart only by zone, so the nodes of one machine must be in one zone. */
+function checkMachines(ring: readonly MemberStatus[], copies: number): readonly Finding[] {
+  const machines = new Set(ring.map(machineOf)).size;
+  const exposed = ring.filter((one) =>
+    ring.some(
+      (other) =>
+        other !== one && machineOf(other) === machineOf(one) && (one.zone === "" || other.zone !== one.zone),
+    ),
+  );
+  if (machines < 2 || exposed.length === 0) return [];
+  const what = `nodes on the same machine can hold copies of the same key (${namesOf(exposed)}): if a machine fails, keys can be lost`;
+  const more = machines < copies ? `run nodes on ${copies} machines, and ` : "";
+  const cure = `${more}give each node the zone of its machine; this moves data, so a running cluster does not do it by itself`;
+  const commands = ring
+    .filter((member) => member.zone !== machineOf(member))
+    .map((member) => `ringhold member set ${member.id} --zone ${machineOf(member)}`);
+  return [{ degree: "risk", what, cure, commands }];
+}
+
+function checkZones(ring: readonly MemberStatus[], copies: number): readonly Finding[] {
+  const zones = new Set(ring.map(({ zone }) => zone));
+  if (zones.has("") && zones.size > 1) {
+    const what = `${namesOf(ring.filter(({ zone }) => zone === ""))} have no zone, but other nodes do`;
+    return [{ degree: "risk", what, cure: "give every node a --zone, or none" }];
+  }
+  if (zones.has("") || zones.size >= copies) return [];
+  const [at, domain] = [...zones].every(isMachineZone) ? ["on", "machine"] : ["in", "zone"];
+  const cure = `run nodes ${at} ${copies} ${domain}s: then each keeps one copy of every key`;
+  const what =
+    zones.size === 1
+      ? `all nodes are ${at} one ${domain}, ${[...zones][0]}: when it fails, everything is gone`
+      : `${copies} copies ${at} ${zones.size} ${domain}s: one ${domain} holds most copies of some keys, so writes to those keys stop if it fails`;
+  return [{ degree: "risk", what, cure }];
+}
+
+function checkName({ clusterName }: NodeStatus, ring: readonly MemberStatus[]): readonly Finding[] {
+  if (clusterName !== DEFAULT_CLUSTER_NAME || new Set(ring.map(machineOf)).size < 2) return [];
+  const what =
+    "the cluster spans machines and has the default name: a node or client of another environment that has the same secret is accepted";
+  const cure =
+    "give each environment its own secret, or its own --cluster name (renaming needs a new, empty cluster)";
+  return [{ degree: "risk", what, cure }];
+}
+
+function machineOf({ address }: MemberStatus): string {
+  return machineZoneOf(address) || "machine.localhost";
+}
