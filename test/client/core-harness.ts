@@ -372,6 +372,7 @@ export function usualAnswer(request: Request): ClientReply {
     case "command":
     case "place":
     case "snapshot":
+    case "recover":
       return { kind: "commanded", id };
   }
 }

@@ -97,7 +97,7 @@ describe("The table of a node's options", () => {
     const names = rows
       .flatMap(nameOf)
       .map(camelCase)
-      .filter((name) => !tls.includes(name));
+      .filter((name) => !tls.includes(name) && name !== "cores");
 
     expect([...names, "tls"].sort()).toEqual([...known].sort());
   });

@@ -1,7 +1,7 @@
 // `ringhold member remove NAME`: removes a member from any cluster. A live member transfers its slots and
 // exits, and a dead one is evicted. If the majority is lost, `--force` drops all missing members.
 
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { isInRing } from "../../core/messages/members.ts";
 import type { MemberStatus, NodeStatus } from "../../core/status.ts";
 import { waitFor } from "../../local/wait.ts";
@@ -32,7 +32,8 @@ export function memberRemoveCommand(): Command {
   const description = "make a live node transfer its slots and exit, or evict a dead one";
   return withOptions(clientCommand("remove <name>", description), [
     option("--dry-run", "only report what would move and what could be lost"),
-    option("--force", "if the majority is lost, drop ALL missing members; this can empty the cache"),
+    // No environment variable: RINGHOLD_FORCE, set for another command, must not empty the cache.
+    new Option("--force", "if the majority is lost, drop ALL missing members; this can empty the cache"),
   ]).action(remove);
 }
 

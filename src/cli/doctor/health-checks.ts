@@ -2,8 +2,9 @@
 // remedy. Pure; `commands/doctor.ts` collects the statuses.
 
 import { formatDuration } from "../../base/units.ts";
-import { isInRing, isOut } from "../../core/messages/members.ts";
+import { isInRing } from "../../core/messages/members.ts";
 import type { MemberStatus, NodeStatus } from "../../core/status.ts";
+import { hasLeftRing } from "../output/members-table.ts";
 import type { Finding } from "./finding.ts";
 import { checkOutage } from "./outage-check.ts";
 import { checkPlacement } from "./placement-checks.ts";
@@ -29,7 +30,7 @@ const USED_MIN = 0.5;
 export function diagnose(before: Sample, now: Sample): readonly Finding[] {
   const statuses = [...now.answers.values()];
   const known = new Map(statuses.flatMap(({ members: seen }) => seen.map((member) => [member.id, member])));
-  const members = [...known.values()].filter(({ ringState }) => !isOut(ringState));
+  const members = [...known.values()].filter((member) => !hasLeftRing(member));
   const outage = checkOutage(statuses);
   return [
     ...outage,
@@ -37,7 +38,7 @@ export function diagnose(before: Sample, now: Sample): readonly Finding[] {
     ...checkLinks(now),
     ...(outage.length > 0 ? [] : checkReplication(statuses)),
     ...checkPlacement(
-      statuses[0],
+      statuses,
       members.filter(({ ringState }) => isInRing(ringState)),
     ),
     ...checkSettings(statuses),

@@ -6,22 +6,15 @@ import type { MemberStatus, NodeStatus } from "../../core/status.ts";
 import { namesOf } from "../ring-census.ts";
 import type { Finding } from "./finding.ts";
 
-const DEFAULT_CLUSTER_NAME = "ringhold";
-
-/** Checks the ring's members, given the status of any node. */
+/** Checks the ring's members, given the statuses of the nodes that answered. */
 export function checkPlacement(
-  status: NodeStatus | undefined,
+  statuses: readonly NodeStatus[],
   ring: readonly MemberStatus[],
 ): readonly Finding[] {
-  if (status === undefined) return [];
-  const copies = Math.min(status.replicas, ring.length);
-  const mayShare = copies > 1 && status.tolerates !== "machine";
+  const copies = Math.min(Math.max(0, ...statuses.map(({ replicas }) => replicas)), ring.length);
+  const mayShare = copies > 1 && statuses.some(({ tolerates }) => tolerates !== "machine");
   const shared = mayShare ? checkMachines(ring, copies) : [];
-  return [
-    ...checkTwoCopies(copies, ring.length),
-    ...(shared.length > 0 ? shared : checkZones(ring, copies)),
-    ...checkName(status, ring),
-  ];
+  return [...checkTwoCopies(copies, ring.length), ...(shared.length > 0 ? shared : checkZones(ring, copies))];
 }
 
 function checkTwoCopies(copies: number, nodes: number): readonly Finding[] {
@@ -62,15 +55,6 @@ function checkZones(ring: readonly MemberStatus[], copies: number): readonly Fin
     zones.size === 1
       ? `all nodes are ${at} one ${domain}, ${[...zones][0]}: when it fails, everything is gone`
       : `${copies} copies ${at} ${zones.size} ${domain}s: one ${domain} holds most copies of some keys, so writes to those keys stop if it fails`;
-  return [{ degree: "risk", what, cure }];
-}
-
-function checkName({ clusterName }: NodeStatus, ring: readonly MemberStatus[]): readonly Finding[] {
-  if (clusterName !== DEFAULT_CLUSTER_NAME || new Set(ring.map(machineOf)).size < 2) return [];
-  const what =
-    "the cluster spans machines and has the default name: a node or client of another environment that has the same secret is accepted";
-  const cure =
-    "give each environment its own secret, or its own --cluster name (renaming needs a new, empty cluster)";
   return [{ degree: "risk", what, cure }];
 }
 

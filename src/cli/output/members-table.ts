@@ -139,7 +139,7 @@ function trafficCells(traffic: TrafficStatus | undefined): string[] {
   ];
 }
 
-function hasLeftRing(member: MemberStatus): boolean {
+export function hasLeftRing(member: MemberStatus): boolean {
   return member.ringState === "left" || member.ringState === "evicted";
 }
 

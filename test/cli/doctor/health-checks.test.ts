@@ -68,6 +68,20 @@ describe("diagnose", () => {
     ],
     ["an earlier build", look(5_000, { n1: { lacking: { loads: [IDS[1]!] } } }), /n2 run an earlier build/],
     ["different options", look(5_000, { n1: { replicas: 2 } }), /n1 2, n2 3, n3 3/],
+    [
+      "different recover modes",
+      look(5_000, { n1: { recover: "never" }, n2: { recover: "always" } }),
+      /recover modes: n1 never, n2 always$/,
+    ],
+    ["two copies", look(5_000, everywhere({ replicas: 2 })), /2 copies, and a write needs both/],
+    [
+      "one machine for everything",
+      look(
+        5_000,
+        everywhere({ members: seen(({ id }) => ({ address: `a:740${id[1]}`, zone: "machine.a" })) }),
+      ),
+      /all nodes are on one machine/,
+    ],
     ["an event loop that stalls", look(5_000, {}, 900), /n1 stalled for 900 ms/],
     [
       "missing copies",
@@ -100,5 +114,64 @@ describe("diagnose", () => {
       "n2 is dead",
       "n3 (n3:7400) does not report its status",
     ]);
+  });
+});
+
+describe("diagnose, with several nodes on each machine,", () => {
+  const HOSTS = ["a", "a", "b", "c"];
+  const findingsWith = (zoneOf: (host: string) => string) => {
+    const members = HOSTS.map((host, index) =>
+      member(`n${index + 1}` as MemberId, { address: `${host}:740${index}`, zone: zoneOf(host) }),
+    );
+    const answers = new Map(members.map(({ id }) => [id as string, aStatus({ id, members })]));
+    return diagnose(look(0), { atMs: 1, answers, lagMs: new Map() });
+  };
+
+  test("gives a cluster without zones the commands that set them", () => {
+    expect(findingsWith(() => "")).toMatchObject([
+      {
+        degree: "risk",
+        what: expect.stringContaining("same machine can hold copies of the same key (n1, n2)"),
+        commands: HOSTS.map((host, index) => `ringhold member set n${index + 1} --zone machine.${host}`),
+      },
+    ]);
+  });
+
+  test("says nothing if each machine is in one zone", () => {
+    expect(findingsWith((host) => `rack-${host}`)).toEqual([]);
+  });
+});
+
+describe("diagnose, when two of three nodes are dead,", () => {
+  const joining = (id: string) => member(id as MemberId, { ringState: "joining" });
+  const ring = seen(({ id }) => (id === "n1" ? {} : { liveness: "dead", isReachable: false }));
+
+  test.each<[string, Partial<NodeStatus>, RegExp]>([
+    [
+      "no replacement",
+      { recover: "replaced" },
+      /does not heal by itself.*start 2 new nodes.*remove n2 --force/,
+    ],
+    [
+      "one replacement",
+      { recover: "replaced", members: [...ring, joining("n4")] },
+      /after --dead-grace, or within seconds if you start 1 new node/,
+    ],
+    [
+      "two replacements",
+      { recover: "replaced", members: [...ring, joining("n4"), joining("n5")] },
+      /replacements have started/,
+    ],
+    ["the mode always", { recover: "always" }, /continues without them.*within seconds/],
+    ["the mode never", { recover: "never" }, /does not heal by itself.*--recover never/],
+    ["an earlier release", {}, /does not heal by itself.*earlier build/],
+  ])("says what happens next with %s, and promises no eviction", (_, changes, cure) => {
+    const answers = new Map([["n1", aStatus({ members: ring, isSafe: false, ...changes })]]);
+
+    const [outage, ...others] = diagnose(look(0), { atMs: 1, answers, lagMs: new Map() });
+
+    expect(outage?.what).toMatch(/^UNAVAILABLE: .* all keys, because 2 of 3 nodes are missing \(n2, n3\)/);
+    expect(outage?.cure).toMatch(cure);
+    expect(others.map((finding) => finding.cure).join()).not.toContain("evict");
   });
 });

@@ -161,3 +161,15 @@ describe("renderVerdict", () => {
     expect(renderVerdict(viewOf(status("node-1", members)))).toBe("SAFE: every slot has all its copies");
   });
 });
+
+test("renderVerdict prefers one node's UNAVAILABLE to another's DEGRADED, and paints it red", () => {
+  const asked = status("n1", [], { isSafe: false, verdict: "DEGRADED: n3 is suspect" });
+  const other = status("n2", [], { isSafe: false, verdict: "UNAVAILABLE: writes fail" });
+
+  const line = renderVerdict(
+    { asked, answers: new Map([["n2", other]]) },
+    (color, text) => `${color} ${text}`,
+  );
+
+  expect(line).toBe("red UNAVAILABLE: writes fail (as n2 sees it)");
+});

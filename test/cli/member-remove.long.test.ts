@@ -1,0 +1,56 @@
+// `ringhold member remove`, `status --check` and `doctor` against real processes that are killed.
+
+import { mkdtempSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { connect } from "../../src/index.ts";
+import { LocalCluster } from "../../src/local/local-cluster.ts";
+import { waitFor } from "../../src/local/wait.ts";
+import { ringhold } from "../support/run-command.ts";
+
+const KEYS = Array.from({ length: 200 }, (_, index) => `key:${index}`);
+
+test("an operator evicts a dead member, and ends a lost majority with --force", async () => {
+  const cluster = await LocalCluster.start({
+    ...{ nodes: 4, basePort: 0, stateDirectory: mkdtempSync(join(tmpdir(), "ringhold-test-")) },
+    // Nothing may happen without the operator.
+    nodeArguments: ["--recover", "never", "--dead-grace", "1h"],
+  });
+  onTestFinished(() => cluster.destroy());
+  const env = { RINGHOLD_URL: cluster.url(), RINGHOLD_FORCE: "1" };
+  const run = (...args: string[]) => ringhold(args, { env });
+  const untilCheck = (code: number) =>
+    waitFor(async () => (await run("status", "--check")).code === code, { what: `exit code ${code}` });
+  const cache = await connect(cluster.url(), { timeout: 30_000, read: "quorum" });
+  onTestFinished(() => cache.close());
+  await Promise.all(KEYS.map((key) => cache.set(key, key)));
+  await untilCheck(0);
+  expect((await run("member", "remove", "nobody")).stderr).toContain("nobody is not in the ring");
+
+  await cluster.kill("node-4");
+  expect((await run("member", "remove", "node-4", "--dry-run")).stdout).toContain("no write that a quorum");
+  expect((await run("status", "--check")).code).toBe(3);
+  expect((await run("member", "remove", "node-4")).stdout).toMatch(/^removed node-4: /);
+  await untilCheck(0);
+  expect(await cache.getMany(KEYS)).toEqual(KEYS);
+  expect((await run("doctor", "--for", "1ms")).stdout).not.toContain("node-4");
+
+  await Promise.all([cluster.kill("node-2"), cluster.kill("node-3")]);
+  const refused = await run("member", "remove", "node-2");
+  expect(refused.code).toBe(1);
+  expect(refused.stderr).toContain("--force drops ALL missing members (node-2, node-3)");
+  expect((await run("member", "remove", "node-2", "--force", "--dry-run")).stdout).toContain("Nothing was");
+  await untilCheck(4);
+  expect((await run("status")).stdout).toMatch(/^UNAVAILABLE: /m);
+  const doctor = await run("doctor", "--for", "1ms");
+  expect(doctor.code).toBe(1);
+  expect(doctor.stdout).toMatch(/UNAVAILABLE.*\n.*does not heal by itself.*--recover never/);
+
+  const forced = await run("member", "remove", "node-2", "--force", "--json");
+
+  expect(JSON.parse(forced.stdout)).toMatchObject({ action: "recover", removed: ["node-2", "node-3"] });
+  expect(await cache.getMany(KEYS)).toEqual(KEYS.map(() => undefined));
+  await cache.set("after", 1);
+  expect(await cache.get("after")).toBe(1);
+});
