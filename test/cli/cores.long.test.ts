@@ -141,7 +141,7 @@ describe("ringhold node --cores", () => {
   );
 });
 
-test("A restart from snapshots raises and lowers the number of replicas, and keeps every key", async () => {
+test("A warm restart changes the number of replicas, and keeps every key", { tags: "soak" }, async () => {
   const data = mkdtempSync(join(tmpdir(), "ringhold-test-"));
   onTestFinished(() => rmSync(data, { recursive: true, force: true }));
   const server = `127.0.0.1:${await freeRange(4)}`;
