@@ -21,6 +21,8 @@ const CATCHING_SEEDS: Readonly<Record<string, number>> = {
   "private-uses": 5,
   "sure-teller": 14,
   "unasked-safez": 4,
+  "forgets-leases": 2,
+  "merge-keeps": 3,
 };
 
 let hashes: Hashes;
