@@ -1,6 +1,6 @@
-// Authorization (ACL) of Redis commands: which command classes a user needs, and on which keys. The check
-// runs before a command is run or queued, so one denied key rejects the whole command, and one denied command
-// the whole transaction.
+// Authorization (ACL) of Redis commands: which permissions (such as `read`) a user needs, and on which keys.
+// The check runs before a command is run or queued, so one denied key rejects the whole command, and one
+// denied command the whole transaction.
 //
 // A command with keys that is not listed here needs `write` or `read` on each key, according to its flags. An
 // unlisted command without keys (PING, MULTI, HELLO, ...) is open to every authenticated user, so a new
@@ -13,7 +13,7 @@ import { globPrefix } from "./protocol/glob.ts";
 import { ErrorReply } from "./protocol/reply.ts";
 import type { Request } from "./protocol/request.ts";
 
-/** Required classes of key commands for which the flags alone are not enough. */
+/** Permissions needed by commands for which Redis' `readonly` and `write` flags are not precise enough. */
 const KEY_CLASSES: Readonly<Record<string, readonly CommandClass[]>> = {
   del: ["delete"],
   unlink: ["delete"],
@@ -23,7 +23,7 @@ const KEY_CLASSES: Readonly<Record<string, readonly CommandClass[]>> = {
   copy: ["read", "write"],
   rename: ["read", "write", "delete"],
   renamenx: ["read", "write", "delete"],
-  // Returns the previous bit.
+  // SETBIT returns the previous bit, so it also needs the `read` permission.
   setbit: ["read", "write"],
   watch: ["read"],
   // Each command inside a script is checked separately.
@@ -53,7 +53,7 @@ const FOR_ADMINS: ReadonlySet<string> = new Set([
 export function checkAccess(spec: CommandSpec, request: Request, access: Access): ErrorReply | undefined {
   const { grants } = access;
   if (grants === undefined || isGranted(spec, request, grants)) return undefined;
-  // The error code is that of Redis; the text differs.
+  // Clients match on Redis' error code NOPERM. The rest of the message differs from Redis'.
   return new ErrorReply(
     `NOPERM User ${access.user} has no permission for '${spec.name}' or for one of its keys`,
   );

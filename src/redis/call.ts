@@ -1,5 +1,5 @@
 // One in-flight request of a Redis client: its arguments, its keys and, once it has ended, its reply. The
-// call is also the keyspace's `Waiter`, so a plain GET allocates no separate one.
+// call also serves as the callback object (`Waiter`) for its own read, which saves an allocation per GET.
 
 import type { Failure, GetReply } from "../core/messages/replies.ts";
 import type { Want } from "../core/messages/requests.ts";
@@ -26,7 +26,7 @@ export class Call implements Waiter {
   readonly spec: CommandSpec;
   readonly request: Request;
   readonly keyspace: Keyspace;
-  /** Whether the connection has marked this call's keys as busy. */
+  /** Whether the connection has marked this call's keys as busy, so that later calls on them must wait. */
   isOnKeys = false;
   /** Size of the value that the call read, even if the reply does not contain it. */
   valueBytes = 0;
@@ -89,8 +89,8 @@ export class Call implements Waiter {
   }
 
   /**
-   * Whether one of the call's keys is in `busy`. Compares by {@link Request.text}, which is injective and
-   * cheaper than decoding the keys.
+   * Whether one of the call's keys is in `busy`. Keys are compared as Latin-1 text ({@link Request.text}),
+   * which is as exact as decoding them as UTF-8, and cheaper.
    */
   sharesKey(busy: ReadonlySet<string>): boolean {
     if (this.spec.hasOneKey) return busy.has(this.request.firstKeyText);
@@ -139,7 +139,7 @@ export class Call implements Waiter {
     for (const action of this.#onWritten ?? []) action();
   }
 
-  /** Copies a reply of borrowed bytes, so that it stays valid while it waits behind earlier replies. */
+  /** Copies the reply's bytes, whose buffer will be reused, so that it can wait behind earlier replies. */
   keep(): void {
     if (this.#reply instanceof Uint8Array) this.#reply = Uint8Array.prototype.slice.call(this.#reply);
   }
@@ -181,9 +181,9 @@ const STARTED_PER_TURN = 2_048;
 
 interface FanOutOptions {
   readonly done: (answers: readonly Answer[]) => void;
-  /** Selects what to keep of an answer until all have arrived. The answer's bytes are borrowed. */
+  /** Selects what to keep of an answer until all have arrived. Must copy any bytes that it keeps. */
   readonly keep?: ((answer: Answer) => Answer) | undefined;
-  /** Whether operations complete synchronously, as in a script. The fan-out then never yields. */
+  /** Whether operations complete synchronously, as in a script. They then never yield to the event loop. */
   readonly isSynchronous?: boolean | undefined;
 }
 
@@ -217,7 +217,7 @@ class FanOut<T> {
     this.#perTurn = isSynchronous ? Number.POSITIVE_INFINITY : STARTED_PER_TURN;
   }
 
-  /** Starts as many operations as the window allows; none after a failure. */
+  /** Starts as many operations as the concurrency limit allows; none after a failure. */
   run(): void {
     // Re-entrancy guard: an operation may be answered synchronously.
     if (this.#isStarting) return;
@@ -254,7 +254,7 @@ class FanOut<T> {
   }
 }
 
-/** Copies an answer's borrowed bytes, so that it can wait for other answers. */
+/** Copies an answer's value, whose buffer will be reused, so that it can wait for other answers. */
 function copyOf(answer: Answer): Answer {
   if (answer.kind !== "got" || answer.value.length === 0) return answer;
   return { ...answer, value: Uint8Array.prototype.slice.call(answer.value) };
@@ -291,7 +291,7 @@ export function forAll<T>(
  * Runs `start` for each item with bounded concurrency. After a failure the remaining items are not started
  * and have no answer.
  *
- * @param keep Selects what to keep of an answer until all have arrived. The answer's bytes are borrowed.
+ * @param keep Selects what to keep of an answer until all have arrived. Must copy any bytes it keeps.
  */
 export function askAll<T>(
   items: readonly T[],

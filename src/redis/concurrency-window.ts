@@ -1,15 +1,14 @@
-// Adaptive concurrency limit for one request or one connection, based on the size of recent answers. A few
-// bytes of request can name a hundred 1 MB values. Fetched at once, they would all be in this node's memory
-// together, and those from a single peer would overflow its link, which is then closed.
+// Adaptive concurrency limit for one request or one connection, based on the size of recent answers. A short
+// MGET can ask for a hundred 1 MB values. Fetching them all at once would hold them all in this node's
+// memory, and could overflow the send buffer of the node that has them, which closes the connection.
 //
-// The window starts small, doubles with each small answer and shrinks immediately on a large one, like the
-// send portions of a link (`io/link-socket.ts`).
+// The limit starts small, doubles with each small answer and shrinks immediately on a large one.
 
 /** Target for answer bytes in flight. Enough for a 10 Gbit/s link with a few milliseconds of latency. */
 const BYTES_MAX = 8 * 1024 * 1024;
 /** Initial window, large enough that a typical pipeline does not wait. */
 const COUNT_FIRST = 32;
-/** Decay, per answer, of the estimated answer size. */
+/** Each answer multiplies the estimated answer size by this, so that a large answer is slowly forgotten. */
 const DECAY = 0.95;
 
 /** Limits in-flight operations so that their answers total about `BYTES_MAX`. */

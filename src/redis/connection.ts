@@ -32,7 +32,7 @@ import { isSubscriber, type Queued, type Session, type Tracking } from "./sessio
 const RUNNING_MAX = 512;
 /** Unsent bytes above which no request starts until the client has read. */
 const OUTPUT_BYTES_HIGH = 1024 * 1024;
-/** Unsent bytes above which a push closes the connection. */
+/** Unsent bytes above which a push message (Pub/Sub or invalidation) closes the connection. */
 const OUTPUT_BYTES_MAX = 32 * 1024 * 1024;
 /** Unparsed input above which the socket is paused. */
 const INPUT_BYTES_HIGH = 64 * 1024;
@@ -65,7 +65,7 @@ export interface ConnectionPorts {
   commandOf(request: Request): Command | undefined;
   /** Schedules {@link Connection.resume} and {@link Connection.flush} for the end of the event loop turn. */
   wake(connection: Connection): void;
-  /** Backpressure from the core: schedules {@link Connection.wake} for when the core has room again. */
+  /** Pauses the connection until the node has fewer operations in flight, then calls its `wake`. */
   hold(connection: Connection): void;
   onClose(connection: Connection): void;
 }
@@ -101,7 +101,7 @@ export class Connection implements Session, CallListener {
   readonly #running: Call[] = [];
   readonly #window = new ReadWindow(RUNNING_MAX);
   readonly #busyKeys = new Set<string>();
-  /** Number of key commands in `#running`: all of them, or 0 while another kind of command runs alone. */
+  /** Number of running commands that operate on keys. It is 0 while any other command runs, always alone. */
   #runningOnKeys = 0;
   /** The next parsed request, which waits until the in-flight requests that it conflicts with have ended. */
   #next: { readonly command: Command; readonly call: Call } | undefined;
@@ -110,7 +110,7 @@ export class Connection implements Session, CallListener {
   #access: Access | undefined;
   #isAwake = false;
   #isPaused = false;
-  /** Whether backpressure from the core (too many in-flight operations) has paused this connection. */
+  /** Whether this connection is paused because the node has too many operations in flight (backpressure). */
   #isHeld = false;
   /** Whether the client has half-closed. The connection ends once its requests are answered. */
   #isInputOver = false;
@@ -177,7 +177,7 @@ export class Connection implements Session, CallListener {
 
   callDone(call: Call): void {
     if (call === this.#starting) return;
-    // Borrowed bytes must be written or copied now. Other replies wait for the end of the event loop turn.
+    // A value's buffer is reused after this call, so write or copy it now. Other replies are written later.
     if (call === this.#running[0] && call.reply instanceof Uint8Array) this.#writeEnded();
     else call.keep();
     this.wake();
@@ -327,7 +327,7 @@ export class Connection implements Session, CallListener {
       return new ErrorReply(text);
     };
     if (NOT_IN_QUEUE.has(spec.name)) return refuse("ERR Command not allowed inside a transaction");
-    // A queued SELECT would take effect only at EXEC, after later commands have passed the database check.
+    // Refuse SELECT of another database here: the commands queued after it would still run on database 0.
     if (spec.name === "select" && request.text(1) !== "0") return refuse(NO_SUCH_DATABASE);
     if (queue.length >= QUEUE_MAX || this.queueBytes + bytes > QUEUE_BYTES_MAX)
       return refuse(`ERR a transaction may hold ${QUEUE_MAX} commands and ${QUEUE_BYTES_MAX} bytes`);

@@ -6,8 +6,8 @@
 // whichever node serves the next page and however membership changes. A key may be returned twice. A bounded
 // cache maps cursors to keys, so only a node that did not issue the cursor has to search for the hash.
 //
-// On a hash collision the cursor means the first colliding key, so that no key is skipped. A page that would
-// end at a later colliding key is extended, because its cursor would send the client back forever.
+// If keys of a slot share a hash, the cursor refers to the first of them, so that no key is skipped. A page
+// never ends at a later one of those keys: the next page would restart at the first, and the scan would loop.
 
 import { batchesOf } from "../base/batches.ts";
 import { type Hashes, slotOfKey } from "../base/hash.ts";
@@ -69,7 +69,7 @@ export class KeyScan {
     let position = await this.#positionOf(cursor);
     const slots = this.#scope();
     const keys: string[] = [];
-    // The store limits the number of keys per hash, so the page stays bounded.
+    // Extend the page past keys with colliding hashes. The store limits their number, so the page is bounded.
     while (position.slot < SLOT_COUNT && (keys.length < count || this.#isAmbiguous(position))) {
       const limit = Math.min(SCAN_KEYS_MAX, Math.max(10, count - keys.length));
       position = await this.#advance(position, { slots, limit, prefix }, keys);
@@ -238,7 +238,7 @@ export class KeyScan {
     }
   }
 
-  /** Picks a usable replica, preferably this node. Picks from `avoided` only as a last resort. */
+  /** Picks the slot's replica to query: preferably this node, and one in `avoided` only as a last resort. */
   #replicaOf(slot: Slot, avoided: Set<MemberId>): MemberId {
     const { view } = this.#keyspace;
     const list = view.ring?.preferenceList(slot) ?? [];

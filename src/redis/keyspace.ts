@@ -1,12 +1,12 @@
-// The Redis server's in-process client of the core. It uses the same requests, operation IDs, deadlines and
-// metrics as any other client. After a transient failure (a lost coordinator, too few reachable replicas) it
-// retries the operation until its deadline, as the client library does. Retries are idempotent: they reuse
-// the operation ID, so a write is applied once.
+// The Redis server's in-process client of the node's state machine (the core). It uses the same requests,
+// operation IDs, deadlines and metrics as any other client. After a transient failure (a lost coordinator,
+// too few reachable replicas) it retries the operation until its deadline, as the client library does.
+// Retries are idempotent: they reuse the operation ID, so a write is applied once.
 //
 // Invariants:
 // 1. The core is never re-entered from one of its own steps. Requests and answers wait for `flush` in the
 //    event loop turn, so the clients' requests of one turn are batched into one step.
-// 2. Every operation is settled exactly once, at the latest `SWEEP_MS` after its deadline.
+// 2. Every operation gets exactly one answer, at the latest `SWEEP_MS` after its deadline.
 // 3. A failure says `applied: "no"` only when every attempt did.
 
 import { IdTable } from "../base/id-table.ts";
@@ -28,7 +28,7 @@ import { NO_BYTES, NOT_FOUND } from "./protocol/values.ts";
 export type Answer = Exclude<ClientReply, { kind: "pong" | "topology" | "topologyNews" | "overloaded" }>;
 
 export interface Waiter {
-  /** Called once, never during a step of the core. The answer's bytes are valid only until this returns. */
+  /** Receives the operation's result, once. The answer's bytes are valid only until this method returns. */
   settle(answer: Answer): void;
 }
 
@@ -45,8 +45,8 @@ export interface Keyspace {
 export interface CoreKeyspacePorts {
   feed(input: Input): void;
   /**
-   * Fast path for a read that this node can answer locally. Returns {@link NOT_ALONE} if the core needs a
-   * full request. The entry's bytes are borrowed.
+   * Fast path for a read that this node can answer from its own store. Returns {@link NOT_ALONE} if a normal
+   * request is needed instead. The entry's bytes are not a copy, so use or copy them at once.
    */
   getAlone(key: string, read: ReadMode): Entry | undefined | typeof NOT_ALONE;
   /** Strips entry metadata, such as tags, from the value in a read reply. */
@@ -58,7 +58,7 @@ export interface CoreKeyspacePorts {
   readonly write: WriteMode;
   /** Deadline for one operation, including its retries. */
   readonly timeoutMs: number;
-  /** Random positive safe integer: the first half of every operation ID. */
+  /** A random positive ID of this server. With a sequence number it identifies a write, for deduplication. */
   readonly clientId: number;
   random(): number;
   /** Schedules {@link CoreKeyspace.flush} for the end of the event loop turn. */
@@ -67,7 +67,7 @@ export interface CoreKeyspacePorts {
 
 /** In-flight operations above which connections should start no more ({@link CoreKeyspace.isFull}). */
 const IN_FLIGHT_HIGH = 16_384;
-/** Requests per step of the core. */
+/** Maximum requests passed to the node's state machine in one batch. */
 const BATCH_MAX = 1_024;
 /** Interval between deadline checks. */
 const SWEEP_MS = 50;
@@ -75,7 +75,7 @@ const SWEEP_MS = 50;
 const RETRY_MS_MIN = 5;
 const RETRY_MS_MAX = 100;
 
-/** Attempts, about 30 ms in total, before an overload error is passed on to the client. */
+/** Attempts on an overloaded node before the client gets the error. Together they take about 30 ms. */
 const OVERLOADED_ATTEMPTS_MAX = 3;
 
 interface Operation {
@@ -91,7 +91,7 @@ interface Operation {
 
 type Request = Exclude<ClientRequest, { kind: "ping" | "command" | "place" | "snapshot" | "recover" }>;
 
-/** The cluster's keys: sends operations to the core in batches, and handles retries and deadlines. */
+/** The cluster's keys: sends operations to the node in batches, and handles retries and deadlines. */
 export class CoreKeyspace implements Keyspace {
   readonly isPrivateView = false;
   readonly #ports: CoreKeyspacePorts;
@@ -189,7 +189,7 @@ export class CoreKeyspace implements Keyspace {
     if (this.#arrived.length === 1 && !this.#isFlushing) this.#ports.soon();
   }
 
-  /** Sends the queued operations to the core and settles its answers. Must not be called during a step. */
+  /** Sends the queued operations to the core, and delivers its answers. The core must not be running. */
   flush(): void {
     if (this.#isFlushing) return;
     this.#isFlushing = true;
@@ -225,7 +225,7 @@ export class CoreKeyspace implements Keyspace {
     this.#sweep ??= setTimeout(() => this.#sweepDeadlines(), SWEEP_MS);
   }
 
-  /** Sends up to `BATCH_MAX` operations. Those without a target member share one step. */
+  /** Sends up to `BATCH_MAX` queued operations. Those not addressed to a specific member go as one batch. */
   #ask(): void {
     const { feed } = this.#ports;
     const asked = this.#asked;
@@ -283,7 +283,7 @@ export class CoreKeyspace implements Keyspace {
     this.#backingOff.set(operation, timer);
   }
 
-  /** Fails overdue operations. The core normally answers first, unless it forwarded to a peer that hangs. */
+  /** Fails operations that are past their deadline, such as those forwarded to a node that hangs. */
   #sweepDeadlines(): void {
     this.#sweep = undefined;
     const nowMs = this.#ports.nowMs();

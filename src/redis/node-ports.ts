@@ -13,7 +13,7 @@ export interface Credentials {
   accessOf(name: string, secret: Uint8Array): Access | undefined;
 }
 
-/** Limits the node's connections. `proved` and `failed` report the result of a client's authentication. */
+/** The node's connection limiter. Call `proved` when a client authenticates, and `failed` when it cannot. */
 export interface ConnectionGate {
   attach(server: Server, isOpen: boolean): void;
   markAuthenticated(remoteAddress: string): void;

@@ -13,7 +13,7 @@ import { CommandError } from "./protocol/errors.ts";
 import { globOf } from "./protocol/glob.ts";
 import { channelBytes, channelText, type PubSub } from "./pub-sub.ts";
 
-/** Timeout per node. Failure detection takes longer than a client would wait. */
+/** Timeout for another node's answer. Waiting until that node is declared dead would take too long. */
 const ANSWER_MS_MAX = 500;
 
 export interface ListenerPorts {

@@ -10,9 +10,9 @@ import type { Session } from "./session.ts";
 export const SUBSCRIPTIONS_MAX = 10_000;
 
 /**
- * Total pattern bytes per connection; more are refused. Every message is matched against each pattern. At
- * this limit, a 1,024-byte channel name and worst-case patterns take 33 million steps and block the node for
- * 0.1 to 0.3 s. Half of it would refuse a thousand ordinary patterns.
+ * Limit on the total size of one connection's PSUBSCRIBE patterns; more are refused. It fits a thousand
+ * ordinary patterns. Every message is matched against each pattern, and at this limit the worst case blocks
+ * the node for 0.1 to 0.3 s.
  */
 export const PATTERNS_BYTES_MAX = 64 * 1024;
 

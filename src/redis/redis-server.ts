@@ -1,5 +1,5 @@
-// The Redis (RESP) server of a node. It accepts connections and runs their commands on the node's core
-// (keyspace.ts). It stores no data itself.
+// The Redis (RESP) server of a node. It accepts connections and passes their commands to the node's state
+// machine, the core (keyspace.ts). It stores no data itself.
 //
 // Work is batched per event loop turn: the requests of all connections go to the core in one step, and each
 // connection's replies leave in one write. While the core is saturated, requests wait in their sockets,
@@ -66,7 +66,7 @@ const TLS_MS_MAX = 2_000;
 const AUTH_MS_MAX = 2_500;
 /** Time for a rejected client to read its error. */
 const REJECTED_MS_MAX = 1_000;
-/** Limit on the rounds of flushing the core and resuming connections in one event loop turn. */
+/** Limit on the rounds of sending operations and resuming connections in one event loop turn. */
 const ROUNDS_MAX = 64;
 /** Time budget per event loop turn. Remaining work yields to other I/O. */
 const TURN_MS_MAX = 5;
@@ -92,7 +92,7 @@ export interface RedisServerPorts extends Pick<CoreKeyspacePorts, "getAlone" | "
   /** Returns the node's current certificates; `undefined` without TLS. */
   secureContext(): SecureContextOptions | undefined;
   nowMs(): number;
-  /** Returns the cluster's wall-clock time, in Unix milliseconds. */
+  /** Returns the time in Unix ms, corrected for this node's clock skew against the other nodes. */
   wallMs(): number;
   status(): NodeStatus;
   /** Sends to a member or to this node, best effort. Returns false if the message cannot be sent. */
@@ -133,7 +133,7 @@ export class RedisServerHandle {
   readonly #counters = newCounters();
   #awake: Connection[] = [];
   #isTurnDue = false;
-  /** Connections paused by backpressure, until the core has fewer operations in flight. */
+  /** Connections paused by backpressure, until the node has fewer operations in flight. */
   readonly #held = new Set<Connection>();
   #lastId = 0;
   #isDraining = false;
@@ -169,7 +169,7 @@ export class RedisServerHandle {
         argumentsMax: ARGUMENTS_MAX,
         argumentBytesMax: valueBytesMax,
         requestBytesMax: 2 * valueBytesMax + 1024 * 1024,
-        // Redis' largest string: one oversized value in a data migration must not close the connection.
+        // Arguments up to Redis' own 512 MiB limit get an error reply instead of closing the connection.
         skippedBytesMax: 512 * 1024 * 1024,
       },
       commandOf: commandOf(commandTable()),
@@ -208,13 +208,13 @@ export class RedisServerHandle {
     this.#keyspace.reply(message);
   }
 
-  /** Announces this server's address to a member whose link has opened. */
+  /** Announces this server's address to a member that has just connected. */
   linkUp(member: MemberId): void {
     this.#ports.tell(member, { kind: "doorAddress", address: this.address });
     this.#tracker.watch.linkChanged(member);
   }
 
-  /** Handles the closing of the last link to a member, whose change notifications may have been lost. */
+  /** Handles a member's disconnection, in which its key change notifications may have been lost. */
   linkDown(member: MemberId): void {
     this.#tracker.watch.linkChanged(member);
   }
@@ -223,7 +223,7 @@ export class RedisServerHandle {
   clusterChanged(): void {
     const { view, tell } = this.#ports;
     this.#tracker.watch.check();
-    // Announce again, since an earlier announcement may have been lost. It costs a few bytes per change.
+    // Announce this server's address again, in case an earlier announcement was lost. It costs a few bytes.
     for (const { id } of view.ring?.members ?? [])
       if (id !== view.self) tell(id, { kind: "doorAddress", address: this.address });
   }
@@ -317,13 +317,13 @@ export class RedisServerHandle {
         touched.push(connection);
       }
     }
-    // One write per connection. Connections that were woken again continue in the next turn.
+    // Write to each socket once. Connections that have more work continue in the next event loop turn.
     for (const connection of new Set(touched)) connection.flush();
     if (this.#awake.length > 0 || this.#keyspace.isWaiting) this.#turnSoon();
     this.#wakeHeld();
   }
 
-  /** Resumes the connections held by backpressure, once the core has room. */
+  /** Resumes the connections paused by backpressure, once the node can take more operations. */
   #wakeHeld(): void {
     if (this.#held.size === 0 || this.#keyspace.isFull) return;
     const held = [...this.#held];

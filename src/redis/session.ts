@@ -22,7 +22,7 @@ export interface Tracking {
   readonly redirect: number;
   /** BCAST prefixes as Latin-1 text; `[""]` matches every key. */
   readonly prefixes: readonly string[];
-  /** Set by CLIENT CACHING: the next command or transaction is exempt from the OPTIN or OPTOUT default. */
+  /** Set by CLIENT CACHING: the next command is tracked in OPTIN mode, or not tracked in OPTOUT mode. */
   isExcepted: boolean;
   /** Whether the redirect target has disconnected. */
   isRedirectBroken: boolean;

@@ -2,11 +2,12 @@
 // (`transaction-view.ts`), and the write set is committed only if the keys still have the versions that were
 // read. Otherwise the whole run is retried.
 //
-// Written and watched keys go to the core as one transaction. Keys that were only read are validated just
-// before the commit instead, so that a widely read key does not serialize all transactions. Only one key can
-// be written while a node of an earlier version is in the cluster, or if the keys exceed the transaction
-// limit. A read-only run on several keys is a consistent snapshot once two passes see the same versions
-// (double collect): all of them were current at some instant between the passes.
+// Written and watched keys are committed as one transaction. Keys that were only read are validated just
+// before the commit instead, so that a widely read key does not serialize all transactions. A run can write
+// only one key if the cluster has a node without transaction support, or if its keys exceed the limit.
+//
+// A read-only run validates its keys by reading their versions again (double collect). If no version has
+// changed, the values are a consistent snapshot.
 
 import { randomUUID } from "node:crypto";
 import { TRANSACTIONS } from "../../core/capabilities.ts";
@@ -25,8 +26,8 @@ import { KeyView, type PendingWrite } from "./transaction-view.ts";
 const ROUNDS_MAX = 64;
 const PAUSE_MS_MAX = 32;
 /**
- * Retries after which a read-only run skips validation. Keys that change this fast are returned as they were
- * within a few milliseconds of each other.
+ * Retries after which a read-only transaction no longer checks that its keys are unchanged. It then returns
+ * values that were read a few milliseconds apart, instead of retrying forever.
  */
 const READ_ROUNDS_MAX = 16;
 
@@ -36,15 +37,15 @@ export interface AtomicRun<T> {
   /** The version of each key at the time of WATCH; 0 for a key that was absent. */
   readonly watched: ReadonlyMap<string, number>;
   /**
-   * Keys that the run may write. Runs on the same key are serialized on this node, so only writers elsewhere
-   * cause a retry.
+   * Keys that the transaction or script may write. This node locks them meanwhile, so only a write through
+   * another node or client can cause a retry.
    */
   readonly writes: readonly string[];
   /** Runs the commands on the view, once per attempt. Other side effects must wait for the commit. */
   run(view: KeyView, context: Context): Promise<T>;
 }
 
-/** The result of an atomic run. Nothing was written unless it is `done` or a failure that says "maybe". */
+/** The result of a transaction or script. Only `done`, or a "maybe applied" failure, can have written. */
 export type Outcome<T> =
   | { readonly kind: "done"; readonly result: T }
   /** A watched key has changed. */
@@ -93,7 +94,7 @@ async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<Outcome<
   if (view.isTorn) return undefined;
   const isOnlyRead = writeSet.size === 0;
   const skipsValidation = isOnlyRead && round >= READ_ROUNDS_MAX;
-  // A single read needs no validation, and a written key is validated by its conditional write.
+  // Keys that were only read must be checked for changes. Written keys are checked by the commit itself.
   const others = [...versions.keys()].filter((key) => !writeSet.has(key) && !watched.has(key));
   const toValidate =
     skipsValidation || (isOnlyRead && versions.size <= 1 && watched.size === 0) ? [] : others;
@@ -113,7 +114,7 @@ async function attempt<T>(atomic: AtomicRun<T>, round: number): Promise<Outcome<
     view.done();
     return { kind: "done", result };
   }
-  // The next attempt finds out whether a watched key changed, unless the only written key is watched.
+  // The commit hit a conflict. Abort if the only written key is watched; otherwise retry to find the cause.
   if (committed === "changed")
     return !isMultiKey && [...writeSet.keys()].some((key) => watched.has(key))
       ? { kind: "changed" }

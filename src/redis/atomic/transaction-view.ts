@@ -16,7 +16,7 @@ import { NO_BYTES } from "../protocol/values.ts";
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface KeyViewPorts {
-  /** The run's frozen time, in cluster wall time. */
+  /** The current time in Unix ms. It stays fixed during the transaction, so that no key expires midway. */
   readonly nowMs: number;
   readonly valueBytesMax: number;
   /** Limit on the total size of the values that the view caches. @default 64 MiB */
@@ -102,7 +102,7 @@ export class KeyView implements Keyspace {
     this.#ports.fetch(key, { settle });
   }
 
-  /** Adds an answer to the read set, copying its borrowed bytes. */
+  /** Adds a read's result to the read set. Copies the value, because its buffer is reused afterwards. */
   #note(key: string, answer: GetReply): GetReply {
     const entry = { ...answer, value: Uint8Array.prototype.slice.call(answer.value) };
     const before = this.#read.get(key);

@@ -1,11 +1,10 @@
 // Change subscriptions for client-side caching: subscribes to a slot before clients cache its keys, and
 // detects missed notifications.
 //
-// Before a key is read for a tracking client, every reachable replica of its slot has confirmed a
-// subscription (slot-change-notifications.ts). Any later write is therefore stored by a replica that reports
-// it. Losses are detected by consecutive sequence numbers, which a heartbeat compares every `HEARTBEAT_MS`. A
-// gap, a silent member, or a change of membership or ring ends the current round of subscriptions: all
-// earlier reads are invalidated (`onLost`), and a new round starts empty.
+// Before a tracking client reads a key, this node subscribes to the key's slot on every reachable replica
+// (slot-change-notifications.ts), so at least one replica reports any later write. Notifications have
+// sequence numbers, which a heartbeat checks for gaps. After a gap, a silent member or a change of membership
+// or ring, all earlier reads are invalidated (`onLost`) and the subscriptions start afresh, as a new round.
 //
 // Bounds: 2 KiB per member; subscription requests time out after `ANSWER_MS_MAX`.
 
@@ -27,7 +26,7 @@ export interface SlotWatchPorts {
   /** Sends to a member or to this node. Returns false if the member has no link or runs an older version. */
   send(member: MemberId, message: Watch): boolean;
   nowMs(): number;
-  /** Number of the first subscription round: positive, and higher after each restart of the node. */
+  /** Initial round number. It rises whenever all subscriptions are reset, and with each node restart. */
   readonly firstRound: number;
   onChanged(items: readonly ChangedKey[]): void;
   /** Called when changes may have been missed: all earlier reads must be invalidated. */
@@ -37,7 +36,7 @@ export interface SlotWatchPorts {
 interface Subscription {
   readonly slots: SlotSet;
   isAll: boolean;
-  /** Sequence number of the last message; `undefined` until the round's first answer. */
+  /** Sequence number of the member's last message; `undefined` until it confirms a subscription. */
   seq: number | undefined;
   heardMs: number;
 }
@@ -204,7 +203,7 @@ export class SlotWatch {
     request.settle(true);
   }
 
-  /** Ends the round if the ring or its reachable members have changed, and returns whether it did. */
+  /** Resets all subscriptions if the ring or its reachable members have changed. Returns whether it did. */
   #maybeReset(): boolean {
     const members = this.#membersNow();
     if (members === this.#members) return false;

@@ -15,7 +15,7 @@ const KEY_UNITS_MAX = 16 * 1024 * 1024;
 
 /** The tracking state of one key for one client. Only `ReadTable` changes these fields. */
 export interface Read {
-  /** The version read. While reads are in flight, the lowest version among those that have ended. */
+  /** The key's version that the client read. With overlapping reads, the lowest version returned so far. */
   version: number;
   inFlight: number;
   /** The newest version reported while reads were in flight. */
@@ -76,7 +76,7 @@ export class ReadTable {
 
   /** Registers the end of a read, and invalidates the key if it changed while the read was in flight. */
   end(reader: number, key: string, { read, version, isCovered }: ReadResult): void {
-    // The record was invalidated meanwhile. The reader may have started a new read since.
+    // The key was invalidated during this read, so the table has no record of it, or that of a later read.
     if (this.#byKey.get(key)?.get(reader) !== read) return;
     read.version = Math.min(read.version, version);
     if (!isCovered) read.changed = Number.POSITIVE_INFINITY;

@@ -40,7 +40,7 @@ const CHANNEL = "__redis__:invalidate";
 export interface TrackerPorts {
   readonly keyspace: CoreKeyspace;
   session(id: number): Session | undefined;
-  /** The client ID in this server's operation IDs. */
+  /** Identifies this Redis server as the writer in the operation IDs of its writes. */
   readonly clientId: number;
 }
 
@@ -114,7 +114,7 @@ export class Tracker {
       : this.#ports.keyspace;
   }
 
-  /** Runs a tracked read, which reports its version to `ended`. Any later version causes an invalidation. */
+  /** Runs a read for a tracking client, and invalidates the key once it has a newer version than was read. */
   read(session: Session, key: string, read: (ended: (version: number) => void) => void): void {
     const slot = slotOfKey(key);
     const begin = (isCovered: boolean): void => {
@@ -186,14 +186,14 @@ export class Tracker {
     if (this.#broadcasts.size > 0 && !this.watch.isWatchingAll) void this.#broadcastAgain();
   }
 
-  /** Resubscribes to all slots, then flushes the BCAST clients, which missed the changes in between. */
+  /** Resubscribes to all slots, then tells BCAST clients to flush their caches: they missed changes. */
   async #broadcastAgain(): Promise<void> {
     const isWatching = await this.watch.watchAll();
     for (const session of this.#broadcasts) this.#push(session, null);
     if (!isWatching) this.#broadcastLater();
   }
 
-  /** Retries the subscription while a member has not confirmed it. Each retry flushes the BCAST clients. */
+  /** Schedules another attempt to subscribe to all slots, because a member has not confirmed the last one. */
   #broadcastLater(): void {
     this.#broadcastTimer ??= setTimeout(() => {
       this.#broadcastTimer = undefined;
@@ -201,7 +201,7 @@ export class Tracker {
     }, BROADCAST_RETRY_MS);
   }
 
-  /** Sends an invalidation after the connection's in-flight replies, which the client may yet cache. */
+  /** Sends an invalidation after the in-flight replies, so that the client cannot cache a stale one later. */
   #push(session: Session, keys: readonly Uint8Array[] | null): void {
     session.afterRunning(() => {
       const { tracking } = session;

@@ -44,7 +44,7 @@ const setbit: KeyHandler = (call, context) => {
   });
 };
 
-/** Cells of the LCS table. 4 million take about 20 ms; more would stall the node for all clients. */
+/** Size limit of the LCS (longest common subsequence) table. Filling it blocks the node for about 20 ms. */
 const CELLS_MAX = 4_000_000;
 
 interface LcsOptions {

@@ -14,7 +14,7 @@ import { caching, redirection, tracking, trackingFlags, trackingInfo } from "./t
 const DEFAULT_USER = "default";
 const WRONG_PASS = "WRONGPASS invalid username-password pair or user is disabled.";
 
-/** A wrong password closes the connection, so requests pipelined behind it are not parsed. */
+/** Logs the client in. A wrong password closes the connection, so that guesses cannot be pipelined. */
 function authenticate({ session, services }: Context, user: string, password: Uint8Array): void {
   const access = services.accessOf(user, password);
   if (access !== undefined) {
@@ -110,7 +110,7 @@ const replies: Handler = (call, { session }) => {
   return OK;
 };
 
-/** Ignores CLIENT NO-EVICT and NO-TOUCH: connection memory is bounded, and eviction is the same. */
+/** Accepts CLIENT NO-EVICT and CLIENT NO-TOUCH with ON or OFF. Neither has any effect in Ringhold. */
 const onOrOff: Handler = (call) => {
   const word = call.option(2);
   if (word !== "on" && word !== "off") throw new CommandError(SYNTAX_ERROR);
@@ -215,9 +215,9 @@ const ping: Handler = (call, { session }) => {
 };
 
 /**
- * A client that selects another database and ignores the error must not use database 0: its FLUSHDB would
- * delete every client's keys. So the connection keeps the index, and commands on keys are refused
- * (connection.ts) until it selects 0.
+ * SELECT. Only database 0 exists, but the connection remembers any other index, and refuses key commands
+ * until the client selects 0 again. Otherwise a client that ignores the error would stay on database 0, where
+ * its FLUSHDB would delete every other client's keys.
  */
 const select: Handler = (call, { session, services }) => {
   const index = call.integer(1);

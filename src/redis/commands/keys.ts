@@ -13,7 +13,7 @@ import { ErrorReply, OK, type Reply, Simple } from "../protocol/reply.ts";
 import { keyOf, typeName } from "../protocol/values.ts";
 import { editAnyType, type StoredEntry } from "./read-modify-write.ts";
 
-/** A key that is repeated in the request is deleted and counted once. */
+/** DEL. A key that is repeated in the request is deleted and counted once. */
 const del: KeyHandler = (call) => {
   const keys = [...new Set(call.args.slice(1).map(keyOf))];
   const start = (key: string, waiter: Waiter) => call.keyspace.write(key, { type: "delete" }, waiter);
@@ -21,7 +21,7 @@ const del: KeyHandler = (call) => {
   return callAll(call, keys, start, (answers) => answers.filter(isDeleted).length);
 };
 
-/** A key that is repeated in the request is counted each time. */
+/** EXISTS. A key that is repeated in the request is counted each time. */
 const exists: KeyHandler = (call) => {
   const start = (key: string, waiter: Waiter) => call.keyspace.get(key, "exists", waiter);
   const isFound = (answer: Answer) => answer.kind === "got" && answer.found;
@@ -52,7 +52,7 @@ function allowsExpiry({ nx, xx, gt, lt }: ExpireFlags, stored: StoredEntry, expi
   return !(gt && expiresAt <= current) && !(lt && expiresAt >= current);
 }
 
-/** Longest TTL sent as a duration. A longer one, added to another node's clock, could exceed 2^53. */
+/** Longest TTL that is sent as a duration. A longer one could overflow, so it is sent as an expiry time. */
 const TOUCH_MS_MAX = 2 ** 48;
 
 function expire(unit: ExpiryUnit, name: string): KeyHandler {
@@ -85,7 +85,7 @@ const persist: KeyHandler = (call, context) =>
       : { reply: 1, write: { ...stored, expiresAt: 0 } },
   );
 
-/** Replies with the remaining time if `isRelative`, else the instant; -1 without expiry, -2 without key. */
+/** Builds the TTL and EXPIRETIME handlers. They reply -1 for a key without expiry, -2 for a missing key. */
 function ttl(unitMs: 1 | 1000, isRelative: boolean): KeyHandler {
   return (call, { services }) =>
     call.get(call.key(1), "entry", (reply) => {
@@ -189,7 +189,7 @@ export const KEY_COMMANDS: Readonly<Record<string, KeyHandler>> = {
   rename: copyTo("rename"),
   renamenx: copyTo("renamenx"),
   "object|encoding": object(encodingOf),
-  // Accesses are counted only as far as eviction needs, and the counts are not exposed.
+  // OBJECT FREQ always replies 0, because the store does not expose its access counts.
   "object|freq": object(() => 0),
   "object|idletime": object(() => 0),
   "object|refcount": object(() => 1),

@@ -33,13 +33,13 @@ interface EditContext {
   readonly services: { readonly edits: EditQueue };
 }
 
-/** Attempts before an edit gives up. Each failed attempt means that another write of the key succeeded. */
+/** Attempts before a read-modify-write gives up. Each retry means that another write of the key succeeded. */
 const ROUNDS_MAX = 64;
 /** Attempts after which retries use exponential backoff. */
 const ROUNDS_WITHOUT_BACKOFF = 4;
 const PAUSE_MS_MAX = 32;
 
-/** A per-key FIFO lock for edits. Its size is bounded by the connections' limits on in-flight calls. */
+/** A per-key FIFO lock for read-modify-writes. The connections' limits on in-flight calls bound its size. */
 export class EditQueue {
   readonly #queues = new Map<string, (() => void)[]>();
 
@@ -125,7 +125,7 @@ class EditTask {
       this.#end(replyToError(error));
       return;
     }
-    // The stored value's bytes are borrowed, so copy them if they are the reply.
+    // Copy the stored value if it is the reply, because its buffer may be reused before the write ends.
     const answer = edited.reply === reply.value ? new Uint8Array(reply.value) : edited.reply;
     if (edited.write === undefined) this.#end(answer);
     else this.#write(reply, edited.write, answer);

@@ -15,7 +15,7 @@ import { errorLine } from "../scripts/line-replies.ts";
 import type { Script } from "../scripts/script-cache.ts";
 import type { ScriptRun } from "../scripts/worker-messages.ts";
 
-/** Limit on a script's runs. The script is run again each time that it reads a key not declared in KEYS. */
+/** Limit on a script's reruns. It runs again each time that it reads a key not declared in KEYS. */
 const DISCOVERIES_MAX = 100;
 /** Limit on the total size of the values that one script reads. */
 const ENTRIES_BYTES_MAX = 32 * 1024 * 1024;
@@ -81,7 +81,7 @@ function isMarkedReadOnly(source: string): boolean {
   return flags.includes("no-writes");
 }
 
-/** Runs the script until all keys that it reads have been fetched, then buffers its writes in the view. */
+/** Runs the script, and reruns it whenever it needs a key not yet fetched. Buffers its writes in `view`. */
 async function runOn(view: KeyView, context: Context, evaluation: Evaluation): Promise<Reply> {
   const { session, services } = context;
   const { script, isReadOnly } = evaluation;

@@ -100,7 +100,7 @@ const info: Handler = (call, context) => {
   return new VerbatimReply(texts.join("\r\n"));
 };
 
-/** The settings that tools ask for. They are read-only: a node is configured by its own options. */
+/** The settings that CONFIG GET reports. They are read-only: a node is configured by its own options. */
 function configValues(services: Services): Readonly<Record<string, string>> {
   return {
     appendonly: "no",
@@ -137,8 +137,8 @@ const flush: Handler = async (call, { services }) => {
 };
 
 /**
- * WAIT replies immediately, whatever its arguments, with the number of replicas beyond the first that are
- * guaranteed to hold every acknowledged write. Further replicas are not counted.
+ * WAIT does not wait. Whatever its arguments, it replies with the number of copies that every acknowledged
+ * write is guaranteed to have, minus one for what Redis calls the master.
  */
 const wait: Handler = (call, { services }) => {
   call.integer(1); // The replica count is only validated.

@@ -1,5 +1,5 @@
-// The string commands: GET, SET and their family. A simple command is one operation of the core. One that
-// needs Redis-specific logic on the current value is a read-modify-write (read-modify-write.ts).
+// The string commands: GET, SET and their family. A simple command maps to one cache operation. A command
+// that computes on the current value, such as APPEND, is a read-modify-write (read-modify-write.ts).
 
 import { type Change, VALUE_FORMAT } from "../../core/messages/values.ts";
 import { type Call, callAll, failureOf, forAll } from "../call.ts";
@@ -90,7 +90,7 @@ function decideSet(
   return { reply: old === undefined ? OK : old, write: put(plan.value, expiresAt, plan.nowMs) };
 }
 
-/** The change that stores a value with an absolute expiry: a delete if that instant has passed. */
+/** Builds the write that stores a value until `expiresAt`, or a delete if that time has already passed. */
 function put(value: Uint8Array, expiresAt: number, nowMs: number): Extract<Change, { type: "put" }> {
   const isPast = expiresAt !== 0 && expiresAt <= nowMs;
   return {
@@ -123,7 +123,7 @@ const getset: KeyHandler = (call, context) => {
   }));
 };
 
-/** Deletes even an absent key, because that cancels an in-flight load of the key. */
+/** GETDEL. Deletes even an absent key, so that a concurrent `getOrSet` cannot store an outdated value. */
 const getdel: KeyHandler = (call, context) =>
   edit(call, context, call.key(1), (stored) => ({
     reply: stored?.value ?? null,
@@ -188,7 +188,7 @@ function pairs(call: Call): [string, Buffer][] {
 const mset: KeyHandler = (call) =>
   callAll(call, pairs(call), ([key, value], waiter) => call.keyspace.write(key, setOf(value), waiter), ok);
 
-/** Checks the keys, then sets each if it is still absent. Atomic only when it runs in a transaction. */
+/** MSETNX: sets the keys if none of them exists. Atomic only when it runs in a transaction. */
 const msetnx: KeyHandler = (call) => {
   const entries = pairs(call);
   const setIfAllAbsent = (answers: readonly Answer[]): void => {
@@ -214,7 +214,7 @@ const PARTLY_SET = new ErrorReply(
   "ERR another client set one of the keys during MSETNX; the other keys may have been set",
 );
 
-/** Uses the core's increment, and falls back to a read-modify-write beyond 2^53. */
+/** Builds the INCR and DECR handlers. They use the native increment, or a read-modify-write beyond 2^53. */
 function add(by: (call: Call) => bigint): KeyHandler {
   return (call, context) => {
     const key = call.key(1);
@@ -273,7 +273,7 @@ function textOf(bytes: Uint8Array, lengthMax: number): string | undefined {
 const strlen: KeyHandler = (call) => call.get(call.key(1), "value", (reply) => stringOf(reply)?.length ?? 0);
 
 const getrange: KeyHandler = (call) => {
-  // `Number` loses precision only far beyond the length of any string.
+  // `Number` rounds offsets above 2^53, which is harmless because no string is that long.
   const start = Number(call.integer(2));
   const end = Number(call.integer(3));
   return call.get(call.key(1), "value", (reply) => {

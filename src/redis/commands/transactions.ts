@@ -29,7 +29,7 @@ const WATCHED_MAX = 1_000;
 /** Commands with side effects outside the keyspace, which cannot be rolled back. */
 const SIDE_EFFECT_COMMANDS: ReadonlySet<string> = new Set(["publish", "client", "config"]);
 
-/** Replaces the reply that exceeds the total size limit, and all later ones. The commands still run. */
+/** The error that replaces EXEC's remaining replies once their total is too large. The commands still run. */
 const TOO_LARGE = new ErrorReply(
   `ERR the command has run, but the replies are over ${REPLY_BYTES_MAX} bytes`,
 );
@@ -101,7 +101,7 @@ export function inTransaction(handler: Handler): Handler {
   };
 }
 
-/** Runs one command. Copies a reply of borrowed bytes, because it has to wait for other replies. */
+/** Runs one queued command. Copies the reply's bytes, whose buffer may be reused before EXEC replies. */
 function runOne(
   { spec, request }: Queued,
   handler: Handler,

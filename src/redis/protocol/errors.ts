@@ -25,12 +25,12 @@ export function replyToError(error: unknown): ErrorReply {
   return new ErrorReply(error.message);
 }
 
-/** Builds a failure that arises in the Redis server, not in the core, and has written nothing. */
+/** Builds the failure for a request that the Redis server rejects itself, before anything is written. */
 export function localFailure(code: Failure["code"], message: string): Failure {
   return { kind: "failed", id: 0, code, message, applied: "no", elsewhere: false };
 }
 
-/** Converts a failure of the core into a Redis error reply. */
+/** Converts a failed cache operation into a Redis error reply. */
 export function errorOf(failure: Failure, isWrite: boolean): ErrorReply {
   const appliedNote = failure.applied === "maybe" ? "; the write may have been applied" : "";
   switch (failure.code) {

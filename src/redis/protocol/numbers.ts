@@ -32,7 +32,7 @@ export interface Decimal {
 
 /** Digits kept after the decimal point. */
 const SCALE_MAX = 17;
-/** Larger exponents are outside the range of a long double. */
+/** Largest accepted decimal exponent: that of C's long double, which Redis uses for INCRBYFLOAT. */
 const EXPONENT_MAX = 4932;
 const DECIMAL = /^([+-]?)(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d{1,5}))?$/;
 

@@ -110,7 +110,7 @@ export function timeReply(nowMs: number): Reply {
 /** Maximum size of one reply. A larger one is refused while it is being built. */
 export const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Estimated overhead per reply element (RESP header and memory). 8 would underestimate lists of numbers. */
+/** Estimated bytes that each reply element needs beyond its content, as a RESP header or in memory. */
 const ELEMENT_BYTES = 16;
 
 /** Estimates a reply's size, serialized and in memory. Traverses the whole reply. */

@@ -56,7 +56,7 @@ function toHex(stack: LuaStack): number {
   return 1;
 }
 
-/** Converts an argument to 32 bits, rounding half to even. As in Redis, it is wrong beyond 2^51. */
+/** Converts an argument to a 32-bit integer, rounding half to even. As in Redis, valid only up to 2^51. */
 function bitsAt(stack: LuaStack, index: number): number {
   SCRATCH.setFloat64(0, stack.checkNumber(index) + ROUNDING_BIAS);
   return SCRATCH.getInt32(4);

@@ -1,9 +1,10 @@
-// The output of `cmsgpack.pack` and `struct.pack`. It lies outside Lua's memory, so it has its own bound.
+// The output buffer of `cmsgpack.pack` and `struct.pack`. It lies outside the Lua VM's memory, so it needs
+// its own size limit.
 
 import { SCRIPT_BYTES_MAX } from "./limits.ts";
 import { LuaBroken } from "./lua-stack.ts";
 
-/** Small enough to come from Node's buffer pool. */
+/** Initial buffer size, small enough to be allocated from Node's buffer pool. */
 const FIRST_BYTES = 256;
 
 /** A growing output buffer. Every write throws {@link LuaBroken} beyond a script's memory limit. */

@@ -34,7 +34,7 @@ export function valueOfReply(reply: Reply, protocol: 2 | 3): LuaValue {
   if (reply instanceof Simple) return new Map([["ok", reply.text]]);
   if (reply instanceof ErrorReply) return errorTable(utf8Bytes(reply.text));
   if (Array.isArray(reply)) return reply.map((item: Reply) => valueOfReply(item, protocol));
-  // Only LCS returns a map. In RESP2 it is an array.
+  // The only remaining reply type is the map that LCS returns. In RESP2 it becomes a flat array.
   const items = (reply as MapReply).items.map((item) => valueOfReply(item, protocol));
   if (protocol === 2) return items;
   const pairs = items.flatMap((key, at) => (at % 2 === 0 ? [[key, items[at + 1]] as const] : []));

@@ -12,7 +12,7 @@ import type { Libraries, LuaStack, Native } from "./lua-stack.ts";
 const INT32_MAX = 2 ** 31 - 1;
 const UINT64_MAX = 2n ** 64n - 1n;
 
-/** `%%`, or a conversion with the flags, width and precision that Lua accepts, or an invalid one. */
+/** Matches a `string.format` directive: `%%`, a conversion with flags, width and precision, or a bad one. */
 const CONVERSION = /%(?:%|([-+ #0]{0,5})(?![-+ #0])(\d{0,2})(?:\.(\d{0,2}))?([diouxX])|[-+ #.\d]*.?)/gs;
 /** Matches `0x` without digits, which this build's C library parses as 0 and Redis' C library rejects. */
 const BARE_PREFIX = /^\s*[-+]?0x\s*$/i;
@@ -85,7 +85,7 @@ function insert(stack: LuaStack, original: () => number): number {
   return original();
 }
 
-/** `tonumber`. With a base other than 10 it is C's `strtoul`. */
+/** Wraps Lua's `tonumber`. With a base other than 10, it parses like C's 64-bit `strtoul`. */
 function parseNumber(stack: LuaStack, original: () => number): number {
   const hasBase = stack.type(2) > TYPE.nil;
   if (hasBase) narrow(stack, 2, toInt32);
@@ -110,7 +110,7 @@ function parseUnsigned(text: string, base: number): number {
   return Number(sign === "-" ? BigInt.asUintN(64, -value) : value);
 }
 
-/** `string.format`. Integers that C would print wrongly are printed here and passed on as `%s`. */
+/** Wraps `string.format`. Integers that need 64 bits are formatted here, and passed on as `%s` strings. */
 function format(stack: LuaStack, original: () => number): number {
   if (!hasWideArgument(stack)) return original();
   let index = 1;

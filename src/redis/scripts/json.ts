@@ -30,8 +30,8 @@ function keyOf(key: LuaValue): string {
 }
 
 /**
- * The length of an array, which may have holes unless it is mostly holes. Returns 0 for a table that is
- * encoded as an object, including the empty table.
+ * Returns the length of a Lua table that is encoded as a JSON array, in which some elements may be nil.
+ * Returns 0 for a table that is encoded as an object, including the empty table.
  */
 function lengthOf(table: LuaTable): number {
   let length = 0;

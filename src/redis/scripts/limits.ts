@@ -2,7 +2,7 @@
 
 /** Memory limit of the Lua VM, including everything that scripts keep in it. */
 export const SCRIPT_BYTES_MAX = 64 * 1024 * 1024;
-/** Instruction limit per script: a few tenths of a second. */
+/** Limit on the Lua instructions of one script. Reaching it takes a few tenths of a second. */
 export const SCRIPT_STEPS_MAX = 50_000_000;
 
 /** The error of a script that was stopped. In Redis, only SCRIPT KILL stops a script, hence the wording. */

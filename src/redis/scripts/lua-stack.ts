@@ -7,8 +7,8 @@
 import { type LuaExports, type Pointer, TYPE } from "./lua-exports.ts";
 
 /**
- * A library function. Its arguments are on the stack from index 1; it returns how many results it has pushed.
- * `original` runs the C function that it replaces, if there is one, on the stack as it is then.
+ * A Lua library function written in TypeScript. It reads its arguments from the stack (index 1 on), and
+ * returns how many results it pushed. `original` calls the built-in function that it replaces, if any.
  */
 export type Native = (stack: LuaStack, original: () => number) => number;
 

@@ -35,16 +35,13 @@ export interface LuaLimits {
   readonly stepsMessage: string;
 }
 
-/**
- * Implements the functions that the boot chunk creates with `bind(name)`. A thrown {@link LuaError} is raised
- * in Lua.
- */
+/** Runs the JavaScript function `name` when Lua code calls it. A thrown {@link LuaError} is raised in Lua. */
 export type Host = (name: string, args: readonly LuaValue[]) => LuaValue;
 
 export interface LuaSetup {
-  /** A chunk that is given `bind` and returns the function that {@link Lua.call} calls. */
+  /** Lua source to run at startup. It receives `bind`, and returns the function for {@link Lua.call}. */
   readonly boot: string;
-  /** Added to Lua's own libraries before the boot chunk runs. */
+  /** Functions to add to Lua's standard libraries before the `boot` code runs. */
   readonly libraries: Libraries;
 }
 
@@ -89,7 +86,7 @@ export class Lua {
   readonly #heap: LuaHeap;
   readonly #stepsMessage: Pointer;
   readonly #hook: number;
-  /** Table index of the C function behind all host functions, which differ only in their name upvalue. */
+  /** WebAssembly table index of the one C function through which Lua calls every JavaScript function. */
   readonly #function: number;
   #steps = 0;
   #values = 0;
@@ -191,7 +188,7 @@ export class Lua {
     return 1;
   }
 
-  /** Lua's count hook. Past the limit it raises an error at every instruction, so `pcall` cannot help. */
+  /** Enforces the instruction limit. Past it, every instruction raises an error, so `pcall` cannot go on. */
   #checkSteps(state: Pointer): undefined {
     this.#steps += HOOK_STEPS;
     if (this.#steps < this.#limits.stepsMax) return;
@@ -296,7 +293,7 @@ export class Lua {
     }
   }
 
-  /** Returns {@link TOO_DEEP} for a table that is too deep or too large. Its consumer reports the error. */
+  /** Converts a Lua table to a Map. Returns {@link TOO_DEEP} if it is too deeply nested or too large. */
   #readTable(index: number, depth: number, state: Pointer): LuaTable {
     const lua = this.#lua;
     if (depth >= DEPTH_MAX || lua.lua_checkstack(state, 4) === 0) return TOO_DEEP;

@@ -32,7 +32,7 @@ export function unpackLimit(stack: LuaStack): number {
 function unpackPart(stack: LuaStack, part: { readonly limit: number; readonly offset: number }): number {
   const { limit, offset } = part;
   const bytes = stack.checkBytes(1);
-  // Redis' message gives the input's length as the limit.
+  // The message shows the input's length in place of the limit, because Redis' message does too.
   if (offset < 0 || limit < 0)
     stack.fail(`Invalid request to unpack with offset of ${offset} and limit of ${bytes.length}.`);
   if (offset > bytes.length) stack.fail(`Start offset ${offset} greater than input length ${bytes.length}.`);
@@ -116,7 +116,7 @@ class Decoder {
     if (tag >= 0xe0) return tag - 0x100;
     if (tag === 0xca) return bytes.readFloatBE(this.#take(4));
     if (tag === 0xcb) return bytes.readDoubleBE(this.#take(8));
-    // Redis reads `uint 64` as signed too.
+    // Like Redis, read MessagePack's `uint 64` (0xcf) as a signed integer, the same as `int 64` (0xd3).
     if (tag === 0xcf || tag === 0xd3) return Number(bytes.readBigInt64BE(this.#take(8)));
     if (tag >= 0xcc && tag <= 0xce) return this.#unsigned(2 ** (tag - 0xcc));
     if (tag < 0xd0 || tag > 0xd2) return this.#stack.fail("Bad data format in input.");

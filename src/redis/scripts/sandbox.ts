@@ -4,9 +4,9 @@
 // real ones, and `pairs` iterates over a copy.
 
 /**
- * The boot chunk. It takes `bind`, which creates a Lua function for a host function in `script-host.ts`. It
- * returns `run(sha, source, keys, args, random)`, which returns "done" and a value, or an error's kind, text
- * and line.
+ * Lua source that sets up the sandbox. Its argument `bind` turns a function of `script-host.ts` into a Lua
+ * function. It returns `run(sha, source, keys, args, random)`, which runs one script and returns either
+ * "done" and the script's value, or an error's kind, text and line.
  */
 export const BOOT = `
 local bind = ...

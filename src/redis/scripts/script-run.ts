@@ -1,5 +1,4 @@
-// One run of a script. Its commands use the Redis server's normal handlers, on a view of the entries in the
-// job.
+// One run of a Lua script. Its commands use the normal handlers, on the entries prefetched for the script.
 
 import { KeyView } from "../atomic/transaction-view.ts";
 import { checkAccess } from "../authorization.ts";
@@ -25,7 +24,7 @@ const HANDLERS: Readonly<Record<string, KeyHandler>> = {
   ...KEY_COMMANDS,
 };
 const WRONG_ARGUMENT = "ERR Lua redis lib command arguments must be strings or integers";
-/** If Redis would allow the command, its name is appended, since the script's author expects no error. */
+/** The error for a command that scripts may not call. Its name is appended if Redis would allow it. */
 const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
 /** Maximum length of a command name quoted in an error message. */
 const QUOTED_BYTES_MAX = 128;
@@ -53,7 +52,7 @@ export class Run {
     });
   }
 
-  /** Keys and channels that the script needed and the job lacked. If there are any, the run is discarded. */
+  /** Keys and channels that the script used but that were not prefetched. If any, the script must rerun. */
   get missing(): { readonly keys: readonly string[]; readonly channels: readonly string[] } | undefined {
     const [keys, channels] = [[...this.#missingKeys], [...this.#missingChannels]];
     return keys.length + channels.length === 0 ? undefined : { keys, channels };
@@ -129,7 +128,7 @@ export class Run {
     } catch (error) {
       call.done(replyToError(error));
     }
-    // The view answers synchronously, so the call has ended.
+    // A script's keys are already in memory, so the command has completed synchronously and has its reply.
     return call.reply!;
   }
 }

@@ -2,8 +2,8 @@
 // instruction limit. Work that the limit does not count, such as a pattern match with a billion backtracking
 // steps, is stopped by a timeout that terminates and replaces the thread.
 //
-// A run is a pure function of its job (`worker-messages.ts`), so the jobs queued behind a terminated one are
-// simply sent to the next thread.
+// A script has no side effects in the thread (`worker-messages.ts`), so the scripts queued behind a
+// terminated one are simply sent to the next thread.
 //
 // The thread starts, and loads Lua, with the first script. A node that runs no scripts pays for neither.
 

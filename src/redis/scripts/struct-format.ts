@@ -4,7 +4,7 @@ import type { LuaStack } from "./lua-stack.ts";
 
 /** One field of a binary record, as described by an option in a `struct` format string. */
 export interface Field {
-  /** `chars` of size 0 and `zero-terminated` have the size of their value. */
+  /** The field's type. A `zero-terminated` field, or `chars` with size 0, is as long as its value. */
   readonly kind: "signed" | "unsigned" | "float" | "padding" | "chars" | "zero-terminated";
   readonly size: number;
   /** The field is padded to start at a multiple of this many bytes. */
@@ -59,7 +59,7 @@ export function* fieldsOf(stack: LuaStack, format: string): Generator<Field> {
   }
 }
 
-/** Returns the padding that aligns a field at `offset`. Like Redis, it masks even for a size of 3. */
+/** Returns the padding that aligns a field at `offset`. Like Redis, it assumes a power-of-two alignment. */
 export function paddingBefore({ alignment }: Field, offset: number): number {
   const mask = alignment - 1;
   return (alignment - (offset & mask)) & mask;

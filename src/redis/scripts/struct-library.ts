@@ -13,7 +13,7 @@ export const STRUCT: Readonly<Record<string, Native>> = { pack, unpack, size };
 function pack(stack: LuaStack): number {
   const output = new ByteWriter();
   const format = stack.checkText(1);
-  // Redis reports a missing value as nil.
+  // Push a nil after the arguments, so that the error for a missing argument says "nil", as in Redis.
   stack.lua.lua_pushnil(stack.state);
   let index = 2;
   for (const field of fieldsOf(stack, format)) {
@@ -24,7 +24,7 @@ function pack(stack: LuaStack): number {
     else if (isInteger(field)) output.integer(toUint64(stack.checkNumber(index++)), field.size);
     else {
       const bytes = stack.checkText(index++);
-      // Redis reports the index of the next argument in this error, so this does too.
+      // `index` already points at the next argument. Redis' error has the same off-by-one.
       if (bytes.length < field.size) stack.failArgument(index, "string too short");
       output.chars(bytes.slice(0, field.size || bytes.length));
       if (field.kind === "zero-terminated") output.byte(0);

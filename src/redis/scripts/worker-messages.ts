@@ -1,6 +1,6 @@
-// Messages to and from the script worker thread. A run is a pure function of its job: it reads only the
-// entries that it is given, and returns its writes with its reply. If it needs a missing entry, the run is
-// discarded and repeated with that entry.
+// Messages to and from the script worker thread. A script reads only the entries that its job message
+// contains, and returns its writes with its reply. If it needs another entry, its result is discarded and it
+// runs again with that entry.
 
 import type { GetReply } from "../../core/messages/replies.ts";
 import type { Access } from "../../io/link.ts";
@@ -13,7 +13,7 @@ export interface ScriptJob {
   readonly sha: string;
   /** The script's source as a Latin-1 string, one character per byte. */
   readonly source: string;
-  /** `undefined` to compile the script without running it. */
+  /** The inputs of the run; `undefined` to compile the script without running it. */
   readonly run: ScriptRun | undefined;
 }
 
@@ -22,7 +22,7 @@ export interface ScriptRun {
   readonly args: readonly string[];
   /** The entries fetched for the script so far. */
   readonly entries: ReadonlyMap<string, GetReply>;
-  /** Number of receivers on this node, for each channel looked up so far. */
+  /** Number of subscribers on this node for each channel looked up so far, which PUBLISH returns. */
   readonly receivers: ReadonlyMap<string, number>;
   readonly nowMs: number;
   /** Random seed, so that a repeated run draws the same numbers. */
