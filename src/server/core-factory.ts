@@ -1,4 +1,4 @@
-// Builds a node's core and its store from the node's options. Tests pass their own `CreateCore` instead.
+// Builds a node's core (its I/O-free state machine) and its store from the node's options.
 
 import { randomBytes } from "node:crypto";
 import type { Hashes } from "../base/hash.ts";
@@ -22,10 +22,10 @@ import type { Snapshots } from "./snapshots.ts";
 export interface NodeMachine extends Machine<Input, Effect> {
   readonly genesisId: string;
   readonly isReady: boolean;
-  /** The core's view of the cluster. It is not a copy, so it changes with each step. */
+  /** The current members and ring. This is a live object, which changes as the core processes inputs. */
   readonly view: ClusterView;
   status(now: Now): NodeStatus;
-  /** The cluster's wall time. */
+  /** Returns the time in Unix ms, corrected for this node's clock skew against the other nodes. */
   wallMs(now: Now): number;
   getAlone: NodeCore["getAlone"];
   safety: NodeCore["safety"];

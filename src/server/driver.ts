@@ -1,17 +1,14 @@
 // Runs a node's core (its I/O-free state machine) in real time: reads the clocks, feeds one input at a time,
 // executes the resulting effects, and keeps one timer for the core's deadline.
 //
-// Order after a stall (state-machine.ts, rule 4; stall-detector.ts detects stalls):
-// 1. The `stall` input goes first, before the frame or late heartbeat that revealed it. The core thus knows
-//    that it may have missed writes before it answers any request that waited in a socket, and does not
-//    answer from stale state.
-// 2. Input waiting in the sockets goes next, and only then an overdue tick (io/tick-scheduler.ts).
+// After an event loop stall (see stall-detector.ts), the core gets its inputs in this order:
+// 1. A `stall` input. The core thus learns that it may have missed writes before it answers any request.
+// 2. The messages that waited in the sockets.
+// 3. Any overdue timer tick (io/tick-scheduler.ts). It comes last so that the failure detector does not
+//    suspect peers whose replies were only unread.
 //
-// This order suits both kinds of stall: the failure detector may postpone its timers before or after the
-// waiting replies, as long as no tick comes in between.
-//
-// A pause between two instructions is undetectable: a request whose step ran just before it is answered after
-// it. That is not a stale read, because the step happened between the call and its reply.
+// A stall between a step and the sending of its reply is undetectable. The late reply is still not a stale
+// read, because the value was read between the client's call and the reply.
 //
 // Invariants: a step's effects are executed before the next step. An input caused by an effect (a link that
 // breaks during a send) waits in a queue. Any exception is a bug, and the machine is never stepped again.
@@ -37,7 +34,7 @@ export interface DriverPorts {
   send(effect: SendEffect): void;
   redial(member: MemberId, path: "peer" | "gossip"): void;
   unlink(hasClients: boolean): void;
-  /** Runs seed discovery at these addresses. Must feed exactly one `looked` input when done. */
+  /** Dials these seed addresses to find the cluster. Must report the result as exactly one `looked` input. */
   look(at: readonly string[]): void;
   /** Sends a reply to a client. The last argument is true if another node records the call's metrics. */
   reply(client: ClientHandle, message: ClientReply, nowMs: number, isPart?: boolean): void;
@@ -50,7 +47,7 @@ export interface DriverPorts {
   onFatal(error: unknown, inputKind: Input["kind"]): void;
 }
 
-/** Maximum inputs queued during one step. Each broken link adds one, so more means an endless loop. */
+/** Limit on the inputs queued during one step. Each broken connection adds one, so more means a loop. */
 const PENDING_MAX = 10_000;
 
 /** Runs the core. Idle until {@link Driver.start}; does nothing after {@link Driver.stop}. */
@@ -104,15 +101,15 @@ export class Driver {
     this.#scheduler.enterTurn(now.monoMs);
     const stallMs = this.#watch.enter(now.monoMs);
     if (stallMs > 0) this.#stalled(stallMs, now);
-    // Drop ticks that are held back after a stall: the scheduler delivers a new one when the hold ends.
+    // After a stall, timer ticks wait until the sockets have been read. The scheduler then sends a new one.
     if (input.kind === "tick" && this.#scheduler.isHolding) return;
     this.#run(input, now);
     this.#scheduler.arm(now.monoMs);
   }
 
   /**
-   * Returns the time for querying the core outside a step, after reporting any stall as a step would.
-   * `undefined` while a step is running or the driver has stopped: the core must not be queried then.
+   * Returns the current time for a direct read of the core's state, after telling the core of any event loop
+   * stall. Returns `undefined` if the core must not be read: it is processing an input, or has stopped.
    */
   look(): Now | undefined {
     if (this.#isStopped || this.#isStepping) return undefined;

@@ -34,7 +34,7 @@ import { CredentialRotation } from "./security/credential-rotation.ts";
 import { SlotWatchers } from "./slot-change-notifications.ts";
 import type { Snapshots } from "./snapshots.ts";
 
-/** Poll interval for the members' replies to a /safez check. */
+/** How often a `/safez` request checks whether the other members have replied. */
 const SAFETY_POLL_MS = 5;
 
 /** The settings and resources of a node whose ports are already bound. */
@@ -48,7 +48,7 @@ export interface ShellSetup extends CoreSetup, LinkEndpointSetup {
 
 /** Callbacks from the running node to its lifecycle (node.ts). */
 export interface ShellListener {
-  /** Called when {@link NodeShell.status} may have changed, and at least every 100 ms. */
+  /** Called when the node's status may have changed, and at least every 100 ms. */
   onChange(): void;
   onReleased(): void;
   onFatal(error: unknown): void;
@@ -184,7 +184,7 @@ export class NodeShell {
     return this.#seedDiscovery.problems;
   }
 
-  /** The error if every seed rejects this node. */
+  /** The startup error if every seed node rejected this node; otherwise `undefined`. */
   get refusal(): CacheError | undefined {
     return this.#seedDiscovery.refusal;
   }

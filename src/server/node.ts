@@ -1,11 +1,11 @@
-// The node lifecycle: resolves options, binds ports, builds the shell, and shuts down. Embedding programs use
-// `startServer` (through `startNode`, which adds a client); the command line uses `openServer`, which does
-// not wait for a cluster.
+// The node lifecycle: resolves options, binds ports, builds the node's components, and shuts down. Embedding
+// programs use `startServer` (through `startNode`, which adds a client); the command line uses `openServer`,
+// which does not wait for a cluster.
 //
 // A node ends in one of three ways:
-// - stop: graceful shutdown. If the others cannot spare the node, it first transfers its slots. New requests
-//   are rejected so that clients fail over, in-flight requests are answered (up to a timeout), and then the
-//   links close. Clients that still wait retry on another node, and retried writes are deduplicated.
+// - stop: graceful shutdown. If the other nodes need this node's replicas, it first transfers its slots. New
+//   requests are rejected so that clients fail over, in-flight requests are answered (up to a timeout), and
+//   then the links close. Clients that still wait retry on another node, and retried writes are deduplicated.
 // - leave: transfers its slots first, then stops.
 // - a bug: the core threw. It is never stepped again, and everything closes at once: peers treat it as a
 //   crash.
@@ -243,7 +243,8 @@ class NodeServer implements RunningServer {
     try {
       await (timeoutMs > 0 ? withTimeout(outcome, timeoutMs, () => this.#lateError(timeoutMs)) : outcome);
     } catch (error) {
-      // An application must not crash-loop because its cache is down: its new node is what ends the outage.
+      // Start anyway if the cluster is unavailable. Throwing would crash-loop the embedding application, and
+      // its node is the replacement that the cluster needs to recover.
       const isLate = error instanceof CacheError && error.code === "ERR_TIMEOUT";
       const { slotsUnavailable = 0, verdict } = isLate ? this.status() : {};
       if (slotsUnavailable === 0 || this.#options.recover === "never") throw error;
@@ -339,7 +340,7 @@ class NodeServer implements RunningServer {
     this.#ready.resolve();
   }
 
-  /** An operator may have ordered the leave remotely, so there may be no local caller to close the node. */
+  /** Closes the node after it has left the ring. A remote `leave` command has no local caller to do that. */
   #onReleased(): void {
     this.#released.resolve();
     void this.close();

@@ -1,7 +1,7 @@
-// Node options, for `startNode` and the command line alike, and the only place that validates them. Each
-// option is checked by itself, then in pairs; an unknown name is an error, because a mistyped safety option
-// that is silently ignored is worse than a node that does not start. The secret is wrapped so that no log,
-// status or error can show it.
+// Node options, for `startNode` and the command line alike, and the only place that validates them. Options
+// are checked singly, then in combination. An unknown name is an error, because a mistyped safety option that
+// is silently ignored is worse than a node that does not start. The secret is wrapped so that no log, status
+// or error can show it.
 
 import { types } from "node:util";
 import {
@@ -34,7 +34,7 @@ import { type NodeTls, type NodeTlsFiles, withHiddenKey } from "./security/tls.t
 
 const MEMORY_BYTES_DEFAULT = 256 * 1024 * 1024;
 const MEMORY_BYTES_MIN = 1024 * 1024;
-/** The largest value as a share of the memory: the store takes entries up to half of it, keys included. */
+/** The largest value as a fraction of `memory`. An entry, including its key, may take at most half. */
 const VALUE_SHARE_MAX = 0.49;
 /** The most memory that the store can address. A node uses one core, so larger machines run several nodes. */
 export const MEMORY_BYTES_MAX = 32 * 1024 ** 3;
@@ -72,8 +72,8 @@ export interface NodeOptions {
   readonly bootstrap?: boolean | undefined;
   /**
    * Failure domain, such as a rack. A key's replicas go to different zones where possible.
-   * @default the node's machine, by its advertised host; none on 127.0.0.1, or in a cluster without such
-   * zones
+   * @default the node's machine, by its advertised host; none on 127.0.0.1, or if the cluster does not use
+   * machines as zones
    */
   readonly zone?: string | undefined;
   /** This node's share of the slots relative to other nodes, an integer from 1 to 64. @default 1 */
@@ -132,15 +132,16 @@ export interface NodeOptions {
   /** Whether stopping transfers the node's slots and removes it from the ring permanently. @default false */
   readonly leaveOnStop?: boolean | undefined;
   /**
-   * How long a stop may take to hand this node's slots to the others, if they cannot spare it; in ms or as
-   * `"20s"`. After that the node stops anyway. 0 never hands over.
+   * Time limit for a stopping node to transfer its slots, if the other nodes need its replicas; in ms or as
+   * `"20s"`. After that the node stops anyway. 0 skips the transfer.
    * @default "20s", which leaves time to drain within the 30 s that Kubernetes and ECS allow
    */
   readonly stopTimeout?: number | string | undefined;
   /**
-   * What the survivors do when half of the nodes or more are lost. `"replaced"`: they go on once new nodes
-   * have come for the missing ones. `"always"`: they go on in any case. `"never"`: they wait. Going on can
-   * empty the cache, and in a network partition both sides may go on. Use the same value on all nodes.
+   * When the surviving nodes resume service after half of the nodes or more are lost. `"replaced"`: once new
+   * nodes have replaced the missing ones. `"always"`: without waiting for replacements. `"never"`: they wait
+   * for the missing nodes. Resuming can empty the cache, and in a network partition both sides may resume.
+   * Use the same value on all nodes.
    * @default "replaced"
    */
   readonly recover?: RecoverMode | undefined;
@@ -250,7 +251,7 @@ const OPTION_NAMES = Object.keys({
 } satisfies Record<keyof NodeOptions, 0>);
 
 /**
- * Fills defaults and checks every field, then pairs. Does not change its argument; returns a frozen object.
+ * Applies the defaults and validates the options. Does not change its argument; returns a frozen object.
  *
  * @param defaultName supplies the id of a node without a name
  * @throws {CacheError} ERR_INVALID_OPTION naming the option and, unless it is the secret, the value received
@@ -273,7 +274,7 @@ export function resolveNodeOptions(
   const bootstrap = checkType("bootstrap", input.bootstrap ?? seeds.length === 0, "boolean", "true or false");
   const connectionsMax = integer("connectionsMax", input.connectionsMax ?? 10_000, 16, 65_536);
   const perAddress = input.connectionsPerAddressMax ?? Math.ceil(connectionsMax / 2);
-  // The core validates its own options. The real address and generation are known only after binding.
+  // The core validates its own options. The real address and boot number are known only after binding.
   const core = resolveNodeCoreOptions({
     id: text("name", defaultName(listen, advertise)),
     address: "",
@@ -285,8 +286,8 @@ export function resolveNodeOptions(
     recover: input.recover ?? "replaced",
     defaultWrite: input.write ?? "quorum",
     defaultRead: input.read ?? "one",
-    // A larger setting is allowed, but such a value would never fit: cap it, so that the client gets a "too
-    // large" error.
+    // Cap the setting at the largest value that fits in memory, so that a client that sends a larger value
+    // gets a "too large" error.
     valueBytesMax: Math.min(valueBytesMax, Math.floor(memoryBytes * VALUE_SHARE_MAX)),
     membership: membershipPart(input),
     replication: part("replication", input.replication, REPLICATION_DEFAULTS),
@@ -467,7 +468,7 @@ function resolvePem(value: NodeTls): NodeTls {
   for (const name of ["cert", "key", "ca"] as const) {
     const pem = value[name];
     const isGiven = (typeof pem === "string" && pem.length > 0) || (types.isUint8Array(pem) && isPem(pem));
-    // The invalid value may be part of a key, so it is not shown.
+    // The invalid value may be part of a private key, so the error shows only its type.
     if (!isGiven)
       throw invalidOption(`tls.${name}`, "a PEM text or bytes", pem === undefined ? pem : typeof pem);
   }

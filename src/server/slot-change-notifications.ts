@@ -1,13 +1,13 @@
 // Change notifications for client-side caching: tells Redis servers (this node's or other nodes') about
 // changes in this node's store.
 //
-// A watcher subscribes to slots under a round number. After the reply it is notified of every version stored
-// in those slots, of expiries and evictions, and of cleared slots. The changes of one turn are batched.
-// Messages have sequence numbers from a random start, so the watcher notices a lost message or a forgotten
-// subscription, and starts a new round. Nothing is retransmitted.
+// A Redis server (the watcher) subscribes to slots. It is then notified of every write, expiry and eviction
+// in those slots, and when they are cleared. The changes of one event loop turn are batched. Nothing is
+// retransmitted: messages have sequence numbers from a random start, so the watcher notices a lost message or
+// subscription. It then subscribes again, with a higher round number.
 //
-// Bounds: 2 KiB per watcher, at most one per member; `CHANGES_MAX` changes per turn, above which the message
-// invalidates everything.
+// Bounds: 2 KiB per watcher, and one watcher per member. Above `CHANGES_MAX` changes in one batch, the
+// message invalidates everything.
 
 import type { MemberId, Slot } from "../base/ids.ts";
 import { SlotSet } from "../base/slot-set.ts";
@@ -24,7 +24,7 @@ import type { StoreWatch } from "../core/store/store.ts";
 import { queueMicrotask } from "../io/timers.ts";
 import { CHANGED_KEYS_MAX } from "../wire/limits.ts";
 
-/** Maximum changes reported individually per turn. Above it, watchers are told to invalidate everything. */
+/** Maximum key changes listed in one notification. Above it, subscribers must invalidate everything. */
 const CHANGES_MAX = 10_000;
 
 export interface SlotWatchersPorts {
@@ -45,7 +45,7 @@ interface Watcher {
 export class SlotWatchers implements StoreWatch {
   readonly #ports: SlotWatchersPorts;
   readonly #watchers = new Map<MemberId, Watcher>();
-  /** The union of all watchers' slots. */
+  /** The slots that at least one Redis server has subscribed to. */
   #watched = new SlotSet();
   #slots: Slot[] = [];
   #items: ChangedKey[] = [];
@@ -60,7 +60,7 @@ export class SlotWatchers implements StoreWatch {
     return this.#watchers.size;
   }
 
-  /** Handles a subscription and returns the reply. A request from an older round is ignored. */
+  /** Handles a subscription request and returns the reply. Ignores one that a newer round has superseded. */
   take(member: MemberId, { id, round, isAll, slots }: Watch): Watching {
     const known = this.#watchers.get(member);
     if (round === 0) this.forget(member);
@@ -102,7 +102,7 @@ export class SlotWatchers implements StoreWatch {
   }
 
   #note(slot: Slot, item: ChangedKey): void {
-    // Clients never read internal record keys.
+    // Skip the internal keys that hold transaction records: clients never read them.
     if (isRecordKey(item.key)) return;
     if (this.#items.length >= CHANGES_MAX) this.#isCleared = true;
     if (!this.#isCleared) {

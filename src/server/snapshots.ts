@@ -33,7 +33,7 @@ interface SnapshotsSetup {
 export interface SnapshotSource {
   /** The cluster ID and ring members to record; see {@link NodeCore.lineage}. */
   readonly lineage: NodeCore["lineage"];
-  /** The cluster's wall time. */
+  /** Returns the time in Unix ms, corrected for this node's clock skew against the other nodes. */
   wallMs(): number;
   /** Whether the node is currently serving clients. */
   isServing(): boolean;
@@ -205,7 +205,7 @@ async function load(
     const facts = { file: reader.file, entries, bytes, ms };
     if (slotsDamaged === 0) logger.info(facts, "snapshot loaded");
     else logger.error({ ...facts, slotsDamaged }, "snapshot loaded, except for damaged slots");
-    // A renamed node is still the same member, because it owns the same folder.
+    // The node may have been renamed since the snapshot: replace its old name in the saved member list.
     const id = owner.node as MemberId; // checked with the options
     const members = head.members.filter((member) => member.id !== id || head.node === id);
     const renamed = members.map((member) => (member.id === head.node ? { ...member, id } : member));

@@ -16,7 +16,7 @@ import { failuresOf, notApplied } from "./failures.ts";
 import { downgradeFor } from "./legacy-peers.ts";
 
 export interface ClientLinksPorts {
-  /** Feeds an input to the core. Must process it synchronously, unless called within a step. */
+  /** Passes an input to the node's state machine: synchronously, unless that is processing another input. */
   feed(input: Input): void;
   nowMs(): number;
   /** The estimated time that the current input has waited for the event loop. */
@@ -70,7 +70,7 @@ export class ClientLinks {
   readonly #ports: ClientLinksPorts;
   readonly #clients = new Map<ClientHandle, Client>();
   #batch: CurrentBatch | undefined;
-  /** The kind under which synchronous failures are recorded: that of the frame's first request. */
+  /** The metrics label for requests that fail at once: the kind of the first request in their frame. */
   #batchKind: RequestKind = "get";
   #lastHandle = 0;
   #isDraining = false;
@@ -130,7 +130,10 @@ export class ClientLinks {
       link.send(link.remote.capabilities.includes(TOPOLOGY_NEWS) ? news : topology);
   }
 
-  /** Marks a request as answered. Returns `undefined` if it is in the current batch or its ID was reused. */
+  /**
+   * Marks a request as answered, and returns the record of its arrival. There is none if the request was
+   * answered immediately, or if the client reused its ID.
+   */
   #settle(handle: ClientHandle, client: Client, id: number): Arrival | undefined {
     const arrival = client.inFlightCount === 0 ? undefined : client.inFlight?.get(id);
     if (arrival === undefined && this.#batch?.handle === handle) {
@@ -154,7 +157,7 @@ export class ClientLinks {
     }
   }
 
-  /** The request kind for a synchronous reply. */
+  /** Returns the kind of request, for the metrics, that an immediate reply belongs to. */
   #kindOfSyncReply(message: CountedReply, batch: CurrentBatch): RequestKind {
     if (message.kind === "failed") return this.#batchKind;
     const isAmbiguous =
@@ -187,7 +190,7 @@ export class ClientLinks {
   }
 
   #receive(handle: ClientHandle, client: Client, messages: readonly Message[]): void {
-    // The decoder admits only requests in this direction.
+    // The cast is safe: on a client connection, the decoder accepts only requests.
     const received = this.#permitted(client, messages as readonly ClientRequest[]);
     const requests = this.#isDraining ? this.#refuse(client, received) : received;
     if (requests.length === 0) return;
@@ -207,7 +210,7 @@ export class ClientLinks {
     this.#noteUnanswered(handle, requests, batch);
   }
 
-  /** Handles a frame above the connection's in-flight limit: rejects all but pings and lease releases. */
+  /** Rejects a batch that exceeds the connection's in-flight limit, except for pings and lease releases. */
   #refuseExcess(handle: ClientHandle, client: Client, requests: readonly ClientRequest[]): void {
     const ids: number[] = [];
     for (const request of requests) {

@@ -5,11 +5,10 @@
 // authorised HTTP request. A refusal costs only an accept and a close. Established connections are not
 // affected.
 //
-// The gate sits in front of a server's listeners, which see a connection only once it has sent data, so no
-// parser, TLS state or timer is set up for refused or silent ones. Node accepts one connection per event loop
-// turn, and the gate passes on one per turn; otherwise a burst would block all other clients until it was
-// parsed and answered. Timed-out connections are closed in small batches too: a burst times out together, and
-// closing 500 sockets at once blocks the loop for 40 ms.
+// A server's listeners see a connection only once it has sent data, so no parser, TLS state or timer is set
+// up for refused or silent ones. The limiter passes on one connection per event loop turn, so that a burst
+// does not block other clients. It also closes timed-out connections in small batches, because closing 500
+// sockets at once blocks the event loop for 40 ms.
 //
 // Rate limiting: each address has a token bucket of `FAILURES_MAX` failed authentications, refilled at
 // `FAILURES_PER_SECOND`. While the bucket is not full, the address may have only as many unauthenticated
@@ -23,12 +22,12 @@ import { clearTimeout, setTimeout } from "../../io/timers.ts";
 
 /** Maximum IP addresses tracked. At the limit, those without connections are forgotten, failures included. */
 const ADDRESSES_MAX = 10_000;
-/** Time to authenticate, including TLS and HTTP. With the sweep interval, it stays within 5 s. */
+/** Time for a new connection to authenticate, including its TLS handshake. It is closed within 5 s. */
 const UNAUTHENTICATED_MS_MAX = 4_500;
 const SWEEP_INTERVAL_MS = 250;
-/** Timed-out connections closed per event loop turn, which takes half a millisecond. */
+/** Timed-out connections to close per event loop turn. Closing this many takes half a millisecond. */
 const CLOSES_MAX = 8;
-/** Uses up the turn's budget, so that only one connection is passed on per turn. */
+/** A task cost that uses up the scheduler's budget, so one connection is passed on per event loop turn. */
 const WHOLE_TURN = Number.POSITIVE_INFINITY;
 /** Unauthenticated connections per address: enough for many clients reconnecting from behind one NAT. */
 const UNAUTHENTICATED_PER_ADDRESS_MAX = 512;
@@ -69,10 +68,10 @@ interface Unauthenticated {
 export class ConnectionGate {
   readonly #options: GateOptions;
   readonly #sources = new Map<string, Source>();
-  /** Keyed by server index and remote `host:port` (a port may connect to several servers); oldest first. */
+  /** Connections that have not authenticated yet, oldest first, by server index and remote `host:port`. */
   readonly #unauthenticated = new Map<string, Unauthenticated>();
   #servers = 0;
-  /** Queues the connections that have sent data, to pass them to the server's listeners one per turn. */
+  /** Queues connections that have sent data, and passes one to the server per event loop turn. */
   readonly #turns = new RoundRobinScheduler();
   #open = 0;
   #timer: NodeJS.Timeout | undefined;
@@ -182,7 +181,7 @@ export class ConnectionGate {
     if (this.#open >= connectionsMax) return "total";
     if (source.open >= connectionsPerAddressMax) return "address";
     if (source.unauthenticated >= UNAUTHENTICATED_PER_ADDRESS_MAX) return "strangers";
-    // Each unauthenticated connection may cost a token. An address with a full bucket is not throttled.
+    // After failed logins, an address may have only as many pending logins as it has rate-limit tokens.
     const tokens = this.#refill(source);
     return tokens < FAILURES_MAX && source.unauthenticated + 1 > tokens ? "back-off" : undefined;
   }

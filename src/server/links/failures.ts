@@ -1,4 +1,4 @@
-// Failure replies for requests that a node rejects before they reach its core.
+// Failure replies for requests that a node rejects without running them, such as during shutdown.
 
 import type { Failure, Overloaded } from "../../core/messages/replies.ts";
 

@@ -1,5 +1,5 @@
-// Backward compatibility: strips entry metadata from messages to older nodes and clients, which would take it
-// for part of the value.
+// Backward compatibility: strips entry metadata (such as tags) from messages to older nodes and clients,
+// which would take it for part of the value.
 
 import { LOADS } from "../../core/capabilities.ts";
 import { asHeldWithoutMetadata, bareValue, freshUntil, hasMetadata } from "../../core/entry-metadata.ts";
@@ -47,7 +47,7 @@ function withoutMetadata(message: Message): Message {
   }
 }
 
-/** Strips the entry metadata from a read reply. The entry must be fresh, so that it has a value. */
+/** Strips the entry metadata, such as tags, from a read reply. The reply must contain a value. */
 export function replyWithoutMetadata(reply: GetReply): GetReply {
   if (!hasMetadata(reply.format, reply.value)) return reply;
   return { ...bareValue(reply), expiresAt: reply.expiresAt === 0 ? 0 : freshUntil(reply) };

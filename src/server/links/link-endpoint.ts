@@ -1,6 +1,6 @@
-// Opens a node's authenticated links: dials other nodes, and accepts nodes and clients behind the connection
-// gate. Each handshake uses the current credentials and cluster ID. Open links belong to peer-links.ts and
-// client-links.ts.
+// Opens a node's authenticated connections (links): dials other nodes, and accepts nodes and clients within
+// the connection limits. Each handshake uses the current credentials and cluster ID. Once open, a link is
+// handled by peer-links.ts or client-links.ts.
 
 import type { Server } from "node:http";
 import type { CacheError } from "../../base/errors.ts";
@@ -36,7 +36,7 @@ export interface LinkEndpointPorts {
   readonly identity: Omit<LocalIdentity, "genesisId">;
   /** The cluster ID; "" while unknown. */
   genesisId(): string;
-  /** Takes over an incoming link. */
+  /** Called with each authenticated incoming connection. Returns the handlers for its messages. */
   accept(link: Link): LinkHandlers;
   /** Called when a connection is refused, by a connection limit or in its handshake. */
   onRefused(code: string): void;

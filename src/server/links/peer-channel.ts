@@ -1,5 +1,5 @@
-// The outgoing channel to one member (or seed address) on one path: its open links, the dial in flight, and
-// the messages queued for a link.
+// The outgoing channel for data or gossip to one member or seed address: its open connections (links), the
+// connection attempt in flight, and the messages that wait for a connection.
 //
 // A link is dialled on demand. Failed dials use exponential backoff from 50 ms to 1 s, with jitter so that a
 // cluster does not redial in lockstep. A link lost right after opening is a failure too: the peer may have
@@ -71,7 +71,7 @@ export class Channel {
   #address = "";
   #isDialing = false;
   #isClosed = false;
-  /** Failed dials since the last stable link. */
+  /** Failed connection attempts since a connection last stayed open. Determines the backoff. */
   #failures = 0;
   #retryAtMs = 0;
   #retryTimer: NodeJS.Timeout | undefined;
@@ -181,7 +181,7 @@ export class Channel {
     try {
       await this.#ports.dial(address);
     } catch {
-      // The core times out its own requests. The next dial is scheduled below.
+      // Ignore the failed dial: queued requests time out by themselves, and a retry is scheduled below.
     }
     this.#isDialing = false;
     if (this.#isClosed) return;

@@ -1,4 +1,4 @@
-// The links between this node and the other members: which are open on each path, and which one a send uses.
+// The connections (links) between this node and the other members, on two paths: data and gossip.
 //
 // Invariants:
 // 1. A link belongs to the member authenticated in its handshake. Everything received on it is from that
@@ -9,8 +9,8 @@
 // 3. A link authenticated with a revoked secret is replaced. The new link opens first, if the peer has a
 //    valid secret.
 // 4. No message crosses a link whose ends have different cluster IDs. A node without a cluster ID adopts one
-//    with the membership table of a node that it dialled, never from an incoming link: the core is told who
-//    dialled, and runs seed discovery itself.
+//    only from a node that it dialled itself, along with that node's membership table. It rejects incoming
+//    links, but tells the core who dialled.
 //
 // Gossip has its own link, to avoid head-of-line blocking of probes behind data. Most pairs in a large
 // cluster exchange little data, so gossip shares the data link until that one backs up or the failure
@@ -38,25 +38,25 @@ import { Channel, mayReceive, type NodeMessage } from "./peer-channel.ts";
 /** The two kinds of link between nodes: `peer` carries data, and `gossip` carries membership messages. */
 export type NodePath = "peer" | "gossip";
 
-/** Maximum channels (one per member) on each path. At the limit, the idle channels are discarded. */
+/** Maximum members with an outgoing channel, for data and for gossip each. Idle ones are then discarded. */
 const CHANNELS_MAX = 1_024;
-/** Open links per member and path, as both sides may dial at once. At the limit the oldest is closed. */
+/** Limit on one member's data or gossip links: both sides may dial at once. The oldest is closed first. */
 const LINKS_MAX = 4;
 
 /** Grace period of a link being replaced, for messages in flight and for the new link to open. */
 const RENEW_MS = 3_000;
 
-/** Gossip does not share a data link with more bytes than this buffered. */
+/** Gossip uses a member's data connection only while that has at most this many unsent bytes. */
 const SHARED_BUFFERED_BYTES_MAX = 64 * 1024;
 
 export interface PeerLinksPorts {
   /** Returns this node's ID, generation and cluster ID ("" while unknown). */
   self(): { readonly id: MemberId; readonly generation: number; readonly genesisId: string };
-  /** Whether this node, while it has no cluster, would join the one with this ID. @default always */
+  /** Whether this node, which has no cluster yet, would join the cluster with this ID. @default always */
   wouldJoin?(genesisId: string): boolean;
   /** Opens a link, optionally to one `ip` of a name. `onLink` is called once, before any message arrives. */
   dial(address: string, path: NodePath, onLink: (link: Link) => LinkHandlers, ip?: string): Promise<unknown>;
-  /** Feeds an input to the core. Must process it synchronously, unless called within a step. */
+  /** Passes an input to the node's state machine: synchronously, unless that is processing another input. */
   feed(input: Input): void;
   onEvent(event: NodeEvent): void;
   nowMs(): number;
@@ -107,8 +107,8 @@ export class PeerLinks {
   }
 
   /**
-   * Closes the member's links and dials again. A data link that gossip shares stays open: gossip gets its
-   * own.
+   * Closes the member's connections on this path and dials again. If gossip was sharing the data connection,
+   * that stays open and a separate gossip connection is dialled.
    */
   redial(member: MemberId, path: NodePath): void {
     const shared = path === "gossip" ? this.#sharedLink(member) : undefined;
@@ -154,7 +154,8 @@ export class PeerLinks {
   /** Validates and registers a link that another node opened, and returns its handlers. */
   accept(link: Link): LinkHandlers {
     const rejection = this.#rejectionOf(link, false);
-    // Tell the core before the peer can act on the handshake reply: cluster bootstrap relies on this order.
+    // Report the calling node before it can act on the handshake reply. Nodes that start together rely on
+    // this order to agree on which of them creates the cluster.
     if (rejection === TOO_EARLY) this.#ports.feed({ kind: "called", by: introductionOf(link) });
     return rejection === undefined ? this.#open(link) : this.#reject(link, rejection);
   }
@@ -239,7 +240,7 @@ export class PeerLinks {
     const onLink = (link: Link): LinkHandlers => {
       rejection = this.#rejectionOf(link, true);
       if (rejection !== undefined) return this.#reject(link, rejection);
-      // Keep the link for the member that answered, but fail the dial for `member`.
+      // A different member now has this address. Keep the connection to it, but fail the dial for `member`.
       if (link.remote.id !== member) rejection = temporary(`is member ${link.remote.id} now`);
       return this.#open(link);
     };
@@ -278,7 +279,8 @@ export class PeerLinks {
   #reject(link: Link, rejection: Rejection): LinkHandlers {
     const { reason } = rejection;
     this.#ports.trace("link rejected", { ...describe(link), reason });
-    // A rival that dialled must still receive the handshake reply, to learn of this cluster.
+    // If the peer's cluster split from this one, close gracefully, so that the peer still gets the handshake
+    // reply and learns of this cluster.
     if (rejection === RIVAL) link.close();
     else link.terminate(reason);
     if (rejection === RIVAL) this.#ports.feed({ kind: "rival", node: introductionOf(link) });
@@ -334,8 +336,9 @@ export class PeerLinks {
   }
 
   /**
-   * Whether the messages are from this node's cluster. A node without a cluster accepts only a full sync, and
-   * adopts the sender's cluster ID then and not earlier: a seed may die before it has sent its table.
+   * Whether the messages are from this node's cluster. A node without a cluster accepts only a full
+   * membership table, and adopts the sender's cluster ID with it. Adopting the ID at the handshake would be
+   * too early: the seed may die before it has sent its table.
    */
   #isOfCluster(link: Link, messages: readonly Message[]): boolean {
     const { id, genesisId } = link.remote;
@@ -350,8 +353,8 @@ export class PeerLinks {
     );
     if (!isTable || genesisId === "") return false;
     this.#ports.feed({ kind: "genesis", genesisId });
-    // The far end of any other link still takes this node for one without a cluster, and would accept its
-    // gossip.
+    // Close the links to nodes outside the adopted cluster. Those nodes still believe that this node has no
+    // cluster, and would accept its gossip.
     for (const other of this.#allLinks())
       if (other.remote.genesisId !== genesisId) this.#terminate(other, "it belongs to another cluster");
     return true;
@@ -395,7 +398,7 @@ export function isReport(message: Message): message is ReportMessage {
   return message.kind === "askReport" || message.kind === "report";
 }
 
-/** Whether the message is for this node's Redis server or its slot watchers. */
+/** Whether the message is for this node's Redis server, or subscribes to this node's key changes. */
 export function isForRedisServer(message: Message): message is RedisServerMessage {
   const { kind } = message;
   return (

@@ -1,9 +1,9 @@
 // Seed discovery (`--join`): dials the addresses that the core asks for, and reports which nodes answered.
 //
 // A name may resolve to several nodes, so it is resolved each time and every address is dialled. If it has
-// both IPv4 and IPv6 addresses, it is enough that all of one family answer: nodes often listen on only one.
-// Live members are not dialled again. This node recognises itself under any name: by its address, by its host
-// name, or by the identity that answers.
+// both IPv4 and IPv6 addresses, answers from all addresses of one family suffice: nodes often listen on only
+// one. Live members are not dialled again. This node recognises itself under any name: by its address, by its
+// host name, or by the identity that answers.
 
 import { hostname, networkInterfaces } from "node:os";
 import {
@@ -74,13 +74,13 @@ export class SeedDiscovery {
     return this.#problems;
   }
 
-  /** The error if every seed rejected this node, which only a configuration change can fix. */
+  /** The startup error if every seed rejected this node; only a configuration change can fix that. */
   get refusal(): CacheError | undefined {
     const refusals = [...this.#problems.values()].filter(isRefusal);
     return refusals.length === this.#problems.size ? refusals[0] : undefined;
   }
 
-  /** Runs one discovery round, and feeds the result to the core as one `looked` input, within seconds. */
+  /** Dials the seed addresses once, and reports which nodes answered to the core, as one `looked` input. */
   async look(at: readonly string[]): Promise<void> {
     const ports = this.#ports;
     const look: Round = { live: ports.liveMembers(), hadCluster: ports.hasCluster(), calls: new Map() };

@@ -1,5 +1,5 @@
-// Turns each core event into a log line (fixed text and level, plus the event's fields), a counter, and a
-// call to the embedding program's listener. The compiler checks that the two tables cover every event type.
+// Turns each node event into a log line (fixed text and level, plus the event's fields), a counter, and a
+// call to the embedding program's listener. The compiler checks that every event type is covered.
 //
 // Levels: `error` needs an operator, `warn` is a fault that heals by itself, `info` is membership and
 // lifecycle, and `debug` is the rest, including everything that can happen per request.
@@ -128,7 +128,7 @@ export function describe(event: NodeEvent): EventDescription {
   return { level, text, counter, help, ...detailsOf(event) };
 }
 
-/** The parts of a description that depend on the event's fields. They override the tables. */
+/** Returns the log and counter settings that depend on the event's fields, overriding its type's defaults. */
 function detailsOf(event: NodeEvent): Partial<EventDescription> | undefined {
   switch (event.type) {
     case "memberLiveness":
@@ -200,7 +200,7 @@ export class EventRecorder {
   /** Writes a counter for each event type that has occurred. */
   write(writer: MetricWriter, { hasDeprecated = true }: MetricsOptions = {}): void {
     for (const [counter, { help, samples }] of this.#counters) {
-      // Prometheus expects seconds. The released name in milliseconds stays for existing dashboards.
+      // Prometheus expects seconds. The older metric in milliseconds is kept for existing dashboards.
       if (counter === STALLED_MS) {
         const seconds = (samples.get("")?.value ?? 0) / 1_000;
         writer.counter("ringhold_stalled_seconds_total", "Time the event loop was stalled", seconds);

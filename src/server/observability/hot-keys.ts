@@ -12,7 +12,7 @@ const COUNTERS = 64;
 /** After this many samples all counts are halved, so that formerly hot keys decay. */
 const SAMPLES_MAX = 8_192;
 const SHOWN = 10;
-/** Keys with a smaller share of the reads are not reported: it cannot be told from sampling noise. */
+/** Keys with a smaller fraction of all reads are not reported as hot: they may be sampling noise. */
 const SHARE_MIN = 0.02;
 
 /** Estimates the most read keys and their share of all reads. */

@@ -20,8 +20,8 @@ import { DEFAULT_USER } from "../security/users.ts";
 import { METRICS_CONTENT_TYPE, type MetricsOptions } from "./prometheus.ts";
 
 /**
- * Request timeout. Longer than the connection gate's authentication timeout, so that the gate acts first: it
- * closes a burst of connections in small batches, and `http` does not.
+ * Request timeout. Longer than the connection limiter's authentication timeout, so that the limiter acts
+ * first: it closes a burst of connections in small batches, whereas `node:http` closes them all at once.
  */
 const REQUEST_MS_MAX = 5_000;
 /** Keep-alive timeout. */
@@ -60,7 +60,7 @@ export interface HttpOptions {
 /** An authorised dashboard request. */
 export interface PageRequest {
   readonly path: string;
-  /** Without the question mark. */
+  /** The URL's query string, without the question mark. */
   readonly query: string;
   readonly headers: IncomingHttpHeaders;
   readonly access: Access;
@@ -97,8 +97,8 @@ export function createHttpServer({ tls, connectionsMax }: HttpOptions): Server {
   // Node would silently drop excess headers. Read them all, and reject a request that has too many.
   server.maxHeadersCount = 0;
   server.maxConnections = connectionsMax;
-  // The timeouts above do not cover a connection that sends nothing. Links clear this one when they take over
-  // a socket.
+  // The timeouts above do not cover a connection that sends nothing. This one is cleared when a socket is
+  // upgraded to Ringhold's own protocol.
   server.setTimeout(REQUEST_MS_MAX + CHECK_INTERVAL_MS);
   return server;
 }
@@ -118,7 +118,7 @@ export interface HttpGuard {
 export function servePages(server: Server, pages: HttpPages, guard: HttpGuard): void {
   const ending = new WeakSet<object>();
   server.on("request", (request: IncomingMessage, response: ServerResponse) => {
-    // One read may hold thousands of pipelined requests. The response to the first closes the connection.
+    // Ignore further pipelined requests on a connection that an earlier response is about to close.
     if (ending.has(request.socket)) return;
     const access = guard.isSecured ? accessIn(request.headers.authorization, guard) : OPEN_ACCESS;
     if (access !== undefined) guard.onAuthenticated?.(remoteOf(request));
@@ -132,7 +132,7 @@ export function servePages(server: Server, pages: HttpPages, guard: HttpGuard): 
     else
       answer.then(
         (late) => respond(late, request, response, isLast),
-        // A rejection here is a bug. Drop the connection, and the browser retries.
+        // A rejected promise here is a bug. Drop the connection, and the browser retries.
         () => request.socket.destroy(),
       );
   });
@@ -160,7 +160,7 @@ function answerTo(
   access: Access | undefined,
 ): Answer | Promise<Answer> {
   if (hasTooManyHeaders(request)) return { status: 431, type: TEXT, body: "Too many headers\n" };
-  // Reject cross-origin browser requests, as links do (io/link-acceptor.ts).
+  // Reject cross-origin browser requests, so that a web page cannot query the node.
   if (request.headers.origin !== undefined)
     return { status: 403, type: TEXT, body: "Cross-origin requests are not allowed\n" };
   if (request.method !== "GET" && request.method !== "HEAD") {

@@ -25,7 +25,7 @@ export class LogSink {
   readonly #onGap: (lines: number) => void;
   /** Bytes not yet written. They are whole lines, except that the first may be partly written. */
   #waiting: Uint8Array = new Uint8Array(0);
-  /** Lines dropped after the buffered ones. */
+  /** Number of lines dropped because the buffer was full, and not yet reported. */
   #lost = 0;
   #timer: NodeJS.Timeout | undefined;
 

@@ -10,7 +10,7 @@ import type { MetricWriter } from "./prometheus.ts";
 export type RequestKind = Exclude<ClientRequest["kind"], "ping">;
 export type RequestOutcome = "ok" | ErrorCode;
 
-/** The request kinds with metrics. Excludes `confirm` and `use`, which are only notifications. */
+/** The request kinds with metrics. Excludes `confirm` and `use`, which only notify the node. */
 const KINDS = [
   "get",
   "write",

@@ -6,15 +6,15 @@ import type { AllocateMemory } from "../../core/store/segment-pool.ts";
 import type { NodeLogger } from "../observability/logger.ts";
 import { type MemoryLimit, memoryLimits, tightestLimit } from "./memory-limits.ts";
 
-/** Headroom left to Node.js: frames and values awaiting garbage collection alone can take half of it. */
+/** Memory kept free for Node.js. Network buffers and values awaiting garbage collection can take half. */
 const SPARE_BYTES = 64 * 2 ** 20;
 /** Minimum interval between warnings; the store retries a refused allocation about every second. */
 const WARN_INTERVAL_MS = 10 * 60_000;
 
-/** Memory that a node needs beyond its entry budget: twice the process's size at startup, plus headroom. */
+/** Memory that a node needs beyond its `memory` option: twice the process's startup size, plus headroom. */
 const OVERHEAD_BYTES = 128 * 2 ** 20 + SPARE_BYTES;
 
-/** Warns when a system memory limit is too low for the entry budget. */
+/** Warns when a system memory limit is too low for the node's `memory` option. */
 export function warnIfMemoryLimitLow(memoryBytes: number, logger: NodeLogger, limits = memoryLimits): void {
   const [smallest] = [...limits()].sort((a, b) => a.bytes - b.bytes);
   const neededBytes = memoryBytes + OVERHEAD_BYTES;

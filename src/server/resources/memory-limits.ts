@@ -1,7 +1,7 @@
 // Reads the memory limits of this process: cgroup (container), rlimit and machine. A node checks them before
 // it allocates more memory for entries, and evicts instead if there is no room (core/store/segment-pool.ts).
-// That matters most where allocation does not fail cleanly: a full container OOM-kills the process, and a
-// strict limit kills it at Node's own next allocation.
+// Waiting for an allocation to fail is not safe: a full container OOM-kills the process, and at an rlimit
+// Node's own next allocation crashes it.
 
 import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
@@ -63,7 +63,7 @@ function containerLimits(read: ReadText): readonly MemoryLimit[] {
   );
 }
 
-/** The directories of a cgroup and its ancestors. A container may see only the root, which is its own. */
+/** Returns the directories of a cgroup and its ancestors. In a container, the root may be its own cgroup. */
 export function foldersUpTo(top: string, path: string | undefined): readonly string[] {
   if (path === undefined) return [];
   const folders = [top];

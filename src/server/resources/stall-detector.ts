@@ -11,17 +11,17 @@
 //
 // A stall that an input has reported is not reported again by the next heartbeat.
 
-/** Heartbeat interval. Half would double idle wake-ups; double would hide stalls of a probe timeout. */
+/** Interval of the timer that measures event loop lag. A longer one would miss stalls of 200 ms. */
 export const HEARTBEAT_MS = 100;
 
-/** Event loop lag above this is a stall. It is below the probe timeout (200 ms) and above a minor GC. */
+/** Event loop lag above this is a stall: more than a minor GC, less than the failure detector's timeout. */
 export const LATE_MS_MAX = 100;
 
 /** Detects event loop stalls. Reads no clock itself: callers pass monotonic milliseconds. */
 export class StallDetector {
   #lastSeenMs: number;
   #lastBeatMs: number;
-  /** Stall time reported since the last beat. */
+  /** Stall time that `enter` has reported since the last heartbeat, so that it is not reported twice. */
   #reportedMs = 0;
 
   constructor(nowMs: number) {

@@ -32,16 +32,16 @@ export function denialReason(request: ClientRequest, access: Access): string | u
     case "write": {
       const { change, key } = request;
       if (change.type !== "commit") return onKey(classOf(change), key, access);
-      // The request's key is the internal transaction record; only the items' keys are checked.
+      // A transaction's own key names an internal record, so check only the keys that the transaction uses.
       const objections = change.items.map((item) => onKey(classOfItem(item), item.key, access));
       return objections.find((objection) => objection !== undefined);
     }
     case "scan":
-      // The scan cursor is a key too, so the scan must stay within the user's prefixes.
+      // A scan's cursor reveals a key name, so the scan must stay within the user's key prefixes.
       if (mayUse(grants, "read") && hasGrantedPrefix(grants, request.prefix)) return undefined;
       return denied(access, `list keys that begin with ${show(request.prefix)}`);
     case "follow":
-      // The change feed contains hashes of keys under all prefixes.
+      // The change feed reveals hashes of all changed keys, so it needs read permission on all keys.
       return mayUseAllKeys(grants, "read") ? undefined : denied(access, "follow the changes of all keys");
     case "count":
       return mayUseAllKeys(grants, "read") ? undefined : denied(access, "count all keys");
@@ -71,7 +71,7 @@ export function denialReason(request: ClientRequest, access: Access): string | u
   }
 }
 
-/** The denial message for a command class on a key; `undefined` when it is allowed. */
+/** Returns why the user lacks this permission (such as `read`) on the key; `undefined` if allowed. */
 function onKey(commandClass: CommandClass, key: string, access: Access): string | undefined {
   if (mayUseKey(access.grants, commandClass, key)) return undefined;
   return denied(access, `${commandClass} ${show(key)}`);

@@ -24,7 +24,7 @@ export interface CredentialRotationPorts {
   readonly logger: NodeLogger;
 }
 
-/** Keeps a node's connections in line with its credentials, and reports members whose secrets differ. */
+/** Applies reloaded credentials to a node's connections, and reports members whose secrets differ. */
 export class CredentialRotation {
   readonly #credentials: Credentials;
   readonly #ports: CredentialRotationPorts;
@@ -52,7 +52,7 @@ export class CredentialRotation {
     return this.#tracker.status(this.#credentials.fingerprints, members);
   }
 
-  /** Sends this node's fingerprints to a member that has just connected. */
+  /** Sends the fingerprints (hashes) of this node's secrets to a member that has just connected. */
   linkUp(member: MemberId): void {
     if (this.#credentials.isSecured) this.#ports.peers.tell(member, this.#secretsMessage());
   }

@@ -35,7 +35,7 @@ export class Credentials {
   #secret: Secret | undefined;
   #users: Users;
   #tls: NodeTls | undefined;
-  /** The last reload error of each part, so that it is logged only once. */
+  /** The last reload error for the secrets, the users and the certificates, so that each is logged once. */
   readonly #errors = new Map<CredentialPart, string>();
   #onChange: (part: CredentialPart) => void = () => {};
 
@@ -126,7 +126,7 @@ export class Credentials {
     return reads.every((isRead) => isRead);
   }
 
-  // Each `take` method returns whether the part has changed.
+  // Each `take` method stores newly loaded credentials, and returns whether they differ from the old ones.
 
   #takeSecret(secret: Secret): boolean {
     const isSame = equalLists(secret.fingerprints(), this.fingerprints);
@@ -147,7 +147,7 @@ export class Credentials {
     return !isSame;
   }
 
-  /** Returns false after an I/O error. */
+  /** Reloads one kind of credential with `take`, and logs any error. Returns false after an I/O error. */
   #read(part: CredentialPart, take: () => boolean): boolean {
     try {
       const isNew = take();

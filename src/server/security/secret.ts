@@ -1,8 +1,8 @@
 // Holds and loads the cluster's secrets: the active one, and any others that are accepted during rotation.
 //
 // Secret rotation happens in three steps, each done on every node before the next: install (the new one is
-// accepted beside the old one), use (the new one is proved first), remove (the old one is no longer
-// accepted). In a secret file that is: append a line, move it to the top, delete the other.
+// accepted beside the old one), use (the new one becomes active), remove (the old one is no longer accepted).
+// In a secret file that is: append a line, move it to the top, delete the other.
 
 import { CacheError } from "../../base/errors.ts";
 import { fingerprint, SECRETS_MAX, type SecretList } from "../../io/auth-proofs.ts";
@@ -65,7 +65,7 @@ export function resolveSecret(value: unknown): Secret | undefined {
  */
 export function readSecretFile(file: string): Secret {
   const secrets = secretLines(readTextFile("secretFile", file));
-  // Secrets that differ only in undecodable bytes would collide, and would not match a typed copy.
+  // Reject invalid UTF-8: all bad bytes decode to one character, so different secrets could become equal.
   if (secrets.some((secret) => secret.includes(UNREADABLE)))
     throw invalidSecret(`${file} has a secret that is neither UTF-8 nor UTF-16: save it as UTF-8`);
   return secretOf(secrets, `${file} must`);

@@ -69,7 +69,7 @@ export function checkTls(tls: NodeTls): NodeTls {
     createSecureContext(secureContext(tls));
     return tls;
   } catch (error) {
-    // OpenSSL's reasons are fixed texts.
+    // OpenSSL's error messages never quote the key, so they are safe to show.
     const reason = error instanceof Error ? error.message : "unknown reason";
     throw new CacheError("ERR_INVALID_OPTION", `Option tls: the certificates cannot be used (${reason})`, {
       details: { option: "tls" },
