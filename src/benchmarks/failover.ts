@@ -2,8 +2,8 @@
 // sets and gets, on Ringhold and, if installed, on a Redis Cluster of 3 masters and 3 replicas.
 //
 // Baseline: ioredis on the Redis Cluster, at its default node timeout (15 s) and at a short one (2 s). Ideal:
-// no failed call, and no call that takes longer than a heartbeat. Open loop: each call is measured from its
-// scheduled time.
+// no failed call, and no call that takes longer than 250 ms. Calls follow a fixed schedule (open loop), and
+// each is measured from its scheduled time.
 //
 // Run with `npm run bench:failover` or `ringhold bench failover`. `--quick` skips the slow 15 s case.
 

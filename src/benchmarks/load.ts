@@ -1,8 +1,8 @@
 // Throughput and latency benchmark. A separate client process makes one kind of call against a fresh local
 // cluster of three nodes or a running one, in a closed loop (fixed concurrency) or an open loop (fixed rate).
 //
-// Baseline: `--client ioredis+auto` and the like on servers named by `--server`. Ideal: `--client null`,
-// which uses no server.
+// Baseline: a third-party client, such as `--client ioredis+auto`, on the servers named by `--server`. Upper
+// bound: `--client null`, which uses no server.
 //
 // Run with `npm run bench:load -- --help`, or `ringhold bench load`.
 
@@ -15,7 +15,7 @@ import type { Work } from "./load/workload.ts";
 import { type Servers, startRingholdNodes } from "./peers/servers.ts";
 import { LOAD_USAGE } from "./usage.ts";
 
-/** The size limit of a local cluster. */
+/** The maximum number of nodes in a local cluster. */
 const NODES_MAX = 64;
 
 const OPTIONS = {
@@ -74,7 +74,7 @@ function readSettings(args: readonly string[]): Settings | undefined {
   };
 }
 
-/** The benchmark starts only Ringhold servers, and the "null" client needs none. */
+/** Parses `--server`. Third-party clients need it, because the benchmark starts only Ringhold servers. */
 function readServers(client: ClientName, given: string | undefined): readonly string[] | undefined {
   if (given === undefined) {
     if (client === "ringhold") return undefined;

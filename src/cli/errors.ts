@@ -1,5 +1,5 @@
-// Exit codes and error output: 0 for success, 1 for failure, 2 for a usage error; 3 and 4 are verdicts of
-// `status --check`. An error is one line on stderr.
+// Exit codes and error output: 0 for success, 1 for failure, 2 for a usage error. `status --check` exits with
+// 3 if the cluster is not safe, and 4 if it is unavailable. An error is one line on stderr.
 
 import { CacheError } from "../base/errors.ts";
 

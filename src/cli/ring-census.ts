@@ -4,7 +4,7 @@ import { RECOVERY } from "../core/capabilities.ts";
 import { isInRing } from "../core/messages/members.ts";
 import type { MemberStatus, NodeStatus } from "../core/status.ts";
 
-/** The ring as one node sees it. */
+/** Which ring members are alive and which are missing, according to one node. */
 export interface RingCensus {
   readonly survivors: readonly MemberStatus[];
   readonly missing: readonly MemberStatus[];

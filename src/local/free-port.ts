@@ -6,10 +6,10 @@ import { createServer, type Server } from "node:net";
 const PORT_MIN = 10_000;
 const PORT_MAX = 32_000;
 const ATTEMPTS_MAX = 1_000;
-/** The range is split by process id, so that parallel test processes draw from different parts. */
+/** The port range is split into this many parts, chosen by pid, so that parallel tests rarely collide. */
 const PARTS = 16;
 const PART_SIZE = Math.floor((PORT_MAX - PORT_MIN) / PARTS);
-/** Ports that were returned but may not be bound yet. Cleared at half the size of this process's range. */
+/** Ports that were returned but may not be bound yet. Cleared once it holds half of the usable ports. */
 const handedOut = new Set<number>();
 
 export async function isPortFree(port: number): Promise<boolean> {

@@ -96,7 +96,7 @@ const NODES_MAX = 64;
 /** Starts and controls the node processes of one local cluster. */
 export class LocalCluster {
   readonly #directory: StateDirectory;
-  /** Distinguishes this cluster from a later one in the same state directory (invariant 1). */
+  /** Distinguishes this cluster from a later one that reuses the same state directory. */
   readonly #id: string;
 
   private constructor(directory: StateDirectory, id: string) {
@@ -227,7 +227,7 @@ export class LocalCluster {
       {
         what: "every node to be safe",
         timeoutMs: options.timeoutMs ?? 60_000,
-        // Poll larger clusters less often, as in `untilReady`.
+        // Polling costs the nodes CPU time, so poll larger clusters less often.
         intervalMs: Math.max(100, 20 * this.nodes().length),
         explain: () => unsafe.join("; "),
       },
@@ -387,7 +387,7 @@ export class LocalCluster {
     await stopProcesses(processes, stopMsMax(state.nodeArguments, state.dataDirectory !== undefined));
   }
 
-  /** Returns this cluster's state, or `undefined` if it was stopped or replaced (invariant 1). */
+  /** Returns this cluster's state, or `undefined` if it was stopped or another cluster took its directory. */
   #read(): ClusterState | undefined {
     const state = this.#directory.read();
     return state?.id === this.#id ? state : undefined;
@@ -473,7 +473,7 @@ export class LocalCluster {
         detached: state.owner === undefined,
         env: { ...nodeEnvironment(), ...environment },
       });
-      // A process that could not be started has no pid; the wait for readiness then finds it gone.
+      // Ignore spawn errors here: the wait for readiness reports a process that did not start.
       child.on("error", () => {});
       child.unref();
       const started = child.pid === undefined ? undefined : identifyProcess(child.pid);

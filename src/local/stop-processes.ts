@@ -5,14 +5,14 @@ import { type ProcessIdentity, processState, signalProcess } from "../io/os-proc
 import { resolveNodeOptions } from "../server/options.ts";
 import { waitFor } from "./wait.ts";
 
-/** Time for a node to finish its calls and close its links after the handover. It needs a second or two. */
+/** Time allowed for a stopping node to finish its calls and close its connections. It needs 1 to 2 s. */
 const DRAIN_MS = 10_000;
 /** Extra time for a node that writes a final snapshot. */
 const SNAPSHOT_MS = 60_000;
-/** How long a node with `--leave-on-stop` transfers its slots, instead of its stop timeout. */
+/** Time allowed for a node with `--leave-on-stop` to transfer its data. Replaces `--stop-timeout`. */
 const LEAVE_MS = 300_000;
 
-/** Returns the longest graceful shutdown of a node that was started with these arguments. */
+/** Returns the longest time that a graceful shutdown may take for a node with these arguments. */
 export function stopMsMax(nodeArguments: readonly string[], hasData: boolean): number {
   const given = nodeArguments.findLast((_, index) => nodeArguments[index - 1] === "--stop-timeout") ?? "";
   const stopTimeout = /^\d+$/.test(given) ? Number(given) : parseDurationMs(given);
@@ -39,7 +39,7 @@ export async function stopProcesses(processes: readonly ProcessIdentity[], timeo
   }
 }
 
-/** Signals a process whose identity was just checked. Outside Linux, each check would start `ps`. */
+/** Signals a pid without checking again that it is still the node's: outside Linux, each check runs `ps`. */
 function send(pid: number, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal);

@@ -22,7 +22,7 @@ export function ownCpuMicros(): number {
   return user + system;
 }
 
-/** Reads a process's CPU ticks (proc(5)). Fields are counted from the last ")": the name may contain any. */
+/** Reads a process's CPU ticks (proc(5)). Fields are counted from the last ")", as its name may hold one. */
 function ticksOf(pid: number): number {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");

@@ -101,7 +101,7 @@ class RedisSubject implements Subject {
     await this.#tool("rebalance", addressOf(seed), "--cluster-weight", `${id}=0`);
     await this.#untilAgreed();
     const moved = this.#moved({ node: addressOf(gone), startMs: 0, sinceMs, keys });
-    // Stopping the node is not timed: the move ends when its slots have migrated.
+    // The measured rebalance ends when the slots have migrated, so stopping the node is not timed.
     await this.#tool("del-node", addressOf(seed), id);
     this.#masters = this.#masters.filter((master) => master !== gone);
     await killAll([gone.process]);
@@ -173,7 +173,7 @@ class RedisSubject implements Subject {
       set: (key, value) => client().set(key, value),
       delete: (key) => client().del(key),
       increment: (key) => client().incr(key),
-      // A command cannot span slots, so send single-key commands, which ioredis pipelines.
+      // A Redis Cluster command cannot span hash slots, so send one command per key. ioredis pipelines them.
       getMany: (keys) => Promise.all(keys.map(get)),
       setMany: (entries) => Promise.all(entries.map(([key, value]) => client().set(key, value))),
     };

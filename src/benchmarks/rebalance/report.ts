@@ -63,7 +63,7 @@ export function renderPhases(results: readonly SubjectResult[]): string[] {
   return renderTable(columns, rows);
 }
 
-/** Renders one line per system with its acknowledged, lost and phantom writes. */
+/** Renders one line per system with its acknowledged, lost and phantom (wrongly present) writes. */
 export function renderVerdicts(results: readonly SubjectResult[]): string[] {
   return results.map(({ subject, verdict, load, fillSeconds, keys }) => {
     const facts = [
@@ -77,7 +77,7 @@ export function renderVerdicts(results: readonly SubjectResult[]): string[] {
   });
 }
 
-/** Returns whether no call failed, missed or was skipped, and no write was lost or phantom. */
+/** Returns whether every call was made and succeeded, no read missed, and all keys hold the right value. */
 export function isClean({ phases, verdict, load }: SubjectResult): boolean {
   const isQuiet = phases.every(({ stats }) => stats.failed === 0 && stats.missed === 0);
   return isQuiet && verdict.lost === 0 && verdict.phantoms === 0 && load.skipped === 0;

@@ -1,5 +1,5 @@
-// Ringhold as the system under test: a local cluster of real processes. Actual transfers come from `copied`
-// in each node's status, and planned transfers from comparing the rings.
+// Ringhold as the system under test: a local cluster of real processes. The amount of data moved is read from
+// `copied` in each node's status. The expected amount comes from comparing the old and the new ring.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,7 +16,7 @@ import { fetchNodeStatus } from "../../local/node-http.ts";
 import { waitFor } from "../../local/wait.ts";
 import type { Moved, Step, Subject, SubjectOptions } from "./system-under-test.ts";
 
-/** `--dead-grace` is cut from its one-minute default, so that re-replication happens within the run. */
+/** Time until a dead node is evicted. Below the 60 s default, so that re-replication fits in the run. */
 const DEAD_GRACE_MS = 5_000;
 const SAFE_TIMEOUT_MS = 180_000;
 const TIDY_TIMEOUT_MS = 20_000;
@@ -92,7 +92,7 @@ class RingholdSubject implements Subject {
     const known = new Set(cluster.nodes().map(({ name }) => name));
     const beginMs = performance.now();
     const added = cluster.add();
-    // The move is timed from the node's first answer, which excludes process start-up.
+    // The rebalance is timed from the new node's first answer, which excludes process start-up.
     const isAnswering = async (): Promise<boolean> => {
       const node = cluster.nodes().find(({ name }) => !known.has(name));
       return node !== undefined && fetchNodeStatus(node.address).then(Boolean, () => false);
@@ -104,7 +104,7 @@ class RingholdSubject implements Subject {
     return { node: name, startMs: sinceMs - beginMs, sinceMs };
   }
 
-  /** Removes the newest node, gracefully or by SIGKILL. A kill is timed from the start of the eviction. */
+  /** Removes the newest node, gracefully or by SIGKILL. After a kill, timing starts when it is evicted. */
   async #removeNewest(step: "remove" | "kill"): Promise<{ node: string; startMs: number; sinceMs: number }> {
     const { cluster } = this.#parts;
     const { name } = cluster.nodes().findLast(({ state }) => state === "running")!;
@@ -131,7 +131,7 @@ class RingholdSubject implements Subject {
     return { node: name, startMs: sinceMs - beginMs, sinceMs };
   }
 
-  /** Waits until the nodes have dropped the keys that moved away. */
+  /** Waits until the nodes have deleted their copies of the keys that moved to other nodes. */
   async untilMovedKeysDropped(): Promise<void> {
     const { keys } = this.#parts.options;
     const isTidy = async (): Promise<boolean> => {

@@ -1,6 +1,6 @@
 // The rebalance scenario: fill a cluster, start a steady load, take the steps (add a node, remove it, ...)
-// with a quiet period before and after each, then verify every key against the acknowledged writes. The load
-// is open loop (see `LoadGenerator`).
+// with a quiet period before and after each, then verify every key against the acknowledged writes. Calls
+// follow a fixed schedule (open loop).
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { LoadGenerator, type LoadResult, type Verdict } from "../traffic/load-generator.ts";

@@ -20,14 +20,14 @@ export type Step = (typeof STEPS)[number];
 export interface Moved {
   /** The node that was added or removed. */
   readonly node: string;
-  /** Time before keys start to move: until a new process answers or a dead node's eviction begins; else 0. */
+  /** Delay before keys start to move: a new node's start-up, or the wait for a dead node's eviction. */
   readonly startMs: number;
   /** Time from the start of the move until every key is on all its new replicas. */
   readonly moveMs: number;
   /** Key copies that nodes received, including repeats, and the bytes of their keys and values. */
   readonly keysMoved: number;
   readonly bytesMoved: number;
-  /** Key copies that must move according to the rings before and after, and the theoretical minimum. */
+  /** How many key copies the ring change requires to move, and how many an ideal ring would move. */
   readonly keysPlanned: number;
   readonly keysIdeal: number;
 }

@@ -3,8 +3,8 @@
 //
 // Open loop: calls are scheduled at fixed times and measured from those times, so a one-second stall shows in
 // every call due during it ("coordinated omission", Gil Tene). Each caller makes one call at a time and
-// queues the calls that fall due meanwhile. Every key has one writing caller, so that the ledger knows what
-// each key must hold at the end.
+// queues the calls that fall due meanwhile. Every key has one writing caller, so each key's expected final
+// value is known.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { CacheError } from "../../base/errors.ts";
@@ -73,7 +73,7 @@ export interface LoadResult {
   readonly missedReads: number;
   /** Descriptions of up to ten stale reads. */
   readonly staleExamples: readonly string[];
-  /** The longest stall: the maximum time that a caller with a pending call saw no call complete. */
+  /** The longest time that any caller had a call pending and saw none of its calls complete. */
   readonly silenceMaxMs: number;
   /** The load generator's own worst scheduling delay. The latencies include it. */
   readonly ownDelayMaxMs: number;
@@ -93,14 +93,14 @@ export interface Verdict {
   readonly lost: number;
   /** Keys that hold a value that was never written, or whose write was reported as not applied. */
   readonly phantoms: number;
-  /** Descriptions of up to ten lost or phantom keys. */
+  /** Descriptions of up to ten keys that lost a write or hold a value that they should not. */
   readonly examples: readonly string[];
 }
 
 const DEFAULT_MIX: Readonly<Record<LoadCall, number>> = { get: 70, set: 25, delete: 2, increment: 3 };
 /** Keys per `setMany` or `getMany` call when filling and verifying the cache. */
 const BATCH = 500;
-/** The first fill rounds send one batch at a time: new processes are ten times slower before JIT warm-up. */
+/** Fill rounds that send only one batch at a time, because new processes are slow until JIT warm-up. */
 const FILL_ROUNDS_SLOW = 20;
 const EXAMPLES_MAX = 10;
 
@@ -151,7 +151,7 @@ export class LoadGenerator {
     }));
   }
 
-  /** Writes every key once with bulk calls. If a batch fails, records it as indeterminate and rethrows. */
+  /** Writes every key once with bulk calls. If a batch fails, records its outcome as unknown and rethrows. */
   async fill(): Promise<void> {
     const { keys, valueBytes } = this.#options;
     let start = 0;
@@ -212,7 +212,7 @@ export class LoadGenerator {
     return ms;
   }
 
-  /** Reads every key that was ever written and checks it against the ledger. Call it after {@link stop}. */
+  /** Reads every key that was written, and compares it with the recorded writes. Call after {@link stop}. */
   async verify(): Promise<Verdict> {
     const found = { ok: 0, lost: 0, phantom: 0 };
     const examples: string[] = [];
@@ -270,7 +270,7 @@ export class LoadGenerator {
         this.#offer(this.#callers[issued % this.#callers.length]!, dueMs);
         issued++;
       }
-      // One timer tick: at 2,000 calls a second, two calls fall due in it.
+      // Sleep for the shortest timer interval. At the default 2,000 calls a second, two calls fall due in it.
       await sleep(1);
     }
   }
@@ -395,7 +395,7 @@ function zeroCounts() {
   };
 }
 
-/** A failed write is indeterminate unless its error says that it was not applied. */
+/** Classifies a failed write: it may have been applied, unless its error says that it was not. */
 function endOf(error: unknown): WriteOutcome {
   return error instanceof CacheError && error.applied === "no" ? "no" : "maybe";
 }

@@ -1,5 +1,5 @@
-// Computes the share of keys that a join moves, and the theoretical minimum, from the same rings that nodes
-// and clients use.
+// Computes the fraction of keys that move when a node joins, and the theoretical minimum. It builds the same
+// hash rings as nodes and clients do.
 
 import type { MemberId } from "../../base/ids.ts";
 import { isInRing } from "../../core/messages/members.ts";
@@ -14,7 +14,7 @@ export interface MovedKeys {
   readonly ideal: number;
 }
 
-/** Returns the share that the join of `newcomer` moves. `status` may be from before or after the join. */
+/** Returns the fraction of keys that move when `newcomer` joins. `status` may predate or follow the join. */
 export async function movedByJoin(status: NodeStatus, newcomer: string): Promise<MovedKeys> {
   const hashes = await loadHashes();
   const others = status.members

@@ -1,5 +1,5 @@
-// Write ledger of a load: records each key's acknowledged and indeterminate writes, so that a final read can
-// detect lost writes.
+// Records each key's writes during a load test, with their outcomes, so that a final read can detect lost
+// writes.
 //
 // Each key has one writer that makes one write at a time, with increasing sequence numbers. At the end a key
 // may therefore hold only the last acknowledged write, or a later indeterminate one (a write that failed with
@@ -35,7 +35,7 @@ interface KeyRecord {
   maybes: LedgerWrite[];
 }
 
-/** Limit on indeterminate writes per key. The oldest is then dropped, and would be reported as a phantom. */
+/** Writes of unknown outcome kept per key. The value of a forgotten one would fail the final check. */
 const MAYBES_MAX = 64;
 
 /** Returns the value to write: `key|sequence|`, padded with dots to at least `bytes` characters. */
@@ -57,7 +57,7 @@ export class Ledger {
     return this.#acknowledgedCount;
   }
 
-  /** Records a write before it is sent. The key's next write must not begin until this one has settled. */
+  /** Records a write before it is sent. The key's next write must not begin until this one has ended. */
   begin(key: string, options: { readonly isDelete: boolean }): LedgerWrite {
     let record = this.#records.get(key);
     if (record === undefined) {
@@ -97,7 +97,7 @@ export class Ledger {
     return (sequenceOf(mark.key, value) ?? -1) >= mark.acknowledged ? "ok" : "stale";
   }
 
-  /** Checks a key's final value (`undefined` if absent) after all its writes have settled. */
+  /** Checks a key's final value (`undefined` if absent) after all its writes have ended. */
   check(key: string, value: unknown): Finding {
     const record = this.#records.get(key);
     if (record === undefined) return value === undefined ? "ok" : "phantom";
@@ -115,7 +115,7 @@ export class Ledger {
   }
 }
 
-/** The ledger for counters: an acknowledged increment must be applied, and an indeterminate one may be. */
+/** Records increments to verify counters: acknowledged ones must be applied, and timed-out ones may be. */
 export class CounterLedger {
   readonly #counters = new Map<string, { acknowledged: number; maybe: number }>();
   #acknowledgedCount = 0;

@@ -5,7 +5,7 @@ import { Command } from "commander";
 import { FAILOVER_USAGE, LOAD_USAGE, REBALANCE_USAGE } from "../../benchmarks/usage.ts";
 import { QuietExit } from "../errors.ts";
 
-/** `load` imports the function that runs the benchmark with its arguments and returns the exit code. */
+/** The subcommands of `ringhold bench`. Each `load` lazily imports the function that runs the benchmark. */
 const BENCHMARKS = [
   {
     name: "load",

@@ -58,7 +58,7 @@ export function clusterStartCommand(): Command {
 
 async function start(options: StartOptions): Promise<void> {
   checkPorts(options);
-  // The Redis ports are assigned later, and `checkPorts` has checked the flags that depend on them.
+  // `--redis-cluster` needs Redis ports, which are assigned later. `checkPorts` has already validated it.
   await checkNodeFlags({ ...options, redisCluster: false });
   const startMs = monotonicMs();
   const { LocalCluster } = await import("../../local/local-cluster.ts");
@@ -155,7 +155,7 @@ async function show(cluster: LocalCluster, options: StartOptions, interrupted: A
   });
 }
 
-/** Formats each member's state and the SAFE or DEGRADED verdict as one line. */
+/** Formats one line with each member's state and the cluster's health, such as SAFE or DEGRADED. */
 function statesLine(view: ClusterView, cluster: LocalCluster, isJson: boolean): string {
   const processes = processesOf(cluster);
   const states = view.asked.members.map((member) => [member.id, stateOf(member, processes.get(member.id))]);

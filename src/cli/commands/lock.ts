@@ -20,8 +20,8 @@ interface LockCommandOptions extends ConnectionOptions {
 
 const LEASE_MS_DEFAULT = 10_000;
 /**
- * Default `--kill-after`, as a fraction of the lease. The holder considers its lock lost after 0.9 leases and
- * a waiter takes over after 1.1, so the command must stop in between.
+ * Default time between SIGTERM and SIGKILL, as a fraction of the lease. The holder gives up its lock at 90 %
+ * of the lease and another client may take it at 110 %, so the command must stop in between.
  */
 const KILL_AFTER_SHARE = 0.2;
 
@@ -105,13 +105,13 @@ async function supervise(
   }
 }
 
-/** Forwards Ctrl-Z and window resizes to the command. Ctrl-Z stops lock renewal, so both must pause. */
+/** Forwards Ctrl-Z and resizes. Ctrl-Z pauses this process's lock renewal, so the command must pause too. */
 function relayTerminalSignals(lock: Lock, relay: (name: NodeJS.Signals) => void): () => void {
   if (process.platform === "win32") return () => {};
   return onSignals(["SIGTSTP", "SIGWINCH"], (name) => {
     if (name === "SIGWINCH") return relay(name);
     relay("SIGSTOP");
-    // `kill` returns once this process is resumed. Reading `lock.signal` then detects an expired lease.
+    // This call returns when the process is resumed. The lease may have expired by then: check `lock.signal`.
     process.kill(process.pid, "SIGSTOP");
     if (!lock.signal.aborted) relay("SIGCONT");
   });

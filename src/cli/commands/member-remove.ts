@@ -17,7 +17,7 @@ import { checkPresence, ringMembersOf, simulate } from "../planning/simulate-rin
 import { namesOf, ringCensus } from "../ring-census.ts";
 import { clientCommand } from "./client-command.ts";
 
-/** The longest wait for the failure detector's verdict on a silent member. It usually takes seconds. */
+/** Timeout for the cluster to declare an unreachable member dead or alive. It usually takes seconds. */
 const DETECTION_MS_MAX = 30_000;
 /** The longest wait for the removal. A leaving node takes longer the more data it has. */
 const REMOVAL_MS_MAX = 600_000;
@@ -32,7 +32,7 @@ export function memberRemoveCommand(): Command {
   const description = "make a live node transfer its slots and exit, or evict a dead one";
   return withOptions(clientCommand("remove <name>", description), [
     option("--dry-run", "only report what would move and what could be lost"),
-    // No environment variable: RINGHOLD_FORCE, set for another command, must not empty the cache.
+    // `--force` ignores RINGHOLD_FORCE: if that was set for another command, it must not empty the cache.
     new Option("--force", "if the majority is lost, drop ALL missing members; this can empty the cache"),
   ]).action(remove);
 }
@@ -43,7 +43,7 @@ async function remove(name: string, options: RemoveOptions): Promise<void> {
     import("../planning/removal-plan.ts"),
     import("../../io/hashes.ts"),
   ]);
-  // Fails for the only member, whose keys no other node could take.
+  // `simulate` throws if this is the only member, because no other node could take its keys.
   const moves = await simulate(view, { verb: "remove", name });
   const plan = planRemoval(view.asked, name, await loadHashes());
   if (options.dryRun) {
@@ -59,7 +59,7 @@ async function remove(name: string, options: RemoveOptions): Promise<void> {
   printResult(options, summaryOf(done), text);
 }
 
-/** Returns a ring member's view, once its failure detector has declared each silent member dead or alive. */
+/** Waits until every ring member is known to be either alive or dead, and returns the cluster's status. */
 async function decidedView(name: string, options: RemoveOptions): Promise<ClusterView> {
   const isDecided = ({ liveness, isReachable }: MemberStatus) =>
     liveness === (isReachable ? "alive" : "dead");
@@ -109,7 +109,7 @@ async function send(plan: RemovalPlan, name: string, options: RemoveOptions): Pr
     return plan;
   } catch (error) {
     if (!(error instanceof CommandRefusedError) || error.code !== "ERR_CONFLICT") throw error;
-    // The status does not show which members shut down gracefully. The node leaves those out of the count.
+    // The node still has a majority: unlike this command, it does not count gracefully stopped members.
     printNote(`${via.id} needs no recovery, so only ${name} is evicted`);
     const loss = "keys whose copies were all on missing nodes are lost";
     const named = removed.filter(({ id }) => id === name);
@@ -117,7 +117,7 @@ async function send(plan: RemovalPlan, name: string, options: RemoveOptions): Pr
   }
 }
 
-/** Waits until the ring is without the members. After a leave or recovery, also until it has settled. */
+/** Waits until the members have left the ring. Except after an eviction, also waits for the rebalance. */
 async function untilRemoved(plan: RemovalPlan, before: NodeStatus, options: RemoveOptions): Promise<void> {
   const isRemoved = ({ id }: MemberStatus) => plan.removed.some((member) => member.id === id);
   const staying = ringCensus(before).survivors.filter((member) => !isRemoved(member));

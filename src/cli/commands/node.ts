@@ -46,7 +46,7 @@ export function nodeCommand(): Command {
       .addOption(option("--json", "print the ready line as JSON"))
       // Used by local clusters: the node exits when the process with this pid does.
       .addOption(new Option("--owner-pid <pid>").argParser(integer(1, 2 ** 31)).hideHelp())
-      // Used by --cores: the node reports to its parent process, and stops when that exits.
+      // Set by `--cores` for its child processes: the node reports to its parent, and stops when that exits.
       .addOption(new Option("--supervised").hideHelp())
       .action(async (flags: NodeFlags) => {
         checkTls(flags);

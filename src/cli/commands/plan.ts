@@ -26,7 +26,7 @@ interface PlanOptions extends ConnectionOptions {
 }
 
 const GIB = 1024 ** 3;
-/** Default CPU cost per call, interpolated between 100-byte and 16 KiB values on two AMD EPYC vCPUs. */
+/** Default CPU time per read and write, from measurements with 100-byte and 16 KiB values on AMD EPYC. */
 const COSTS = { readMicros: 15, writeMicros: 130, readMicrosPerKib: 1.5, writeMicrosPerKib: 2.7 } as const;
 
 export function planCommand(): Command {

@@ -11,7 +11,7 @@ import { parseSimulated, ringMembersOf, simulate } from "../planning/simulate-ri
 import { clientCommand } from "./client-command.ts";
 
 interface RingOptions extends ConnectionOptions {
-  /** A single string when the option comes from the environment, otherwise its words. */
+  /** The value of `--simulate`: one string from the environment, or an array of command-line words. */
   readonly simulate?: readonly string[] | string;
 }
 

@@ -20,7 +20,7 @@ const BATCH_LENGTH = 64 * 1024;
  * twice, which an import accepts.
  */
 const SEEN_KEYS_MAX = 1_000_000;
-/** Initial estimate of an entry's size, and the decay of the estimate after a large entry. */
+/** Assumed entry size until real sizes are known. It limits how many entries are read concurrently. */
 const FIRST_ENTRY_BYTES = 4 * 1024 * 1024;
 const SIZE_DECAY = 0.95;
 

@@ -1,5 +1,5 @@
-// `ringhold status`: prints the members table and the verdict. `--watch` refreshes the output until Ctrl-C;
-// `--check` sets the exit code by the verdict; `--json` prints the queried node's full status.
+// `ringhold status`: prints the members table and the cluster's health, such as SAFE. `--watch` refreshes
+// until Ctrl-C; `--check` sets the exit code by the health; `--json` prints the queried node's full status.
 
 import type { Command } from "commander";
 import { type ConnectionOptions, httpOptions } from "../connection.ts";
@@ -70,7 +70,7 @@ async function watch(options: StatusOptions): Promise<void> {
   );
 }
 
-/** Returns the verdict, preceded by the ring change in progress, if any. */
+/** Returns the cluster's health as one line, preceded by the progress of any rebalance. */
 function plainLine(view: ClusterView): string {
   const change = changeLine(view);
   return change === undefined ? renderVerdict(view) : `${change}; ${renderVerdict(view)}`;

@@ -6,6 +6,6 @@ export interface Finding {
   readonly degree: "wrong" | "risk";
   readonly what: string;
   readonly cure: string;
-  /** The commands that apply the cure, without connection flags. */
+  /** The `ringhold` commands that fix the problem, without connection flags. */
   readonly commands?: readonly string[];
 }

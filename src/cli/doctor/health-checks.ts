@@ -18,12 +18,12 @@ export interface Sample {
   readonly lagMs: ReadonlyMap<string, number>;
 }
 
-/** Clock skew above this cannot be explained by network latency. */
+/** Clock skew above this is reported. A smaller measured skew may be only network latency. */
 const SKEW_MS_MAX = 250;
 const LAG_MS_MAX = 500;
 /** A node is reported if its memory is projected to be full within this time. */
 const FULL_SOON_MS = 7 * 24 * 3_600_000;
-/** Growth over a few seconds is unreliable, so it is projected only once this share of memory is used. */
+/** Fraction of memory in use from which `doctor` predicts when it is full. Earlier estimates are noisy. */
 const USED_MIN = 0.5;
 
 /** Returns the findings from two samples taken some seconds apart. */

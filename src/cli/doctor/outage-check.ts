@@ -7,7 +7,7 @@ import { isUnavailable } from "../output/cluster-view.ts";
 import { namesOf, type RingCensus, ringCensus } from "../ring-census.ts";
 import type { Finding } from "./finding.ts";
 
-/** Returns one finding if missing nodes make calls fail. Nodes of earlier builds do not report that. */
+/** Returns a finding if calls fail because nodes are missing. Older releases do not report failing slots. */
 export function checkOutage(statuses: readonly NodeStatus[]): readonly Finding[] {
   const status = statuses.find(isUnavailable) ?? statuses.find((each) => ringCensus(each).isMajorityLost);
   if (status === undefined) return [];
@@ -28,7 +28,7 @@ function cureOf(census: RingCensus, statuses: readonly NodeStatus[]): string {
   const force = `\`ringhold member remove ${missing[0]?.id} --force\` drops all missing nodes now, and can empty the cache`;
   const waits = "the cache does not heal by itself after a crash or partition";
   if (!census.canRecover) return `${waits}, because some nodes run an earlier build: restart them; ${force}`;
-  // Each survivor applies its own mode, and the others follow the first that recovers.
+  // Surviving nodes may differ in `--recover`. If any one of them recovers, the others follow it.
   const modes = statuses.filter(({ id }) => survivors.some((each) => each.id === id)).map((it) => it.recover);
   const continues = "the cache continues without them, possibly empty,";
   if (modes.includes("always")) return `${continues} within seconds (--recover always)`;

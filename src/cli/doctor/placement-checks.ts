@@ -23,7 +23,7 @@ function checkTwoCopies(copies: number, nodes: number): readonly Finding[] {
   return [{ degree: "risk", what, cure: "run at least three nodes, with --replicas 3" }];
 }
 
-/** The ring keeps copies apart only by zone, so the nodes of one machine must be in one zone. */
+/** Checks that nodes on one machine share a zone. Otherwise that machine may hold all replicas of a key. */
 function checkMachines(ring: readonly MemberStatus[], copies: number): readonly Finding[] {
   const machines = new Set(ring.map(machineOf)).size;
   const exposed = ring.filter((one) =>

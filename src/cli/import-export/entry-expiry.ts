@@ -33,7 +33,7 @@ const LIFETIME_NAME = /^p?ttl|ttl$|expir|^(?:ex|px|exp|exat|pxat|maxage|lifetime
 const SECONDS_MIN = 1e9;
 const SECONDS_MAX = 1e11;
 const MS_MIN = 1e12;
-/** Limit for a Unix time in ms: above an entry's longest TTL, but below the current time in microseconds. */
+/** Largest accepted Unix time in ms. It allows the longest TTL, but rejects timestamps in microseconds. */
 const MS_MAX = 1e15;
 
 const CLOCK = String.raw`(?<clock>\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?)`;

@@ -18,7 +18,7 @@ import { escapeControls } from "../output/escape-controls.ts";
 import { parseJson } from "../parse-value.ts";
 import { type ExpiryOptions, expiryOf, isLifetimeField, shown } from "./entry-expiry.ts";
 
-/** Size limit for a value as JSON or V8 serialization. Larger values use msgpack, to fit the line limit. */
+/** Values larger than this as JSON or V8 serialization are written as msgpack, to fit in one import line. */
 const READABLE_MAX = 32 * 1024 * 1024;
 const CONTENT_NAMES = ["value", "bytes", "packed"] as const;
 /** Fields that are imported without a warning. `found` and `version` come from `ringhold get --json`. */

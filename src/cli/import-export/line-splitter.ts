@@ -8,7 +8,7 @@ import { formatBytes } from "../../base/units.ts";
 import { isWellFormed } from "../../client/values/validate-value.ts";
 import { CTRL_Z, encodingOf } from "../../io/text-file.ts";
 
-/** Fits the base64 of the largest value that a cluster accepts, 256 MiB. A longer line is skipped. */
+/** Longer lines are skipped. The limit fits the largest possible value (256 MiB) in base64. */
 export const LINE_BYTES_MAX = 350 * 1024 * 1024;
 
 const LF = 0x0a;
@@ -27,7 +27,7 @@ export async function* textLines(
   lineBytesMax = LINE_BYTES_MAX,
 ): AsyncGenerator<TextLine> {
   let splitter: LineSplitter | undefined;
-  /** A byte carried over to the next chunk: detecting the encoding and a UTF-16 code unit both need two. */
+  /** An odd byte left over for the next chunk: detecting the encoding and decoding UTF-16 need byte pairs. */
   let rest: Buffer = Buffer.alloc(0);
   for await (const chunk of chunks) {
     const bytes = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);

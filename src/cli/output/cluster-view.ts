@@ -58,7 +58,7 @@ export async function fetchFirstStatus(
   throw new CacheError("ERR_UNREACHABLE", `No node answered: ${failures.join("; ")}`);
 }
 
-/** Returns the status with the worst verdict; of equally bad ones, the asked node's. */
+/** Returns the status that reports the worst cluster health. On a tie, prefers the node queried first. */
 export function worstStatus({ asked, answers }: ClusterView): NodeStatus {
   const all = [asked, ...answers.values()];
   return all.find(isUnavailable) ?? all.find(({ isSafe }) => !isSafe) ?? asked;

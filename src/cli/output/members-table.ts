@@ -1,4 +1,4 @@
-// Renders the output of `ringhold status`: the members table and the verdict. Pure.
+// Renders the output of `ringhold status`: the members table and the cluster's health. Pure.
 //
 // Members, states and shares come from the queried node. Keys, memory and uptime come from each member's own
 // status, if the member answered.
@@ -12,8 +12,8 @@ import { changeLine } from "./rebalance-progress.ts";
 const UNKNOWN = "-";
 
 /**
- * Returns the table, an empty line, the ring change in progress, and the verdict. One row per member in id
- * order, then the processes that are not members.
+ * Returns the lines of `ringhold status`: the members table, any rebalance in progress, and the cluster's
+ * health. The table has one row per member in id order, then the local processes that are not members.
  */
 export function renderMembers(view: ClusterView, paint: Paint = plainPaint): string[] {
   const { processes } = view;
@@ -46,7 +46,7 @@ export function renderMembers(view: ClusterView, paint: Paint = plainPaint): str
   ];
 }
 
-/** User-facing names of capabilities. */
+/** Display names of the features (capabilities) that nodes announce to each other. */
 const FEATURE_NAMES: Readonly<Record<string, string>> = {
   loads: "loading, tags and stale values",
   exact: "atomic conditional writes",
@@ -90,7 +90,7 @@ function secretLines({ asked }: ClusterView): string[] {
   return behind.map(({ member, difference }) => `SECRETS: ${member} ${difference}`);
 }
 
-/** Returns the worst verdict that any node reports. */
+/** Returns the worst cluster health (such as SAFE or DEGRADED) that any node reports. */
 export function renderVerdict(view: ClusterView, paint: Paint = plainPaint): string {
   const worst = worstStatus(view);
   const seenBy = worst === view.asked ? "" : ` (as ${worst.id} sees it)`;
@@ -129,7 +129,7 @@ function memberRow(member: MemberStatus, view: ClusterView): string[] {
   ];
 }
 
-/** Formats recent calls per second, hit ratio and p99 latency. The oldest release does not report them. */
+/** Formats recent calls per second, hit ratio and p99 latency, if the node's release reports them. */
 function trafficCells(traffic: TrafficStatus | undefined): string[] {
   const { callsPerSecond, hitRatio, p99Ms } = traffic ?? {};
   return [

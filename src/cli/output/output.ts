@@ -65,7 +65,7 @@ export function writeValue(value: unknown): void {
 
 /**
  * JSON replacer: bytes become `{ "base64": ... }`, a bigint a string, a Map an object and a Set an array.
- * Bytes are read from the holder, because `Buffer.toJSON` runs before the replacer.
+ * Bytes are read from `this[key]`, because `Buffer.toJSON` has already converted `value`.
  */
 function jsonValue(this: Readonly<Record<string, unknown>>, key: string, value: unknown): unknown {
   const held = this[key];

@@ -14,7 +14,7 @@ export interface CallCosts {
 
 export interface Demand {
   readonly keys: number;
-  /** Average sizes. */
+  /** Average sizes of a key and of a value. */
   readonly keyBytes: number;
   readonly valueBytes: number;
   readonly readsPerSecond: number;
@@ -108,7 +108,7 @@ export interface FreeCapacity {
   readonly moreKeys: number;
 }
 
-/** Below this share, the store's memory is mostly preallocated space and overstates the size of a key. */
+/** Minimum fraction of memory in use for an estimate. Below it, preallocated space inflates the key size. */
 const USED_SHARE_MIN = 0.01;
 
 /** Returns the free capacity of a running cluster, or `undefined` if it holds too little for an estimate. */
@@ -133,6 +133,6 @@ export function estimateFreeCapacity(
 function storedBytes(keyBytes: number, valueBytes: number): number {
   const inlineBytes = Math.min(valueBytes, INLINE_BYTES_MAX);
   const placement = { dueMs: 1, chunkCount: 0, keyBytes: Math.ceil(keyBytes), inlineBytes };
-  // Chunk overhead of a larger value is below 0.1 %, and is ignored.
+  // A large value is stored in chunks. Their overhead is below 0.1 %, and is ignored.
   return entrySize(ANY_ENTRY, placement) + valueBytes - inlineBytes + INDEX_BYTES;
 }

@@ -10,14 +10,14 @@ import type { MemberStatus, NodeStatus } from "../../core/status.ts";
 import { namesOf, ringCensus } from "../ring-census.ts";
 
 export interface RemovalPlan {
-  /** `leave`: the member transfers its slots. `evict`: it is dropped. `recover`: a new ring is founded. */
+  /** `leave`: the member hands over its data. `evict`: it is dropped. `recover`: a new ring is formed. */
   readonly action: "leave" | "evict" | "recover";
   readonly removed: readonly MemberStatus[];
   /** The ring member that receives the command. */
   readonly via: MemberStatus;
   /** Whether the majority is lost, so that the removal needs `--force`. */
   readonly needsForce: boolean;
-  /** What can be lost, as a sentence. */
+  /** A sentence for the operator that says which data the removal can lose. */
   readonly loss: string;
 }
 
@@ -48,7 +48,7 @@ export function planRemoval(status: NodeStatus, name: string, hashes: Hashes): R
   return { action: "evict", removed, via, needsForce, loss: evictionLoss(ring, { removed, missing }) };
 }
 
-/** The founder keeps only slots of which it holds every acknowledged write (`core/node/recovery.ts`). */
+/** Describes the data that a recovery loses. `founder` starts the new ring with only its in-sync slots. */
 function recoveryLoss(ring: Ring, founder: MemberId): string {
   if (ring.copies > 2)
     return "the cache is emptied, because the survivors may have missed writes and deletes";

@@ -1,5 +1,6 @@
 // Dry run of a ring change: builds the current and the new ring as nodes do, and compares them slot by slot.
-// Pure. Slots and shares are exact. Keys and bytes are estimates, from each node's mean per replicated slot.
+// Pure. Slots and shares are exact. Keys and bytes are estimates, based on the average size of a slot on each
+// node.
 
 import type { Hashes } from "../../base/hash.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
@@ -77,7 +78,7 @@ export interface ChangePlan {
 
 /** Transfers with fewer entries are dominated by start-up cost, so they give no usable rate. */
 const PACE_ENTRIES_MIN = 5_000;
-/** A cautious default rate, from `npm run bench:rebalance` with 100-byte keys and all nodes on two cores. */
+/** Copy rate assumed if no node has measured one. From `npm run bench:rebalance` on two cores. */
 const PACE_DEFAULT: CopyPace = Object.freeze({ entries: 20_000, bytes: 2_200_000, ms: 1_000 });
 
 /** Computes what a ring change would move. At least one member must stay. Builds the ring twice. */
@@ -114,7 +115,7 @@ interface PerSlot {
 interface Comparison {
   readonly from: Ring;
   readonly to: Ring;
-  /** Mean size of a slot for each member, and under "" for the whole cluster. */
+  /** Average entries and bytes per slot, by member. The key "" holds the average of the whole cluster. */
   readonly perSlot: ReadonlyMap<MemberId | "", PerSlot>;
   readonly loads: ReadonlyMap<MemberId, MemberLoad>;
 }

@@ -1,9 +1,9 @@
 // Derives the flags of each node of `ringhold node --cores` from the flags of the command.
 //
-// Nodes elect a single founder only if the candidates all list each other as seeds
-// (`core/membership/founder-election.ts`). The ports of the other machines are unknown here, so with `--join`
-// only the first node, and those whose port the list names, look for the cluster. The rest start once it is
-// found. Without `--join`, all nodes list each other and start together.
+// Nodes agree on which of them creates a new cluster only if they all list each other as seeds
+// (`core/membership/founder-election.ts`). Without `--join` they do, so all start together. With `--join`,
+// the ports used on other machines are unknown here. Only the first node and those whose port is in the seed
+// list then start at once. The rest start when one of those has found the cluster.
 
 import { join as joinPath } from "node:path";
 import { type Address, DEFAULT_PORT, formatAddress, PORT_MAX, parseAddress } from "../../base/address.ts";
@@ -15,9 +15,9 @@ import type { NodeFlags } from "../node-options.ts";
 export interface CoreNode {
   /** The advertised `host:port`. */
   readonly address: string;
-  /** The flags while another node of this supervisor knows the cluster. */
+  /** The node's flags when another node of the same supervisor has already found the cluster. */
   readonly joining: NodeFlags;
-  /** The flags while none does; `undefined` if this node has to wait then. */
+  /** The node's flags when no node of the supervisor has found a cluster; `undefined` if it must wait. */
   readonly founding: NodeFlags | undefined;
 }
 
@@ -70,7 +70,7 @@ function parse(text: string | undefined): Address | undefined {
   return text === undefined ? undefined : parseAddress(text);
 }
 
-/** Port 0, which means any free port, stays 0. */
+/** Formats the address with `index` added to its port. Port 0, which means any free port, stays 0. */
 function numbered({ host, port }: Address, index: number): string {
   return formatAddress({ host, port: port === 0 ? 0 : port + index });
 }

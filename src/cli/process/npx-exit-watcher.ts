@@ -10,7 +10,7 @@ const POLL_MS = 250;
 /** If npx started this process, calls `onEnd` when npx's shell exits. Does not keep the process alive. */
 export function whenNpxEnds(onEnd: () => void, environment: NodeJS.ProcessEnv = process.env): void {
   const { npm_lifecycle_event: event, npm_lifecycle_script: script } = environment;
-  // Every descendant of npx inherits the event; the script name identifies the command that npx ran itself.
+  // All descendants of npx inherit these variables. The script name shows whether npx ran `ringhold` itself.
   if (event !== "npx" || script?.replaceAll("'", "") !== "ringhold") return;
   const shell = process.ppid;
   const timer = setInterval(() => {

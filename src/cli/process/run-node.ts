@@ -91,7 +91,7 @@ function stopOnSignals(stop: () => boolean, { ownerPid, leaveOnStop, supervised 
 function stopWithOwner(server: RunningServer, ownerPid: number | undefined): () => void {
   if (ownerPid === undefined) return () => {};
   const owner = identifyProcess(ownerPid);
-  // All nodes check at the same wall time, so they stop together and none hands its slots to the others.
+  // Align the checks to the wall clock, so that all nodes stop together instead of handing over their data.
   const schedule = () => setTimeout(check, OWNER_CHECK_MS - (readNow().wallMs % OWNER_CHECK_MS)).unref();
   const check = (): void => {
     if (owner !== undefined && processState(owner) !== "gone") {

@@ -22,7 +22,7 @@ import type { NodeReport } from "./supervisor-channel.ts";
 import { usableCores } from "./usable-cores.ts";
 
 const BACKOFF_MS_MIN = 100;
-/** Well below the default `--dead-grace`, so that a node that can run again is back before its eviction. */
+/** Longest delay before a restart. Well below the 60 s after which the cluster evicts a dead node. */
 const BACKOFF_MS_MAX = 10_000;
 /** A node that ran for this long was healthy, and its backoff starts again from the minimum. */
 const HEALTHY_MS = 30_000;
@@ -62,7 +62,7 @@ class Supervisor {
   /** The running processes, and what each has reported. */
   readonly #running = new Map<ChildProcess, ReadonlySet<NodeReport>>();
   readonly #stopping = new AbortController();
-  /** Set when the founding flags must not be used again: after `--bootstrap`, or a node's removal. */
+  /** Whether nodes may only join a cluster, not create one. Set after `--bootstrap` or a node's removal. */
   #isFoundingOver = false;
   /** The first failure, which becomes the error of the command. */
   #failure: string | undefined;
@@ -99,7 +99,7 @@ class Supervisor {
       hasListened ||= reports.has("listening");
       if (flags.bootstrap && reports.has("has cluster")) this.#isFoundingOver = true;
       if (signal.aborted) {
-        // A node that is still starting has no signal handlers yet.
+        // A node that was signalled before it listened had no signal handlers, so its exit is not a failure.
         if (reason !== 0 && reports.has("listening"))
           this.#failure ??= `The node at ${address} did not stop gracefully (${reason}): see its log`;
       } else if (reports.has("removed")) {
@@ -128,7 +128,7 @@ class Supervisor {
     this.#logger.info({ address: flags.listen, nodePid: child.pid }, "started a node");
     child.on("message", (report) => reports.add(report as NodeReport));
     const reason = await new Promise<number | string>((resolve) => {
-      // Unlike "exit", "close" follows the last message.
+      // Wait for "close", not "exit": only "close" comes after the child's last IPC message.
       child.on("close", (code, signal) => resolve(code ?? String(signal)));
       child.on("error", ({ message }) => resolve(message));
     });
