@@ -1,5 +1,6 @@
 // Binds a node's port, and determines its advertised address.
 
+import cluster from "node:cluster";
 import { isIP, type Server, type Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import { type Address, formatAddress } from "../../base/address.ts";
@@ -15,6 +16,8 @@ const ADVICE: Readonly<Record<string, string>> = {
   ENOTFOUND: "the host name is not known: use an IP address",
   EAI_AGAIN: "the host name could not be looked up: use an IP address",
 };
+const WORKER_ADVICE =
+  "workers of node:cluster or PM2 cannot share a node's port: use createCache(), or give each worker its own port";
 
 /**
  * Binds the server, and resolves to the bound address with its actual port.
@@ -25,13 +28,15 @@ const ADVICE: Readonly<Record<string, string>> = {
 export async function listen(server: Server, address: Address, option = "listen"): Promise<Address> {
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject);
-    server.listen({ host: address.host, port: address.port, backlog: 511 }, () => {
+    // Without `exclusive`, workers of `node:cluster` would share one port while each has its own cache.
+    server.listen({ host: address.host, port: address.port, backlog: 511, exclusive: true }, () => {
       server.off("error", reject);
       resolve();
     });
   }).catch((error: NodeJS.ErrnoException) => {
     const code = error.code ?? error.message;
-    const advice = ADVICE[code] ?? "choose another address";
+    const isShared = code === "EADDRINUSE" && cluster.isWorker;
+    const advice = isShared ? WORKER_ADVICE : (ADVICE[code] ?? "choose another address");
     const message = `Cannot listen on ${formatAddress(address)} (${code}): ${advice}`;
     throw new CacheError("ERR_INVALID_OPTION", message, {
       details: { option, address: formatAddress(address), systemCode: code },
