@@ -12,7 +12,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "nod
 import { isBuiltin } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { brotliCompressSync } from "node:zlib";
+import { brotliCompressSync, constants } from "node:zlib";
 import { type BuildOptions, build, type Metafile, type Plugin } from "esbuild";
 import { buildPage, type Page } from "./src/dashboard/build-page.ts";
 
@@ -122,6 +122,23 @@ function pageInPlace(page: Page): Plugin {
   };
 }
 
+/** Puts the compressed program of the local cache's background process where the sources would load it. */
+function hostInPlace(program: Uint8Array): Plugin {
+  const packed = brotliCompressSync(program, { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } });
+  const contents = `import { brotliDecompressSync } from "node:zlib";
+export const hostProgram = () => brotliDecompressSync(Buffer.from("${packed.toString("base64")}", "base64"));`;
+  return {
+    name: "host",
+    setup: ({ onLoad }) => onLoad({ filter: /host-program\.ts$/ }, () => ({ contents })),
+  };
+}
+
+/** The background process runs no Redis server, so it does not need that module. */
+const withoutRedis: Plugin = {
+  name: "without-redis",
+  setup: ({ onLoad }) => onLoad({ filter: /redis\/redis-server\.ts$/ }, () => ({ contents: "" })),
+};
+
 async function buildScripts(): Promise<void> {
   const thread = await build({
     ...shared,
@@ -129,7 +146,18 @@ async function buildScripts(): Promise<void> {
     plugins: [luaInPlace],
   });
   const { page, inputs: inPage } = await buildPage();
-  const inPlace = [threadInPlace(thread.outputFiles[0]!.text), pageInPlace(page)];
+  // It runs outside the application's folder, so the dependencies are built in, except native accelerators.
+  const host = await build({
+    ...shared,
+    ...{ entryPoints: ["src/hosting/host-main.ts"], format: "cjs", minify: true, write: false },
+    external: ["bufferutil", "utf-8-validate", "msgpackr-extract"],
+    plugins: [withoutRedis, pageInPlace(page)],
+  });
+  const inPlace = [
+    threadInPlace(thread.outputFiles[0]!.text),
+    hostInPlace(host.outputFiles[0]!.contents),
+    pageInPlace(page),
+  ];
   const [modules] = await Promise.all([
     build({
       ...shared,
@@ -150,7 +178,12 @@ async function buildScripts(): Promise<void> {
       ...{ outExtension: { ".js": ".cjs" }, plugins: [libraryBeside] },
     }),
   ]);
-  const inputs = { ...modules.metafile.inputs, ...thread.metafile.inputs, ...inPage };
+  const inputs = {
+    ...modules.metafile.inputs,
+    ...thread.metafile.inputs,
+    ...host.metafile.inputs,
+    ...inPage,
+  };
   writeFileSync(join(DIST, "LICENSES"), licensesOf({ inputs }));
 }
 

@@ -3,9 +3,11 @@
 // any other client when the node is down.
 
 import { Cache } from "./client/api/cache.ts";
-import { type CacheOptions, resolveClientOptions } from "./client/api/options.ts";
+import type { CacheOptions } from "./client/api/options.ts";
 import { ClientDriver } from "./client/driver.ts";
 import type { NodeStatus } from "./core/status.ts";
+import { ownClientOptions } from "./hosting/backend.ts";
+import { warn } from "./hosting/warn.ts";
 import { loadHashes } from "./io/hashes.ts";
 import type { RunningServer } from "./server/node.ts";
 import type { NodeOptions } from "./server/options.ts";
@@ -58,29 +60,27 @@ export async function startNode(options: NodeOptions = {}): Promise<EmbeddedNode
   // Imported lazily, so that client-only programs do not load the server.
   const { startServer } = await import("./server/node.ts");
   const server = await startServer(options);
-  const { credentials } = server;
+  await warnIfWorkersSplit(options);
   const { cluster } = options;
-  const { tls, secrets } = credentials;
-  // Secrets and certificates are read at each connection, because the node may have reloaded its files.
-  const secret = secrets.length === 0 ? undefined : () => credentials.secrets as readonly string[];
-  const own = { secret, tls, cluster };
   const hashes = await loadHashes();
-  const openDriver = (given: NodeCacheOptions) => {
-    // The node keeps the process alive, not its own client.
-    const resolved = resolveClientOptions(server.url, { unref: true, ...given, ...own });
-    const clientOptions = {
-      ...resolved,
-      get tls() {
-        return credentials.tls;
-      },
-    };
-    return new ClientDriver(clientOptions, hashes);
-  };
+  // The node keeps the process alive, not its own client.
+  const openDriver = (given: NodeCacheOptions) =>
+    new ClientDriver(ownClientOptions(server, { unref: true, ...given, cluster }), hashes);
   const driver = openDriver({});
   const node = new Embedded(server, driver, openDriver);
   // A node that cannot reach its own advertised address still serves others; its cache keeps retrying.
   await driver.ready(CACHE_READY_MS_MAX);
   return node;
+}
+
+/** Workers with one fixed port fail to listen. With a free port and no seeds, nothing else would tell. */
+async function warnIfWorkersSplit({ listen, join, bootstrap }: NodeOptions): Promise<void> {
+  if (!listen?.endsWith(":0") || join?.length || bootstrap) return;
+  if (!(await import("node:cluster")).default.isWorker) return;
+  warn(
+    "This worker's node has no seeds, so other workers do not share its cache or its locks: " +
+      "use createCache() or set join, or set bootstrap: true if this is intended",
+  );
 }
 
 /** The node is already serving, so connecting normally takes milliseconds. */

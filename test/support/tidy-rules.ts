@@ -28,7 +28,9 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   redis: ["base", "core", "wire", "io"],
   server: ["base", "core", "wire", "io", "disk", "dashboard", "redis"],
   client: ["base", "core", "wire", "io"],
-  index: ["base", "core", "wire", "io", "server", "client"],
+  // Finds or starts the node behind `createCache`.
+  hosting: ["base", "io", "server", "client"],
+  index: ["base", "core", "wire", "io", "server", "client", "hosting"],
   // What an application could write as well.
   adapters: ["index"],
   local: ["base", "core", "wire", "io", "disk", "server", "index"],

@@ -210,6 +210,8 @@ export class Cache {
   }
 
   readonly #driver: ClientDriver;
+  /** Replaces the driver's `close` in a cache that also has a node to stop. */
+  readonly #close: (() => Promise<void>) | undefined;
   /** The resolved options of a `get` without options. */
   readonly #plainGet: GetOptions;
   /** The key prefix of a view; "" for the root cache. */
@@ -220,9 +222,10 @@ export class Cache {
   /** The encoded tags for new counters. Computed at the first increment, so that views stay cheap. */
   #counterMetadata: Uint8Array | undefined;
 
-  /** Use {@link connect}, or {@link Cache.view}. */
-  constructor(driver: ClientDriver, view?: View) {
+  /** Use `createCache`, {@link connect}, or {@link Cache.view}. */
+  constructor(driver: ClientDriver, view?: View, close?: () => Promise<void>) {
     this.#driver = driver;
+    this.#close = close;
     this.#prefix = view?.prefix ?? "";
     this.#keep = view?.keep ?? driver.options.keep;
     this.#shared = view?.shared ?? {
@@ -772,7 +775,7 @@ export class Cache {
   /**
    * Releases this client's locks, waits for calls in flight, then closes the connections. Loads, background
    * refreshes and transactions get five seconds. New calls fail with ERR_CLOSED. Idempotent: joins a close in
-   * progress. Does nothing on a view.
+   * progress. Does nothing on a view. Also stops a node that `createCache` started.
    *
    * @example
    * ```ts
@@ -780,7 +783,7 @@ export class Cache {
    * ```
    */
   async close(): Promise<void> {
-    if (this.#prefix === "") await this.#driver.close();
+    if (this.#prefix === "") await (this.#close?.() ?? this.#driver.close());
   }
 
   /** {@link Cache.close}, for `await using`. */

@@ -1,0 +1,38 @@
+// Application identity: decides which processes of a machine share a local cache.
+
+import { existsSync, realpathSync, statSync } from "node:fs";
+import { basename, dirname, join, sep } from "node:path";
+
+/** The facts about a process that identify its application. */
+export type ProcessFacts = Pick<NodeJS.Process, "argv" | "env" | "cwd">;
+
+/**
+ * Returns the same text in all processes of one application: the cluster name if there is one, or else the
+ * application's folder. Tests (NODE_ENV=test) count as another application.
+ */
+export function applicationOf(facts: ProcessFacts, cluster: string | undefined): string {
+  const name = cluster ?? applicationFolder(facts);
+  return facts.env.NODE_ENV === "test" ? `${name} (test)` : name;
+}
+
+/** The nearest folder with a package.json above the entry script, or else the script's own folder. */
+function applicationFolder(facts: ProcessFacts): string {
+  const start = entryFolder(facts) ?? realpathSync(facts.cwd());
+  for (let folder = start; ; folder = dirname(folder)) {
+    if (existsSync(join(folder, "package.json"))) return folder;
+    if (folder === dirname(folder)) return start;
+  }
+}
+
+/** Returns `undefined` if there is no entry script, or it is a tool's, such as `next` or `vitest`. */
+function entryFolder({ argv: [, script], env }: ProcessFacts): string | undefined {
+  // PM2 loads the application from a wrapper script. Its variable alone proves nothing: it may name a shell.
+  const entry = basename(script ?? "").startsWith("ProcessContainer") ? env.pm_exec_path : script;
+  if (entry === undefined) return undefined;
+  // `node app` runs app.js, and `node .` runs a folder.
+  const existing = [entry, dirname(entry)].find((path) => existsSync(path));
+  if (existing === undefined) return undefined;
+  const real = realpathSync(existing);
+  if (real.split(sep).includes("node_modules")) return undefined;
+  return statSync(real).isDirectory() ? real : dirname(real);
+}

@@ -1,0 +1,73 @@
+// The cache with RINGHOLD_JOIN: a node in this process that joins the cluster of its seeds.
+
+import { CacheError } from "../base/errors.ts";
+import { monotonicMs } from "../io/clock.ts";
+import { sleep } from "../io/timers.ts";
+import type { RunningServer } from "../server/node.ts";
+import { type NodeOptions, type ResolvedNodeOptions, resolveNodeOptions } from "../server/options.ts";
+import { type Backend, type BackendPlan, ownClientOptions } from "./backend.ts";
+import { placeNode } from "./node-placement.ts";
+import { Siblings } from "./siblings.ts";
+import { stopOnSignals } from "./stop-on-signals.ts";
+
+/** Longer than a cluster behind a DNS name needs to form (5 s), and shorter than a startup probe waits. */
+const READY_TIMEOUT_MS_DEFAULT = 10_000;
+const POLL_MS = 50;
+
+/**
+ * Starts the node, and resolves when it is in the ring or `readyTimeout` has passed. It keeps trying then.
+ *
+ * @throws {CacheError} ERR_INVALID_OPTION; ERR_UNAUTHORIZED or ERR_PROTOCOL when every seed refuses the node
+ */
+export async function openEmbeddedBackend({ client, node, waits }: BackendPlan): Promise<Backend> {
+  const options = { readyTimeout: READY_TIMEOUT_MS_DEFAULT, ...node };
+  const resolved = resolveNodeOptions(options, () => "unnamed");
+  const siblings = new Siblings(resolved.cluster, resolved.seeds);
+  const waitMs = waits ? resolved.readyTimeoutMs || Number.POSITIVE_INFINITY : 0;
+  const server = await joinCluster({ options, resolved, siblings }, monotonicMs() + waitMs);
+  const forgetSignals = stopOnSignals(server);
+  void server.ended.then(forgetSignals);
+  server.ready.then(
+    () => void server.ended.then(siblings.add(server.address)),
+    // The node was stopped before it had joined.
+    () => {},
+  );
+  return { client: ownClientOptions(server, client), release: () => server.stop() };
+}
+
+interface JoinPlan {
+  readonly options: NodeOptions;
+  readonly resolved: ResolvedNodeOptions;
+  readonly siblings: Siblings;
+}
+
+async function joinCluster(plan: JoinPlan, deadlineMs: number): Promise<RunningServer> {
+  const { options, resolved, siblings } = plan;
+  const extraSeeds = siblings.addresses().filter((address) => !resolved.seeds.includes(address));
+  const server = await placeNode({ ...options, join: [...resolved.seeds, ...extraSeeds] }, resolved);
+  const settled = new AbortController();
+  void Promise.allSettled([server.ready]).then(() => settled.abort());
+  while (!settled.signal.aborted && monotonicMs() < deadlineMs) {
+    await sleep(POLL_MS, settled.signal);
+    const errors = server.seedErrors();
+    const refusal = refusalOf([...errors.values()]);
+    // A sibling that has ended would be a silent seed, which prevents a bootstrap forever.
+    const isStuck = extraSeeds.some((seed) => errors.has(seed) && !siblings.addresses().includes(seed));
+    if (refusal === undefined && !isStuck) continue;
+    await server.stop();
+    if (refusal !== undefined) throw refusal;
+    return joinCluster(plan, deadlineMs);
+  }
+  return server;
+}
+
+/** Returns an error if every seed has refused the node, which only a change of configuration can fix. */
+function refusalOf(errors: readonly Error[]): CacheError | undefined {
+  const isRefusal = (error: Error): error is CacheError =>
+    error instanceof CacheError && (error.code === "ERR_UNAUTHORIZED" || error.code === "ERR_PROTOCOL");
+  if (!errors.every(isRefusal) || errors[0] === undefined) return undefined;
+  const reasons = errors.map(({ message }) => message).join("; ");
+  return new CacheError(errors[0].code, `The cluster refuses this process's node: ${reasons}`, {
+    cause: errors[0],
+  });
+}

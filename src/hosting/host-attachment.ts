@@ -1,0 +1,93 @@
+// A cache's connection to the host of its application's local cache. It starts a host whenever there is none,
+// so the client's ordinary reconnection also restarts a host that died.
+
+import type { Socket } from "node:net";
+import { CacheError } from "../base/errors.ts";
+import { sleep } from "../io/timers.ts";
+import { startBackgroundHost } from "./background-process.ts";
+import { connectToHost } from "./host-election.ts";
+import { GOODBYE, type Greeting, HELLO, type HostPlan, readLine } from "./host-messages.ts";
+import type { LocalHost } from "./local-host.ts";
+import { rendezvousFolder } from "./rendezvous-folder.ts";
+
+/** An attempt fails only if the host stops at that moment. After the last, the client's next dial retries. */
+const ATTEMPTS_MAX = 5;
+/** How long `close` waits for the host to stop, which may write a snapshot. It stops anyway. */
+const STOP_MS_MAX = 10_000;
+
+export class HostAttachment {
+  readonly #plan: Omit<HostPlan, "folder">;
+  /** The attachment that is in progress or established. */
+  #greeting: Promise<Greeting> | undefined;
+  #socket: Socket | undefined;
+  #isGreeted = false;
+  /** The host, if it runs in this process because no background process could be started. */
+  #ownHost: Promise<LocalHost | undefined> | undefined;
+  #isClosed = false;
+
+  constructor(plan: Omit<HostPlan, "folder">) {
+    this.#plan = plan;
+  }
+
+  /**
+   * Resolves to the address and secret of the current host's node. Stays pending while the host is paused.
+   *
+   * @throws {CacheError} ERR_INVALID_OPTION when the node rejects its options
+   */
+  greeting(): Promise<Greeting> {
+    this.#greeting ??= this.#attach().catch((error: unknown) => {
+      this.#greeting = undefined;
+      throw error;
+    });
+    return this.#greeting;
+  }
+
+  /** Detaches. If no other process uses the host, resolves when it has stopped. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    const socket = this.#socket;
+    if (this.#isGreeted && socket !== undefined) {
+      const closed = new AbortController();
+      socket.once("close", () => closed.abort()).write(GOODBYE);
+      await sleep(STOP_MS_MAX, closed.signal);
+    }
+    socket?.destroy();
+    await (await this.#ownHost?.catch(() => undefined))?.stop();
+  }
+
+  async #attach(): Promise<Greeting> {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX && !this.#isClosed; attempt++) {
+      // A cleaner may have removed the folder since the last attempt.
+      const folder = rendezvousFolder(this.#plan.application);
+      this.#socket = await connectToHost(folder);
+      if (this.#isClosed) this.#socket?.destroy();
+      else if (this.#socket === undefined) await this.#startHost({ ...this.#plan, folder });
+      else {
+        const greeting = await this.#greet(this.#socket);
+        if (greeting !== undefined) return greeting;
+      }
+    }
+    throw new CacheError("ERR_UNREACHABLE", "The process that holds the local cache keeps stopping");
+  }
+
+  async #greet(socket: Socket): Promise<Greeting | undefined> {
+    socket.unref().write(HELLO);
+    const greeting = await readLine<Greeting>(socket);
+    if (greeting === undefined) return undefined;
+    this.#isGreeted = true;
+    socket.once("close", () => {
+      this.#isGreeted = false;
+      this.#greeting = undefined;
+    });
+    return greeting;
+  }
+
+  async #startHost(plan: HostPlan): Promise<void> {
+    const report = await startBackgroundHost(plan);
+    if (report?.error !== undefined)
+      throw new CacheError(report.error.code, report.error.message, report.error);
+    if (report !== undefined || this.#isClosed) return;
+    this.#ownHost = import("./local-host.ts").then(({ LocalHost }) => LocalHost.maybeStart(plan));
+    await this.#ownHost;
+  }
+}

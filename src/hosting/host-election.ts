@@ -1,0 +1,96 @@
+// Elects the one process that hosts an application's local cache, without timeouts.
+//
+// A candidate listens on a Unix socket of its own in the rendezvous folder. A claim is a symbolic link to
+// such a socket, named by a number, and the highest claim is the host's. If the socket behind the highest
+// claim refuses connections, its process has ended, and the candidate tries to create the next claim.
+//
+// Invariants:
+// 1. A socket listens before it is claimed and until its node has stopped. The kernel accepts connections
+//    for a paused process too, so a slow host is never taken for a dead one.
+// 2. Creating a link is atomic, so each number has one winner.
+// 3. The highest claim is never removed. A late candidate may create a lower one again, but then sees that
+//    it is not the highest.
+
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { existsSync, lutimesSync, readdirSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
+import { connect, type Server, type Socket } from "node:net";
+import { join } from "node:path";
+import { wallMs } from "../io/clock.ts";
+import { ignoreError } from "../io/ignore-socket-error.ts";
+
+/** The errors of a connection to a socket whose process has ended. */
+const DEAD = ["ECONNREFUSED", "ECONNRESET", "ENOENT"];
+
+/** The claim of the elected host. */
+export interface Claim {
+  /** Returns false if the files were deleted, after which another host may be elected. */
+  isHeld(): boolean;
+  /** Updates the files' times, so that a cleaner of the temp folder leaves them alone. */
+  touch(): void;
+}
+
+/** Connects to the current host; resolves to `undefined` if there is none. */
+export function connectToHost(folder: string): Promise<Socket | undefined> {
+  return connectToClaim(folder, highestClaim(folder));
+}
+
+/** Makes `server` listen and stands for election. The caller closes it if the result is `undefined`. */
+export async function maybeClaim(folder: string, server: Server): Promise<Claim | undefined> {
+  const previous = highestClaim(folder);
+  const rival = await connectToClaim(folder, previous);
+  rival?.destroy();
+  if (rival !== undefined) return undefined;
+  const name = `${process.pid}-${randomBytes(3).toString("hex")}.sock`;
+  await once(server.listen({ path: join(folder, name), exclusive: true }), "listening");
+  const own = String(previous + 1);
+  try {
+    symlinkSync(name, join(folder, own));
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EEXIST") return undefined;
+    throw error;
+  }
+  if (highestClaim(folder) !== previous + 1) return undefined;
+  for (const older of claimsIn(folder).filter((claim) => claim <= previous)) removeClaim(folder, older);
+  const files = [join(folder, own), join(folder, name)] as const;
+  return {
+    isHeld: () => targetOf(files[0]) === name && existsSync(files[1]),
+    touch: () => {
+      for (const file of files) lutimesSync(file, wallMs() / 1000, wallMs() / 1000);
+    },
+  };
+}
+
+async function connectToClaim(folder: string, claim: number): Promise<Socket | undefined> {
+  const socket = connect(join(folder, String(claim))).on("error", ignoreError);
+  try {
+    await once(socket, "connect");
+    return socket;
+  } catch (error) {
+    if (DEAD.includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
+    throw error;
+  }
+}
+
+/** Returns 0 if there is no claim. */
+function highestClaim(folder: string): number {
+  return Math.max(0, ...claimsIn(folder));
+}
+
+function claimsIn(folder: string): number[] {
+  return readdirSync(folder).map(Number).filter(Number.isInteger);
+}
+
+/** Also removes the socket, which a killed host leaves behind. */
+function removeClaim(folder: string, claim: number): void {
+  for (const name of [targetOf(join(folder, String(claim))), String(claim)])
+    if (name !== undefined) rmSync(join(folder, name), { force: true });
+}
+
+function targetOf(link: string): string | undefined {
+  try {
+    return readlinkSync(link);
+  } catch {
+    return undefined;
+  }
+}

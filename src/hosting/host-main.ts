@@ -1,0 +1,31 @@
+// The program of the background process that hosts a local cache. Its argument is a `HostPlan` in JSON.
+
+import { writeSync } from "node:fs";
+import { CacheError } from "../base/errors.ts";
+import { encodeLine, type HostPlan, type StartReport } from "./host-messages.ts";
+import { LocalHost } from "./local-host.ts";
+
+async function main(plan: HostPlan): Promise<void> {
+  process.title = `ringhold cache of ${plan.application}`;
+  const host = await LocalHost.maybeStart(plan);
+  for (const signal of ["SIGTERM", "SIGINT"]) process.on(signal, () => void host?.stop());
+  report({});
+  await host?.ended;
+}
+
+function report(message: StartReport): void {
+  try {
+    writeSync(1, encodeLine(message));
+  } catch {
+    // The process that started this one has ended. Others may still use the cache.
+  }
+}
+
+function reportFailure(error: unknown): void {
+  if (!(error instanceof CacheError)) throw error;
+  report({ error: { code: error.code, message: error.message, details: error.details } });
+}
+
+void main(JSON.parse(process.argv.at(-1) ?? "") as HostPlan)
+  .catch(reportFailure)
+  .then(() => process.exit());

@@ -1,0 +1,11 @@
+// The source text of the background process. The build replaces this file with the bundled `host-main.ts`
+// (`esbuild.config.ts`), so the process also starts from an application that was bundled into one file.
+
+import { createRequire } from "node:module";
+
+/** Returns the CommonJS source that the background process reads from its standard input. */
+export function hostProgram(): string | Uint8Array {
+  const main = JSON.stringify(import.meta.url.replace("host-program", "host-main"));
+  const loader = JSON.stringify(createRequire(import.meta.url).resolve("tsx/esm/api"));
+  return `require(${loader}).register(); import(${main});`;
+}

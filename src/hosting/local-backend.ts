@@ -1,0 +1,76 @@
+// The local cache: one node on loopback that all processes of an application share. It lives in a background
+// process, so that its keys survive a restart of the application.
+
+import { randomBytes } from "node:crypto";
+import { resolve } from "node:path";
+import { CacheError } from "../base/errors.ts";
+import { type CacheOptions, resolveClientOptions } from "../client/api/options.ts";
+import { dialLink } from "../io/link-dial.ts";
+import { sleep } from "../io/timers.ts";
+import { type NodeOptions, resolveNodeOptions } from "../server/options.ts";
+import { applicationOf } from "./application.ts";
+import { type Backend, type BackendPlan, ownClientOptions } from "./backend.ts";
+import { HostAttachment } from "./host-attachment.ts";
+import type { HostPlan } from "./host-messages.ts";
+import { rendezvousFolder } from "./rendezvous-folder.ts";
+import { warn } from "./warn.ts";
+
+/** How long the start waits for the host, which takes well under a second unless it loads a snapshot. */
+const START_MS_MAX = 10_000;
+/** The client's seed until a host has answered. It is never dialled. */
+const NO_ADDRESS = "local-cache";
+
+/** @throws {CacheError} ERR_INVALID_OPTION naming the option */
+export async function openLocalBackend({ client, node: options, waits }: BackendPlan): Promise<Backend> {
+  const node = applicableOptions(options);
+  let application: string;
+  try {
+    application = applicationOf(process, client.cluster);
+    rendezvousFolder(application);
+  } catch (error) {
+    warn(`Other processes cannot share this cache or its locks (${(error as Error).message}): ${ADVICE}`);
+    return openPrivateBackend(client, node);
+  }
+  const host = new HostAttachment({ application, node });
+  const address = waits ? await firstAddress(host) : undefined;
+  return {
+    client: resolveClientOptions(address ?? NO_ADDRESS, client),
+    // A new host has another address and another secret.
+    dial: async (dialOptions) => dialLink({ ...dialOptions, ...(await host.greeting()) }),
+    release: () => host.close(),
+  };
+}
+
+const ADVICE = "set TMPDIR to a writable folder, or set RINGHOLD_URL or RINGHOLD_JOIN";
+
+/** Validates all options, so that a mistake shows in development, and returns those for a lone node. */
+function applicableOptions(options: NodeOptions): HostPlan["node"] {
+  // The placeholder secret makes addresses beyond loopback valid, as they would be with RINGHOLD_JOIN.
+  resolveNodeOptions({ ...options, secret: "-".repeat(16) }, () => "local");
+  const { cluster, memory, valueBytesMax, data, snapshotEvery, write, read } = options;
+  return { cluster, memory, valueBytesMax, data: data && resolve(data), snapshotEvery, write, read };
+}
+
+async function firstAddress(host: HostAttachment): Promise<string | undefined> {
+  const settled = new AbortController();
+  try {
+    const greeting = await Promise.race([host.greeting(), sleep(START_MS_MAX, settled.signal)]);
+    return greeting?.address;
+  } catch (error) {
+    if (error instanceof CacheError && error.code === "ERR_INVALID_OPTION") throw error;
+    // The client's dials try again, and report the error.
+    return undefined;
+  } finally {
+    settled.abort();
+  }
+}
+
+async function openPrivateBackend(client: CacheOptions, node: NodeOptions): Promise<Backend> {
+  const { startServer } = await import("../server/node.ts");
+  const server = await startServer({
+    ...node,
+    listen: "127.0.0.1:0",
+    secret: randomBytes(32).toString("hex"),
+  });
+  return { client: ownClientOptions(server, client), release: () => server.stop() };
+}

@@ -1,0 +1,105 @@
+// The host of a local cache: one node on a free loopback port with a random secret, for as long as the
+// application uses it. Each of the application's caches keeps a connection to the host's Unix socket, which
+// tells it the address and the secret, and tells the host that the process still exists.
+
+import { randomBytes } from "node:crypto";
+import { createServer, type Socket } from "node:net";
+import { monotonicMs } from "../io/clock.ts";
+import { ignoreError } from "../io/ignore-socket-error.ts";
+import { clearInterval, setInterval } from "../io/timers.ts";
+import { type RunningServer, startServer } from "../server/node.ts";
+import { type Claim, maybeClaim } from "./host-election.ts";
+import { encodeLine, type HostPlan } from "./host-messages.ts";
+
+/** How long the cache outlives a process that ended without `close()`: enough for a restart. */
+const LINGER_MS = 10_000;
+const CHECK_MS = 500;
+const TOUCH_MS = 3_600_000;
+
+export class LocalHost {
+  readonly #listener = createServer((socket) => this.#accept(socket));
+  readonly #sockets = new Set<Socket>();
+  /** The sockets that have said hello and not goodbye. */
+  readonly #clients = new Set<Socket>();
+  #node: RunningServer | undefined;
+  /** `undefined` while the node is starting or stopping. */
+  #greeting: string | undefined;
+  /** The host stays until then even without clients. Set when one disconnects without saying goodbye. */
+  #lingerUntilMs = 0;
+  #ended = Promise.resolve();
+
+  /**
+   * Stands for election, and starts the node if elected. Resolves to `undefined` if there is another host.
+   *
+   * @throws {CacheError} ERR_INVALID_OPTION naming the option
+   */
+  static async maybeStart(plan: HostPlan): Promise<LocalHost | undefined> {
+    const host = new LocalHost();
+    try {
+      const claim = await maybeClaim(plan.folder, host.#listener);
+      if (claim !== undefined) await host.#start(plan, claim);
+      return claim && host;
+    } finally {
+      if (host.#node === undefined) host.#disconnect();
+    }
+  }
+
+  /** Resolves when the node has stopped and another host can be elected. */
+  get ended(): Promise<void> {
+    return this.#ended;
+  }
+
+  /** Idempotent. Clients that remain elect a new host. */
+  async stop(): Promise<void> {
+    this.#greeting = undefined;
+    await this.#node?.stop();
+    await this.#ended;
+  }
+
+  async #start(plan: HostPlan, claim: Claim): Promise<void> {
+    const secret = randomBytes(32).toString("hex");
+    const node = await startServer({ ...plan.node, name: "local", listen: "127.0.0.1:0", secret });
+    this.#node = node;
+    this.#greeting = encodeLine({ address: node.address, secret });
+    for (const socket of this.#clients) socket.write(this.#greeting);
+    const firstClientByMs = monotonicMs() + LINGER_MS;
+    const check = setInterval(() => {
+      if (!claim.isHeld() || (monotonicMs() >= firstClientByMs && this.#isUnused())) void this.stop();
+    }, CHECK_MS);
+    const touch = setInterval(() => claim.isHeld() && claim.touch(), TOUCH_MS);
+    this.#ended = node.ended.then(() => {
+      for (const timer of [check, touch]) clearInterval(timer);
+      this.#disconnect();
+    });
+  }
+
+  #accept(socket: Socket): void {
+    this.#sockets.add(socket.on("error", ignoreError));
+    socket.on("data", () => (this.#clients.has(socket) ? this.#onGoodbye(socket) : this.#onHello(socket)));
+    socket.once("close", () => {
+      this.#sockets.delete(socket);
+      if (this.#clients.delete(socket)) this.#lingerUntilMs = monotonicMs() + LINGER_MS;
+    });
+  }
+
+  #onHello(socket: Socket): void {
+    this.#clients.add(socket);
+    if (this.#greeting !== undefined) socket.write(this.#greeting);
+  }
+
+  /** The last client stays connected during the stop, so that its `close()` waits for it. */
+  #onGoodbye(socket: Socket): void {
+    this.#clients.delete(socket);
+    if (this.#isUnused()) void this.stop();
+    else socket.destroy();
+  }
+
+  #isUnused(): boolean {
+    return this.#clients.size === 0 && monotonicMs() >= this.#lingerUntilMs;
+  }
+
+  #disconnect(): void {
+    this.#listener.close();
+    for (const socket of this.#sockets) socket.destroy();
+  }
+}

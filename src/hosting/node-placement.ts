@@ -1,0 +1,59 @@
+// Opens an embedded node beside other workers that have the same configuration. Only one of them can have an
+// address, a name, a data folder or a Redis port. The others take a free port and do without the rest.
+
+import { type Address, formatAddress, isLoopbackHost } from "../base/address.ts";
+import { CacheError } from "../base/errors.ts";
+import { openServer, type RunningServer } from "../server/node.ts";
+import { isWildcardHost, type NodeOptions, type ResolvedNodeOptions } from "../server/options.ts";
+import { ownAddresses } from "./own-addresses.ts";
+import { warn } from "./warn.ts";
+
+/** @throws {CacheError} ERR_INVALID_OPTION naming the option */
+export async function placeNode(given: NodeOptions, resolved: ResolvedNodeOptions): Promise<RunningServer> {
+  const places = await placesOf(given, resolved);
+  let options = given;
+  // Each round gives up a place, the data folder or the Redis port, so the loop ends.
+  for (;;) {
+    try {
+      return await openServer({ ...options, ...places[0] });
+    } catch (error) {
+      const taken = takenOption(error);
+      if (taken === "listen" && places.length > 1) places.shift();
+      else if (taken === "redis") options = { ...options, redis: undefined, redisCluster: undefined };
+      else if (taken === "data") options = { ...options, data: undefined, snapshotEvery: undefined };
+      else throw error;
+      if (taken !== "listen")
+        warn(`This process's node runs without option ${taken}. ${(error as Error).message}`);
+    }
+  }
+}
+
+/** Returns the addresses to try, in order. The last has a free port. */
+async function placesOf(given: NodeOptions, resolved: ResolvedNodeOptions): Promise<NodeOptions[]> {
+  const listens = given.listen === undefined ? await defaultListens(resolved) : [resolved.listen];
+  // There is always one.
+  const first = listens[0]!;
+  let { advertise } = resolved;
+  if (advertise === undefined && isWildcardHost(first.host))
+    advertise = { host: (await ownAddresses(resolved.seeds))[0]!.host, port: 0 };
+  const at = (listen: Address, advertised: Address | undefined): NodeOptions => ({
+    listen: formatAddress(listen),
+    advertise: advertised && formatAddress(advertised),
+  });
+  const free = { ...at({ ...first, port: 0 }, advertise && { ...advertise, port: 0 }), name: undefined };
+  return [...listens.map((listen) => at(listen, advertise)), free];
+}
+
+async function defaultListens({ advertise, seeds }: ResolvedNodeOptions): Promise<readonly Address[]> {
+  if (advertise === undefined) return ownAddresses(seeds);
+  if (isLoopbackHost(advertise.host)) return [advertise];
+  // The advertised address may be translated, and belong to no interface of this machine.
+  return [{ host: advertise.host.includes(":") ? "::" : "0.0.0.0", port: advertise.port }];
+}
+
+/** Returns the option whose port or folder another process is using, if that is the error. */
+function takenOption(error: unknown): unknown {
+  if (!(error instanceof CacheError)) return undefined;
+  const { option, systemCode, reason } = error.details;
+  return systemCode === "EADDRINUSE" || reason === "taken" ? option : undefined;
+}

@@ -1,0 +1,59 @@
+// Finds the addresses at which an embedded node should listen, from its seeds.
+
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { isIPv4 } from "node:net";
+import { networkInterfaces } from "node:os";
+import { type Address, DEFAULT_PORT, isIpAddress, isLoopbackHost, parseAddress } from "../base/address.ts";
+import { lookUp } from "../server/links/dns.ts";
+
+/**
+ * Returns at least one address, the best first: the seeds that are on this machine, because a new cluster
+ * forms only when all its seeds answer. If there are none, this machine's address on the route to a seed,
+ * with that seed's port.
+ */
+export async function ownAddresses(seeds: readonly string[]): Promise<readonly Address[]> {
+  const parsed = seeds.flatMap((seed) => parseAddress(seed) ?? []);
+  const all = (await Promise.all(parsed.map(resolveSeed))).flat();
+  // A machine's own name often resolves to loopback, where the other seeds could not reach it.
+  const targets = preferring(all, ({ host }) => !isLoopbackHost(host));
+  const interfaces = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
+  const own = targets.filter(
+    ({ host }) => isLoopbackHost(host) || interfaces.some((at) => at.address === host),
+  );
+  if (own.length > 0) return own;
+  for (const target of targets) {
+    const host = await sourceOfRoute(target);
+    if (host !== undefined) return [{ host, port: target.port }];
+  }
+  // The name of a new service may have no address until its first instance is up.
+  const external = interfaces.filter(({ internal, address }) => !internal && !address.startsWith("fe80:"));
+  const host = preferring(external, ({ address }) => isIPv4(address))[0]?.address ?? "127.0.0.1";
+  return [{ host, port: parsed[0]?.port ?? DEFAULT_PORT }];
+}
+
+/** Returns the addresses of one IP family; none if the name is unknown, which the node reports later. */
+async function resolveSeed({ host, port }: Address): Promise<readonly Address[]> {
+  const ips = isIpAddress(host) ? [host] : await lookUp(host).catch(() => []);
+  return preferring(ips, isIPv4).map((ip) => ({ host: ip, port }));
+}
+
+/** Asks the routing table. Connecting a UDP socket sends no packet. */
+async function sourceOfRoute({ host, port }: Address): Promise<string | undefined> {
+  const socket = createSocket(isIPv4(host) ? "udp4" : "udp6");
+  try {
+    await once(socket.bind({ port: 0, exclusive: true }), "listening");
+    socket.connect(port, host);
+    await once(socket, "connect");
+    return socket.address().address;
+  } catch {
+    return undefined;
+  } finally {
+    socket.close();
+  }
+}
+
+/** Returns the items that match, or all of them if none does. */
+function preferring<T>(items: readonly T[], matches: (item: T) => boolean): readonly T[] {
+  return items.some(matches) ? items.filter(matches) : items;
+}

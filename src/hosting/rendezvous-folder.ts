@@ -1,0 +1,39 @@
+// Rendezvous folders, in which the processes of one user on one machine find each other. They are inside a
+// folder that only that user can open, which is the only access control that their contents have.
+
+import { createHash } from "node:crypto";
+import { lstatSync, mkdirSync, readlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
+/** Leaves room for the names below it: the path of a Unix socket is limited to 103 bytes on macOS. */
+const TEMP_PATH_BYTES_MAX = 50;
+
+/**
+ * Returns the path of the folder for `topic`, and creates the folder if it is missing.
+ *
+ * @throws {Error} when the folder cannot be created, or another user could open it
+ */
+export function rendezvousFolder(topic: string): string {
+  const uid = process.getuid?.();
+  if (uid === undefined) throw new Error("this system has no Unix sockets");
+  const temp = Buffer.byteLength(tmpdir()) <= TEMP_PATH_BYTES_MAX ? tmpdir() : "/tmp";
+  const own = join(temp, `ringhold-${uid}`);
+  mkdirSync(own, { recursive: true, mode: 0o700 });
+  const stats = lstatSync(own);
+  if (!stats.isDirectory() || stats.uid !== uid || (stats.mode & 0o077) !== 0)
+    throw new Error(`${own} must be a folder of this user with mode 700`);
+  const digest = createHash("sha256").update(`${networkNamespace()} ${topic}`).digest("base64url");
+  const folder = join(own, digest.slice(0, 12));
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  return folder;
+}
+
+/** Containers may share a temp folder without sharing the loopback interface. */
+function networkNamespace(): string {
+  try {
+    return readlinkSync("/proc/self/ns/net");
+  } catch {
+    return "";
+  }
+}

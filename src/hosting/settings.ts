@@ -1,0 +1,123 @@
+// The settings of `createCache`: merges its options with the RINGHOLD_* environment variables, which have the
+// names that the command uses. An option wins over a variable, and an empty variable counts as unset.
+
+import { CacheError, invalidOption } from "../base/errors.ts";
+import type { CacheOptions } from "../client/api/options.ts";
+import type { TlsOptions } from "../io/link.ts";
+import type { NodeOptions } from "../server/options.ts";
+import { readTextFile, secretLines } from "../server/security/secret.ts";
+
+/** Node options that come from the environment or from the cache's own options. */
+const RESERVED = ["join", "bootstrap", "cluster", "secret", "secretFile"] as const;
+
+/** The node options that have a variable: `stopTimeout` is RINGHOLD_STOP_TIMEOUT. */
+const TEXT_OPTIONS = [
+  ...(["name", "listen", "advertise", "zone", "redis", "data", "usersFile"] as const),
+  ...(["write", "read", "recover", "logLevel"] as const),
+] satisfies (keyof NodeOptions)[];
+/** The same for the options that also take a number. */
+const NUMBER_OPTIONS = [
+  ...(["weight", "replicas", "memory", "valueBytesMax"] as const),
+  ...(["deadGrace", "snapshotEvery", "stopTimeout"] as const),
+] satisfies (keyof NodeOptions)[];
+
+/** Options of `createCache`: those of `connect`, and those of a node that it may start. */
+export interface CreateCacheOptions extends CacheOptions {
+  /** Whether the process may exit while the cache is open. An embedded node keeps it alive. @default true */
+  readonly unref?: boolean | undefined;
+  /** Options of the node, if `createCache` starts one. Ignored with RINGHOLD_URL. */
+  readonly node?: Omit<NodeOptions, (typeof RESERVED)[number]> | undefined;
+}
+
+/** Where the cache is, and the options of its client and its node. Their values are validated when used. */
+export type Settings =
+  | { readonly kind: "remote"; readonly client: CacheOptions; readonly url: string }
+  | { readonly kind: "embedded" | "local"; readonly client: CacheOptions; readonly node: NodeOptions };
+
+type Variables = (name: string) => string | undefined;
+
+/** @throws {CacheError} ERR_INVALID_OPTION for settings that conflict, or a file that cannot be read */
+export function resolveSettings(options: CreateCacheOptions, environment: NodeJS.ProcessEnv): Settings {
+  if (!isObject(options)) throw invalidOption("options", "an object", typeof options);
+  const { node = {}, ...given } = options;
+  if (!isObject(node)) throw invalidOption("node", "an object", node);
+  const reserved = RESERVED.find((name) => name in defined(node));
+  if (reserved !== undefined)
+    throw conflict(`node.${reserved}`, `Option node.${reserved} is not allowed: ${INSTEAD}`);
+  const variable: Variables = (name) => environment[`RINGHOLD_${name}`] || undefined;
+  const [url, join] = [variable("URL"), variable("JOIN")];
+  const client = { unref: true, ...defined({ cluster: variable("CLUSTER") }), ...defined(given) };
+  if (url !== undefined && join !== undefined) throw conflict("join", BOTH_SET);
+  if (url !== undefined)
+    return { kind: "remote", url, client: { ...clientCredentials(url, client, variable), ...client } };
+
+  const { secret, user, tls, ...anonymous } = client;
+  const common = { ...nodeVariables(variable, node), ...defined(node), cluster: client.cluster };
+  if (join === undefined) return { kind: "local", client: anonymous, node: common };
+  if (user !== undefined) throw conflict("user", "Option user needs RINGHOLD_URL: a node has full access");
+  if (tls && common.tls === undefined)
+    throw conflict("tls", "Option tls is for RINGHOLD_URL: give the node its certificates in node.tls");
+  return { kind: "embedded", client: anonymous, node: { ...common, ...nodeSecret(secret, variable), join } };
+}
+
+const INSTEAD = "use RINGHOLD_JOIN, RINGHOLD_SECRET_FILE, or the options cluster and secret of createCache";
+const BOTH_SET =
+  "RINGHOLD_URL and RINGHOLD_JOIN are both set: keep RINGHOLD_URL for a client, or RINGHOLD_JOIN to embed a node";
+
+function nodeVariables(variable: Variables, given: NodeOptions): NodeOptions {
+  const read = (option: string) => variable(option.replaceAll(/[A-Z]/g, "_$&").toUpperCase());
+  const numeric = (text: string | undefined) =>
+    text !== undefined && /^\d+$/.test(text) ? Number(text) : text;
+  const files = { certFile: variable("TLS_CERT"), keyFile: variable("TLS_KEY"), caFile: variable("TLS_CA") };
+  return defined({
+    ...Object.fromEntries(TEXT_OPTIONS.map((option) => [option, read(option)])),
+    ...Object.fromEntries(NUMBER_OPTIONS.map((option) => [option, numeric(read(option))])),
+    ...(given.logger !== undefined && { logLevel: undefined }),
+    tls: Object.values(files).some((file) => file !== undefined) ? files : undefined,
+  }) as NodeOptions;
+}
+
+function nodeSecret(given: CacheOptions["secret"], variable: Variables): NodeOptions {
+  if (given !== undefined) return { secret: typeof given === "function" ? given() : given };
+  const secretFile = variable("SECRET_FILE");
+  return secretFile === undefined ? { secret: secretsIn(variable("SECRET")) } : { secretFile };
+}
+
+function clientCredentials(url: string, given: CacheOptions, variable: Variables): CacheOptions {
+  const tls = given.tls ?? clientTls(variable);
+  // The URL contains the user and the secret.
+  if (url.includes("@")) return { tls };
+  return { tls, user: variable("USER"), secret: given.secret ?? clientSecret(variable) };
+}
+
+/** The file is read for each connection, so that the secret can be rotated. */
+function clientSecret(variable: Variables): CacheOptions["secret"] {
+  const file = variable("SECRET_FILE");
+  if (file === undefined) return secretsIn(variable("SECRET"));
+  const read = () => secretLines(readTextFile("secretFile", file));
+  if (read().length === 0) throw conflict("secretFile", `RINGHOLD_SECRET_FILE ${file} holds no secret`);
+  return read;
+}
+
+function clientTls(variable: Variables): TlsOptions | undefined {
+  const files = defined({ ca: variable("TLS_CA"), cert: variable("TLS_CERT"), key: variable("TLS_KEY") });
+  const texts = Object.entries(files).map(([name, file]) => [name, readTextFile(`tls.${name}`, `${file}`)]);
+  return texts.length === 0 ? undefined : Object.fromEntries(texts);
+}
+
+function secretsIn(text = ""): readonly string[] | undefined {
+  const secrets = secretLines(text);
+  return secrets.length === 0 ? undefined : secrets;
+}
+
+function conflict(option: string, message: string): CacheError {
+  return new CacheError("ERR_INVALID_OPTION", message, { details: { option } });
+}
+
+function isObject(value: unknown): boolean {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+function defined<T extends object>(options: T): T {
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as T;
+}

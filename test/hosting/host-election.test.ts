@@ -1,0 +1,54 @@
+// The election of a local cache's host, with all candidates in this process.
+
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { createServer, type Server } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { connectToHost, maybeClaim } from "../../src/hosting/host-election.ts";
+
+function newFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), "rh-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+/** Resolves to the winner's server; to `undefined` for a loser. */
+async function stand(folder: string): Promise<Server | undefined> {
+  const server = createServer((socket) => socket.destroy());
+  onTestFinished(() => void server.close());
+  if ((await maybeClaim(folder, server)) !== undefined) return server;
+  server.close();
+  return undefined;
+}
+
+describe("maybeClaim", () => {
+  test("elects one of many candidates each time the host ends, and removes the old claims", async () => {
+    const folder = newFolder();
+    for (let round = 0; round < 12; round++) {
+      const winners = (await Promise.all(Array.from({ length: 8 }, () => stand(folder)))).filter(Boolean);
+
+      expect(winners).toHaveLength(1);
+      expect(await stand(folder)).toBeUndefined();
+      winners[0]!.close();
+      expect(await connectToHost(folder)).toBeUndefined();
+    }
+    expect(readdirSync(folder)).toEqual(["12"]);
+  });
+
+  test("rejects a late candidate whose number has been used and removed meanwhile", async () => {
+    const folder = newFolder();
+    const late = createServer();
+    onTestFinished(() => void late.close());
+    const listen = late.listen.bind(late);
+    const paused = vi.spyOn(late, "listen").mockReturnValue(late);
+    const claim = maybeClaim(folder, late);
+    const [at] = await vi.waitUntil(() => paused.mock.lastCall);
+    (await stand(folder))!.close();
+    await stand(folder);
+
+    listen(at);
+
+    expect(await claim).toBeUndefined();
+  });
+});
