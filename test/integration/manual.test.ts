@@ -54,7 +54,13 @@ afterAll(async () => {
 
 /** Runs a program in the folder of the examples, with what tells `ringhold` where this cluster is. */
 async function run(command: string, ...args: string[]): Promise<{ stdout: string; failure: string }> {
-  const env = { ...process.env, RINGHOLD_URL: cluster.url(), RINGHOLD_STATE: join(folder, "state") };
+  // With RINGHOLD_URL, `createCache` starts no background process. An example's web server takes a free port.
+  const env = {
+    ...process.env,
+    RINGHOLD_URL: cluster.url(),
+    RINGHOLD_STATE: join(folder, "state"),
+    PORT: "0",
+  };
   return promisify(execFile)(command, args, { cwd: folder, env, timeout: 60_000 }).then(
     ({ stdout }) => ({ stdout, failure: "" }),
     ({ stdout, stderr }: { stdout: string; stderr: string }) => ({ stdout, failure: `${stdout}${stderr}` }),
