@@ -24,6 +24,9 @@ import { expect, test, vi } from "vitest";
 const PATIENCE = { timeout: 60_000, interval: 100 };
 const LIBRARIES = join(import.meta.dirname, "node_modules");
 const readme = readFileSync(join(import.meta.dirname, "../../README.md"), "utf8");
+/** Reports which worker serves a request, without a change to the example. */
+const OBSERVER = `require("node:diagnostics_channel")
+  .subscribe("http.server.request.start", () => console.log("served by " + process.pid));`;
 
 async function freePort() {
   const server = createServer().listen(0, "127.0.0.1");
@@ -75,34 +78,33 @@ test.concurrent.for(["a local cache", "embedded nodes"])(
     symlinkSync(join(LIBRARIES, "ringhold"), join(folder, "node_modules/ringhold"));
     writeFileSync(join(folder, "package.json"), '{ "type": "module" }');
     writeFileSync(join(folder, "app.js"), /^```ts\n(.*?)^```$/ms.exec(readme)[1]);
+    writeFileSync(join(folder, "observer.cjs"), OBSERVER);
     const log = join(folder, "out.log");
     const holders = () =>
       [...readFileSync(log, "utf8").matchAll(/process (\d+) runs/g)].map(([, pid]) => pid);
     const workers = async () => (await pm2("pid", "app")).stdout.trim().split("\n");
     const counts = [];
-    /** Each request has its own connection, so that PM2 spreads them over the workers. */
-    async function visit(times) {
-      for (const end = counts.length + times; counts.length < end; ) {
-        const count = await vi.waitFor(async () => {
-          const [reply] = await once(get({ host: "127.0.0.1", port, agent: false }), "response");
-          return Number(/^(\d+) visits/.exec(await text(reply))[1]);
-        }, PATIENCE);
-        counts.push(count);
-      }
-    }
+    /** Counts visits until each worker has served one. Each has its own connection, so PM2 spreads them. */
+    const visitAll = (pids) =>
+      vi.waitFor(async () => {
+        const [reply] = await once(get({ host: "127.0.0.1", port, agent: false }), "response");
+        counts.push(Number(/^(\d+) visits/.exec(await text(reply))[1]));
+        for (const pid of pids) expect(readFileSync(log, "utf8")).toContain(`served by ${pid}\n`);
+      }, PATIENCE);
 
     // Embedded nodes need time to join and to hand over their keys, as the manual says.
     const limits = isLocal ? [] : ["--kill-timeout", "30000", "--listen-timeout", "30000"];
-    await pm2("start", "app.js", "--instances", "3", "--merge-logs", "--output", log, ...limits);
+    const observed = ["--merge-logs", "--output", log, `--node-args=--require ${folder}/observer.cjs`];
+    await pm2("start", "app.js", "--instances", "3", ...observed, ...limits);
     await vi.waitFor(() => expect(holders()).toHaveLength(1), PATIENCE);
     const before = await workers();
-    await visit(30);
+    await visitAll(before);
     expect(holders()).toHaveLength(1);
     await pm2("reload", "app");
     const after = await workers();
     const liveHolders = () => holders().filter((pid) => after.includes(pid));
     await vi.waitFor(() => expect(liveHolders()).toHaveLength(1), PATIENCE);
-    await visit(30);
+    await visitAll(after);
 
     expect(new Set([...before, ...after]).size).toBe(6);
     expect(counts).toEqual([...new Set(counts)].sort((one, other) => one - other));
