@@ -8,6 +8,14 @@ groups:
         for: 2m
         annotations:
           summary: No node is ready, or none can be scraped.
+      # Most outages end by themselves within seconds, when replacements for the missing nodes have started.
+      - alert: RingholdIsUnavailable
+        expr: max(ringhold_slots_unavailable) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Writes fail for {{ $value }} of 16384 slots because nodes are missing; `ringhold status` says what happens next.
       - alert: RingholdLacksCopies
         expr: min(ringhold_safe) == 0
         for: 10m

@@ -1,5 +1,6 @@
 # For `promtool test rules`; prometheus.test.ts runs it where promtool is installed.
 rule_files: [../../docs/deploy/alerts.yaml]
+evaluation_interval: 15s
 tests:
   - interval: 1m
     input_series:
@@ -20,3 +21,17 @@ tests:
         exp_alerts:
           - exp_labels: { instance: a }
             exp_annotations: { summary: "The node a cannot write snapshots; `ringhold doctor` says why." }
+  - interval: 15s
+    input_series:
+      # An outage of 30 s that heals, then one that lasts.
+      - { series: 'ringhold_slots_unavailable{instance="a"}', values: "0 16384x2 0x7 16384x20" }
+      - { series: 'ringhold_slots_unavailable{instance="b"}', values: "0x32" }
+    alert_rule_test:
+      - { eval_time: 45s, alertname: RingholdIsUnavailable, exp_alerts: [] }
+      - { eval_time: 2m, alertname: RingholdIsUnavailable, exp_alerts: [] }
+      - eval_time: 5m
+        alertname: RingholdIsUnavailable
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations:
+              summary: "Writes fail for 16384 of 16384 slots because nodes are missing; `ringhold status` says what happens next."

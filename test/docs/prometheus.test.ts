@@ -28,7 +28,7 @@ test.runIf(HAS_PROMTOOL)("promtool accepts every metric that is not deprecated",
   expect(promtool(["check", "metrics"], page)).toEqual({ status: 0, stderr: "" });
 });
 
-test.runIf(HAS_PROMTOOL)("alerts fire when all nodes are down and when snapshots fail", () => {
+test.runIf(HAS_PROMTOOL)("alerts fire when all nodes are down, in an outage, and when snapshots fail", () => {
   const file = fileURLToPath(new URL("alerts.promtool.yaml", import.meta.url));
 
   expect(promtool(["test", "rules", file])).toEqual({ status: 0, stderr: "" });

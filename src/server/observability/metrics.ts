@@ -40,7 +40,7 @@ export function metricsPage(
 }
 
 function writeStatus(writer: MetricWriter, status: NodeStatus): void {
-  const { store, hints } = status;
+  const { store, hints, slotsUnavailable = 0 } = status;
   const { id: node, clusterName: cluster, ringId: ring } = status;
   writer.metric(
     "ringhold_node_info",
@@ -70,6 +70,7 @@ function writeStatus(writer: MetricWriter, status: NodeStatus): void {
       "Slots with a replica that is dead or not in sync",
       status.slotsUnderReplicated,
     ],
+    ["slots_unavailable", "Slots that cannot be written: too many replicas are missing", slotsUnavailable],
     ["store_entries", "Live values", store.entries],
     ["store_tombstones", "Tombstones of deleted keys", store.tombstones],
     ["store_bytes", "Bytes of entries and their metadata", store.bytes],
