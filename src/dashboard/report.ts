@@ -1,6 +1,7 @@
 // The dashboard's JSON reports: one from each node, and one for the whole cluster. Nodes of different builds
 // exchange them, so missing fields get empty defaults and unknown fields are ignored.
 
+import type { Tolerance } from "../core/ring/fault-domains.ts";
 import type { MemberStatus } from "../core/status.ts";
 
 /** One node's metrics for an interval of a few seconds. Counts cover that interval only. */
@@ -48,7 +49,7 @@ export interface NodeReport {
   readonly uptimeMs: number;
   readonly isSafe: boolean;
   readonly verdict: string;
-  /** When `isSafe` last changed. */
+  /** When `isSafe` last changed, or an outage last began or ended. */
   readonly safeSinceMs: number;
   readonly keys: number;
   /** Progress of the node's slot transfers for the current ring change. */
@@ -85,6 +86,8 @@ export interface ClusterReport {
   readonly self: string;
   readonly clusterName: string;
   readonly replicas: number;
+  /** The largest single failure that the ring survives while it is fully replicated. */
+  readonly tolerates: Tolerance;
   /** Whether commands need the cluster's secret. */
   readonly isSecured: boolean;
   readonly members: readonly MemberStatus[];
@@ -113,6 +116,16 @@ export interface KeyReport {
   readonly bytes?: number;
   /** The value in base64; omitted if the value is too large to display. */
   readonly value?: string;
+}
+
+/** The result of a search for keys by prefix. */
+export interface SearchReport {
+  /** Matching keys, sorted. If there are more than the limit, these are an arbitrary selection. */
+  readonly keys: readonly string[];
+  /** Whether more keys matched than are listed. */
+  readonly hasMore: boolean;
+  /** Why some or all slots were not searched, if they were not. */
+  readonly problem?: string;
 }
 
 /** Length of a sample. All nodes align their intervals by the wall clock. */

@@ -35,6 +35,7 @@ const SOURCES: Readonly<Record<string, readonly (number | string)[]>> = {
   "possibly stale keys queued for repair": ["core/purge SUSPECTS_MAX"],
   tombstones: ["core/store tombstoneTtlMs"],
   "dashboard history per node": ["dashboard SAMPLES_MAX", "dashboard SAMPLE_MS", "dashboard JOURNAL_MAX"],
+  "dashboard searches by prefix": ["server FOUND_KEYS_MAX", "server SEARCH_MS_MAX", "server SEARCHES_MAX"],
   "hints for one unreachable node (hinted handoff)": [
     REPLICATION_DEFAULTS.hintsPerTargetMax,
     REPLICATION_DEFAULTS.hintBytesPerTargetMax,

@@ -114,6 +114,7 @@ export class ClusterReports {
       self: status.id,
       clusterName: status.clusterName,
       replicas: status.replicas,
+      tolerates: status.tolerates ?? "nothing",
       isSecured: status.secrets !== undefined,
       members: status.members,
       lacking: status.isSafe ? {} : underReplicatedByOwner(this.#ports.view, status),

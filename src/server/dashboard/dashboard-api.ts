@@ -1,8 +1,9 @@
-// Builds the server side of the dashboard: this node's report, the cluster report and key lookups.
+// Builds the server side of the dashboard: this node's report, the cluster report, key lookups and searches.
 
 import { readNow } from "../../io/clock.ts";
 import { type ClusterReportPorts, ClusterReports } from "./cluster-report.ts";
 import { KeyLookup, type KeyLookupPorts } from "./key-lookup.ts";
+import { KeySearch } from "./key-search.ts";
 import { OwnReport, type OwnReportPorts } from "./node-report.ts";
 import type { PageSources } from "./routes.ts";
 
@@ -20,6 +21,13 @@ export interface DashboardApi extends PageSources {
 export function createDashboardApi(ports: DashboardApiPorts): DashboardApi {
   const own = new OwnReport(ports);
   const reports = new ClusterReports({ ...ports, own: (ms) => own.make(ms), nowMs: () => own.nowMs });
-  const lookup = new KeyLookup({ ...ports, monoMs: () => readNow().monoMs });
-  return { own, reports, lookup, cluster: (round) => reports.since(round), key: (key) => lookup.find(key) };
+  const monoMs = (): number => readNow().monoMs;
+  const lookup = new KeyLookup({ ...ports, monoMs });
+  const search = new KeySearch({ view: ports.view, scan: (to, range) => lookup.scan(to, range), monoMs });
+  return {
+    ...{ own, reports, lookup },
+    cluster: (round) => reports.since(round),
+    key: (key) => lookup.find(key),
+    search: (prefix) => search.find(prefix),
+  };
 }

@@ -1,9 +1,11 @@
-// Key lookup for the dashboard, as an in-process client of the core.
+// Key lookups and scans for the dashboard, as an in-process client of the core.
 
 import { slotOfKey } from "../../base/hash.ts";
+import type { MemberId } from "../../base/ids.ts";
 import type { ClusterView } from "../../core/cluster/cluster-view.ts";
 import { bareValue, freshUntil, hasMetadata, tagsOf } from "../../core/entry-metadata.ts";
-import type { ClientReply, GetReply } from "../../core/messages/replies.ts";
+import type { ClientReply, GetReply, ScanReply } from "../../core/messages/replies.ts";
+import type { ClientRequest, ScanRequest } from "../../core/messages/requests.ts";
 import { VALUE_FORMAT } from "../../core/messages/values.ts";
 import type { Input } from "../../core/state-machine.ts";
 import type { KeyReport } from "../../dashboard/report.ts";
@@ -13,7 +15,7 @@ import { clearTimeout, setTimeout } from "../../io/timers.ts";
 export const DASHBOARD_HANDLE = -1;
 
 const LOOKUP_MS_MAX = 2_000;
-/** Maximum concurrent key lookups; further ones fail at once. */
+/** Maximum concurrent lookups and scans; further ones fail at once. */
 const LOOKUPS_MAX = 64;
 /** The dashboard does not show values larger than this. */
 const SHOWN_BYTES_MAX = 64 * 1024;
@@ -24,6 +26,15 @@ const FORMATS = Object.fromEntries(
 
 type Found = Omit<KeyReport, "key" | "slot" | "replicas">;
 
+export interface Failure {
+  readonly kind: "failed";
+  readonly message: string;
+}
+
+type Answer = GetReply | ScanReply | Failure;
+
+export type ScanRange = Pick<ScanRequest, "slots" | "after" | "prefix" | "limit">;
+
 export interface KeyLookupPorts {
   feed(input: Input): void;
   readonly view: ClusterView;
@@ -31,47 +42,78 @@ export interface KeyLookupPorts {
   wallMs(): number;
 }
 
-/** Runs a quorum read of one key, and reports its value, metadata and replicas. */
+/** Sends the dashboard's reads to the core, and matches the replies to them. */
 export class KeyLookup {
   readonly #ports: KeyLookupPorts;
-  readonly #waiting = new Map<number, (found: Found) => void>();
+  readonly #waiting = new Map<number, (answer: Answer) => void>();
   #lastId = 0;
 
   constructor(ports: KeyLookupPorts) {
     this.#ports = ports;
   }
 
+  /** Runs a quorum read of one key, and reports its value, metadata and replicas. */
   async find(key: string): Promise<KeyReport> {
-    const { feed, view, monoMs } = this.#ports;
+    const { view, monoMs } = this.#ports;
     const slot = slotOfKey(key);
     const place = { key, slot, replicas: view.ring?.preferenceList(slot) ?? [] };
-    if (this.#waiting.size >= LOOKUPS_MAX)
-      return { ...place, outcome: "failed", reason: "Too many concurrent key lookups" };
-    this.#lastId = (this.#lastId + 1) % 2 ** 32;
-    const id = this.#lastId;
-    const found = await new Promise<Found>((resolve) => {
-      const timeOut = () => resolve({ outcome: "failed", reason: "No answer within 2 s" });
-      const late = setTimeout(timeOut, LOOKUP_MS_MAX);
-      this.#waiting.set(id, (answer) => {
-        clearTimeout(late);
-        resolve(answer);
-      });
-      const notAfter = monoMs() + LOOKUP_MS_MAX;
-      const request = { kind: "get", id, key, read: "quorum", want: "entry", notAfter } as const;
-      feed({ kind: "client", client: DASHBOARD_HANDLE, request });
+    const notAfter = monoMs() + LOOKUP_MS_MAX;
+    const request = {
+      kind: "get",
+      id: this.#nextId(),
+      key,
+      read: "quorum",
+      want: "entry",
+      notAfter,
+    } as const;
+    const found = await this.#call(view.self, request, (answer): Found => {
+      if (answer.kind === "failed") return { outcome: "failed", reason: answer.message };
+      return this.#reportOf(answer as GetReply);
     });
-    this.#waiting.delete(id);
     return { ...place, ...found };
   }
 
-  /** Handles the core's reply to a lookup. The reply's bytes are valid only during this call. */
+  /** Lists keys from one member's copy of some slots. */
+  scan(member: MemberId, range: ScanRange): Promise<ScanReply | Failure> {
+    const request = { kind: "scan", id: this.#nextId(), isAlone: false, ...range } as const;
+    return this.#call(member, request, (answer) => answer as ScanReply | Failure);
+  }
+
+  /** Handles a reply of the core. The reply's bytes are valid only during this call. */
   reply(message: ClientReply): void {
-    if (message.kind === "got") this.#waiting.get(message.id)?.(this.#reportOf(message));
-    if (message.kind === "failed")
-      this.#waiting.get(message.id)?.({ outcome: "failed", reason: message.message });
+    if (message.kind === "got" || message.kind === "scanned" || message.kind === "failed")
+      this.#waiting.get(message.id)?.(message);
     if (message.kind !== "overloaded") return;
     for (const id of message.ids)
-      this.#waiting.get(id)?.({ outcome: "failed", reason: "This node is overloaded" });
+      this.#waiting.get(id)?.({ kind: "failed", message: "This node is overloaded" });
+  }
+
+  #nextId(): number {
+    this.#lastId = (this.#lastId + 1) % 2 ** 32;
+    return this.#lastId;
+  }
+
+  /** `read` runs during {@link KeyLookup.reply}, while the answer's bytes are valid. */
+  async #call<T>(
+    to: MemberId,
+    request: Extract<ClientRequest, { kind: "get" | "scan" }>,
+    read: (answer: Answer) => T,
+  ): Promise<T> {
+    if (this.#waiting.size >= LOOKUPS_MAX)
+      return read({ kind: "failed", message: "Too many concurrent key lookups" });
+    return await new Promise<T>((resolve) => {
+      const finish = (answer: Answer) => {
+        clearTimeout(late);
+        this.#waiting.delete(request.id);
+        resolve(read(answer));
+      };
+      const late = setTimeout(
+        () => finish({ kind: "failed", message: "No answer within 2 s" }),
+        LOOKUP_MS_MAX,
+      );
+      this.#waiting.set(request.id, finish);
+      this.#ports.feed({ kind: "client", client: DASHBOARD_HANDLE, request, to });
+    });
   }
 
   #reportOf(reply: GetReply): Found {

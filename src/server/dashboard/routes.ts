@@ -1,8 +1,8 @@
 // The dashboard's HTTP routes: the page at `/`, and its API under `/page/`. All are read-only, so cross-site
 // request forgery (CSRF) through a logged-in browser can change nothing.
 
-import { mayUseKey } from "../../base/acl-grants.ts";
-import type { KeyReport } from "../../dashboard/report.ts";
+import { type Grants, mayUseKey } from "../../base/acl-grants.ts";
+import type { KeyReport, SearchReport } from "../../dashboard/report.ts";
 import { KEY_BYTES_MAX } from "../../wire/limits.ts";
 import type { Answer, PageRequest } from "../observability/http.ts";
 
@@ -11,6 +11,7 @@ export interface PageSources {
   /** A `ClusterReport` as JSON. */
   cluster(sinceRound: number): Promise<string>;
   key(key: string): Promise<KeyReport>;
+  search(prefix: string): Promise<SearchReport>;
 }
 
 const TEXT = "text/plain; charset=utf-8";
@@ -35,7 +36,7 @@ export async function pageAnswer(
       },
     };
   }
-  if (path !== "/page/cluster" && path !== "/page/key") return undefined;
+  if (path !== "/page/cluster" && path !== "/page/key" && path !== "/page/search") return undefined;
   // Reject cross-site requests, which browsers mark in this header.
   const { "sec-fetch-site": site = "none" } = headers;
   if (site !== "same-origin" && site !== "none")
@@ -46,14 +47,31 @@ export async function pageAnswer(
     };
   const asked = new URLSearchParams(query);
   if (path === "/page/cluster") return json(await sources.cluster(Number(asked.get("since")) || 0));
-  const key = asked.get("key") ?? "";
+  if (path === "/page/search") return await searchAnswer(asked.get("prefix") ?? "", access.grants, sources);
+  return await keyAnswer(asked.get("key") ?? "", access.grants, sources);
+}
+
+async function searchAnswer(
+  prefix: string,
+  grants: Grants | undefined,
+  sources: PageSources,
+): Promise<Answer> {
+  if (Buffer.byteLength(prefix) > KEY_BYTES_MAX)
+    return { status: 400, type: TEXT, body: `Invalid prefix: pass at most ${KEY_BYTES_MAX} bytes\n` };
+  // A user who may read the prefix as a key may read every key that begins with it.
+  if (mayUseKey(grants, "read", prefix)) return json(JSON.stringify(await sources.search(prefix)));
+  const problem = "Your user may not list these keys: search within a prefix that it may read";
+  return json(JSON.stringify({ keys: [], hasMore: false, problem } satisfies SearchReport));
+}
+
+async function keyAnswer(key: string, grants: Grants | undefined, sources: PageSources): Promise<Answer> {
   if (key === "" || Buffer.byteLength(key) > KEY_BYTES_MAX)
     return {
       status: 400,
       type: TEXT,
       body: `Missing or invalid key: pass ?key=... with 1 to ${KEY_BYTES_MAX} bytes\n`,
     };
-  if (!mayUseKey(access.grants, "read", key))
+  if (!mayUseKey(grants, "read", key))
     return json(JSON.stringify({ key, slot: 0, replicas: [], outcome: "forbidden" } satisfies KeyReport));
   return json(JSON.stringify(await sources.key(key)));
 }

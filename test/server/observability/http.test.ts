@@ -363,6 +363,7 @@ describe("The page for browsers", () => {
   const sources: PageSources = {
     cluster: async (round) => JSON.stringify({ round }),
     key: async (key) => ({ key, slot: 1, replicas: ["n1"], outcome: "absent" }),
+    search: async (prefix) => ({ keys: [`${prefix}found`], hasMore: false }),
   };
   const pages = { browser: (request: PageRequest) => pageAnswer(request, sources) };
 
@@ -388,6 +389,8 @@ describe("The page for browsers", () => {
     expect(JSON.parse(asked.body)).toMatchObject({ key: "<b>&ü", outcome: "absent" });
     expect((await ask(port, "/page/key")).status).toBe(400);
     expect((await ask(port, `/page/key?key=${"a".repeat(1_025)}`)).status).toBe(400);
+    expect((await ask(port, "/page/search?prefix=a%26")).body).toContain('["a&found"]');
+    expect((await ask(port, `/page/search?prefix=${"a".repeat(1_025)}`)).status).toBe(400);
     expect((await ask(port, "/page/other")).status).toBe(404);
   });
 
@@ -405,7 +408,7 @@ describe("The page for browsers", () => {
     const port = await listen({ pages, secret: SECRET });
     const login = `Basic ${Buffer.from(`:${SECRET}`).toString("base64")}`;
 
-    for (const path of ["/", "/page/cluster", "/page/key?key=a"]) {
+    for (const path of ["/", "/page/cluster", "/page/key?key=a", "/page/search"]) {
       expect((await ask(port, path)).status).toBe(401);
       expect((await ask(port, path, { headers: { authorization: login } })).status).toBe(200);
     }
@@ -423,4 +426,23 @@ describe("The page for browsers", () => {
     expect((await look("eve:1"))?.body).toContain("absent");
     expect((await look("bob:1"))?.body).toContain("forbidden");
   });
+
+  test.each([
+    [["admin", "read"], "eve:", ["eve:found"]],
+    [["admin", "read"], "eve", []],
+    [["admin", "read"], "", []],
+    [["admin"], "eve:", []],
+  ] as const)(
+    "lists only keys that a user of %j may read, for the prefix %j",
+    async (classes, prefix, keys) => {
+      const access = { user: "eve", grants: { classes, prefixes: ["eve:"] }, provedBy: [] };
+
+      const answer = await pageAnswer(
+        { path: "/page/search", query: `prefix=${prefix}`, headers: {}, access },
+        sources,
+      );
+
+      expect(JSON.parse(answer!.body).keys).toEqual(keys);
+    },
+  );
 });
