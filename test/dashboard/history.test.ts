@@ -51,6 +51,17 @@ describe("History", () => {
     expect(history.ofAll().map(({ calls }) => calls)).toEqual([11, 22]);
   });
 
+  test("counts nothing twice when a node repeats its history after a recovery", () => {
+    const history = new History();
+    const [first, second] = [sampleWith({ atMs: 3_000, calls: 1 }), sampleWith({ atMs: 6_000, calls: 2 })];
+    history.add({ isWhole: true, nodes: [reportOf("n2", [first], [dead(1)])] });
+
+    history.add({ isWhole: false, nodes: [reportOf("n2", [first, second], [dead(1)])] });
+
+    expect(history.ofAll().map(({ calls }) => calls)).toEqual([1, 2]);
+    expect(history.lines).toHaveLength(1);
+  });
+
   test("begins anew with an answer that has all there is", () => {
     const history = new History();
     history.add({ isWhole: true, nodes: [reportOf("n1", [sampleWith({})], [dead(1)])] });

@@ -1,6 +1,7 @@
 // The dashboard's event log: cluster events as this node saw them, in order. The oldest are dropped when it
 // is full, and a repeated message is logged once.
 
+import { SLOT_COUNT } from "../../base/ids.ts";
 import type { NodeEvent } from "../../core/events.ts";
 import { JOURNAL_MAX, type JournalEntry } from "../../dashboard/report.ts";
 
@@ -43,6 +44,19 @@ export function lineOf(event: NodeEvent): Line | undefined {
         : about("", "has the right time again", "good");
     case "filledFromFew":
       return about("", "may have lost acknowledged writes: too few copies were left", "bad");
+    case "availability":
+      return event.isAvailable
+        ? about("", "sees the outage end", "good")
+        : about("", "sees an outage: too many nodes are missing, and writes fail", "bad");
+    case "majorityRecovered": {
+      const kept =
+        event.slotsKept === 0 ? "no keys" : `the keys of ${event.slotsKept} of ${SLOT_COUNT} slots`;
+      return about("", `founded a new cluster with ${kept}, without ${event.missing.join(", ")}`, "bad");
+    }
+    case "clusterSuperseded": {
+      const also = event.hasDiverged ? ", which is emptied too because both accepted writes" : "";
+      return about("", `discarded its data to join the new cluster${also}`, "bad");
+    }
     case "leaving":
       return about("", "begins to leave", "news");
     default:

@@ -32,7 +32,7 @@ export class OwnReport {
   readonly #samples = new Samples();
   readonly #begun = readNow();
   #lateMs = 0;
-  #safe = { isSafe: false, sinceMs: this.#begun.wallMs };
+  #safe = { isSafe: false, isUnavailable: false, sinceMs: this.#begun.wallMs };
   #census: { readonly atMs: number; readonly of: KeyStats } | undefined;
 
   constructor(ports: OwnReportPorts) {
@@ -51,6 +51,8 @@ export class OwnReport {
 
   note(event: NodeEvent): void {
     this.#journal.note(event, this.nowMs);
+    // The census covers the slots that this node owned, and a recovery may have emptied them.
+    if (event.type === "ringChanged") this.#census = undefined;
   }
 
   /** Logs a message that has no corresponding event. */
@@ -94,8 +96,10 @@ export class OwnReport {
     };
   }
 
-  #noteSafety({ isSafe }: NodeStatus, atMs: number): void {
-    if (isSafe !== this.#safe.isSafe) this.#safe = { isSafe, sinceMs: atMs };
+  #noteSafety({ isSafe, slotsUnavailable = 0 }: NodeStatus, atMs: number): void {
+    const isUnavailable = slotsUnavailable > 0;
+    if (isSafe !== this.#safe.isSafe || isUnavailable !== this.#safe.isUnavailable)
+      this.#safe = { isSafe, isUnavailable, sinceMs: atMs };
   }
 
   #censusAt(atMs: number, self: string): KeyStats {

@@ -24,6 +24,26 @@ describe("Journal", () => {
     ]);
   });
 
+  test("tells of an outage, and of what the recovery from it lost", () => {
+    const journal = new Journal();
+
+    journal.note({ type: "availability", isAvailable: false, slots: 16_384 }, 1);
+    journal.note({ type: "majorityRecovered", missing: [member], slotsKept: 0 }, 2);
+    journal.note({ type: "majorityRecovered", missing: [member], slotsKept: 9 }, 3);
+    journal.note({ type: "clusterSuperseded", genesisId: "g2", hasDiverged: false }, 4);
+    journal.note({ type: "clusterSuperseded", genesisId: "g2", hasDiverged: true }, 5);
+    journal.note({ type: "availability", isAvailable: true, slots: 0 }, 6);
+
+    expect(journal.since(0).map(({ degree, what }) => `${degree}: ${what}`)).toEqual([
+      "bad: sees an outage: too many nodes are missing, and writes fail",
+      "bad: founded a new cluster with no keys, without n2",
+      "bad: founded a new cluster with the keys of 9 of 16384 slots, without n2",
+      "bad: discarded its data to join the new cluster",
+      "bad: discarded its data to join the new cluster, which is emptied too because both accepted writes",
+      "good: sees the outage end",
+    ]);
+  });
+
   test("does not take for news what a node learns of the others as it starts", () => {
     const journal = new Journal();
 
