@@ -1,37 +1,52 @@
 // The dashboard's health banner: a severity, a sentence, a start time and advice. Pure.
 
 import { isInRing } from "../core/messages/members.ts";
+import type { Tolerance } from "../core/ring/fault-domains.ts";
 import type { ClusterReport } from "./report.ts";
 
 export interface Verdict {
-  readonly degree: "safe" | "degraded" | "unsafe";
+  /** `fragile`: every key has all its copies, but the failure of one node would interrupt writes. */
+  readonly degree: "safe" | "fragile" | "degraded" | "unsafe" | "unavailable";
   readonly sentence: string;
   readonly sinceMs: number;
   readonly advice: string;
 }
 
-/** Returns the verdict of the first node that reports the cluster as not safe, or else the serving node's. */
+const TOLERANCE_ADVICE: Readonly<Record<Tolerance, string>> = {
+  zone: "If one zone fails, no key is lost and writes continue.",
+  machine: "If one machine fails, no key is lost and writes continue.",
+  process:
+    "If one process fails, no key is lost and writes continue. To survive the loss of a machine, keep each key's copies on three machines.",
+  nothing:
+    "Every write needs both copies, and keys are lost with a machine that holds both. Run three or more nodes with --replicas 3 to keep writing when one fails.",
+};
+const WAIT = "Stop no node until this says SAFE.";
+
+/** Returns the worst verdict among the nodes. Of equally bad ones, it prefers the serving node's. */
 export function verdictOf(report: ClusterReport): Verdict | undefined {
-  const { nodes, self } = report;
+  const { nodes, self, tolerates } = report;
   const own = nodes.find(({ id }) => id === self);
   if (own === undefined) return undefined;
-  const unsafeNode = [own, ...nodes].find(({ isSafe }) => !isSafe);
-  if (unsafeNode === undefined) {
-    const sinceMs = nodes.reduce((latest, node) => Math.max(latest, node.safeSinceMs), 0);
-    const advice = "Any one node may stop or fail now, and nothing is lost.";
-    return { degree: "safe", sentence: own.verdict, sinceMs, advice };
+  const unsafe = [own, ...nodes].filter(({ isSafe }) => !isSafe);
+  const unavailable = unsafe.filter(({ verdict }) => verdict.startsWith("UNAVAILABLE"));
+  const witnesses = unavailable.length > 0 ? unavailable : unsafe;
+  const [worst] = witnesses;
+  if (worst === undefined) {
+    const degree = tolerates === "nothing" ? "fragile" : "safe";
+    const sinceMs = Math.max(...nodes.map(({ safeSinceMs }) => safeSinceMs));
+    return { degree, sentence: own.verdict, sinceMs, advice: TOLERANCE_ADVICE[tolerates] };
   }
-  const sinceMs = nodes
-    .filter(({ isSafe }) => !isSafe)
-    .reduce((first, node) => Math.min(first, node.safeSinceMs), unsafeNode.safeSinceMs);
-  const isUnsafe = unsafeNode.verdict.startsWith("UNSAFE");
-  const by = unsafeNode === own ? "" : ` (as ${unsafeNode.id} sees it)`;
-  return {
-    degree: isUnsafe ? "unsafe" : "degraded",
-    sentence: `${unsafeNode.verdict}${by}`,
-    sinceMs,
-    advice: adviceFor(report, isUnsafe),
-  };
+  const sinceMs = Math.min(...witnesses.map(({ safeSinceMs }) => safeSinceMs));
+  const by = worst === own ? "" : ` (as ${worst.id} sees it)`;
+  if (unavailable.length > 0) {
+    // The verdict says which calls fail and, after a semicolon, what happens next.
+    const [failing, ...next] = worst.verdict.split("; ");
+    const advice = next.length === 0 ? WAIT : `Next, ${next.join("; ")}. ${WAIT}`;
+    return { degree: "unavailable", sentence: `${failing}${by}`, sinceMs, advice };
+  }
+  const isUnsafe = worst.verdict.startsWith("UNSAFE");
+  const advice = adviceFor(report, isUnsafe);
+  return { degree: isUnsafe ? "unsafe" : "degraded", sentence: `${worst.verdict}${by}`, sinceMs, advice };
 }
 
 function adviceFor({ members, phase, replicas }: ClusterReport, isUnsafe: boolean): string {
@@ -40,11 +55,10 @@ function adviceFor({ members, phase, replicas }: ClusterReport, isUnsafe: boolea
     .filter((each) => each.liveness === "dead" && isInRing(each.ringState))
     .map(({ id }) => id);
   if (dead.length > 0 && isChanging)
-    return `Other nodes are copying the slots of ${dead.join(", ")}. Stop no node until this is green.`;
-  if (dead.length > 0)
-    return `Start ${dead.join(", ")} again, or another node in its place. Stop no other node until this is green.`;
+    return `Other nodes are copying the slots of ${dead.join(", ")}. ${WAIT}`;
+  if (dead.length > 0) return `Start ${dead.join(", ")} again, or another node in its place. ${WAIT}`;
   if (isUnsafe && replicas > 1) return "Add nodes: each key needs a replica on a second node.";
   if (isUnsafe) return "Start the nodes with --replicas 3 if values must survive the loss of a node.";
-  if (isChanging) return "Slots are being copied; no action is needed. Stop no node until this is green.";
-  return "The cluster will recover by itself shortly. Stop no node until this is green.";
+  if (isChanging) return `Slots are being copied; no action is needed. ${WAIT}`;
+  return `No action is needed yet. ${WAIT}`;
 }

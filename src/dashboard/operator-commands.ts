@@ -10,6 +10,8 @@ export interface ChangeInput {
   readonly value: string;
   readonly members: readonly Pick<MemberStatus, "id" | "address">[];
   readonly isSecured: boolean;
+  /** Whether the verdict is `UNAVAILABLE`. */
+  readonly isUnavailable: boolean;
 }
 
 export interface Step {
@@ -18,7 +20,8 @@ export interface Step {
 }
 
 /** Returns the commands for a change, with the dry run first. */
-export function stepsFor({ change, member, value, members, isSecured }: ChangeInput): readonly Step[] {
+export function stepsFor(input: ChangeInput): readonly Step[] {
+  const { change, member, value, members, isSecured } = input;
   const join = members.slice(0, 3).map(({ address }) => address);
   const server = `--server ${join.join(",")}`;
   const login = isSecured ? " --secret-file FILE" : "";
@@ -32,15 +35,18 @@ export function stepsFor({ change, member, value, members, isSecured }: ChangeIn
           command: `ringhold node --listen HOST:PORT --join ${join.join(",")}${login}`,
         },
       ];
-    case "remove":
+    case "remove": {
+      const remove = `ringhold member remove ${name}`;
+      const forced = {
+        what: "If the majority is lost for good, continue without it. This can empty the cache",
+        command: `${remove} --force ${server}${login}`,
+      };
       return [
-        { what: "See what would move", command: `ringhold ring --simulate remove ${name} ${server}${login}` },
-        { what: "In a local cluster", command: `ringhold cluster remove ${name}` },
-        {
-          what: "Otherwise start it with this flag, then send SIGTERM; it transfers its slots before it exits",
-          command: `ringhold node --name ${name} --leave-on-stop ...`,
-        },
+        { what: "See what would move", command: `${remove} --dry-run ${server}${login}` },
+        { what: "Remove the node, whether it is alive or dead", command: `${remove} ${server}${login}` },
+        ...(input.isUnavailable ? [forced] : []),
       ];
+    }
     default: {
       const place = `ringhold member set ${name} --${change} ${quoted(value || change.toUpperCase())}`;
       return [

@@ -17,12 +17,13 @@ function clusterOf(
     phase = "none",
     dead = [],
     replicas = 3,
-  }: { phase?: ClusterReport["phase"]; dead?: string[]; replicas?: number } = {},
+    tolerates = "machine",
+  }: Partial<Pick<ClusterReport, "phase" | "replicas" | "tolerates">> & { dead?: string[] } = {},
 ): ClusterReport {
   const members = dead.map(
     (id) => ({ id, liveness: "dead", ringState: "active" }) as unknown as MemberStatus,
   );
-  return { self: "n1", nodes, members, phase, replicas } as unknown as ClusterReport;
+  return { self: "n1", nodes, members, phase, replicas, tolerates } as unknown as ClusterReport;
 }
 
 test("verdictOf is safe since the last node is", () => {
@@ -55,18 +56,63 @@ test.each([
   expect(verdictOf(clusterOf([node({ isSafe: false, verdict })], facts))?.advice).toContain(advice);
 });
 
+test.each([
+  ["zone", "safe", "If one zone fails"],
+  ["machine", "safe", "If one machine fails"],
+  ["process", "safe", "To survive the loss of a machine"],
+  ["nothing", "fragile", "Every write needs both copies"],
+] as const)("verdictOf promises no more than the ring tolerates: %s", (tolerates, degree, advice) => {
+  const verdict = verdictOf(clusterOf([node({})], { tolerates }));
+
+  expect(verdict).toMatchObject({ degree, advice: expect.stringContaining(advice) });
+});
+
+test("verdictOf puts one node's outage before the milder verdicts, such as those of released nodes", () => {
+  const nodes = [
+    node({ isSafe: false, verdict: "DEGRADED: 5 of 16384 slots lack a copy", safeSinceMs: 1 }),
+    node({
+      id: "n2",
+      isSafe: false,
+      verdict: "UNAVAILABLE: writes fail; the cache continues",
+      safeSinceMs: 7,
+    }),
+  ];
+
+  expect(verdictOf(clusterOf(nodes, { dead: ["n3"] }))).toEqual({
+    degree: "unavailable",
+    sentence: "UNAVAILABLE: writes fail (as n2 sees it)",
+    advice: "Next, the cache continues. Stop no node until this says SAFE.",
+    sinceMs: 7,
+  });
+});
+
 test("verdictOf says nothing before its node has", () => {
   expect(verdictOf(clusterOf([]))).toBeUndefined();
 });
 
 test("stepsFor names the look at what would move first, in words that a shell takes as they are", () => {
   const members = [{ id: "n1", address: "10.0.0.1:7400" }] as unknown as MemberStatus[];
-  const input = { member: "n1", value: "it's $(x)", members, isSecured: true };
+  const input = { member: "n1", value: "it's $(x)", members, isSecured: true, isUnavailable: false };
 
   expect(stepsFor({ ...input, change: "zone" }).map(({ command }) => command)).toEqual([
     "ringhold member set n1 --zone 'it'\\''s $(x)' --dry-run --server 10.0.0.1:7400 --secret-file FILE",
     "ringhold member set n1 --zone 'it'\\''s $(x)' --server 10.0.0.1:7400 --secret-file FILE",
   ]);
-  for (const change of ["add", "remove"] as const)
-    expect(stepsFor({ ...input, change })[0]!.command).toContain(`--simulate ${change}`);
+  expect(stepsFor({ ...input, change: "add" })[0]!.command).toContain("--simulate add");
+});
+
+test("stepsFor offers to remove a node by force only in an outage", () => {
+  const members = [{ id: "n1", address: "10.0.0.1:7400" }] as unknown as MemberStatus[];
+  const input = { change: "remove", member: "n2", value: "", members, isSecured: false } as const;
+  const commands = (isUnavailable: boolean) =>
+    stepsFor({ ...input, isUnavailable }).map((step) => step.command);
+
+  expect(commands(false)).toEqual([
+    "ringhold member remove n2 --dry-run --server 10.0.0.1:7400",
+    "ringhold member remove n2 --server 10.0.0.1:7400",
+  ]);
+  expect(commands(true)).toEqual([
+    ...commands(false),
+    "ringhold member remove n2 --force --server 10.0.0.1:7400",
+  ]);
 });

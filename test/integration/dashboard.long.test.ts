@@ -90,6 +90,11 @@ describe.runIf(hasBrowser)("The page", () => {
     await page.locator("#found pre").waitFor();
     expect(await text(page, "#found")).toContain(MARKUP);
     expect(JSON.parse(await text(page, "#found pre"))).toEqual({ [MARKUP]: MARKUP });
+    await page.fill("#key", "<img");
+    await page.click("#search");
+    await page.locator("#matches button").click();
+    await page.locator("#found pre").waitFor();
+    expect(await page.locator("#matches li").allInnerTexts()).toEqual([MARKUP]);
     expect(await page.locator("img").count()).toBe(0);
     expect(await page.title()).toMatch(/^SAFE/);
 
@@ -106,6 +111,49 @@ describe.runIf(hasBrowser)("The page", () => {
     expect(problems).toEqual([]);
   });
 
+  test("tells the truth when three of five nodes are killed, and follows the recovery", async () => {
+    await folder.run("start", "--nodes", "5", "--port", "0", "--memory", "16mb", "--detach");
+    const cluster = folder.open();
+    // The second survivor does not found the new cluster: it discards its own and joins.
+    const { address } = cluster.nodes()[1]!;
+    const { page, problems } = await open(address);
+    const shows = (selector: string, hasText: string | RegExp) =>
+      page.locator(selector, { hasText }).first().waitFor();
+    const metrics = async () => await (await fetch(`http://${address}/metrics`)).text();
+    await using cache = await connect(`ringhold://${address}`, { timeout: 30_000 });
+    await Promise.all(Array.from({ length: 300 }, (_, index) => cache.set(`user:${index}`, index)));
+    await degree(page, "safe");
+    await shows("#key-total", "About 300 keys");
+    await shows("#nodes td", address);
+    await shows("#advice", "If one process fails");
+    expect(await page.locator("figure:has(.axis time)").count()).toBe(await page.locator("figure").count());
+    expect(await metrics()).toContain("\nringhold_slots_unavailable 0\n");
+
+    await Promise.all(["node-3", "node-4", "node-5"].map((name) => cluster.kill(name)));
+    await degree(page, "unavailable");
+    await shows("#sentence", /^UNAVAILABLE: writes.* fail for all keys.*node-3, node-4, node-5\)$/);
+    await shows("#advice", "Next, the cache continues when");
+    await shows("#ring-note", /^0 of 16,384 slots/);
+    await shows("#journal li", "node-2 sees an outage");
+    expect(await metrics()).toContain("\nringhold_slots_unavailable 16384\n");
+    await expect(cache.set("refused", 1, { timeout: 2_000 })).rejects.toThrow();
+    await shows("figure[data-fault]", "Failed calls");
+
+    await Promise.all([cluster.add(), cluster.add(), cluster.add()]);
+    await degree(page, "safe");
+    await shows("#journal li", "founded a new cluster with no keys");
+    await shows("#journal li", "discarded its data");
+    await shows("#journal li", "node-2 sees the outage end");
+    await shows("#key-total", "About 0 keys");
+    await cache.set("user:new", 1);
+    await cluster.untilSafe();
+    await page.fill("#key", "user:");
+    await page.click("#search");
+    await shows("#matches", "found");
+    expect(await page.locator("#matches li").allInnerTexts()).toEqual(["user:new"]);
+    expect(problems).toEqual([]);
+  });
+
   test("says where else it is when its node is gone", async () => {
     await folder.run("start", "--nodes", "2", "--port", "0", "--memory", "16mb", "--detach");
     const [first, second] = folder.nodes();
@@ -114,10 +162,12 @@ describe.runIf(hasBrowser)("The page", () => {
 
     await folder.run("kill", "node-1");
     await degree(page, "silent");
+    expect(await page.getAttribute("#ring", "aria-label")).toBe("Unknown");
 
     await page.locator("#advice a", { hasText: "node-2" }).click();
     await page.waitForURL(`http://${second!.address}/`);
-    await degree(page, "degraded");
+    // The survivor of two goes on alone after a few seconds.
+    await degree(page, "unsafe");
   });
 
   test("lists those of a thousand nodes that somebody should look at, and the chosen one", async () => {
@@ -146,7 +196,7 @@ describe.runIf(hasBrowser)("The page", () => {
     const { page, problems } = await open(first!.address, {
       login: { username: "default", password: secret },
     });
-    await degree(page, "safe");
+    await degree(page, "fragile");
     expect(problems).toEqual([]);
   });
 });

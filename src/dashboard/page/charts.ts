@@ -6,6 +6,8 @@ import { make, setText } from "./dom.ts";
 import { formats } from "./formats.ts";
 
 const SPAN_MS = 15 * 60_000;
+/** The time axis has a label at each multiple of this on the clock. */
+const TICK_MS = 5 * 60_000;
 const [WIDTH, HEIGHT] = [300, 56];
 /** Samples further apart than this leave a gap in the line. */
 const GAP_MS = 10_000;
@@ -16,6 +18,8 @@ interface Kind {
   word(value: number | undefined): string;
   /** A fixed maximum for the y axis. By default the axis scales to the data. */
   readonly top?: (figures: SampleMetrics) => number;
+  /** Whether any value above 0 is a problem. Such a chart turns red. */
+  readonly isFault?: boolean;
 }
 
 const numeric = (word: (value: number) => string) => (value: number | undefined) =>
@@ -23,6 +27,12 @@ const numeric = (word: (value: number) => string) => (value: number | undefined)
 
 const KINDS: readonly Kind[] = [
   { title: "Calls per second", pick: ({ callsPerSecond }) => callsPerSecond, word: numeric(formats.rate) },
+  {
+    title: "Failed calls per second",
+    pick: ({ errorsPerSecond }) => errorsPerSecond,
+    word: numeric(formats.rate),
+    isFault: true,
+  },
   { title: "Hit ratio", pick: ({ hitRatio }) => hitRatio, word: formats.share, top: () => 1 },
   { title: "p50 latency", pick: ({ p50Ms }) => p50Ms, word: formats.ms },
   { title: "p99 latency", pick: ({ p99Ms }) => p99Ms, word: formats.ms },
@@ -41,9 +51,11 @@ const KINDS: readonly Kind[] = [
   { title: "Clients", pick: ({ clients }) => clients, word: numeric(formats.count) },
 ];
 
+type Part = "figure" | "now" | "most" | "line" | "area" | "axis";
+
 /** Draws all charts into one element. */
 export class Charts {
-  readonly #charts: readonly ({ readonly kind: Kind } & Record<"now" | "most" | "line" | "area", Element>)[];
+  readonly #charts: readonly ({ readonly kind: Kind } & Record<Part, Element>)[];
 
   constructor(parent: Element) {
     this.#charts = KINDS.map((kind) => {
@@ -52,18 +64,29 @@ export class Charts {
       const svg = svgPart("svg", { viewBox, preserveAspectRatio: "none", "aria-hidden": "true" });
       const [area, line] = [svgPart("path", { class: "area" }), svgPart("path", { class: "line" })];
       svg.append(area, line);
-      parent.append(make("figure", {}, make("figcaption", {}, kind.title), now, svg, most));
-      return { kind, now, most, line, area };
+      const axis = make("div", { class: "axis" });
+      const figure = make(
+        "figure",
+        {},
+        make("figcaption", {}, kind.title),
+        make("div", {}, now, most),
+        svg,
+        axis,
+      );
+      parent.append(figure);
+      return { kind, figure, now, most, line, area, axis };
     });
   }
 
   show(samples: readonly Sample[], boundsMs: readonly number[], nowMs: number): void {
     const points = samples.map((sample) => ({ atMs: sample.atMs, figures: metricsOf(sample, boundsMs) }));
     const last = points.at(-1)?.figures;
-    for (const { kind, now, most, line, area } of this.#charts) {
+    for (const { kind, figure, now, most, line, area, axis } of this.#charts) {
       const values = points.map(({ figures }) => kind.pick(figures));
       const high = values.reduce<number>((top, value) => Math.max(top, value ?? 0), 0);
       const top = (last && kind.top?.(last)) || high || 1;
+      figure.toggleAttribute("data-fault", kind.isFault === true && high > 0);
+      axis.replaceChildren(...ticksAt(nowMs));
       setText(now, kind.word(last && kind.pick(last)));
       const isMemory = kind.title === "Memory" && last !== undefined;
       setText(most, isMemory ? `of ${formats.bytes(last.bytesMax)}` : `at most ${kind.word(high)}`);
@@ -78,6 +101,16 @@ export class Charts {
       area.setAttribute("d", areas.join(""));
     }
   }
+}
+
+/** The labels of a time axis that ends at `nowMs`. */
+function ticksAt(nowMs: number): readonly Node[] {
+  return Array.from({ length: SPAN_MS / TICK_MS }, (_, index) => {
+    const atMs = (Math.ceil((nowMs - SPAN_MS) / TICK_MS) + index) * TICK_MS;
+    const label = make("time", { datetime: new Date(atMs).toISOString() }, formats.clock(atMs).slice(0, 5));
+    label.style.left = `${100 * (1 - (nowMs - atMs) / SPAN_MS)}%`;
+    return label;
+  });
 }
 
 interface Point {

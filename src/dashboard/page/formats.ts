@@ -10,7 +10,11 @@ const UNITS = [[86_400_000, "days"], [3_600_000, "h"], [60_000, "min"], SECOND] 
 
 export const formats = {
   count: (value: number): string => counts.format(value),
-  rate: (value: number): string => (value < 10_000 ? counts.format(value) : short.format(value)),
+  /** Keeps a decimal below 10, so that one failed call in a sample does not show as 0. */
+  rate: (value: number): string => {
+    if (value < 10) return String(Number(value.toFixed(1)));
+    return value < 10_000 ? counts.format(value) : short.format(value);
+  },
   share: (value: number | undefined): string =>
     value === undefined ? NONE : `${(100 * value).toFixed(value > 0.9995 || value === 0 ? 0 : 1)} %`,
   ms: (value: number | undefined): string => {

@@ -1,38 +1,66 @@
-// The dashboard's keys panel: key lookup, hot keys, largest keys and usage by prefix.
+// The dashboard's keys panel: key total, lookup and search, hot keys, largest keys and usage by prefix.
 
-import type { ClusterReport, KeyReport, NodeReport } from "../report.ts";
-import { byId, fill, make } from "./dom.ts";
+import { estimateKeys } from "../cluster-totals.ts";
+import type { ClusterReport, KeyReport, NodeReport, SearchReport } from "../report.ts";
+import { byId, fill, make, setText } from "./dom.ts";
 import { formats } from "./formats.ts";
 import { textOfValue } from "./value-preview.ts";
 
 const SHOWN = 8;
+/** Longer than the node takes for a search at most. */
+const ANSWER_MS_MAX = 10_000;
 
 type Ranking = readonly (readonly [name: string, value: number])[];
 
-/** Attaches the lookup form's handler. */
+/** Attaches the handler of the form that looks up a key or searches by prefix. */
 export function startLookup(): void {
-  const found = byId("found");
   byId("lookup").addEventListener("submit", (event) => {
     event.preventDefault();
-    const key = byId<HTMLInputElement>("key").value;
-    found.replaceChildren("Looking…");
-    fetchKey(key).then(
-      (report) => found.replaceChildren(...factsOf(report)),
-      (error: Error) => found.replaceChildren(error.message),
-    );
+    const text = byId<HTMLInputElement>("key").value;
+    for (const id of ["matches", "found"]) byId(id).replaceChildren();
+    if (event.submitter?.id !== "search") lookUp(text);
+    else void load(byId("matches"), `/page/search?${new URLSearchParams({ prefix: text })}`, matchesOf);
   });
 }
 
-async function fetchKey(key: string): Promise<KeyReport> {
-  const answer = await fetch(`/page/key?key=${encodeURIComponent(key)}`);
-  if (!answer.ok) throw new Error(await answer.text());
-  return (await answer.json()) as KeyReport;
+function lookUp(key: string): void {
+  void load(byId("found"), `/page/key?${new URLSearchParams({ key })}`, factsOf);
+}
+
+/** Fetches a report and renders it into `target`, unless a later request has replaced the placeholder. */
+async function load<T>(target: Element, url: string, render: (report: T) => readonly Node[]): Promise<void> {
+  const placeholder = make("p", {}, "Looking…");
+  target.replaceChildren(placeholder);
+  try {
+    const answer = await fetch(url, { signal: AbortSignal.timeout(ANSWER_MS_MAX) });
+    if (!answer.ok) throw new Error(await answer.text());
+    placeholder.replaceWith(...render((await answer.json()) as T));
+  } catch (error) {
+    setText(placeholder, (error as Error).message);
+  }
+}
+
+function matchesOf({ keys, hasMore, problem }: SearchReport): readonly Node[] {
+  const count = keys.length === 1 ? "1 key" : `${keys.length} keys`;
+  const summary = hasMore ? `${count} shown, and more match: use a longer prefix.` : `${count} found.`;
+  const buttons = keys.map((key) => {
+    const button = make("button", { type: "button", title: key }, make("code", {}, key));
+    button.addEventListener("click", () => lookUp(key));
+    return make("li", {}, button);
+  });
+  return [
+    make("p", {}, problem === undefined ? summary : `${summary} ${problem}.`),
+    make("ul", {}, ...buttons),
+  ];
 }
 
 function factsOf(report: KeyReport): readonly Node[] {
   const { outcome, slot, replicas, ttlMs = 0, tags = [], version, bytes = 0, format } = report;
   if (outcome === "forbidden") return [new Text("Your user may not read this key.")];
-  const facts: (readonly [string, string])[] = [["replicas", `${replicas.join(", ")} (slot ${slot})`]];
+  const facts: (readonly [string, string])[] = [
+    ["key", report.key],
+    ["replicas", `${replicas.join(", ")} (slot ${slot})`],
+  ];
   if (outcome === "failed") facts.push(["not read", report.reason ?? ""]);
   if (outcome === "absent") facts.push(["value", "none"]);
   if (outcome === "found") {
@@ -46,8 +74,11 @@ function factsOf(report: KeyReport): readonly Node[] {
   return outcome === "found" ? [list, make("pre", { tabindex: "0" }, textOfValue(report))] : [list];
 }
 
-/** Renders the lists of hot keys, largest keys and usage by prefix. */
-export function showCensus({ nodes }: ClusterReport): void {
+/** Renders the key total, and the lists of hot keys, largest keys and usage by prefix. */
+export function showCensus({ members, nodes }: ClusterReport): void {
+  const total = estimateKeys({ members, nodes });
+  const text = `About ${formats.count(total ?? 0)} keys, estimated from the nodes that answer`;
+  setText(byId("key-total"), total === undefined ? "" : text);
   const reads = nodes.map(({ samples }) => samples.reduce((sum, { hits, misses }) => sum + hits + misses, 0));
   const all = reads.reduce((sum, count) => sum + count, 0);
   // Weight each node by its share of all reads, or equally while there are no reads.
@@ -63,7 +94,7 @@ export function showCensus({ nodes }: ClusterReport): void {
   const keys = new Map(summed(nodes, ({ prefixes }) => prefixes.map((each) => [each.prefix, each.keys])));
   const prefixes = bytes.map(
     ([prefix, sum]) =>
-      [prefix || "(others)", `${formats.rate(keys.get(prefix) ?? 0)} keys, ${formats.bytes(sum)}`] as const,
+      [prefix || "(others)", `~${formats.rate(keys.get(prefix) ?? 0)} keys, ${formats.bytes(sum)}`] as const,
   );
   fill(byId("prefixes"), prefixes, () => items(prefixes));
 }

@@ -4,6 +4,7 @@
 import { SLOT_COUNT } from "../../base/ids.ts";
 import { isInRing } from "../../core/messages/members.ts";
 import type { MemberStatus } from "../../core/status.ts";
+import { replicationOf } from "../cluster-totals.ts";
 import { verdictOf } from "../health-banner.ts";
 import { History, type Line } from "../history.ts";
 import { type Change, stepsFor } from "../operator-commands.ts";
@@ -66,7 +67,7 @@ function untilVisible(): Promise<void> {
 
 function show(report: ClusterReport): void {
   const members = report.members.filter(({ ringState }) => isInRing(ringState) || ringState === "joining");
-  const size = `${formats.count(members.length)} nodes`;
+  const size = members.length === 1 ? "1 node" : `${formats.count(members.length)} nodes`;
   setText(byId("cluster"), `${report.clusterName} · ${size} · as ${report.self} sees it`);
   showVerdict(report);
   showRing(report, members);
@@ -96,7 +97,7 @@ function showVerdict(report: ClusterReport): void {
   if (verdict === undefined) return;
   const { degree, sentence, advice, sinceMs } = verdict;
   byId("verdict").dataset.degree = degree;
-  document.title = `${degree.toUpperCase()} · Ringhold ${report.clusterName}`;
+  document.title = `${sentence.split(/\W/)[0]} · Ringhold ${report.clusterName}`;
   setText(byId("sentence"), sentence);
   setText(byId("advice"), `For ${formats.duration(report.nowMs - sinceMs)}. ${advice}`);
 }
@@ -105,6 +106,9 @@ function showVerdict(report: ClusterReport): void {
 function showNoAnswer(reason: string): void {
   byId("verdict").dataset.degree = "silent";
   document.title = "No answer · Ringhold";
+  ring.show({ arcs: [], moves: [], centre: ["Unknown", "while the node is silent"] });
+  byId("ring").setAttribute("aria-label", "Unknown");
+  setText(byId("ring-note"), "");
   setText(byId("sentence"), `${latest?.self ?? "This node"} is not responding`);
   const others =
     latest?.members.filter(({ id, liveness }) => id !== latest?.self && liveness === "alive") ?? [];
@@ -118,16 +122,15 @@ function showNoAnswer(reason: string): void {
 }
 
 function showRing(report: ClusterReport, members: readonly MemberStatus[]): void {
-  const { lacking, moves, nodes, replicas } = report;
+  const { lacking, moves, nodes } = report;
   const arcs = members.map(({ id, zone, share, liveness }) => ({
     ...{ id, zone, share, colour: colours.of(id) },
     lacking: (lacking[id] ?? 0) / SLOT_COUNT,
     isAlive: liveness !== "dead",
   }));
-  const copies = Math.min(replicas, members.filter(({ slotsOwned }) => slotsOwned > 0).length);
-  ring.show({ arcs, moves, centre: [copies === 1 ? "1 copy" : `${copies} copies`, "of every key"] });
-  const bare = Object.values(lacking).reduce((sum, count) => sum + count, 0);
-  const text = `${formats.count(SLOT_COUNT - bare)} of ${formats.count(SLOT_COUNT)} slots have all their copies`;
+  const { slotsComplete, caption } = replicationOf(report);
+  ring.show({ arcs, moves, centre: caption });
+  const text = `${formats.count(slotsComplete)} of ${formats.count(SLOT_COUNT)} slots have all their copies`;
   const shares = members.map(({ id, share }) => `${id} ${formats.share(share)}`);
   byId("ring").setAttribute("aria-label", `${text}. ${shares.join(", ")}`);
   if (!isPointed) setText(byId("ring-note"), text);
@@ -195,7 +198,9 @@ function showSteps(): void {
   const choices = inRing.map(({ id }) => [id, id] as const);
   setOptions(whom, choices);
   const value = byId<HTMLInputElement>("value").value.trim();
-  const steps = stepsFor({ change, member: whom.value, value, members, isSecured: latest.isSecured });
+  const { isSecured } = latest;
+  const isUnavailable = verdictOf(latest)?.degree === "unavailable";
+  const steps = stepsFor({ change, member: whom.value, value, members, isSecured, isUnavailable });
   fill(byId("steps"), steps, () =>
     steps.map(({ what, command }) => {
       const copy = make("button", { type: "button" }, "Copy");

@@ -7,7 +7,7 @@ import type { Colours } from "./colours.ts";
 import { byId, make, setText } from "./dom.ts";
 import { formats } from "./formats.ts";
 
-const COLUMNS = 9;
+const COLUMNS = 10;
 
 export interface NodeRow {
   readonly member: MemberStatus;
@@ -54,7 +54,8 @@ export class NodeTable {
       row.title = each.member.build === undefined ? "" : `runs ${each.member.build}`;
       const [state, degree] = stateOf(each.member);
       cells[0]!.dataset.degree = degree;
-      for (const [column, text] of [state, ...figures(each), each.member.zone || "–"].entries())
+      const { address, zone } = each.member;
+      for (const [column, text] of [state, address, ...figures(each), zone || "–"].entries())
         setText(cells[column]!, text);
     }
   }

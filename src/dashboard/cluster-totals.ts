@@ -1,0 +1,39 @@
+// Figures for the whole cluster, derived from its report: how many keys it has, and how many copies. Pure.
+
+import { SLOT_COUNT } from "../base/ids.ts";
+import type { ClusterReport } from "./report.ts";
+
+/**
+ * Estimates the number of distinct keys: the entries on the active nodes that answered, divided by the number
+ * of copies that those nodes hold of a slot. `undefined` if none answered.
+ */
+export function estimateKeys({
+  members,
+  nodes,
+}: Pick<ClusterReport, "members" | "nodes">): number | undefined {
+  const entriesOf = new Map(nodes.map(({ id, keys }) => [id, keys]));
+  const counted = members.filter(({ id, ringState }) => ringState === "active" && entriesOf.has(id));
+  const slots = counted.reduce((sum, { slotsReplicated }) => sum + slotsReplicated, 0);
+  if (slots === 0) return undefined;
+  const entries = counted.reduce((sum, { id }) => sum + (entriesOf.get(id) ?? 0), 0);
+  return Math.round(entries / Math.max(1, slots / SLOT_COUNT));
+}
+
+export interface Replication {
+  /** How many slots have all their copies. */
+  readonly slotsComplete: number;
+  /** The same in words, for the centre of the ring. */
+  readonly caption: readonly [large: string, small: string];
+}
+
+/** Returns how much of the ring is fully replicated. */
+export function replicationOf(report: Pick<ClusterReport, "members" | "lacking" | "replicas">): Replication {
+  const copies = Math.min(report.replicas, report.members.filter(({ slotsOwned }) => slotsOwned > 0).length);
+  if (copies === 0) return { slotsComplete: 0, caption: ["No ring", "is known yet"] };
+  const slotsComplete = Object.values(report.lacking).reduce((left, count) => left - count, SLOT_COUNT);
+  const wanted = copies === 1 ? "1 copy" : `${copies} copies`;
+  if (slotsComplete === SLOT_COUNT) return { slotsComplete, caption: [wanted, "of every key"] };
+  // Rounded down, so that it never says 100 %.
+  const percent = Math.floor((100 * slotsComplete) / SLOT_COUNT);
+  return { slotsComplete, caption: [`${percent} %`, `of keys have ${wanted}`] };
+}
