@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { type Browser, chromium, type Page } from "playwright-core";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import type { MemberId } from "../../src/base/ids.ts";
 import type { ClusterReport } from "../../src/dashboard/report.ts";
 import { connect } from "../../src/index.ts";
@@ -136,7 +136,9 @@ describe.runIf(hasBrowser)("The page", () => {
     await shows("#ring-note", /^0 of 16,384 slots/);
     await shows("#journal li", "node-2 sees an outage");
     expect(await metrics()).toContain("\nringhold_slots_unavailable 16384\n");
-    await expect(cache.set("refused", 1, { timeout: 2_000 })).rejects.toThrow();
+    // A key with two surviving replicas can be written until the survivors' view lease has ended.
+    const refused = () => expect(cache.set("refused", 1, { timeout: 2_000 })).rejects.toThrow();
+    await vi.waitFor(refused, { timeout: 30_000 });
     await shows("figure[data-fault]", "Failed calls");
 
     await Promise.all([cluster.add(), cluster.add(), cluster.add()]);
