@@ -1,5 +1,5 @@
-// The dashboard's search for keys by prefix. Keys are not indexed, so it scans each slot on one replica, until
-// it has enough keys or its time is up. Slots that no replica can list are skipped, and the result says so.
+// The dashboard's search for keys by prefix. Keys are not indexed, so it scans each slot on one replica,
+// until it has enough keys or its time is up. The result says if some slots could not be listed.
 
 import { batchesOf } from "../../base/batches.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
