@@ -35,9 +35,9 @@ export interface ClientCorePorts {
   readonly prng: Prng;
 }
 
-/** How long to wait before reconnecting for a full topology. A ring change reaches all nodes by then. */
+/** How long a topology delta may stay unusable before the client reconnects to get the full topology. */
 const MISMATCH_MS = 3_000;
-/** A tick later than this means that this process was paused. */
+/** A timer that fires more than this late means that this process was paused. */
 const STALL_MS_MIN = 100;
 
 /** Dispatches each input to the calls, the links and the topology view, and returns their effects. */
@@ -85,7 +85,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     return this.#links.get(address)?.phase === "up";
   }
 
-  /** Schedules a dial to every member whose on-demand link is closed. Returns whether there was any. */
+  /** Schedules a connection to every member that has none open. Returns whether any was scheduled. */
   reachAll(nowMs: number): boolean {
     return this.#links.reachAll(nowMs);
   }
@@ -111,7 +111,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
 
   /**
    * Load shedding: returns the error for a call that would certainly be rejected now, or `undefined`. Changes
-   * no state and must be cheap: under overload most calls end here, at the expense of those that are served.
+   * no state. Must be cheap: under overload most calls end here, and take CPU time from the accepted calls.
    */
   refusalOf(request: CallRequest, deadlineMs: number, nowMs: number): CacheError | undefined {
     if (!("key" in request) || !this.mayRefuse) return undefined;
@@ -179,9 +179,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     else this.#calls.retryPolicy.replied(link, message, now, out);
   }
 
-  /**
-   * If a topology delta could not be applied and no other node filled the gap, reconnects for a full copy.
-   */
+  /** Reconnects to get the full topology if a node's delta did not apply and no later update fixed that. */
   #resolveMismatch(link: NodeLink, now: Now, out: ClientEffect[]): void {
     const { mismatch } = link;
     if (mismatch === undefined) return;
@@ -211,7 +209,7 @@ export class ClientCore implements Machine<ClientInput, ClientEffect> {
     this.#calls.tick(now, out);
   }
 
-  /** Updates the links to the members. A per-client order spreads persistent links evenly over the nodes. */
+  /** Updates the links to the members. Each client ranks them differently, to spread connections evenly. */
   #viewChanged(now: Now, out: ClientEffect[]): void {
     const scored = this.view.members
       .filter((member) => isInRing(member.ringState))

@@ -1,5 +1,5 @@
-// The inputs and effects of a client's core: the contract between it and its drivers (`driver.ts` and the
-// simulator). The rules of `core/state-machine.ts` hold here too.
+// The inputs and effects of the client's state machine (`client-core.ts`). `driver.ts` and the simulator feed
+// it these inputs and carry out these effects, by the rules in `core/state-machine.ts`.
 
 import type { CacheError, ErrorCode } from "../base/errors.ts";
 import type { Slot } from "../base/ids.ts";
@@ -29,7 +29,7 @@ import type {
 } from "../core/messages/requests.ts";
 import type { Change, ReadMode, WriteMode } from "../core/messages/values.ts";
 
-/** Which replica a read tries first: the first of the preference list, or a fast, lightly loaded one. */
+/** Which replica a read tries first: the key's first replica in ring order, or a fast, lightly loaded one. */
 export const READ_FROM = ["first", "any"] as const;
 export type ReadFrom = (typeof READ_FROM)[number];
 
@@ -41,7 +41,7 @@ export interface GetOptions {
   readonly readFrom?: ReadFrom | undefined;
 }
 
-/** The request of a call. An omitted mode is the cluster's default. `target` is the only node to ask. */
+/** What a call asks for. An omitted read or write mode is the cluster's default. `target` fixes the node. */
 export type CallRequest =
   | ({ readonly kind: "get"; readonly key: string } & GetOptions)
   | {
@@ -61,7 +61,7 @@ export type CallRequest =
       readonly isAlone: boolean;
     }
   | { readonly kind: "clear"; readonly slots: readonly Slot[] }
-  /** The next requests mirror `core/messages/requests.ts`. The node needs the matching capability. */
+  /** See `core/messages/requests.ts` for the kinds below. Only nodes that announce support accept them. */
   | ({ readonly kind: "claim" } & Pick<ClaimRequest, "key" | "isEarly" | "waitMs">)
   | Omit<QueueRequest, "id" | "notAfter">
   | Omit<InvalidateUpToRequest, "id" | "notAfter">
@@ -89,7 +89,7 @@ export type CallReply =
   | AwaitReply
   | Claimed;
 
-/** A claim reply with the address of the node that granted the load lease: only that node can release it. */
+/** A node's reply to a request for the right to load a key, plus the node's address for the later release. */
 export interface Claimed extends ClaimReply {
   readonly address: string;
 }
@@ -114,11 +114,11 @@ export type ClientInput =
       /** Exempts the reads from load shedding. @default false */
       readonly neverShed?: boolean;
     }
-  /** The caller cancelled these calls: no `settle` follows for them. */
+  /** The caller cancelled these calls, so no result is reported for them. */
   | { readonly kind: "cancel"; readonly callIds: readonly number[] }
   /** Moves the deadline of these calls. Does nothing for those that have ended. */
   | { readonly kind: "extend"; readonly callIds: readonly number[]; readonly deadlineMs: number }
-  /** A reply from a node. `ownMs`: the part of the round trip that may be local delay. @default 0 */
+  /** A reply from a node. `ownMs`: how much of the round trip may be local event-loop lag. @default 0 */
   | {
       readonly kind: "message";
       readonly address: string;

@@ -1,6 +1,6 @@
 // The entry point of every call of a client: passes the call through the near cache and load shedding, and
-// starts it in the core. Also closes the client. The parts in driver/ step the core, batch reads, deliver
-// results and make the first connection.
+// starts it in the client's state machine (the core). Also closes the client. The files in driver/ run the
+// core, batch reads, deliver results and make the first connection.
 
 import { randomInt } from "node:crypto";
 import type { Grants } from "../base/acl-grants.ts";
@@ -34,10 +34,10 @@ export interface CallLimits extends Pick<Waiter, "isSubCall" | "neverShed"> {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Represents a multi-part call among the pending calls. It never enters the core, so it gets no result. */
+/** Placeholder that keeps `close` waiting during a call made of several requests. It never gets a result. */
 const MULTI_PART_CALL: Waiter = { settle: () => {} };
 
-/** Runs a client's core in real time, and starts its calls. */
+/** Runs the client's state machine (`ClientCore`) with real timers and sockets, and starts its calls. */
 export class ClientDriver {
   readonly options: ResolvedClientOptions;
   readonly hashes: Hashes;
@@ -145,8 +145,8 @@ export class ClientDriver {
   }
 
   /**
-   * Adds a read to the batch of the current task. The batch enters the core when the task ends, or before
-   * another call does. Its timeout starts then, so that a long task does not use it up.
+   * Adds a read to the current batch. The batch is sent when the calling code returns or awaits, or before
+   * any other call starts. The read's timeout starts then, so that long synchronous code does not use it up.
    */
   batchRead(key: string, get: GetOptions, timeoutMs: number, caller: Waiter): void {
     if (this.isClosed) {
@@ -156,7 +156,7 @@ export class ClientDriver {
     this.#batches.addRead(key, get, timeoutMs, this.near?.reading(key, get.want, caller) ?? caller);
   }
 
-  /** Starts one read per waiter, without load shedding. Returns the first call ID, or 0 when closed. */
+  /** Starts one read per key, exempt from load shedding. Returns the first call ID, or 0 when closed. */
   startGets(gets: Pick<ClientGets, "keys" | "get" | "deadlineMs">, callers: readonly Waiter[]): number {
     this.#batches.flush();
     const { near } = this;
@@ -221,8 +221,8 @@ export class ClientDriver {
   }
 
   /**
-   * Begins a multi-part call: `close` waits for it, and its parts (`isSubCall`) may start while closing.
-   * Each part has a deadline, so the wait is bounded. Returns a function to call once, when the call ends.
+   * Begins a call made of several requests. `close` waits for it, and its requests (marked `isSubCall`) may
+   * still start while the client closes. Returns a function to call once, when the whole call ends.
    */
   hold(): () => void {
     const callId = this.#calls.enter(MULTI_PART_CALL);
@@ -237,7 +237,7 @@ export class ClientDriver {
     this.#closeTasks.push(task);
   }
 
-  /** Becomes true only when `close` returns, so that the calls that `close` itself starts are accepted. */
+  /** Turns true once `close()` has returned its promise, so the calls that it starts first are accepted. */
   get isClosed(): boolean {
     return this.#closing !== undefined;
   }

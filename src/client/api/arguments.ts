@@ -21,7 +21,7 @@ import { isWellFormed } from "../values/validate-value.ts";
 export interface CallOptions {
   /**
    * Milliseconds until the call fails with ERR_TIMEOUT or ERR_UNREACHABLE, 1 to 2^31 - 1. Single-key reads
-   * are batched until the calling task ends or awaits, and their timeout starts then.
+   * are batched until the calling code returns or awaits, and their timeout starts then.
    *
    * @default the client's `timeout`
    */
@@ -36,7 +36,7 @@ export interface ReadOptions extends CallOptions {
    * @default the client's, then the cluster's
    */
   readonly read?: ReadMode | undefined;
-  /** Which replica serves a read of mode `one`: the key's `first`, or `any`. @default the client's */
+  /** Which replica serves a `read: "one"` call: the key's `first`, or `any`. @default the client's setting */
   readonly readFrom?: ReadFrom | undefined;
   /**
    * Whether the near cache may answer (option `near` of `connect`).
@@ -46,7 +46,7 @@ export interface ReadOptions extends CallOptions {
 }
 
 export interface WriteOptions extends CallOptions {
-  /** When the write is acknowledged. @default the client's, then the cluster's */
+  /** How many replicas must store the write before it returns. @default the client's, then the cluster's */
   readonly write?: WriteMode | undefined;
 }
 
@@ -112,7 +112,7 @@ export interface SetManyOptions extends WriteOptions, KeepOptions {}
 export interface LockOptions extends CallOptions {
   /**
    * How long to wait for the current holder. `Infinity`: until `signal` aborts. A call that finds the lock of
-   * a dead holder waits one lease to confirm that, regardless of this option.
+   * a dead holder waits one lease period to confirm that the holder is dead, regardless of this option.
    *
    * @default not at all
    */
@@ -139,7 +139,7 @@ export interface KeysOptions extends CallOptions {
   readonly prefix?: string | undefined;
 }
 
-/** About 8,900 years. A longer duration is a mistake, and expiry times must stay safe integers. */
+/** The longest TTL, about 8,900 years. The limit keeps expiry times within the safe integers. */
 const TTL_MS_MAX = 2 ** 48;
 /** The longest delay that a Node.js timer accepts. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -225,7 +225,7 @@ export function checkDuration(name: string, ttl: unknown): number {
   throw invalidArgument(name, `${expected}${hint}`, ttl);
 }
 
-/** {@link checkOptions} for calls with a ttl: a bare duration stands for `{ ttl }`. */
+/** Like {@link checkOptions}, but also accepts a bare duration such as `"5m"` as short for `{ ttl }`. */
 export function checkTtlOptions<T extends CallOptions & { readonly ttl?: Ttl | undefined }>(
   options: unknown,
   names: readonly string[],

@@ -105,8 +105,8 @@ interface Shared {
 export interface CacheEntry<T = unknown> {
   readonly value: T;
   /**
-   * For compare-and-set (`set` with `ifVersion`). Changes with every write, and sometimes without one after a
-   * retried call; then read the entry again.
+   * The entry's version, for compare-and-set (`set` with `ifVersion`). Every write changes it. A retried call
+   * can also change it without changing the value; if compare-and-set fails, read the entry again.
    */
   readonly version: number;
   /** Until when the value is fresh, in milliseconds since 1970; left out when it does not expire. */
@@ -794,7 +794,7 @@ export class Cache {
     }) as Promise<GetReply>;
   }
 
-  /** Validates a read and batches it with the others of its task. A read with a signal is sent alone. */
+  /** Validates a read and batches it until the caller returns or awaits, unless it has an abort signal. */
   #startRead(
     key: unknown,
     want: Want,
@@ -870,12 +870,12 @@ export class Cache {
 
   #getOptions(wanted: Want, given: ReadOptions): GetOptions {
     const { options } = this.#driver;
-    // The near cache needs whole entries, to serve every kind of read.
+    // With a near (in-process) cache, also fetch version and expiry, so that it can answer `getEntry` too.
     const want = wanted === "value" && options.near !== undefined ? "entry" : wanted;
     return { want, read: given.read ?? options.read, readFrom: given.readFrom ?? options.readFrom };
   }
 
-  /** Waits for a lazy client's first attempt to connect, within the call's timeout. */
+  /** With option `lazy`: waits for the first background attempt to connect, within the call's timeout. */
   async #awaitFirstAttempt(given: CallOptions): Promise<void> {
     const ended = new AbortController();
     const timeout = sleep(this.#timeoutOf(given), ended.signal);
@@ -884,7 +884,7 @@ export class Cache {
     );
   }
 
-  /** Whether a lazy client has yet to reach its cluster. Throws ERR_UNAUTHORIZED if the nodes refuse it. */
+  /** Whether a `lazy` client has not connected yet. Throws ERR_UNAUTHORIZED if its secret was refused. */
   #isUnconnected(applied?: Applied): boolean {
     const { options, core, isClosed } = this.#driver;
     if (!options.isLazy || core.view.ring !== undefined || isClosed) return false;

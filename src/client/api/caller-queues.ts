@@ -1,5 +1,5 @@
-// First-in, first-out queues by key, for callers of one process that would otherwise compete in the cluster.
-// A caller joins the queues of all its keys at once, so no two callers ever wait for each other.
+// First-in, first-out queues by key. Lock calls and transactions of one process wait here instead of
+// competing in the cluster. A caller joins the queues of all its keys at once, which rules out deadlock.
 
 /** A caller's place in the queues of its keys. */
 export interface Ticket {
@@ -9,7 +9,7 @@ export interface Ticket {
   leave(): void;
 }
 
-/** A link of one key's doubly linked list. */
+/** One element of a key's queue, which is a doubly linked list. */
 interface Place {
   readonly key: string;
   readonly onFirst: () => void;

@@ -3,14 +3,14 @@
 
 import { sleep } from "../../io/timers.ts";
 
-/** Long enough for a slow query, and well within the ten seconds that a container has to stop. */
+/** How long `close` waits: enough for a slow query, and within a container's ten-second stop timeout. */
 const DRAIN_MS_MAX = 5_000;
 
 export class InFlight {
   #count = 0;
   #onIdle: (() => void) | undefined;
 
-  /** Work begins. Call {@link InFlight.end} once when it is over. */
+  /** Counts one more operation as in flight. Call {@link InFlight.end} once when it finishes. */
   begin(): void {
     this.#count++;
   }
@@ -19,7 +19,7 @@ export class InFlight {
     if (--this.#count === 0) this.#onIdle?.();
   };
 
-  /** Counts the promise as work until it settles. */
+  /** Counts the promise as an operation in flight until it resolves or rejects. */
   track<T>(work: Promise<T>): Promise<T> {
     this.begin();
     return work.finally(this.end);

@@ -1,6 +1,6 @@
-// Write coalescing for counters: increments of one key made in the same task are sent as one write of their
-// sum. Each caller gets the number that it would have got in sequence. A thousand callers of one counter cost
-// the cluster little more than one.
+// Write coalescing for counters: increments of one key made by one synchronous run of code are sent as one
+// write of their sum. Each caller gets the number that it would have got in sequence. A thousand callers of
+// one counter cost the cluster little more than one.
 
 import type { CacheError } from "../../base/errors.ts";
 import { queueMicrotask } from "../../io/timers.ts";
@@ -24,7 +24,7 @@ export class Increments {
     this.#start = start;
   }
 
-  /** Queues an increment until the end of this task. `waiter` gets the result as if it was sent alone. */
+  /** Queues an increment until the next microtask. `waiter` gets the result as if it was sent alone. */
   add(request: IncrementRequest, timeoutMs: number, waiter: Waiter): void {
     if (this.#groups.size === 0) queueMicrotask(() => this.flush());
     const group = this.#groups.get(request.key);
@@ -69,7 +69,7 @@ class Group implements Waiter {
       change.terms === own.terms &&
       write === ownWrite &&
       timeoutMs === this.#timeoutMs;
-    // Fractions would be rounded at each step. With equal signs, no partial sum exceeds the total.
+    // Merge only integers of one sign: fractions round differently, and mixed signs could hide an overflow.
     const isExact = Number.isSafeInteger(this.#sum) && Number.isSafeInteger(this.#sum + change.by);
     return isAlike && isExact && this.#sum * change.by >= 0;
   }
@@ -103,7 +103,7 @@ class Group implements Waiter {
     }
   }
 
-  /** If the sum is out of range, single increments may still succeed, so they are retried one by one. */
+  /** Fails the merged increments, or resends them one by one if their sum may have overflowed the counter. */
   #fail(error: CacheError): void {
     for (const { by, waiter } of this.#parts) {
       if (error.code === "ERR_NOT_A_NUMBER") this.#startOne(by, waiter);

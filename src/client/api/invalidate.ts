@@ -1,5 +1,5 @@
-// Invalidates tags or prefixes in two requests: the first gets a version above all stored ones, and the
-// second invalidates entries up to it. So a delayed attempt cannot invalidate values stored after the call.
+// Invalidates tags or prefixes in two requests. The first fetches a version above all stored ones; the second
+// invalidates entries up to that version. A delayed retry thus cannot hit values stored after the call.
 
 import { CacheError } from "../../base/errors.ts";
 import type { InvalidateRequest } from "../../core/messages/requests.ts";
@@ -18,7 +18,7 @@ export async function invalidate(
     await upTo(Number(outcomeIn(await upTo(0))));
   } catch (error) {
     if (!(error instanceof CacheError) || error.code !== "ERR_UNSUPPORTED") throw error;
-    // Older nodes do both steps in one request.
+    // Nodes of older releases lack `invalidateUpTo`: they pick the version and invalidate in one request.
     await driver.call({ kind: "invalidateAll", ...rules }, limits);
   } finally {
     release();

@@ -108,7 +108,7 @@ export interface ResolvedClientOptions {
   readonly isUnref: boolean;
   readonly isLazy: boolean;
   readonly decode: Decode;
-  /** How values are kept unless a call says otherwise. */
+  /** The default storage options of writes: `ttl`, `staleFor`, `tags` and `pinned`. */
   readonly keep: KeepPlan;
   readonly near: NearOptions | undefined;
 }

@@ -1,8 +1,8 @@
-// Runs a bulk call as many single calls, with bounded concurrency. Each link's own window limits them further
-// (congestion-window.ts).
+// Runs a bulk call as many single calls, with bounded concurrency. Each connection's congestion window limits
+// them further (congestion-window.ts).
 //
-// Reads enter the core in slices, so that those for one node are batched. The next slice starts when half of
-// the window is free; starting one after every reply would make slices of one. Writes start one by one.
+// Reads start in groups, so that those for one node share a frame. The next group starts when half of the
+// concurrency limit is free; refilling after every reply would send reads singly. Writes start one by one.
 //
 // An explicit timeout covers the whole call. Otherwise an idle timeout applies: each success extends the
 // deadline of the calls in flight.
@@ -97,7 +97,7 @@ class BulkDeadline {
   readonly #endMs: number;
   /** When a call last succeeded; initially, when the bulk call started. */
   #successMs: number;
-  /** The deadline last given to the calls in flight. */
+  /** The deadline to which the calls in flight were last extended. */
   #announcedMs: number;
 
   constructor(limits: BulkLimits, count: number, nowMs: number) {
@@ -155,7 +155,7 @@ class BulkCall {
       if (this.#waiters.length > 2 * this.#plan.window) this.#waiters = this.#open();
       this.#waiters.push(...waiters);
       start(from, waiters, this.#time.deadlineMs);
-      // A call that failed synchronously could not cancel the rest of its slice.
+      // If a call failed synchronously, the calls started with it had no IDs yet, so cancel them now.
       if (this.#isOver) this.#cancel();
     }
     this.#isLaunching = false;
@@ -208,7 +208,7 @@ class BulkWaiter implements Waiter {
   readonly isSubCall = true;
   readonly #many: BulkCall;
   readonly index: number;
-  /** 0 until the call has started. */
+  /** The ID of the call; 0 until the call has started. */
   callId = 0;
   isSettled = false;
 

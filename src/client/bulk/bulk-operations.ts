@@ -9,8 +9,8 @@ import { type BulkLimits, callMany, getMany } from "./bulk-concurrency.ts";
 import { allSlots } from "./scan-cursor.ts";
 
 /**
- * Slots per clear request, and such requests in flight. Each costs as much as hundreds of writes; with more
- * at once, all would be slow and get retried.
+ * How many hash slots one `clear` request covers, and how many such requests run at once. One request costs a
+ * node as much as hundreds of writes, so with more at once they would time out and be retried.
  */
 const CLEARED_TOGETHER = 256;
 const CLEARS = 8;
@@ -64,7 +64,7 @@ export async function clearAll(driver: ClientDriver, limits: BulkLimits): Promis
   throw amended(first, { applied: isCertain ? "no" : "maybe", details: { slotsCleared } });
 }
 
-/** Describes the timeout of the whole bulk call, because a late request's own timeout would confuse users. */
+/** Describes the bulk call's timeout for an error message. Users never see the timeouts of its requests. */
 function timeOf({ timeoutMs, isTotalTimeout }: BulkLimits): string {
   return isTotalTimeout ? `within ${timeoutMs} ms` : `in time: no progress for ${timeoutMs} ms`;
 }

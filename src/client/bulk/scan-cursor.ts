@@ -2,10 +2,9 @@
 // sends the requests and keeps the time.
 //
 // One replica of three may briefly lack an acknowledged write. So a slot is scanned on its first replica,
-// which knows whether it may answer alone (as for reads of mode `one`, and in contact with all other
-// replicas). Otherwise the slot is scanned on N - W + 1 in-sync replicas, one of which has each acknowledged
-// write, and duplicate keys are dropped. Writes acknowledged during a partition that the first replica has
-// not yet noticed may be missed.
+// which answers only if it is up to date and in contact with all other replicas. If it refuses, the slot is
+// scanned on enough in-sync replicas to overlap every write quorum, and duplicate keys are dropped. Writes
+// acknowledged during a partition that the first replica has not yet noticed may be missed.
 
 import { batchesOf } from "../../base/batches.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
@@ -36,7 +35,7 @@ export function allSlots(): Slot[] {
   return Array.from({ length: SLOT_COUNT }, (_, slot) => slot as Slot);
 }
 
-/** The state of one scan. It ends when no request is left, and is bounded by the replicas of all slots. */
+/** The state of one key scan: the requests still to send, and the keys already returned. */
 export class ScanCursor {
   readonly #routing: SlotRouting;
   readonly #avoided = new Set<string>();
@@ -64,7 +63,7 @@ export class ScanCursor {
    */
   unseen({ keys, slotsDone }: { readonly keys: readonly string[]; readonly slotsDone: number }): string[] {
     const unseen = keys.filter((key) => !this.#seen.has(key));
-    // The slots of earlier answers are done, and no other node is asked about them.
+    // Slots completed by one node alone are never scanned again, so forget the keys kept for deduplication.
     if (this.#batches[0]?.isAlone === true && slotsDone > 0) this.#seen.clear();
     for (const key of unseen) if (this.#seen.size < SEEN_MAX) this.#seen.add(key);
     return unseen;
@@ -111,8 +110,8 @@ export class ScanCursor {
 }
 
 /**
- * Assigns each slot to its first replica that is connected, not avoided and not warming, if there is one. The
- * batches are ordered by their first slots.
+ * Assigns each slot to its first replica that is connected, not in `avoided` and not warming (still copying
+ * its data), if there is one. The batches are ordered by their first slots.
  */
 export function planSlots(
   routing: SlotRouting,

@@ -19,7 +19,7 @@ const POLL_MS = 2;
 
 /**
  * Calls `ask` for batches that cover all slots, in parallel per node, and retries failed batches on other
- * replicas. `close` waits for the sweep, so `ask` must mark its call with `isSubCall`.
+ * replicas. `ask` must set `isSubCall` on its call, so that the call may start while the client is closing.
  *
  * @throws the last error at the deadline, or the first error that another replica would also return
  */
@@ -116,9 +116,7 @@ export async function* scanKeys(driver: ClientDriver, options: ScanOptions): Asy
   }
 }
 
-/**
- * If no node is connected, waits for one by sending a trivial request, so that outage-fail-fast.ts applies.
- */
+/** If no node is connected, waits by sending a trivial request, which fails fast during a known outage. */
 async function awaitAnyLink(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
   if (driver.core.connected.length > 0) return;
   const request = { kind: "count", target: "", slots: [FIRST_SLOT] } as const;
@@ -126,20 +124,20 @@ async function awaitAnyLink(driver: ClientDriver, { deadlineMs, signal }: CallLi
 }
 
 /**
- * Waits for the ring. An embedded node's reopened cache does not know it yet, and a node that lacks a slot
- * would count it as empty.
+ * Waits until the client knows the ring (which node stores which slot). An embedded node's reopened cache
+ * does not know it yet, and would ask nodes that lack a slot and report it as empty.
  */
 async function awaitRing(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
   if (driver.core.view.ring !== undefined) return;
-  // A tick makes the core dial, in case no call has done so yet.
+  // A tick makes the client's state machine start connecting, in case no call has done so yet.
   driver.feed({ kind: "tick" });
   const isWaiting = () => driver.core.view.ring === undefined && driver.nowMs() < deadlineMs;
   while (isWaiting() && signal?.aborted !== true) await sleep(POLL_MS);
 }
 
 /**
- * Waits briefly for links to all members. Only a slot's first replica can list it alone, and only a replica
- * can count it, but a new client, or one in a large cluster, is connected to only some nodes.
+ * Waits briefly for connections to all members. Listing or counting a slot's keys needs the nodes that store
+ * the slot, but a new client, or one in a large cluster, is connected to only some nodes.
  */
 async function awaitAllLinks(driver: ClientDriver, { deadlineMs, signal }: CallLimits): Promise<void> {
   const { core } = driver;

@@ -42,12 +42,12 @@ export class ClusterClock {
     return this.#median === undefined ? undefined : Math.floor(nowMs + this.#median.offsetMs);
   }
 
-  /** The error bound of {@link wallMs}: a round trip does not show which direction was slow. */
+  /** The error bound of {@link wallMs}. It exists because a heartbeat's one-way delay is unknown. */
   errorMs(nowMs: number): number {
     return this.#median === undefined ? Number.POSITIVE_INFINITY : errorOf(this.#median, nowMs);
   }
 
-  /** Takes the lower median, so that no node rejects this client's versions as being in the future. */
+  /** Takes the lower median of the node clocks: nodes reject writes whose timestamps are in the future. */
   #updateMedian(): void {
     const samples = [...this.#samples.values()].sort((a, b) => a.offsetMs - b.offsetMs);
     this.#median = samples[(samples.length - 1) >> 1];

@@ -1,7 +1,7 @@
 // A client's connection pool: which addresses it keeps links to, their heartbeats, and reconnection.
 //
-// The pool holds links to the members of the view. It also holds links to the seeds while no member is up: at
-// the start, after a full outage, and permanently if members advertise addresses that this client cannot
+// The pool holds links to the known cluster members. It also holds links to the seeds while no member is up:
+// at the start, after a full outage, and permanently if members advertise addresses that this client cannot
 // reach.
 //
 // With up to `standingLinksMax` members, all links are persistent (standing): opened immediately, redialled
@@ -37,9 +37,9 @@ export const NO_ANSWER_YET = "not answered yet";
 /** The most seeds that are dialled; further seeds are ignored. */
 const SEEDS_MAX = 64;
 /**
- * If the first heartbeat takes longer than this, a second one is sent before the link carries calls. A
- * starting program is busy and reads the reply late, so it underestimates the node's clock, and the node
- * would reject its writes as late. Half of the minimum attempt timeout.
+ * If the first heartbeat reply takes longer than this, a second heartbeat is sent before the link carries
+ * calls. The client estimates the node's clock from the reply, and a busy, starting program reads it late.
+ * With that estimate, the node would reject writes as past their deadline. Half the minimum attempt timeout.
  */
 const FIRST_ANSWER_MS_MAX = 60;
 
@@ -142,8 +142,8 @@ export class ConnectionPool {
   }
 
   /**
-   * Whether a slow node is ejected, so that others are tried first. At most a third of the nodes are: if more
-   * are slow, the cause is the load or this process.
+   * Whether the circuit breaker has ejected this slow node, so that other nodes are tried first. At most a
+   * third of the nodes are ejected: if more are slow, the cause is overload or this process.
    */
   isEjected(link: NodeLink, nowMs: number): boolean {
     const { circuitBreaker } = link;
@@ -154,7 +154,7 @@ export class ConnectionPool {
     return (worse + 1) * 3 <= this.#up.length;
   }
 
-  /** Replaces the members' addresses. The first `standingLinksMax` get persistent links. */
+  /** Replaces the members' addresses. Connections to the first `standingLinksMax` of them stay open. */
   setMembers(addresses: readonly string[], now: Now, out: ClientEffect[]): void {
     this.#members = new Set(addresses);
     this.#persistent = addresses.slice(0, this.#timing.standingLinksMax);
@@ -245,7 +245,7 @@ export class ConnectionPool {
     }
   }
 
-  /** Excludes a pause of this process from each link's silence: replies may be unread in the sockets. */
+  /** After this process was paused for `ms`, extends the heartbeat timeouts: replies may still be unread. */
   discountPause(ms: number, now: Now): void {
     for (const link of this.#up) link.lastHeardMs = Math.min(now.monoMs, link.lastHeardMs + ms);
   }
@@ -315,8 +315,8 @@ export class ConnectionPool {
       link.isResting = false;
       link.lastHeardMs = now.monoMs;
     }
-    // Use the same sum as the deadline: a difference may round the other way, and the tick would spin
-    // forever.
+    // Compare with the same sum that set the timer. A subtraction may round differently, and the timer would
+    // then fire forever without this condition becoming true.
     if (now.monoMs >= link.lastHeardMs + this.#timing.silenceMsMax) {
       this.#giveUp(link, `no answer to heartbeats for ${this.#timing.silenceMsMax} ms`, now, out);
     } else if (link.nextMs <= now.monoMs) {
@@ -329,7 +329,7 @@ export class ConnectionPool {
     return this.#members.size > this.#timing.standingLinksMax;
   }
 
-  /** When to check a link next. In a large cluster all checks are aligned, since most links need nothing. */
+  /** When to check a link's heartbeat next. In a large cluster the times are aligned, to share one timer. */
   #nextCheckMs(nowMs: number): number {
     const { pingIntervalMs } = this.#timing;
     if (!this.#isLarge()) return nowMs + pingIntervalMs;
@@ -337,7 +337,8 @@ export class ConnectionPool {
   }
 
   /**
-   * Whether an idle link may skip heartbeats. Not after a load lease: nodes revoke silent clients' leases.
+   * Whether an idle link may skip heartbeats. It may not if the node recently granted this client a load
+   * lease (the right to load a missing key), because nodes revoke the leases of silent clients.
    */
   #mayRest(link: NodeLink, nowMs: number): boolean {
     const { linkIdleMsMax, restMsMax } = this.#timing;

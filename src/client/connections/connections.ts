@@ -33,13 +33,13 @@ interface Connection {
   isDropped: boolean;
 }
 
-/** A dial times out this much earlier than the core's own limit for it (`dialMsMax`). */
+/** The socket's connect timeout is this much shorter than the pool's (`dialMsMax`), so it fires first. */
 const DIAL_MARGIN_MS = 50;
 /** How long links may take to close; they terminate themselves after a second. */
 const CLOSE_MS_MAX = 1_500;
 const CLIENT_ID_MAX = 2 ** 48 - 1;
 
-/** Carries out the core's `dial`, `send` and `drop` effects, with one connection per address. */
+/** Opens, writes to and closes sockets for the client's state machine, with one connection per address. */
 export class Connections {
   readonly clientId = randomInt(1, CLIENT_ID_MAX);
   readonly #options: ResolvedClientOptions;
@@ -168,7 +168,7 @@ export class Connections {
 
   #failed(address: string, connection: Connection, error: unknown): void {
     const known = error instanceof CacheError ? error : undefined;
-    // Prefer the bare reason: the error message that shows it adds the address.
+    // Prefer the reason without the address, because the final error message adds the address itself.
     const bare = known?.details.reason;
     this.#lost(address, connection, {
       reason: typeof bare === "string" ? bare : error instanceof Error ? error.message : String(error),

@@ -1,6 +1,6 @@
 // Per-node estimators, fed by replies: clock offset, latency and reply size. All are deterministic.
 
-/** Four seconds of heartbeats. More samples would include clock drift; fewer may lack a fast reply. */
+/** Clock samples kept: four seconds of heartbeats. More would add drift; fewer may lack a fast reply. */
 const OFFSET_SAMPLES_MAX = 16;
 /** Covers the drift between two clocks (at most 250 ppm) over the four seconds of samples. */
 const DRIFT_MARGIN_MS = 1;
@@ -8,9 +8,9 @@ const DRIFT_MARGIN_MS = 1;
 /**
  * Estimates a node's monotonic clock from the client's. The estimate is never ahead of the node's clock.
  *
- * A pong carries the node's clock at the time of its reply. That reading ages on the way back, so (reading -
- * receipt) is at most the true offset, and the largest sample, from the fastest reply, is the best lower
- * bound. A `notAfter` computed with it may reject an attempt slightly early, but never lets one run late.
+ * Each heartbeat reply carries the node's clock reading. The reply takes time to arrive, so the reading minus
+ * the local arrival time underestimates the offset. The largest sample is therefore the best one. A request
+ * deadline converted with this offset may expire slightly early on the node, but never late.
  */
 export class ClockOffset {
   readonly #samples: number[] = [];
@@ -23,7 +23,7 @@ export class ClockOffset {
 
   /** Records the node's clock reading from a heartbeat that was sent at `sentMs`. */
   sample(remoteMs: number, { sentMs, receivedMs }: { sentMs: number; receivedMs: number }): void {
-    // The true offset is at most this. A higher estimate means that the node was paused along with its clock.
+    // Start over if the estimate exceeds the largest offset this reply allows: the node's clock was paused.
     if (this.#offsetMs > remoteMs - sentMs + DRIFT_MARGIN_MS) this.reset();
     this.#samples[this.#next] = remoteMs - receivedMs;
     this.#next = (this.#next + 1) % OFFSET_SAMPLES_MAX;

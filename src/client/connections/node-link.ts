@@ -13,9 +13,9 @@ import type { ClientTiming } from "../requests/timing.ts";
 import { ClockOffset, MeanLatency, SkewedAverage } from "./link-estimators.ts";
 
 /**
- * `unused` until a call needs it, `waiting` to be dialled, `dialling`, `greeting` (connected, first heartbeat
- * not answered yet), `up`. Only an `up` link carries calls: the node's clock is known by then, so every write
- * can carry a `notAfter`.
+ * The phases of a connection: `unused` until a call needs it, `waiting` to be dialled, `dialling`, `greeting`
+ * (connected, first heartbeat not answered yet), `up`. Only an `up` link carries calls, because the heartbeat
+ * reply is needed to express a request's deadline in the node's clock.
  */
 export type LinkPhase = "unused" | "waiting" | "dialling" | "greeting" | "up";
 
@@ -27,7 +27,7 @@ export interface LinkFailure {
 
 /** The fixed overhead of an attempt in bytes, besides its value. */
 export const ATTEMPT_BYTES = 512;
-/** Extra time for an attempt per byte of its value (1 ms per 32 KiB), and per call on the link before it. */
+/** An attempt's timeout grows by 1 ms per 32 KiB of data, and by 1 ms per call in flight ahead of it. */
 const ATTEMPT_MS_PER_BYTE = 1 / 32_768;
 export const ATTEMPT_MS_PER_CALL_BEFORE = 1;
 export const ATTEMPT_MS_TOTAL_MAX = 2_000;
@@ -47,7 +47,7 @@ export class NodeLink {
   failure: LinkFailure | undefined;
   lastHeardMs = 0;
   pingedMs = Number.NEGATIVE_INFINITY;
-  /** When the last call was sent, and when the node last granted this client a load lease. */
+  /** When the last call was sent, and when the node last granted this client the right to load a key. */
   usedMs = Number.NEGATIVE_INFINITY;
   leaseGrantedMs = Number.NEGATIVE_INFINITY;
   /** The link is idle and skips heartbeats, so the node's silence is not a failure. */
@@ -55,7 +55,7 @@ export class NodeLink {
   /** The capabilities that the node announced when the connection opened. */
   capabilities: readonly string[] | "all" = [];
 
-  /** The ring of the latest topology update, if it did not fit this client's view (`topology-view.ts`). */
+  /** Set when this node sent a topology delta that could not be applied: its ring ID, and since when. */
   mismatch: { readonly ringId: RingId; readonly sinceMs: number } | undefined;
 
   /** False from a timed-out attempt until the next message; the node is tried last meanwhile. */
@@ -73,9 +73,9 @@ export class NodeLink {
   /** Tail latency in ms, roughly p99. Timeouts count as samples, so a node that slows down gets more time. */
   readonly latency: SkewedAverage;
   readonly meanLatency = new MeanLatency();
-  /** The expected reply size. Starts high, so that few of the first reads are in flight at once. */
+  /** The expected reply size. Starts high, which limits concurrent reads until real sizes are known. */
   readonly answerBytes = new SkewedAverage({ start: 256 * 1024, rise: 0.5, fall: 0.125 });
-  /** How many under-replicated direct writes were reported to the node, which uses it to detect gaps. */
+  /** How many partly replicated writes this client has reported to the node, so it can spot a lost report. */
   namedCount = 0;
 
   constructor(address: string, timing: ClientTiming, nowMs: number) {
@@ -116,8 +116,8 @@ export class NodeLink {
   }
 
   /**
-   * Records a request that counts neither for the window nor for latency: a direct write to a replica other
-   * than the first, or a long poll.
+   * Records a request that is exempt from the congestion window and from latency statistics: a long poll, or
+   * the copy of a fast-path write that goes to a key's second or third replica.
    */
   sentAside(bytes: number, nowMs: number): void {
     this.usedMs = nowMs;
@@ -128,7 +128,7 @@ export class NodeLink {
     this.bytesInFlight -= bytes;
   }
 
-  /** Records a reply's latency. `ownMs` is the part of the round trip that may be this process's delay. */
+  /** Records a reply's latency. `ownMs` is how much of it may be event-loop lag in this process. */
   answered(sentMs: number, { monoMs }: Now, ownMs: number): void {
     this.took(monoMs - sentMs);
     this.circuitBreaker.answered(sentMs, monoMs);
@@ -145,7 +145,7 @@ export class NodeLink {
     return this.bytesInFlight + bytes <= this.#timing.linkBytesMax;
   }
 
-  /** The bytes that an attempt counts for on this link, including its expected reply. */
+  /** The bytes that a request adds to this link's in-flight total: its own size plus its expected reply. */
   weightOf(request: CallRequest): number {
     return request.kind === "get" ? this.answerWeight(request) : ATTEMPT_BYTES + requestBytes(request);
   }
@@ -155,8 +155,8 @@ export class NodeLink {
   }
 
   /**
-   * The attempt timeout before failover. A distant node gets more time; one that is merely slower than the
-   * others does not.
+   * How long to wait for this node's reply before trying another node. A node with a long network round trip
+   * gets more time; a node that is merely slower than the others does not.
    */
   attemptMs(bytes: number, { usualLatencyMs }: { readonly usualLatencyMs: number }): number {
     const { attemptMsMin, attemptMsMax } = this.#timing;

@@ -6,8 +6,8 @@
 // answer, and a node pushes a newer view as soon as it has one.
 //
 // After its first push a node sends only deltas against its own previous view, which may differ from ours. So
-// each delta names its ring ID, and applying it to our view, or to the view that we last had of that ring,
-// must yield that ring. Otherwise it is a mismatch; usually other nodes are about to send the missing part.
+// each delta names the ring ID that must result. The client applies it to the current view, or to its last
+// view of that ring. Any other result is a mismatch, which updates from other nodes usually fix.
 //
 // Liveness is taken only from the latest push of a node that sees a majority alive. A node that sees half of
 // the ring as down is probably partitioned itself, and a client that preferred it would read stale data.
@@ -81,7 +81,7 @@ export class TopologyView {
     return this.#members.get(id);
   }
 
-  /** Whether the member is alive and has finished warming. False for unknown members. */
+  /** Whether the member is alive and has finished copying its data after a start. False if it is unknown. */
   isHealthy(id: MemberId): boolean {
     const member = this.#members.get(id);
     return member !== undefined && member.ringState !== "warming" && !this.#unhealthy.has(id);
@@ -109,7 +109,7 @@ export class TopologyView {
     return true;
   }
 
-  /** Applies a delta, which must yield the ring that it names. */
+  /** Applies a topology delta, and checks that the resulting ring has the ID that the delta announces. */
   applyUpdate(update: TopologyNews): UpdateOutcome {
     const topology = this.#topology;
     if (topology === undefined) return "mismatch";

@@ -1,6 +1,6 @@
-// Request batching: consecutive reads of one task enter the core as one input, and increments are coalesced
-// (api/increment-coalescing.ts). The driver flushes both before any other call starts, which preserves call
-// order.
+// Request batching: reads made by one synchronous run of code reach the client's state machine as one input,
+// and increments are coalesced (api/increment-coalescing.ts). The driver flushes both before any other call
+// starts, which preserves call order.
 
 import type { Now } from "../../core/state-machine.ts";
 import { readNow } from "../../io/clock.ts";
@@ -13,7 +13,7 @@ import type { Waiter } from "../waiters.ts";
 import type { CoreRunner } from "./core-runner.ts";
 import type { PendingCalls } from "./pending-calls.ts";
 
-/** Consecutive reads that enter the core as one batch. */
+/** Consecutive reads that are passed to the client's state machine as one batch. */
 interface ReadBatch {
   readonly get: GetOptions;
   readonly timeoutMs: number;
@@ -76,7 +76,7 @@ export class Batches {
     if (keys.length > 0) this.enterGets({ keys, get, deadlineMs, neverShed: false }, waiters, now);
   };
 
-  /** Starts one read per waiter now. Returns the first of their consecutive call IDs. */
+  /** Starts one read per key now, each with its own result callback. Returns the first of their call IDs. */
   enterGets(gets: Omit<ClientGets, "kind" | "callId">, waiters: readonly Waiter[], now?: Now): number {
     const callId = this.#calls.nextId;
     for (const waiter of waiters) this.#calls.enter(waiter);
@@ -84,7 +84,7 @@ export class Batches {
     return callId;
   }
 
-  /** Sheds the reads that would be rejected, and returns the others. */
+  /** Load shedding: rejects the reads whose node is overloaded, and returns the remaining reads. */
   #refuseSome({ get, keys, waiters }: ReadBatch, deadlineMs: number, now: Now) {
     const left = { keys: [] as string[], waiters: [] as Waiter[] };
     for (const [index, key] of keys.entries()) {

@@ -1,5 +1,5 @@
-// Steps a client's core in real time: feeds it one input at a time, executes the effects, and arms the timer
-// for its deadline. connections.ts owns the sockets.
+// Runs the client's state machine (the core) in real time: feeds it one input at a time, executes the
+// effects, and arms the timer for its deadline. connections.ts owns the sockets.
 //
 // Invariants:
 // 1. A step's effects are executed before the next step, even when an effect causes an input.
@@ -34,7 +34,7 @@ export class CoreRunner {
   readonly #ports: StepperPorts;
   readonly #inputs: ClientInput[] = [];
   #isStepping = false;
-  /** Set just before the core's last step, so that connections are flushed before they close. */
+  /** Set when the client starts to shut down, so that connections are flushed before they close. */
   #isLeaving = false;
   #isOver = false;
 
@@ -53,8 +53,8 @@ export class CoreRunner {
   }
 
   /**
-   * Feeds one input to the core, at the current time unless `now` is given. An input caused by an effect is
-   * queued until that step's effects are done.
+   * Feeds one input to the client's state machine, at the current time unless `now` is given. An input that
+   * arrives while the effects of an earlier input are being executed is queued until they are done.
    */
   feed(input: ClientInput, now?: Now): void {
     if (this.#isOver) return;
@@ -63,7 +63,7 @@ export class CoreRunner {
       throw new Error("Infinite loop in the client: handling one event keeps queueing more events");
   }
 
-  /** Like {@link CoreRunner.feed}, without its checks: the stepper must be neither stepping nor closed. */
+  /** Like {@link CoreRunner.feed}, but the caller must ensure that the runner is idle and not closed. */
   run(first: ClientInput, firstNow: Now): void {
     this.#ports.scheduler.enterTurn(firstNow.monoMs);
     this.#isStepping = true;
@@ -89,13 +89,13 @@ export class CoreRunner {
     else this.feed({ kind: "messages", address, messages: replies, ownMs });
   }
 
-  /** Feeds a tick to the core. After a process stall, defers it until pending I/O is read (invariant 2). */
+  /** Fires the state machine's timers. After a process pause, first lets pending replies be read. */
   tick(lateMs: number): void {
     if (lateMs > LATE_MS_MAX) this.#ports.scheduler.hold();
     else this.feed({ kind: "tick" });
   }
 
-  /** Makes the core's last step, which drops its connections. */
+  /** Sends the final `close` input to the client's state machine, which then drops its connections. */
   close(): void {
     this.#isLeaving = true;
     this.feed({ kind: "close" });

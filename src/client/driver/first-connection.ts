@@ -10,7 +10,7 @@ import { NO_ANSWER_YET } from "../connections/connection-pool.ts";
 import { describeFailures } from "../requests/call.ts";
 
 export interface FirstConnectionPorts {
-  /** Feeds a tick to the core, which makes it dial. */
+  /** Runs the timers of the client's state machine, which makes it start connecting. */
   tick(): void;
   /** Whether the client has closed. */
   isOver(): boolean;
@@ -50,7 +50,7 @@ export class FirstConnection {
     return isReady;
   }
 
-  /** Whether every seed has refused the client permanently or, for a lazy client, has failed once. */
+  /** Whether every seed has refused the client permanently or, with option `lazy`, has failed once. */
   #hasFailed(): boolean {
     const { connected, failures } = this.#core;
     if (connected.length > 0 || failures.length === 0) return false;
@@ -83,12 +83,12 @@ export class FirstConnection {
     return error;
   }
 
-  /** When the first ring arrived, on the monotonic clock; `-Infinity` until then. */
+  /** When the client first learned the cluster's topology, on the monotonic clock; `-Infinity` until then. */
   get firstRingMs(): number {
     return this.#firstRingMs;
   }
 
-  /** Records when the first ring arrived. Called on every topology change. */
+  /** Records when the client first learned the cluster's topology. Called on every topology change. */
   noteRing(): void {
     if (this.#firstRingMs < 0) this.#firstRingMs = readNow().monoMs;
   }

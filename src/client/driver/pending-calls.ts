@@ -15,13 +15,13 @@ export class PendingCalls {
   readonly #isUnref: boolean;
   readonly #waiters = new NumberMap<Waiter>();
   #lastCallId = 0;
-  /** The ID of the first call that starts in the current step. Errors of such calls are deferred. */
+  /** The ID of the first call being started right now. If it fails at once, its error is deferred. */
   #enteringId = Number.POSITIVE_INFINITY;
-  /** Calls that were rejected at their start, and are settled in the next turn of the event loop. */
+  /** Calls that failed as soon as they started. Their callers get the error in the next event-loop turn. */
   #refused: { readonly waiter: Waiter; readonly refusal: CacheError }[] = [];
   #onIdle: (() => void) | undefined;
 
-  /** @param isUnref An idle client lets the process exit. */
+  /** @param isUnref Whether the process may exit while no call is in flight. */
   constructor(scheduler: TickScheduler, firstConnection: FirstConnection, isUnref: boolean) {
     this.#scheduler = scheduler;
     this.#firstConnection = firstConnection;
@@ -36,7 +36,7 @@ export class PendingCalls {
     return this.#waiters.size === 0;
   }
 
-  /** Registers a call that is about to enter the core, and returns its ID. */
+  /** Registers a call that is about to start, and returns its ID. */
   enter(waiter: Waiter): number {
     const callId = ++this.#lastCallId;
     this.#waiters.set(callId, waiter);
@@ -44,12 +44,12 @@ export class PendingCalls {
     return callId;
   }
 
-  /** Returns an ID for a call that does not enter the core. */
+  /** Returns an ID for a call that is rejected before it starts, without registering the call. */
   skipId(): number {
     return ++this.#lastCallId;
   }
 
-  /** @param enteringId The ID of the first call that starts in this step; `Infinity` if none does. */
+  /** @param enteringId The ID of the first call that the next input starts; `Infinity` if it starts none. */
   beginStep(enteringId: number): void {
     this.#enteringId = enteringId;
   }

@@ -1,5 +1,5 @@
-// The queue of calls that wait for room on one link. Retries go first, or each rejection would cost a call
-// the whole queue again; the other calls are first in, first out.
+// The queue of calls that wait because a connection has too many requests in flight. Retries go first, so
+// that a rejected call does not wait through the whole queue again. Other calls are first in, first out.
 //
 // The lists are intrusive. A Set used as a queue must skip its deleted slots to find the first element, and
 // under overload that happens thousands of times a second.

@@ -6,10 +6,10 @@
 // after, doubles the period, up to eight seconds. A node that waits for a slow peer times out too, so only
 // the worst of the marked nodes are ejected (connection-pool.ts).
 
-/** The first and the longest ejection period. */
+/** How long a slow node is avoided: at first, and at most after repeated timeouts. */
 const EJECTED_MS_MIN = 2_000;
 const EJECTED_MS_MAX = 8_000;
-/** After this long without a timeout, the ejection period resets to its minimum. */
+/** After this long without a timeout, the time for which a slow node is avoided resets to its minimum. */
 const RESET_MS = 10_000;
 /** How long the half-open breaker waits for its probe call before it allows another probe. */
 const PROBE_MS = 1_000;

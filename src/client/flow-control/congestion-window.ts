@@ -8,31 +8,31 @@
 // delay tells how far to shrink it. The window shrinks at most once per round trip: attempts sent before the
 // last decrease say nothing about the new size.
 
-/** The initial window: more than a closed loop of a few hundred callers has in flight on one node. */
+/** The initial window, in calls: large enough that a few hundred concurrent callers never have to queue. */
 const START = 1_024;
 /**
- * Slow start: a second limit that begins here and grows by one per prompt reply. A node that has just started
- * answers hundreds of concurrent calls too late, and their retries keep it from catching up. The window
- * itself starts higher, or one decrease would throttle a distant node for a long time.
+ * Slow start: a second limit on calls in flight, which begins here and grows by one per prompt reply. It
+ * protects a node that has just started, which would answer hundreds of concurrent calls too late. It is
+ * separate from the window, because a window this small would recover too slowly from a decrease.
  */
 const SLOW_START_SIZE = 32;
-/** The smallest window: enough calls to make a frame worth sending. The node's own limits apply below it. */
+/** The smallest window, in calls: enough to fill a useful batch. A node can still reject calls itself. */
 const SIZE_MIN = 16;
 /** The largest window: half of the requests that a node allows in flight on one connection. */
 export const WINDOW_MAX = 8_192;
-/** Decrease factors: after a rejection or timeout, and the range for a decrease because of delay. */
+/** Factors that shrink the window: after a rejection or timeout, and (as a range) after high latency. */
 const AFTER_REFUSAL = 0.7;
 const AFTER_DELAY_MAX = 0.85;
 const AFTER_DELAY_MIN = 0.3;
-/** Delay above the baseline that signals congestion; below the minimum attempt timeout of 120 ms. */
+/** Latency this far above the unloaded latency signals congestion, before attempts time out at 120 ms. */
 const DELAY_MS = 80;
-/** Delay above the baseline at which the window stops growing. */
+/** The window stops growing when latency is this far above the unloaded latency. */
 const GROWTH_MS = 40;
 /** Additive increase: after its first decrease, the window grows by this many calls per round trip. */
 const INCREASE = 8;
-/** The baseline is the lowest latency in the current period of this length and the previous one. */
+/** The unloaded (baseline) latency is the lowest one seen in the last two periods of this length. */
 const BASE_LIFE_MS = 30_000;
-/** The cap on the baseline, so that a long overload is not mistaken for network distance. */
+/** The cap on the unloaded latency estimate, so that a long overload is not mistaken for a slow network. */
 const BASE_MS_MAX = 200;
 /** The number of replies over which latency is averaged. */
 const ANSWERS_REMEMBERED = 64;
@@ -111,7 +111,7 @@ export class CongestionWindow {
   #grow(inFlight: number, nowMs: number): void {
     const isUsed = 2 * inFlight >= this.#room();
     this.#slowStartSize = Math.min(WINDOW_MAX, this.#slowStartSize + 1);
-    // An underused window is no evidence that a larger one would work.
+    // Grow the window only while calls use it: otherwise a prompt reply says nothing about a larger one.
     if (!isUsed) return;
     this.#grownMs = nowMs;
     const increase = this.#size < this.#threshold ? 1 : INCREASE / this.#size;

@@ -7,9 +7,9 @@ import type { ConnectionPool } from "../connections/connection-pool.ts";
 import type { NodeLink } from "../connections/node-link.ts";
 
 /**
- * Shedding starts at this many queued calls. A new call is then rejected if the oldest call in its link's
- * queue has waited {@link QUEUE_MS_MAX}, and the link is congested or draining the queue would take a quarter
- * of the call's remaining time. A closed loop of this many callers is never rejected, nor is a single burst.
+ * Load shedding starts when this many calls are queued in the client, so fewer concurrent callers are never
+ * rejected. A new call is then rejected if its node's queue is slow: the oldest call in it has waited
+ * {@link QUEUE_MS_MAX}, and the link is congested or needs over a quarter of the call's time to drain.
  */
 const QUEUED_MAX = 512;
 const QUEUE_MS_MAX = 25;
@@ -40,7 +40,7 @@ export class LoadShedding {
     const { queue, window } = link;
     if (queue.size === 0 || !this.areLong) return false;
     const { oldest } = queue;
-    // A burst is never shed, however long it takes to submit: no reply could be processed meanwhile.
+    // Do not shed before any reply has arrived: the queue may just be one large synchronous burst of calls.
     if (oldest === undefined || oldest.queuedAfter === this.frames) return false;
     if (nowMs - oldest.queuedSinceMs < QUEUE_MS_MAX) return false;
     return window.isOverloaded(nowMs) || window.drainMs(queue.size, nowMs) > (deadlineMs - nowMs) / 4;

@@ -16,17 +16,17 @@ export interface BudgetLimits {
 export const RETRIES: BudgetLimits = Object.freeze({
   // Retries may add a fifth to the load.
   perCall: 0.2,
-  // A floor for clients with few calls, which must be able to fail over as well.
+  // A minimum refill rate, so that a client with few calls can still fail over.
   perSecond: 20,
-  // Covers a busy client's burst when a node falls silent: a fifth of 60,000 calls/s for 150 ms.
+  // Enough for a client at 60,000 calls/s to retry a fifth of them while a node is silent for 150 ms.
   max: 2_000,
-  // Enough for each of 512 closed-loop callers to retry once at an overloaded node.
+  // The initial tokens: enough for 512 concurrent callers to retry once each.
   start: 600,
 });
 
 /**
- * One read in twenty, with no refill over time, since hedging is only for tail latency. A stall of one node
- * in three affects about a hundred reads.
+ * The budget for hedged reads (slow reads also sent to a second replica): one read in twenty. The cap of 100
+ * is about the number of reads that are delayed when one node of three stalls.
  */
 export const HEDGES: BudgetLimits = Object.freeze({ perCall: 0.05, perSecond: 0, max: 100, start: 10 });
 

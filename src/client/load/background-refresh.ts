@@ -27,7 +27,7 @@ export class BackgroundRefresh {
     this.#claimAndRenew(plan, { isEarly: true });
   }
 
-  /** After serving a stale value: refreshes it if this client got the load lease, or else rechecks later. */
+  /** After serving a stale value: reloads it if the node chose this client to do so, else rechecks later. */
   served(plan: LoadPlan, claimed: Claimed): void {
     if (claimed.status !== "yours") this.#recheck(plan);
     else
@@ -36,7 +36,7 @@ export class BackgroundRefresh {
       });
   }
 
-  /** Aborts the signals of the renewals that still run. */
+  /** Aborts the signals of the background refreshes that are still running. */
   abort(reason: unknown): void {
     for (const abort of this.#running) abort.abort(reason);
   }
@@ -72,7 +72,7 @@ export class BackgroundRefresh {
     this.#ports.inFlight.track(this.#runner.stack.detached(work)).catch(plan.onError);
   }
 
-  /** Resolves to whether the refresh succeeded. An overdue load continues, but gives up its lease. */
+  /** Resolves to whether the refresh succeeded. If it is overdue, it continues but other clients may load. */
   #renew(plan: LoadPlan, claimed: Claimed): Promise<boolean> {
     const abort = new AbortController();
     this.#running.add(abort);

@@ -14,8 +14,8 @@ const WAIT_LIMIT_MS = 30_000;
 const WAIT_MS_MIN = 50;
 const WAIT_MS_MAX = 400;
 /**
- * A node that can neither grant the lease nor hold the claim, for instance without a write quorum, answers
- * immediately or far too late. These are the backoffs before asking it again.
+ * Pauses before asking a node again for the right to load a key (a load lease). They apply when the node
+ * neither granted it nor waited for another client's load, for instance because it has no write quorum.
  */
 const REFUSAL_PAUSES_MS = [10, 30, 90];
 const LATE_MS = 1_000;
@@ -25,7 +25,7 @@ export function waitLimitOf({ loadTimeoutMs }: LoadPlan): number {
   return loadTimeoutMs === 0 ? WAIT_LIMIT_MS : loadTimeoutMs;
 }
 
-/** Asks a node for the value or its load lease. Returns a `CacheError` instead of throwing it. */
+/** Asks a node for a key's value, or else the right to load it. A `CacheError` is returned, not thrown. */
 export async function claimOnce(
   ports: LoaderPorts,
   { key, timeoutMs }: LoadPlan,
@@ -44,11 +44,11 @@ export interface Claimant {
   readonly signal: AbortSignal;
   /** After this time the caller asks for the load lease even if another client holds it. */
   readonly untilMs: number;
-  /** Called before each claim. */
+  /** Called before each request to the node. */
   onAsking(): void;
 }
 
-/** Repeats the claim until it yields a value, a load lease or an error; `undefined` when it gives up. */
+/** Polls a node until it returns the value, the right to load it or an error; `undefined` on giving up. */
 export async function claimUntilDecided(
   ports: LoaderPorts,
   plan: LoadPlan,

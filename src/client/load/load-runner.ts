@@ -1,5 +1,5 @@
-// Runs one load: calls the application's function, stores the result by compare-and-set on the claimed
-// version, and releases the load lease however the load ends.
+// Runs one load for `getOrSet`: calls the application's function, and stores the result unless the key was
+// written meanwhile (compare-and-set). Always releases the load lease, the exclusive right to load the key.
 
 import { CacheError } from "../../base/errors.ts";
 import { withoutMetadata } from "../../core/entry-metadata.ts";
@@ -13,11 +13,11 @@ import { RecursionGuard } from "./recursion-guard.ts";
 /** After a failed load, no client retries for this long while a stale value can be served. */
 const REST_MS = 500;
 
-/** A load that holds the load lease. */
+/** A load for which this client holds the load lease: the exclusive right to load the key. */
 export interface ClaimedLoad {
   /** Resolves when the function has returned. Callers need not wait until the value is stored. */
   readonly result: Promise<{ readonly copy: Copy; readonly isStored: Promise<boolean> }>;
-  /** Releases the load lease. The load continues, and its value is stored unless another load wins. */
+  /** Lets other clients load the key. This load continues, and is stored unless another finishes first. */
   abandon(): void;
 }
 
@@ -35,7 +35,7 @@ export class LoadRunner {
     return this.#ports.encode({ ...loaded, isStorable: false }, { loadMs: 0, since: 0 }).copy;
   }
 
-  /** Loads and stores without a lease, for older nodes that do not support claims. */
+  /** Loads and stores without stampede protection, which nodes of older releases do not support. */
   async unclaimed(plan: LoadPlan, abort: AbortController): Promise<Copy> {
     const loaded = await this.#load(plan, abort, undefined);
     const { copy, storable } = this.#ports.encode(loaded, { loadMs: 0, since: 0 });
@@ -46,7 +46,7 @@ export class LoadRunner {
 
   claimed(plan: LoadPlan, abort: AbortController, claimed: Claimed): ClaimedLoad {
     let isReleased = false;
-    // A second release might end the lease of a later load by this client.
+    // Release the lease only once: a second release might end the lease of this client's next load.
     const release = (restMs: number): void => {
       if (!isReleased) this.release(claimed, restMs);
       isReleased = true;
@@ -64,7 +64,7 @@ export class LoadRunner {
     return { result, abandon: () => release(ABANDONED_REST_MS) };
   }
 
-  /** Releases a load lease. For `restMs`, the node lets no client reload a stale value. */
+  /** Gives up the right to load the key. For `restMs`, the node lets no client reload a stale value. */
   release({ key, version, address }: Claimed, restMs: number): void {
     this.#ports.release({ kind: "release", target: address, key, version, restMs });
   }
@@ -88,14 +88,14 @@ export class LoadRunner {
       return { type: "put", value, format, expiresAt, condition: "version", ifVersion } as const;
     };
     const isStored = storable !== undefined && (await this.#store(key, storable, change));
-    // The load has shown the old value to be outdated, so delete it.
+    // The new value was not stored, but the old one is outdated: delete it unless it has changed since.
     if (!isStored && found) await this.#write(key, deleteOf(ifVersion));
     if (!isStored || !this.#ports.isReplica(address, key))
       release(storable === undefined && !found ? REST_MS : 0);
     return isStored;
   }
 
-  /** Never rejects. Retries without metadata, which a cluster refuses during a rolling upgrade. */
+  /** Stores a loaded value; never rejects. Retries without its metadata if a node is too old to accept it. */
   async #store(key: string, storable: Storable, changeOf: (form: Storable) => Change): Promise<boolean> {
     let outcome = await this.#write(key, changeOf(storable));
     const plain = outcome === "unsupported" ? withoutMetadata(storable) : undefined;

@@ -14,7 +14,7 @@ export interface CacheStats {
   readonly loads: number;
   readonly loadErrors: number;
   readonly loadMs: number;
-  /** Loads without a load lease: the cache did not answer, or another client's load took too long. */
+  /** Loads without stampede protection: the cache did not answer, or another client's load took too long. */
   readonly loadsAlone: number;
   /** Loaded values that were not stored: a newer write won, they were too large, or the write failed. */
   readonly notKept: number;

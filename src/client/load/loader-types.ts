@@ -23,7 +23,7 @@ export interface LoadedValue {
   readonly value: unknown;
   /** False if the value is returned to callers but not cached. */
   readonly isStorable: boolean;
-  /** 0 for no expiry. */
+  /** The time to live; 0 for no expiry. */
   readonly ttlMs: number;
   readonly staleMs: number;
   readonly tags: readonly string[];
@@ -44,16 +44,16 @@ export interface LoadPlan {
   load(context: LoadContext<unknown>): Promise<LoadedValue>;
   /** Called when a background refresh fails. Never throws. */
   onError(error: unknown): void;
-  /** A plain read, used if the load lease is forbidden or unsupported. Omitted after a read has missed. */
+  /** A plain `get`, used if the node forbids or lacks stampede protection. Omitted after a miss. */
   read?(): Promise<Copy | undefined>;
-  /** Rereads the value with a quorum, because a claim is answered by one replica, which may be stale. */
+  /** Rereads the value with a quorum, because the first answer came from one replica, which may be stale. */
   confirm?(): Promise<Copy | undefined>;
 }
 
 export interface Storable {
   readonly value: Uint8Array;
   readonly format: ValueFormat;
-  /** 0 for no expiry. */
+  /** The time to live; 0 for no expiry. */
   readonly ttlMs: number;
 }
 
@@ -66,13 +66,13 @@ export interface Encoded {
 export interface LoaderPorts {
   /** Sends a request. `timeoutMs` defaults to the client's timeout. */
   call(request: CallRequest, timeoutMs?: number): Promise<CallReply>;
-  /** Releases a load lease, even under overload, without waiting for the reply. */
+  /** Gives up the right to load a key, even under overload, without waiting for the reply. */
   release(request: Extract<CallRequest, { kind: "release" }>): void;
-  /** Whether the node is a replica of the key. A replica ends the load lease when the value is stored. */
+  /** Whether the node is a replica of the key. If so, storing the value releases its load lease too. */
   isReplica(address: string, key: string): boolean;
   /** Returns a function that decodes the reply's value; `undefined` if the reply has no value. */
   copyOf(reply: Pick<ClaimReply, "found" | "format" | "value">): Copy | undefined;
-  /** Encodes a load's result with its `Origin`. Throws ERR_INVALID_ARGUMENT for an unstorable value. */
+  /** Encodes a load's result with its metadata. Throws ERR_INVALID_ARGUMENT for an unstorable value. */
   encode(loaded: LoadedValue, origin: { readonly loadMs: number; readonly since: number }): Encoded;
   nowMs(): number;
   /** The cluster's wall time. */

@@ -24,7 +24,7 @@ import { LoadRunner } from "./load-runner.ts";
 import type { Copy, LoaderPorts, LoadPlan } from "./loader-types.ts";
 import { Flight } from "./single-flight.ts";
 
-/** While callers share a load, the node is asked this often whether the load can still be stored. */
+/** While callers share a load, how often to ask the node whether this client still holds the load lease. */
 const CHECK_MS = 400;
 
 export class Loader {
@@ -45,8 +45,8 @@ export class Loader {
   }
 
   /**
-   * Returns the value after an actual or expected miss: from the cache after all, or loaded. Rejects with the
-   * error of `load`, or the signal's reason.
+   * Returns the value of a key that missed or is expected to miss: from the cache if it is there by now,
+   * otherwise by loading it. Rejects with the error of `load`, or the signal's reason.
    *
    * @throws {CacheError} ERR_INVALID_ARGUMENT when called by the load of the same key
    */
@@ -136,14 +136,14 @@ export class Loader {
     flight.abort.signal.throwIfAborted();
     flight.phase = phase;
     flight.askedMs = this.#ports.nowMs();
-    // Without the cache there is no way to detect a concurrent write.
+    // A load that bypasses the cache cannot detect a concurrent write, so its value is assumed current.
     flight.isCurrent = phase === "lone load";
   }
 
-  /** Bounds how long a caller waits for the load of another caller whose fetch it has joined (rule 3). */
+  /** Limits how long a caller waits for a load that another caller started. */
   #share(flight: Flight, plan: LoadPlan): void {
     if (flight.sharedUntilMs === undefined) this.#checkLater(flight);
-    // Callers with the same limit share the timeout of the load.
+    // A caller with the same `loadTimeout` needs no limit of its own: the shared load times out first.
     const isLimited = plan.loadTimeoutMs > 0 && plan.loadTimeoutMs === flight.plan.loadTimeoutMs;
     const untilMs = isLimited ? Number.POSITIVE_INFINITY : this.#ports.nowMs() + waitLimitOf(plan);
     flight.sharedUntilMs = Math.min(flight.sharedUntilMs ?? untilMs, untilMs);

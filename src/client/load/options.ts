@@ -39,7 +39,7 @@ export interface LoadOptions extends KeepOptions, CallOptions {
 }
 
 export interface KeepPlan {
-  /** 0 for no expiry. */
+  /** The time to live; 0 for no expiry. */
   readonly ttlMs: number;
   readonly staleMs: number;
   readonly tags: readonly string[];

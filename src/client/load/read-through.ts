@@ -4,8 +4,8 @@
 // waits. Each reader decides at random, with a probability that grows as expiry nears and with the load's
 // duration (XFetch: Vattani, Chierichetti and Lowenstein 2015).
 //
-// A caller that expects a miss skips the read and sends a claim, whose reply carries both the value and the
-// load lease.
+// A caller that expects a miss skips the read and sends a `claim` request, which returns either the value or
+// the right to load it (a load lease).
 
 import { CacheError } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
@@ -41,7 +41,7 @@ const NOTHING: Copy = () => undefined;
 export class ReadThrough {
   readonly #driver: ClientDriver;
   readonly #loader: Loader;
-  /** Per slot, the expiry (cluster time) of the value last read. Predicts misses, which skip the read. */
+  /** Per hash slot, when the value last read expires. Used to predict a miss and skip the initial read. */
   #expiriesMs: Float64Array | undefined;
   readonly stats = new LoadStats();
   readonly decode: Decode;
@@ -50,7 +50,7 @@ export class ReadThrough {
     this.#driver = driver;
     this.decode = driver.options.decode;
     const { stats } = this;
-    // Exempt from load shedding: a briefly delayed claim or store is cheaper than duplicate loads.
+    // Exempt from load shedding: delaying these requests is cheaper than several clients loading one key.
     const limits = (timeoutMs = driver.options.timeoutMs) => ({
       deadlineMs: driver.nowMs() + timeoutMs,
       neverShed: true,
@@ -133,7 +133,7 @@ export class ReadThrough {
       return { copy, storable };
     } catch (error) {
       if (!(error instanceof CacheError) || error.code !== "ERR_TOO_LARGE") throw error;
-      // Too many objects to encode, so there is no cached form that the copy has to match.
+      // The value has too many objects to be cached, so callers get a plain clone instead of a decoded copy.
       this.stats.lostTotal++;
       return { copy: () => structuredClone(loaded.value), storable: undefined };
     }

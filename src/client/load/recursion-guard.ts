@@ -28,7 +28,7 @@ export class RecursionGuard {
       return await this.#storage.run(frame, load);
     } finally {
       frame.isRunning = false;
-      // While it is enabled, every promise of the process costs more.
+      // Disable AsyncLocalStorage when no load runs: it slows down every promise in the process.
       if (--this.#running === 0) this.#storage.disable();
     }
   }

@@ -20,7 +20,7 @@ export class Flight {
   isHit = false;
   /** Whether no newer write happened during the load, so that late joiners may use the value. */
   isCurrent: Promise<boolean> | boolean = false;
-  /** What the flight waits for. A load is `claimed` when this client holds the load lease. */
+  /** What the fetch waits for: the cache, or a load with (`claimed`) or without (`lone`) the load lease. */
   phase: "cache" | "claimed load" | "lone load" = "cache";
   /** When the callers that joined later stop waiting for the load; `undefined` if none has joined. */
   sharedUntilMs: number | undefined;

@@ -8,17 +8,17 @@
 //
 // Invariants:
 // 1. A call that holds the lock by its own clock (`isHeld`) is the stored holder, and no other caller has
-//    watched its latest beat (renewal count) for a full lease.
-// 2. One request is in flight at a time, and replies to other requests are ignored. So a call's writes are
-//    decided before it leaves.
-// 3. A call that finds the lock abandoned watches that beat for a full lease, however short its `wait`.
+//    seen the lock go unrenewed for a full lease.
+// 2. One request is in flight at a time, and replies to other requests are ignored. So a call's writes have
+//    finished before it releases the lock.
+// 3. A call that finds an expired lock watches it for a full lease period, however short its `wait`.
 //    Otherwise callers that all wait less than a lease would never get a dead holder's lock.
 
 import { FOREIGN, goneAfterMs, HOLD_SHARE, type LockState, released, seemsAbandoned } from "./lock-state.ts";
 
 /** Renewals per lease: two may fail before the lock is at risk. */
 const RENEWALS_PER_LEASE = 3;
-/** After a failed renewal, the renewal interval is divided by this. */
+/** A failed renewal is retried this many times sooner than a regular renewal. */
 const RETRY_SHARE = 4;
 /**
  * The first waiter is notified when the lock is free, but also polls at this interval: the node may lag, and
@@ -97,7 +97,7 @@ export class LockMachine {
   /** The lock's stored state, as far as this call knows. */
   #stored: HeldState | undefined;
   #token = 0;
-  /** Acquisition attempts so far. Each writes a new `beat`, so that waiters restart their lease timers. */
+  /** Acquisition attempts so far. Written as the renewal counter, so that waiters see each as activity. */
   #takes = 0;
   #pauses = 0;
   /** The node may hold a place in the queue for this call. */
@@ -150,7 +150,7 @@ export class LockMachine {
 
   start(nowMs: number): LockRequest | undefined {
     if (this.#phase !== "asking") return undefined;
-    // The lock is usually free, but a caller that can wait must not overtake queued ones.
+    // A caller that cannot wait tries the lock at once. Others queue behind the earlier waiters.
     if (this.#parameters.waitMs === 0) return this.#take(undefined, 0, nowMs);
     return nowMs < this.#untilMs ? this.#queue(nowMs) : this.#readState();
   }
@@ -196,10 +196,10 @@ export class LockMachine {
     const beatAt = this.#parameters.wallMs();
     const state = { holder: id, leaseMs, beat, beatAt, token: 0, as, waiting: before?.waiting ?? [] };
     return this.#write(state, version, ({ isStored, version: storedAs }, nowMs) => {
-      // Usually the lock is held. Back off after a repeated conflict, since more tries only delay the others.
+      // Another caller probably holds the lock. Back off after repeated conflicts, which delay other callers.
       if (!isStored) return beat === 1 ? this.#readState() : this.#backOff(nowMs);
       if (storedAs > 0) return this.#hold({ state, version: storedAs }, sinceMs, nowMs);
-      // Only this call writes this holder ID, so any replica that shows it has the right version.
+      // The reply lacked the new version, so read it back. Any replica that shows this holder ID has it.
       return this.#read("first", (told, at) => {
         if (told?.state.holder === id) return this.#hold(told, sinceMs, at);
         return this.#read("quorum", (held, later) =>
@@ -240,7 +240,7 @@ export class LockMachine {
       this.#wakeMs = Math.min(goneMs, nowMs + BACKOFF_MS_MAX);
       return undefined;
     }
-    // An earlier try of this call may have been stored after all.
+    // Take the lock if its holder is dead, or if an earlier attempt of this call was stored after all.
     if (nowMs >= goneMs || state.holder === id) return this.#take(state, version, nowMs);
     return nowMs >= this.#untilMs ? this.#leave(held) : this.#queue(nowMs);
   }
@@ -286,7 +286,7 @@ export class LockMachine {
   #renew(nowMs: number): LockRequest {
     const known = this.#stored;
     this.#stored = undefined;
-    // If the known state is outdated, because an older client has queued in it, read it again.
+    // Renew without a read. On a conflict (an older client added itself as a waiter), read and retry.
     if (known !== undefined) return this.#writeRenewal(known, nowMs, (at) => this.#renew(at));
     return this.#ask({ kind: "read", from: "quorum" }, (answer, at) => {
       if (answer.kind !== "read") return this.#renewSoon(at);
@@ -297,7 +297,7 @@ export class LockMachine {
     });
   }
 
-  /** Writes the next `beat`. The renewed lease counts from `sinceMs`, when the renewal began. */
+  /** Renews the lease by incrementing the lock's `beat` counter. The new lease counts from `sinceMs`. */
   #writeRenewal(
     { state, version }: HeldState,
     sinceMs: number,

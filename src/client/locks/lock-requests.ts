@@ -14,7 +14,7 @@ import type { SendLockRequest } from "./lock.ts";
 import type { LockAnswer, LockRequest } from "./lock-machine.ts";
 import { FOREIGN, isLockState, type LockState } from "./lock-state.ts";
 
-/** Far above the size of a state with its longest list of waiters. */
+/** The size limit of an encoded lock state: far more than the longest list of waiters needs. */
 const STATE_BYTES_MAX = 1_000_000;
 
 /** Returns a function that sends a lock's requests through `call`, and reports errors as answers. */
@@ -100,7 +100,7 @@ function changeTo(state: LockState, ifVersion: number, hashes: Hashes | undefine
   const condition = ifVersion === 0 ? ("absent" as const) : ("version" as const);
   const ttlMs = Math.ceil(state.leaseMs + LOCK_KEPT_MS);
   if (hashes === undefined) return { type: "set", value: bytes, format, ttlMs, condition, ifVersion };
-  // A waiter of an older release watches for this tag to learn that the lock was handed to it.
+  // On a handover, tag the entry with the new holder's ID: waiting clients of older releases watch for it.
   const { holder } = state;
   const tags = state.beat === 0 ? [{ hash: hashes.hash32(holder), text: encoder.encode(holder) }] : [];
   const value = withMetadata(bytes, format, { staleMs: 0, loadMs: 0, tags, isEvictionExempt: true });

@@ -7,7 +7,7 @@
 // The lease needs no synchronised clocks. The holder increments `beat` a few times per lease. A waiter that
 // sees the same beat for longer than the lease, by its own clock, considers the holder dead (`WATCH_FACTOR`).
 // By then the holder has given up the lock by its own clock (`HOLD_SHARE`), unless it was paused; fencing
-// tokens cover that case. Cluster time only decides whether watching is worthwhile (`seemsAbandoned`).
+// tokens cover that case. Wall clocks only decide whether a caller starts this wait (`seemsAbandoned`).
 
 export interface LockState {
   /** The ID of the call that holds the lock, or to which it was handed over. */
@@ -24,7 +24,7 @@ export interface LockState {
   readonly waiting: readonly string[];
 }
 
-/** How long a waiter has to accept a handover. */
+/** How long a waiter has to take over a lock that the previous holder handed to it. */
 const TURN_MS = 1_000;
 
 /** Represents a value under a lock's key that is not a lock state. It counts as held until it is deleted. */
@@ -40,7 +40,7 @@ export const FOREIGN: LockState = Object.freeze({
 
 /** The holder treats the lock as lost after this fraction of the lease without a renewal. */
 export const HOLD_SHARE = 0.9;
-/** Waiters watch for the lease times this factor plus {@link WATCH_MS}, to allow for clock drift. */
+/** A holder counts as dead after lease * this factor + {@link WATCH_MS}. The margin covers clock drift. */
 const WATCH_FACTOR = 1.1;
 const WATCH_MS = 100;
 
@@ -49,7 +49,7 @@ export function goneAfterMs({ leaseMs }: LockState): number {
   return leaseMs * WATCH_FACTOR + WATCH_MS;
 }
 
-/** Whether the lease has expired by cluster time, or the clocks differ too much to tell. */
+/** Whether the lease has expired by the cluster's wall clock, or the clocks differ too much to tell. */
 export function seemsAbandoned(state: LockState, wallMs: number): boolean {
   return Math.abs(wallMs - state.beatAt) >= goneAfterMs(state);
 }

@@ -29,8 +29,8 @@ export class ChangeLogCursors {
   readonly #nodes = new Map<string, Followed>();
 
   /**
-   * Returns the source for a value read from this node; `undefined` when a change to the value may have been
-   * reported already, and so would be missed.
+   * Returns the change log that will report changes to a value just read from this node. Returns `undefined`
+   * if a poll was answered during the read, because that poll may already have reported a change.
    *
    * @param begunMs when the read began
    */

@@ -38,8 +38,8 @@ export class InvalidationPoller {
   #usedMs = 0;
 
   /**
-   * @param staleMs the maximum staleness. Nodes are polled four times in that period, since a reply may
-   * itself be a quarter of a second old, the interval at which nodes hear from each other.
+   * @param staleMs The near cache's maximum staleness. Nodes are polled four times in that period. This
+   * leaves a margin, because a node may itself learn of a change on another node a quarter of a second late.
    */
   constructor(staleMs: number, ports: InvalidationPollerPorts) {
     this.#ports = ports;
@@ -54,7 +54,7 @@ export class InvalidationPoller {
     clearInterval(this.#timer);
   }
 
-  /** Sends usage reports and polls the change logs. The timer calls it every {@link pauseMs}. */
+  /** Tells the nodes which keys were served locally, and polls for changed keys. Runs every `pauseMs`. */
   ask(): void {
     const { changes } = this;
     const ringId = this.#ports.ringId();

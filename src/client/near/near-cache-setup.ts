@@ -14,7 +14,7 @@ export interface NearWiring {
   wallMs(): number;
 }
 
-/** Returns a near cache and its running follower, which the caller must stop. */
+/** Returns a near (in-process) cache and its running invalidation poller, which the caller must stop. */
 export function startNearCache(
   options: NearOptions,
   { core, hashes, call, wallMs }: NearWiring,

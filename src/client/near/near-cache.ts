@@ -4,9 +4,9 @@
 // only if its node confirms that it is unchanged (`change-log-cursors.ts`). So the bound holds whatever
 // happens to links, nodes and the ring: without confirmations, entries expire.
 //
-// Monotonic reads and read-your-writes: a key is not served while this client writes it. The order of
-// overlapping calls on one key is unknown, so a read's result is cached only if the read began after the last
-// of them ended, or if its version is at least the cached one.
+// Monotonic reads and read-your-writes: a key is not served while this client writes it. Overlapping calls on
+// one key may run in any order. So a read's result is cached only if no other call on the key ended during
+// the read, or if its version is at least the cached one.
 //
 // Scan resistance: once half full, the cache admits a key only on its second read.
 
@@ -36,7 +36,7 @@ const REPORT_MS = 1_000;
 const USED_KEYS_MAX = 16_384;
 /** The size of the admission filter, a table of hashes of keys read once. A collision overwrites. */
 const SEEN_MAX = 65_536;
-/** Keys whose last call is tracked individually. Beyond this, one timestamp replaces the older half. */
+/** For how many keys the end of the last call is remembered. Beyond it, the older half shares one time. */
 const CALLED_MAX = 10_000;
 
 export interface NearOptions {
@@ -89,7 +89,7 @@ export class NearCache {
   readonly #nowMs: () => number;
   /** The recent calls of each key, ordered by `endedMs`. */
   readonly #called = new Map<string, Called>();
-  /** The result of a read that began before this time is not cached. Covers keys dropped from `#called`. */
+  /** Reads that began before this time are not cached: they may have overlapped a write or a clear. */
   #floorMs = Number.NEGATIVE_INFINITY;
   /** Clears and invalidations in flight: nothing is cached meanwhile. */
   #clearsInFlight = 0;
@@ -99,7 +99,7 @@ export class NearCache {
   #hits = 0;
   #wasUsed = false;
 
-  /** @param following Without it, entries expire after `staleMs` and are never confirmed. */
+  /** @param following Tracks the nodes' change logs. Without it, every entry expires after `staleMs`. */
   constructor(
     options: NearOptions,
     hashOf: (key: string) => number,
@@ -174,12 +174,12 @@ export class NearCache {
     const currentMs = source === undefined ? begunMs : Math.max(begunMs, source.currentMs);
     const isOver = endsMs !== undefined && nowMs >= endsMs;
     if (isOver || nowMs - currentMs >= this.#options.staleMs) {
-      // Keep an entry with a source: the next poll may confirm it.
+      // Keep a stale entry if its node is being polled: the next poll may confirm that it is unchanged.
       if (isOver || source === undefined) this.#entries.delete(key);
       return undefined;
     }
     if (nowMs - entry.usedMs > USED_MS) {
-      // Only entries with a source need a usage report: the others are soon read from the cluster again.
+      // Report usage only for entries that polling keeps fresh: the others are soon read from a node again.
       const isNewPeriod = Math.floor(nowMs / REPORT_MS) !== Math.floor(entry.usedMs / REPORT_MS);
       if (isNewPeriod && source !== undefined && this.#used.size < USED_KEYS_MAX) this.#used.add(key);
       entry.usedMs = Math.floor(nowMs);
@@ -190,7 +190,7 @@ export class NearCache {
     return entry;
   }
 
-  /** Wraps the waiter of a read that starts now, to cache its result. Only whole entries are cached. */
+  /** Wraps a read's result callback to cache the result, if it includes the version and expiry. */
   reading(key: string, want: Want, waiter: Waiter): Waiter {
     const begunMs = this.#nowMs();
     return follow(waiter, (result, address) => {
@@ -199,7 +199,7 @@ export class NearCache {
     });
   }
 
-  /** Wraps the waiter of any call that starts now, to invalidate the keys that it may change. */
+  /** Wraps a call's result callback, to invalidate the cached keys that the call may change. */
   calling(request: CallRequest, waiter: Waiter): Waiter {
     switch (request.kind) {
       case "get":
@@ -209,7 +209,7 @@ export class NearCache {
         const keys = change.type === "commit" ? change.items.map((item) => item.key) : [key];
         return keys.reduce((outer, each) => this.#writing(each, outer), waiter);
       }
-      // A claim may return a newer value than a concurrent read does.
+      // Treat a `getOrSet` claim like a write: it may return a newer value than a concurrent read does.
       case "claim":
         return this.#writing(request.key, waiter);
       case "clear":

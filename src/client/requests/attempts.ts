@@ -1,11 +1,12 @@
 // A client's attempts in flight: which request went to which node, and how much of the link's window it uses.
 //
-// Reads sent to one node in one step share their bookkeeping (read-group.ts). A read that does not get a
-// prompt answer becomes a separate call.
+// Reads sent to one node together share their bookkeeping (read-group.ts). A read that does not get a prompt
+// answer becomes a separate call.
 //
 // Invariants:
-// 1. The attempts of one write share an operation ID and are numbered. Each carries a `notAfter` no later
-//    than its timeout, so an attempt that sat in a paused node cannot start after the client has retried.
+// 1. The attempts of one write share an operation ID and are numbered. Each carries a deadline (`notAfter`)
+//    no later than its timeout, so an attempt that sat in a paused node cannot start after the client has
+//    retried.
 // 2. Backpressure: no link has more attempts in flight than its window (congestion-window.ts), though it
 //    always takes one. Further calls wait in the link's queue. Long polls (lock and load waits) are not
 //    counted, or they would block calls that the node could answer immediately. The node bounds them.
@@ -38,9 +39,9 @@ import type { Router } from "./router.ts";
 const HEDGE_MS_MIN = 2;
 const HEDGE_MS_MAX = 50;
 
-/** Extra timeout for a claim: the longest time that a busy node takes to record a load lease. */
+/** Extra timeout for a long poll (lock or load wait): the time a busy node may need to record its result. */
 const PLACEHOLDER_MS = 300;
-/** A node aborts a transaction by itself after this time. An earlier retry would abort it. */
+/** Extra timeout for a commit, until the node itself gives up. An earlier retry would abort the commit. */
 const COMMIT_MS = 2_000;
 
 export interface AttemptsParts {
@@ -49,11 +50,11 @@ export interface AttemptsParts {
   readonly links: ConnectionPool;
   readonly router: Router;
   readonly alarms: Alarms<Call | ReadGroup>;
-  /** By request ID: the attempt, or the read group or direct write that the request belongs to. */
+  /** What each request ID belongs to: a single attempt, a batch of reads, or a write sent to all replicas. */
   readonly table: IdTable<Attempt | ReadGroup | DirectSet>;
   /** Creates a separate call for a read that was sent in a group. */
   makeCall(callId: number, request: CallRequest, times: ReadTimes): Call;
-  /** Sends a queued call as a direct write (the fast path) if it qualifies. Returns whether it did. */
+  /** Tries to send a queued write straight to all replicas (the fast path). Returns whether it did. */
   sendDirect(call: Call, now: Now, out: ClientEffect[]): boolean;
 }
 
@@ -77,7 +78,7 @@ export class Attempts {
   readonly #parts: AttemptsParts;
   readonly #table: AttemptsParts["table"];
   #grouped = 0;
-  /** Each link's group that is still being filled; empty between steps. */
+  /** For each link, the batch of reads that is still being filled; empty between inputs. */
   readonly #filling = new Map<NodeLink, ReadGroup>();
 
   constructor(parts: AttemptsParts) {
@@ -104,7 +105,7 @@ export class Attempts {
     this.#table.add(id, attempt);
     if (isLongPoll(request)) link.sentAside(bytes, now.monoMs);
     else link.sent(bytes, now.monoMs);
-    // A read may still be answered late; a write must not start when the client has moved on.
+    // The node's deadline: a read is useful until the call ends, but a write must not start after its retry.
     const notAfter = link.clock.toRemoteMs(request.kind === "get" ? call.deadlineMs : untilMs);
     const message = buildRequest(call, id, {
       notAfter,
@@ -168,15 +169,15 @@ export class Attempts {
     this.#parts.alarms.set(call, Math.min(untilMs, hedgeAtMs, call.deadlineMs));
   }
 
-  /** When to hedge a read that is sent now. */
+  /** When a read sent now, if still unanswered, is also sent to a second replica (a hedged read). */
   #hedgeAtMs(read: ReadScope | undefined, nowMs: number): number {
     if (read !== "any") return Number.POSITIVE_INFINITY;
     return nowMs + Math.min(HEDGE_MS_MAX, Math.max(HEDGE_MS_MIN, this.#parts.links.usualLatencyMs));
   }
 
   /**
-   * A node forwards a conditional write to the first reachable replica, so that a single node proposes. When
-   * the client is deliberately bypassing that replica, the receiving node must decide the write itself.
+   * Whether the receiving node must run a conditional write itself. Normally it forwards the write to the
+   * key's first reachable replica, but not if the client is deliberately avoiding that replica.
    */
   #isDecidedThere(call: Call, link: NodeLink): boolean {
     return isConditionalWrite(call.request) && this.#parts.router.bypassesReplica(call, link);
@@ -206,7 +207,7 @@ export class Attempts {
     return groups.flatMap((group) => group.openIds(callIds).map((id) => [group, id] as const));
   }
 
-  /** Turns an open read of a group into a separate call with one attempt in flight. */
+  /** Turns an unanswered read of a batch into a separate call with one attempt in flight. */
   single(group: ReadGroup, id: number): Attempt {
     const { link, get, neverShed, sentMs, deadlineMs, attemptEndsMs, hedgeAtMs, bytes } = group.plan;
     const index = group.indexOf(id);
@@ -231,7 +232,7 @@ export class Attempts {
     return callId;
   }
 
-  /** Settles a grouped read with its reply. Returns false if the reply is not for a grouped read. */
+  /** Completes a batched read with its reply. Returns false if the reply is not for a batched read. */
   readAnswered(
     link: NodeLink,
     message: GetReply,

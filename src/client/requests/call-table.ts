@@ -34,7 +34,7 @@ export interface CallsParts {
 export class Calls {
   readonly retryPolicy: RetryPolicy;
   readonly queues: LoadShedding;
-  /** Fast-path writes. They become a `Call` only when they fall back to a coordinator. */
+  /** Writes sent straight to all replicas. One becomes a `Call` only if it is retried via a coordinator. */
   readonly direct: DirectSets;
   readonly #timing: ClientTiming;
   readonly #view: TopologyView;
@@ -115,19 +115,19 @@ export class Calls {
     return call;
   }
 
-  /** A call that waited in a link's queue may still take the fast path. */
+  /** Tries to send a dequeued write straight to all replicas (the fast path). Returns whether it did. */
   #sendDirect(call: Call, now: Now, out: ClientEffect[]): boolean {
     if (call.attemptCount > 0) return false;
     const { id: callId, request, deadlineMs, neverShed } = call;
     const input = { kind: "call", callId, request, deadlineMs, neverShed } as const;
-    // Direct writes need increasing sequence numbers, and this call's own is outdated, so use a new one.
+    // Fast-path writes must be sent in sequence order, so replace the number this call got before it queued.
     if (!this.direct.send(input, this.#opSeq + 1, now, out)) return false;
     this.#opSeq++;
     this.retryPolicy.finish(call, now, out);
     return true;
   }
 
-  /** Falls back to a coordinator for a direct write that did not succeed. */
+  /** Retries a failed fast-path write (one sent straight to all replicas) through a coordinator node. */
   #fallBack(set: DirectSet, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
     const { callId, request, neverShed } = set.input;
     const call = new Call(callId, request, set.opSeq, { startMs: set.sentMs, deadlineMs: set.deadlineMs });
@@ -176,7 +176,7 @@ export class Calls {
       if (call === undefined) grouped.add(callId);
       else calls.push(call);
     }
-    // Dequeue all first, or a call about to be cancelled would be sent into the room that another one frees.
+    // Dequeue all calls first: ending one frees capacity, which would send another that is being cancelled.
     for (const call of calls) this.retryPolicy.unqueue(call);
     for (const call of calls) this.retryPolicy.finish(call, now, out);
     if (grouped.size === 0) return;
@@ -226,7 +226,7 @@ export class Calls {
     }
   }
 
-  /** The group's timer has fired: makes its reads separate calls and wakes those that are due. */
+  /** Handles the timer of a batch of reads: makes them separate calls, and runs the timers that are due. */
   #dissolve(group: ReadGroup, now: Now, out: ClientEffect[]): void {
     for (const id of group.openIds()) {
       const { call } = this.#attempts.single(group, id);

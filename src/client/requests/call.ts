@@ -2,7 +2,7 @@
 //
 // `applied` is "no" only when that is certain, that is, when every attempt ended in "no". After an attempt
 // that is unanswered, was on a broken link, or ended in "maybe", the write may have happened, or may still
-// happen until its `notAfter`.
+// happen until the attempt's deadline.
 
 import {
   type Applied,
@@ -36,8 +36,8 @@ export interface Attempt {
 }
 
 /**
- * `waiting` for a link, `queued` for room on one, `sent` and within its attempt's time, or in `backoff`
- * between two rounds.
+ * A call is `waiting` for a connection, `queued` behind other calls on one, `sent` and awaiting the reply, or
+ * in `backoff` after all candidate nodes were tried.
  */
 export type CallPhase = "waiting" | "queued" | "sent" | "backoff";
 
@@ -93,7 +93,7 @@ export class Call implements Alarmed, QueuedCall {
   neverShed = false;
   /** The last address that rejected the call as overloaded; "" for none. */
   refusedBy = "";
-  /** The retry budget has already been charged for the next round. */
+  /** Whether the next retry round has already taken its token from the retry budget. */
   isPaid = false;
   lastFailure: Failure | undefined;
   #trail: AddressFailure[] | undefined;
@@ -146,7 +146,7 @@ export class Call implements Alarmed, QueuedCall {
     return this.#first ?? this.#others?.[0];
   }
 
-  /** Links tried in this round. */
+  /** The links tried in the current retry round (one pass over the candidate nodes). */
   get round(): readonly NodeLink[] {
     const first = this.#roundFirst === undefined ? [] : [this.#roundFirst];
     return this.#roundOthers === undefined ? first : [...first, ...this.#roundOthers];
@@ -292,7 +292,7 @@ export function buildRequest(
     readonly clientId: number;
     readonly read: "one" | "quorum";
     readonly write: "async" | "quorum" | "all";
-    /** Whether the receiving node must decide the write itself instead of forwarding it. */
+    /** Whether the receiving node must run a conditional write itself instead of forwarding it. */
     readonly isDecidedThere: boolean;
   },
 ): ClientRequest {

@@ -13,7 +13,8 @@
 // more, so falling back to it would sustain the overload.
 //
 // Invariants:
-// 1. Nothing is acknowledged without the key's first replica, which answers reads alone.
+// 1. Nothing is acknowledged without the key's first replica, because that replica answers reads without
+//    asking the others.
 // 2. Acks are accepted only within {@link ANSWERED_MS_MAX} of sending. A replica that restarts in between
 //    stays out of quorums for longer than that (`core/replica/paxos-promises.ts`).
 // 3. A write that a replica may have missed is reported to a replica that has it. Replicas remember every
@@ -40,26 +41,26 @@ import { ATTEMPT_BYTES, type NodeLink } from "../connections/node-link.ts";
 import type { TopologyView } from "../connections/topology-view.ts";
 import { CircuitBreaker } from "../flow-control/circuit-breaker.ts";
 
-/** The most replicas for a direct write. With more, a coordinator is cheaper, being closer to them. */
+/** The fast path is used for at most this many replicas. With more, a coordinator node costs less. */
 const COPIES_MAX = 3;
 const ANSWERED_MS_MAX = 500;
-/** A write with a TTL takes the fast path only while the cluster time estimate is at least this precise. */
+/** A write with a TTL takes the fast path only if the client knows the cluster's clock this precisely. */
 const CLOCK_ERROR_MS_MAX = 20;
-/** Interval for confirming completed direct writes, so replicas can drop their records; sooner after many. */
+/** How often the client tells replicas which fast-path writes have finished, so they can forget them. */
 const CONFIRM_MS = 250;
 const CONFIRM_SETS_MAX = 1_024;
 /** The most writes that one confirmation may list: a wire limit, which the simulator lowers. */
 const LACKING_MAX = 1_024;
 /** How long the writes to a contended key go through a coordinator, which orders them. */
 const CONTESTED_MS = 1_000;
-/** Contended keys remembered. Beyond this the oldest are forgotten, which costs a round trip. */
+/** How many keys with write conflicts are remembered. A forgotten key costs one failed fast-path attempt. */
 const CONTESTED_MAX = 1_000;
 
 type SetRequest = Extract<CallRequest, { kind: "write" }>;
 type PlainSet = Extract<Change, { type: "set" }>;
 type SetInput = Extract<ClientInput, { kind: "call" }>;
 
-/** A direct write in flight, or acknowledged to the caller but still awaiting a replica. */
+/** A `set` sent straight to all replicas. It is kept until the last replica answers or times out. */
 export class DirectSet {
   readonly id: number;
   readonly opSeq: number;
@@ -69,7 +70,7 @@ export class DirectSet {
   readonly input: SetInput;
   /** Changes only when the caller extends the deadline. */
   deadlineMs: number;
-  /** The links to the replicas, in ring order, and the bytes that the write counts for on each. */
+  /** The links to the replicas, in ring order, and the bytes that the write adds to each link's load. */
   readonly links: readonly NodeLink[];
   readonly bytes: number;
   /** Bit mask, by index in `links`, of the replicas that have not answered. */
@@ -115,13 +116,13 @@ export class DirectSet {
     });
   }
 
-  /** Whether the write is settled and awaits no more replies. */
+  /** Whether the write needs nothing more: it succeeded or was retried, and no reply is outstanding. */
   get isOver(): boolean {
     return this.isSettled && this.waiting === 0;
   }
 }
 
-/** Why a direct write falls back to a coordinator. */
+/** Why a write that was sent straight to the replicas is retried through a coordinator node. */
 export type FallbackReason =
   | { readonly kind: "refused" | "silent" }
   | { readonly kind: "overloaded"; readonly link: NodeLink; readonly retryAfterMs: number };
@@ -142,7 +143,7 @@ export interface DirectSetsParts {
   handOver(set: DirectSet, reason: FallbackReason, now: Now, out: ClientEffect[]): void;
 }
 
-/** Sends direct writes, counts their acks, and confirms completed ones to the replicas. */
+/** Sends writes straight to all replicas, counts their acks, and tells the replicas which have finished. */
 export class DirectSets {
   readonly #parts: DirectSetsParts;
   readonly #origin: number;
@@ -152,18 +153,18 @@ export class DirectSets {
   readonly #circuitBreaker = new CircuitBreaker();
   /** Keys that other clients also write, each with the time until which it avoids the fast path. */
   readonly #contested = new Map<string, number>();
-  /** The direct writes in order of sequence number. Finished writes are removed in batches. */
+  /** The fast-path writes in order of sequence number. Finished writes are removed in batches. */
   #sets: DirectSet[] = [];
   #finishedCount = 0;
-  /** The number of direct writes whose callers are still waiting. */
+  /** The number of fast-path writes whose callers are still waiting. */
   #pending = 0;
-  /** No later than the earliest timeout of any write. */
+  /** When to check for timeouts next: no later than the earliest timeout of any write. */
   #endsMs = Number.POSITIVE_INFINITY;
-  // When the next confirmation is due, the writes since the last one, and the latest sequence number.
+  // For the next "writes finished" message: when it is due, the writes since the last, the newest number.
   #confirmMs = Number.POSITIVE_INFINITY;
   #unconfirmed = 0;
   #lastSeq = 0;
-  /** For each replica due a confirmation, the writes that it has and that another replica may lack. */
+  /** For each replica, the writes to report to it for repair: it has them, and another replica may not. */
   readonly #lacking = new Map<NodeLink, number[]>();
 
   constructor(parts: DirectSetsParts) {
@@ -252,12 +253,12 @@ export class DirectSets {
     return links;
   }
 
-  /** Updates the estimate of the cluster's time from a heartbeat reply. */
+  /** Updates the estimate of the cluster's wall clock from a heartbeat reply. */
   beat(address: string, pong: Pong, now: Now): void {
     this.#time.heard(address, pong, now.monoMs);
   }
 
-  /** Handles one replica's reply. Returns false if the reply is not for a direct write. */
+  /** Handles one replica's reply. Returns false if the reply is not for a fast-path write. */
   replied(
     link: NodeLink,
     message: ReplicateReply | Failure,
@@ -266,7 +267,7 @@ export class DirectSets {
   ): boolean {
     const set = this.#on(link, message.id);
     if (set === undefined) return false;
-    // The write has timed out here too, and the next tick handles that.
+    // The replica got the write after its deadline. The client's own timeout is due too, and handles it.
     if (message.kind === "replicated" && message.status === "late") return true;
     const bit = bitOf(set, link);
     if (bit === FIRST) link.answered(set.sentMs, now, ownMs);
@@ -285,7 +286,7 @@ export class DirectSets {
     return true;
   }
 
-  /** Handles a node's overload rejection. Returns whether it was for a direct write. */
+  /** Handles a node's overload rejection. Returns whether it was for a fast-path write. */
   overloaded(
     link: NodeLink,
     { id, retryAfterMs }: { readonly id: number; readonly retryAfterMs: number },
@@ -300,7 +301,7 @@ export class DirectSets {
     return true;
   }
 
-  /** Returns the direct write with this request ID, if it still awaits a reply on the link. */
+  /** Returns the fast-path write with this request ID, if it still awaits a reply on the link. */
   #on(link: NodeLink, id: number): DirectSet | undefined {
     const found = this.#parts.table.get(id);
     return found instanceof DirectSet && (found.waiting & bitOf(found, link)) !== 0 ? found : undefined;
@@ -350,13 +351,13 @@ export class DirectSets {
     this.#pending--;
   }
 
-  /** Finishes a direct write once every replica has answered or timed out. */
+  /** Finishes a fast-path write once every replica has answered or timed out. */
   #end(set: DirectSet): void {
     this.#parts.table.delete(set.id);
     if (2 * ++this.#finishedCount > this.#sets.length) this.#dropFinished();
     if (set.stored === set.all) return;
     const isDone = this.#hasQuorum(set);
-    // Report the partial write to the replicas that may have it, or to just one if a quorum stored it.
+    // Some replica may lack the write. Ask those that may have it to repair it; one suffices after a quorum.
     const holding = isDone ? set.stored : set.all & ~set.refused;
     for (const link of set.links) {
       const lacking = (holding & bitOf(set, link)) === 0 ? undefined : this.#lacking.get(link);
@@ -365,13 +366,13 @@ export class DirectSets {
     }
   }
 
-  /** Drops finished writes early: V8 starts pretenuring objects of a kind that survives minor GCs. */
+  /** Frees finished writes early. If they survived minor GCs, V8 would allocate new ones in old space. */
   #dropFinished(): void {
     this.#sets = this.#sets.filter((set) => !set.isOver);
     this.#finishedCount = 0;
   }
 
-  /** Whether a majority of in-sync replicas, including the first replica, stored the write (invariant 1). */
+  /** Whether a majority of the key's replicas, all in sync and including the first, stored the write. */
   #hasQuorum({ counted, links }: DirectSet): boolean {
     return (counted & FIRST) !== 0 && countOf(counted) >= majorityOf(links.length);
   }
@@ -400,7 +401,7 @@ export class DirectSets {
     for (const link of silent) this.#parts.roomOn(link, now, out);
   }
 
-  /** Tells replicas which writes have finished, and which of those need repair (invariant 3). */
+  /** Tells replicas which writes have finished, and which of those another replica may lack. */
   #confirm(now: Now, out: ClientEffect[]): void {
     this.#dropFinished();
     const upTo = (this.#sets[0]?.opSeq ?? this.#lastSeq + 1) - 1;
@@ -422,8 +423,8 @@ export class DirectSets {
   }
 
   /**
-   * The replica has a newer version: another client writes the key, or has a clock ahead of this one. The
-   * next version issued here must exceed it.
+   * Handles a replica that already holds a newer version, usually from another client. Advances this client's
+   * version clock past it, and sends the key's writes through a coordinator for a second.
    */
   #contest(key: string, heldVersion: number, now: Now): void {
     this.#clock.observe(heldVersion, this.#time.wallMs(now.monoMs) ?? 0);
@@ -439,7 +440,7 @@ export class DirectSets {
     return this.#contested.size > 0 && (this.#contested.get(key) ?? 0) > nowMs;
   }
 
-  /** Cancels the direct writes of these calls. They may still take effect. */
+  /** Cancels the fast-path writes of these calls. They may still take effect. */
   cancel(callIds: ReadonlySet<number>): void {
     for (const set of this.#openOf(callIds)) this.#settle(set);
   }
@@ -453,7 +454,7 @@ export class DirectSets {
     return this.#sets.filter(({ isSettled, input }) => !isSettled && callIds.has(input.callId));
   }
 
-  /** Sends a final confirmation. Returns the IDs of the open calls. */
+  /** Tells the replicas one last time which writes have finished. Returns the IDs of the unfinished calls. */
   close(now: Now, out: ClientEffect[]): readonly number[] {
     const open = this.#sets.filter(({ isSettled }) => !isSettled);
     for (const set of open) this.#settle(set);

@@ -12,8 +12,8 @@ import { RetryBudget } from "../flow-control/retry-budget.ts";
 /** How long a call waits for a dial; within a data centre a node answers in a few milliseconds. */
 const DIAL_MS_MAX = 200;
 /**
- * Redials are rate limited, so a call right after a dial would fail without one, perhaps just as a node
- * returns. Therefore, twice a second, the current calls wait for the next dial, about 50 ms.
+ * Reconnects are rate limited, so a call may fail without any attempt to connect, even if a node is back.
+ * This budget lets calls wait for the next attempt (about 50 ms away) twice a second.
  */
 const NEXT_DIALS = { perCall: 0, perSecond: 2, max: 2, start: 2 } as const;
 

@@ -1,11 +1,11 @@
-// A batch of reads sent to one node in one step, with shared bookkeeping for their first attempts.
+// A batch of reads sent to one node together, with shared bookkeeping for their first attempts.
 //
 // Nearly every read is answered promptly by the first node, so each read keeps only its key and IDs. The
 // link, the times and the timer belong to the group. A read that is rejected, loses its link or times out
 // leaves the group and becomes an ordinary call with one attempt, so `retry-policy.ts` needs only one way to
 // handle failures.
 //
-// Invariant: a read is open in exactly one group, or is a separate call, or has ended.
+// Invariant: a read is pending in exactly one group, or is a separate call, or has ended.
 
 import type { Alarmed } from "../../base/timer-wheel.ts";
 import type { GetOptions } from "../client-machine.ts";
@@ -22,9 +22,9 @@ export interface GroupPlan {
   readonly deadlineMs: number;
   /** When the attempt of the group's first read times out. */
   readonly attemptEndsMs: number;
-  /** When to hedge; `Infinity` for never. */
+  /** When to send unanswered reads to a second replica as well (hedging); `Infinity` for never. */
   readonly hedgeAtMs: number;
-  /** The bytes that each read counts for on the link. */
+  /** The bytes that each read adds to the link's in-flight total, including its expected reply. */
   readonly bytes: number;
 }
 
@@ -72,7 +72,7 @@ export class ReadGroup implements Alarmed {
     return this.#keys[index]!;
   }
 
-  /** Removes an open read from the group and returns its call ID. */
+  /** Removes an unanswered read from the group and returns its call ID. */
   take(index: number): number {
     const callId = this.#callIds[index]!;
     this.#callIds[index] = 0;
@@ -80,7 +80,7 @@ export class ReadGroup implements Alarmed {
     return callId;
   }
 
-  /** The request IDs of the open reads: all of them, or only those in `callIds`. */
+  /** The request IDs of the unanswered reads: all of them, or only those in `callIds`. */
   openIds(callIds?: ReadonlySet<number>): number[] {
     return this.#ids.filter((_, index) => {
       const callId = this.#callIds[index]!;

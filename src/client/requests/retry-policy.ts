@@ -56,7 +56,7 @@ export class RetryPolicy {
   readonly #outage: Outage;
   /** The calls that wait for a link to come up. */
   readonly #waiting = new Set<Call>();
-  /** How much of the round trips that end in this step may be this process's own delay. */
+  /** How much of the latency of the replies being handled may be event-loop lag in this process. */
   #ownMs = 0;
   /** When this process last resumed from a stall. */
   #stalledMs = Number.NEGATIVE_INFINITY;
@@ -73,7 +73,7 @@ export class RetryPolicy {
     else this.#attempt(call, now, out);
   }
 
-  /** Starts the next attempt of a direct write that fell back to a coordinator. */
+  /** Retries a failed fast-path write (one sent straight to all replicas) through a coordinator node. */
   fallBack(call: Call, reason: FallbackReason, now: Now, out: ClientEffect[]): void {
     if (now.monoMs >= call.deadlineMs) {
       this.#expire(call, now, out);
@@ -103,7 +103,7 @@ export class RetryPolicy {
       this.#settle(call, new CacheError("ERR_UNSUPPORTED", message, applied), now, out);
       return;
     }
-    // Releasing a load lease skips the queue, because other clients wait for it.
+    // A request that gives up the right to load a key skips the queue, because other clients wait for it.
     if (call.request.kind !== "release" && !link.hasRoom(link.weightOf(call.request))) {
       const mayBeShed = call.phase === "waiting" && !call.neverShed;
       if (mayBeShed && this.#parts.queues.isBacklogged(link, call.deadlineMs, now.monoMs)) {
@@ -137,7 +137,7 @@ export class RetryPolicy {
     this.#arm(call, Math.min(now.monoMs + WAKE_MS_MAX, this.#outage.endsMs(call.allowedMs)));
   }
 
-  /** Moves up the timers of calls that wait for a link, since they may now fail fast. */
+  /** Reschedules the calls that wait for a connection: after a failed connect they may fail earlier. */
   hastenWaiting(): void {
     if (this.#links.up.length > 0) return;
     for (const call of this.#waiting)
@@ -180,11 +180,11 @@ export class RetryPolicy {
     this.#arm(call, call.attemptEndsMs);
   }
 
-  /** Keeps the call queued while the node makes progress; fails over if the node is silent or ejected. */
+  /** Keeps the call queued while the node responds; fails over if it is silent or its breaker has tripped. */
   #queuedTooLong(call: Call, now: Now, out: ClientEffect[]): void {
     const link = call.queuedOn;
     if (link === undefined) return;
-    // A node may answer heartbeats while its calls time out.
+    // Also check the circuit breaker: a node may answer heartbeats while its calls time out.
     const mayLeave = call.target === "" && this.#links.isEjected(link, now.monoMs);
     if (link.lastHeardMs > call.queuedMs && !mayLeave) {
       call.queuedMs = now.monoMs;
@@ -220,7 +220,7 @@ export class RetryPolicy {
     // Any message since the attempt was sent shows that the node is alive, only slow.
     if (link.lastHeardMs <= sentMs) link.isResponsive = false;
     link.took(now.monoMs - sentMs);
-    // If this process was paused, the reply may be unread in the socket.
+    // Do not blame the node if this process was paused meanwhile: the reply may be unread in the socket.
     if (sentMs > this.#stalledMs && isNodeAtFault) link.circuitBreaker.missed(sentMs, now.monoMs);
     if (link.queue.size > 0 && this.#links.isEjected(link, now.monoMs)) {
       for (const waiting of link.queue.takeAll() as readonly Call[]) this.#attempt(waiting, now, out);
@@ -230,7 +230,7 @@ export class RetryPolicy {
 
   #nextRound(call: Call, now: Now, out: ClientEffect[]): void {
     call.beginRound();
-    // A round is free if the last one sent nothing, or if every candidate still has an attempt in flight.
+    // A new pass over the nodes costs a retry token only if the last pass sent a request and this one will.
     const hasCost =
       call.attemptCount > call.attemptsBefore && this.#parts.router.pick(call, now.monoMs) !== undefined;
     if (hasCost && !call.isPaid && !this.#parts.budget.take(now.monoMs)) {
@@ -243,7 +243,7 @@ export class RetryPolicy {
     this.#attempt(call, now, out);
   }
 
-  /** Counts a received frame. `ownMs` is the part of its round trips that may be this process's own delay. */
+  /** Counts a received frame. `ownMs` is how much of its latency may be event-loop lag in this process. */
   received(ownMs: number): void {
     this.#ownMs = ownMs;
     this.#parts.queues.frames++;
@@ -419,14 +419,14 @@ function isOvertakenRefusal({ call, number }: Attempt, message: ClientReply): bo
 }
 
 /**
- * Whether a timeout counts against the node. A retry that also times out suggests another cause, and a
- * conditional write may be waiting for earlier ones.
+ * Whether a timeout counts towards the node's circuit breaker. A retry's timeout does not, since the call was
+ * slow elsewhere too. Nor does a conditional write's, which may be waiting for earlier writes.
  */
 function isFaultOfNode({ call, number }: Attempt): boolean {
   return number === 1 && !isConditionalWrite(call.request);
 }
 
-/** Releases a load lease that arrived too late: no caller will use it, and other clients wait for it. */
+/** Gives back the right to load a key if it was granted after the call ended: other clients wait for it. */
 function releaseLateLease({ address }: NodeLink, message: ClientReply, out: ClientEffect[]): void {
   if (message.kind !== "claimed" || message.status !== "yours") return;
   const { key, version } = message;

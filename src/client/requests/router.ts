@@ -1,9 +1,9 @@
 // Routing: picks the node for a call's next attempt.
 //
-// The order is: responsive, alive replicas, in ring order; responsive replicas that are suspected, ejected
-// (circuit-breaker.ts), or still warming and would have to forward; at most two non-replicas per round (any
-// node forwards); last, silent nodes, unless this call already has an attempt in flight there. Each node is
-// tried once per round.
+// Each retry round tries every candidate once. Healthy replicas come first, in ring order. Next come replicas
+// that respond but are suspected of failure, slow (circuit-breaker.ts) or still copying their data. Then come
+// at most two non-replicas, which forward the request. Nodes that have stopped responding come last, and are
+// skipped if this call already has an attempt in flight there.
 //
 // A read that any replica may answer starts with the better of two random replicas, by latency and calls in
 // flight. This spreads load and avoids herding (Mitzenmacher, "The power of two choices", 2001).
@@ -16,9 +16,9 @@ import type { NodeLink } from "../connections/node-link.ts";
 import type { TopologyView } from "../connections/topology-view.ts";
 import { type Call, scopeOf } from "./call.ts";
 
-/** Non-replicas tried per round. */
+/** How many nodes that do not store the key (and forward the request) a call tries per retry round. */
 const OTHERS_PER_ROUND_MAX = 2;
-/** One in this many `any` reads picks a replica at random, regardless of its cost. */
+/** One in this many `readFrom: "any"` reads picks a replica at random, ignoring latency and load. */
 const EXPLORE_ONE_IN = 16;
 
 export class Router {

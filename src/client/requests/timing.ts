@@ -14,7 +14,7 @@ export interface ClientTiming {
   readonly roundBackoffMsMin: number;
   readonly roundBackoffMsMax: number;
   readonly pingIntervalMs: number;
-  /** Silence after which a link is dropped and dialled again: two heartbeats and the time an answer takes. */
+  /** A link that is silent for this long is dropped and dialled again: two heartbeats plus a reply's time. */
   readonly silenceMsMax: number;
   /** Pause before a link is dialled again; doubles per failure up to the maximum. */
   readonly redialMsMin: number;
@@ -28,13 +28,13 @@ export interface ClientTiming {
   readonly standingLinksMax: number;
   /** An on-demand link is closed after this long without a call. */
   readonly linkIdleMsMax: number;
-  /** In a larger cluster, the pause between heartbeats on links where nothing is in flight. */
+  /** The heartbeat interval of idle links, in a cluster with more than `standingLinksMax` members. */
   readonly restMsMax: number;
   /** The most calls in flight in one client. Further calls fail with ERR_OVERLOADED. */
   readonly pendingMax: number;
   /** Bytes in flight per link (values sent plus expected reply sizes); further calls queue in the client. */
   readonly linkBytesMax: number;
-  /** The largest value that takes the fast path (fast-path-writes.ts); 0 disables it. */
+  /** The largest value that the client sends straight to all replicas (fast-path-writes.ts); 0 for never. */
   readonly directBytesMax: number;
 }
 
@@ -53,7 +53,7 @@ export const CLIENT_TIMING: ClientTiming = Object.freeze({
   linkIdleMsMax: 60_000,
   restMsMax: 5_000,
   pendingMax: 100_000,
-  // Half of what a link buffers before it counts the other side as a slow reader (wire/limits.ts).
+  // Half of the send buffer limit at which a connection is closed as a slow reader (wire/limits.ts).
   linkBytesMax: 4 * 1024 * 1024,
   directBytesMax: 16_384,
 });

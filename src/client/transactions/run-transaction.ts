@@ -43,7 +43,7 @@ export async function runTransaction<T>(
       signal?.throwIfAborted();
       const { items, outcome } = await runOnce(ports, run);
 
-      // A new transaction that committed now would force the one at the head of the queue to rerun.
+      // Queue behind transactions that wait for a key this one writes: committing now would make them rerun.
       const mustQueue =
         turn === undefined && items.some(({ key, isRead }) => !isRead && ports.queues.has(key));
       if (outcome !== undefined && !mustQueue && (await finish(ports, items))) return outcome.result;
@@ -83,7 +83,7 @@ async function takeTurn(
 
 interface Run<T> {
   readonly items: readonly TransactionItem[];
-  /** `undefined` when `run` threw after inconsistent reads, such as half of another transaction. */
+  /** `undefined` if `run` threw after inconsistent reads (such as half of another commit), to be retried. */
   readonly outcome: { readonly result: T } | undefined;
 }
 
@@ -103,7 +103,7 @@ async function runOnce<T>(
 }
 
 async function finish(ports: RunPorts, items: readonly TransactionItem[]): Promise<boolean> {
-  // An absent key has no version that would reveal a write and delete in between.
+  // A read-only transaction needs no commit, unless it read an absent key, which has no version to recheck.
   const isChecked = items.every(({ isRead, condition }) => isRead && condition === "version");
   if (items.length === 0 || isChecked) return isConsistent(ports, items);
   checkSize(changeBytes({ type: "commit", items }), ports.bytesMax());

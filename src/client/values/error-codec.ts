@@ -56,7 +56,7 @@ export function unpackError(packed: unknown): Error {
     className === AGGREGATE
       ? new AggregateError(errors, message, options)
       : new (CLASSES.get(className) ?? Error)(message, options);
-  // Defined, not assigned: stored data is untrusted and must not reach a setter.
+  // Uses `defineProperty`, not assignment: stored data is untrusted and must not trigger a setter.
   const define = (key: string, value: unknown, enumerable: boolean): void => {
     Object.defineProperty(error, key, { value, enumerable, writable: true, configurable: true });
   };
@@ -65,7 +65,7 @@ export function unpackError(packed: unknown): Error {
   return error;
 }
 
-/** Returns the name of the error's built-in class. Compares names, since other realms have other classes. */
+/** Returns the name of the error's built-in class. Compares names, as `instanceof` fails across contexts. */
 function classNameOf(error: Error): string {
   let prototype: { readonly constructor?: { readonly name?: unknown } } | null = Object.getPrototypeOf(error);
   for (; prototype !== null; prototype = Object.getPrototypeOf(prototype)) {

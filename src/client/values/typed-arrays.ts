@@ -1,5 +1,5 @@
 // Encodes typed arrays, DataViews and ArrayBuffers as a type byte followed by their bytes. This is msgpackr's
-// own format, but msgpackr goes by class and so mistakes those of another realm for plain objects.
+// own format, but msgpackr mistakes arrays from another realm (such as a `vm` context) for plain objects.
 
 const CLASSES = [
   Int8Array,

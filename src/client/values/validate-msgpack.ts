@@ -10,7 +10,7 @@ import { VALUE_CONTAINERS_MAX, VALUE_DEPTH_MAX } from "./validate-value.ts";
 const EXTENSIONS_WITH_BYTES = new Set([0x00, 0x42, 0x74, 0xff, 0x6e, 0x6f]);
 /** Extensions of one filler byte that are followed by one value: Set, Error, RegExp, Map. */
 const EXTENSIONS_BEFORE_VALUE = new Set([0x73, 0x65, 0x78, 0x6d]);
-/** The most msgpack containers per object: an error is an extension, an array and a map of properties. */
+/** The most msgpack containers that one object needs. An error needs three: extension, array and map. */
 const CONTAINERS_EACH_MAX = 3;
 const DEPTH_MAX = CONTAINERS_EACH_MAX * VALUE_DEPTH_MAX + 2;
 

@@ -24,11 +24,11 @@ const REFUSED: readonly (readonly [isOne: (value: object) => boolean, what: stri
   [types.isBooleanObject, "a Boolean object (store true or false itself)"],
 ];
 
-/** An error's first two parts, message and cause, must be storable. Its other properties may be omitted. */
+/** The first two properties of an Error, message and cause, must be storable. Others may be omitted. */
 const ERROR_PARTS_REQUIRED = 2;
 const ALL_REQUIRED = 2 ** 30;
 
-/** Parts of an object with their names; an array has no names. */
+/** The children of an object or array, with their property names; an array has no names. */
 type Parts = readonly [parts: readonly unknown[], names?: readonly string[]];
 
 /** One level of the walk's stack: an object, and the position reached among its parts. */
@@ -135,7 +135,7 @@ export function jsonOf(value: unknown): unknown {
 
 /** Whether the string has no lone surrogates, so that UTF-8 can encode it. */
 export function isWellFormed(text: string): boolean {
-  // Node 20 has it; the compiler's library for ES2023 does not.
+  // Node 20 has `String.prototype.isWellFormed`, but TypeScript's ES2023 types do not declare it.
   return (text as string & { isWellFormed(): boolean }).isWellFormed();
 }
 
@@ -144,7 +144,7 @@ export function needsExtension(value: unknown): boolean {
   return typeof value === "string" ? value.charCodeAt(0) === 0xfeff : Object.is(value, -0);
 }
 
-/** Whether msgpackr would encode the object wrongly: it dispatches on the classes of this realm only. */
+/** Whether msgpackr would encode the object wrongly, as it does objects from another `vm` context. */
 function needsStandIn(value: object, kind: ObjectKind): boolean {
   switch (kind) {
     case "object":

@@ -24,7 +24,7 @@ export interface EncodedValue {
 /** Turns stored bytes into a value: {@link decodeValue}, or `decodeWithBuffers`. */
 export type Decode = (format: ValueFormat, bytes: Uint8Array) => unknown;
 
-/** Stand-ins for what is packed as an extension. Private, so that no value of a user can be one. */
+/** Wraps a value that is packed as a msgpack extension. Not exported, so user values never contain one. */
 class StandIn<T> {
   readonly subject: T;
   constructor(subject: T) {
@@ -69,7 +69,7 @@ addExtension({
 const packr = new Packr({ useRecords: false, moreTypes: true, variableMapSize: true });
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true, copyBuffers: true });
 
-/** In characters or bytes. Node allocates from its Buffer pool only below half of the pool's size. */
+/** Values up to this length use Node's Buffer pool, which serves only sizes below half of its own. */
 const SHORT = 1_024;
 
 const DECIMAL = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/;
