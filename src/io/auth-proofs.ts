@@ -30,7 +30,7 @@ export type SecretBytes = string | Uint8Array;
 /** The currently valid secrets, the active one first. */
 export type SecretList = readonly SecretBytes[];
 
-/** Maximum secrets that are valid at once. Rotation needs two; the rest allows for mistakes. */
+/** Maximum secrets that are valid at once. Rotation needs two; the others are headroom. */
 export const SECRETS_MAX = 4;
 
 /** Keys per user: the current one and, during rotation, the next. */
@@ -109,7 +109,7 @@ export function isNodeOfUser(name: string, ring: SecretList, input: Uint8Array, 
   return fits.includes(true);
 }
 
-/** The key that the proof matches; `undefined` for a wrong proof or an unknown user, in the same time. */
+/** The user key that the proof matches, or `undefined`. Takes the same time if the user is unknown. */
 export function userKeyProved(
   user: User | undefined,
   input: Uint8Array,

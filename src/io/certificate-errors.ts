@@ -16,7 +16,7 @@ export const CERTIFICATE_FAULTS = Object.freeze({
 
 export type CertificateFault = keyof typeof CERTIFICATE_FAULTS;
 
-/** Explains the fault header. Earlier releases omit it, and also reject certificates without `clientAuth`. */
+/** Explains why a peer rejected this node's certificate, from its response header, if it sent one. */
 export function certificateFaultOf(header: unknown): string {
   const isKnown = typeof header === "string" && Object.hasOwn(CERTIFICATE_FAULTS, header);
   if (isKnown) return CERTIFICATE_FAULTS[header as CertificateFault];

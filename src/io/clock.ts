@@ -1,5 +1,5 @@
-// The real clocks. Layers below `io` receive the time as an argument, and this is its source, even while a
-// test has faked the global clocks (timers.ts says why).
+// The real clocks. The deterministic layers never read a clock; they receive times that were read here. These
+// functions ignore a test's fake timers, under which a client or an embedded node would hang.
 
 import { uptime } from "node:os";
 import { performance } from "node:perf_hooks";

@@ -37,7 +37,7 @@ export interface AcceptorOptions {
    * Returns this node's identity. Called at each handshake, because the cluster ID may become known later.
    */
   readonly identity: () => LocalIdentity;
-  /** Dialers must prove one of these secrets. A function is called at each handshake. */
+  /** A connecting peer must prove that it knows one of these secrets. A function is called per handshake. */
   readonly secret?: SecretBytes | SecretList | (() => SecretList) | undefined;
   /** Looks up users, which have their own secrets. @default no users */
   readonly findUser?: FindUser | undefined;

@@ -119,7 +119,7 @@ class Dial {
     const begin = () => {
       clearTimeout(this.#connectTimer);
       if (this.#isSettled) return;
-      // Poll first: the connection may have completed while this process was stalled.
+      // Check after pending I/O is read: the connection may have completed while this process was paused.
       this.#connectTimer = setTimeout(() => setImmediate(check), CONNECT_MS_MAX);
       if (this.#options.unref === true) this.#connectTimer.unref();
     };

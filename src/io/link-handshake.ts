@@ -262,8 +262,8 @@ export class AcceptorHandshake {
     const mismatch = checkHello(this.#mine, hello, this.#path);
     if (mismatch !== undefined) {
       const { code, reason } = mismatch;
-      // An unsecured node gives the full reason. A secured one may withhold details, because clusters that
-      // share a secret should not learn about each other.
+      // A node without a secret tells the peer the full reason. A node with one may withhold details, because
+      // clusters that share a secret should not learn about each other.
       return refusal(code, reason, this.#isSecured() ? mismatch.told : undefined);
     }
     const protocol = commonProtocol(this.#mine, hello);

@@ -43,14 +43,14 @@ const CLOSE_TIMEOUT_MS = 1_000;
 /** Maximum encoding overhead of a frame: the array of messages and the protocol version. */
 const FRAME_COST: FrameCost = { bytes: 16, items: 2 };
 
-/** Frames of at least this size are worth releasing explicitly after they are sent. */
+/** After a frame of at least this size is sent, its buffer is returned to the encoder's pool. */
 const LARGE_FRAME_BYTES = 64 * 1024;
 
 // High and low watermarks of buffered output: reading pauses above the first and resumes below the second.
 // One megabyte keeps a 10 Gbit/s reader busy for a millisecond.
 const OUTPUT_HIGH_BYTES = 1024 * 1024;
 const OUTPUT_LOW_BYTES = 256 * 1024;
-/** Buffered output below this size is ignored. */
+/** Buffered output below this size does not count towards the node's limit for all connections. */
 const UNREAD_BYTES_MIN = 16 * 1024;
 
 // Maximum requests delivered between two checks of the buffered output; fewer after large replies.
@@ -66,7 +66,7 @@ const BATCH_MESSAGES = 64;
 const FULL_FRAME_MESSAGES = 128;
 /** How long a small batch waits for the reply to the previous frame. Timers have no finer resolution. */
 const BATCH_DELAY_MS = 1;
-/** Up to this many unanswered messages do not delay the next frame. */
+/** A batch waits for the previous frame's reply only if that frame had more messages than this. */
 const FEW_MESSAGES = 4;
 /** Messages between two checks of the output limit; a large message is always checked. */
 const CHECK_MESSAGES = 64;
@@ -81,9 +81,8 @@ export function webSocketLimits(maxPayload: number) {
     perMessageDeflate: false,
     maxPayload,
     maxFragments: 64,
-    // Socket reads allowed per frame. A read may be just one TCP segment (about 1.4 KiB), so fewer than one
-    // per KiB would reject legitimate frames; more would let a frame sent byte by byte cost more than its
-    // size.
+    // The most socket reads that one frame may take: one per KiB. A legitimate read may be as small as one
+    // TCP segment (about 1.4 KiB). The limit stops a peer that wastes memory by sending a frame byte by byte.
     maxBufferedChunks: Math.max(1_024, Math.ceil(maxPayload / 1_024)),
     closeTimeout: CLOSE_TIMEOUT_MS,
   };
@@ -95,7 +94,7 @@ export interface LinkParts {
   readonly path: Path;
   readonly remote: RemoteIdentity;
   readonly limits: LinkLimits;
-  /** Backpressure state shared by all client links of a node; `undefined` on any other link. */
+  /** The scheduler and output limit shared by all of a node's client connections; otherwise `undefined`. */
   readonly sharing: { readonly turns: RoundRobinScheduler; readonly unread: OutputBufferLimit } | undefined;
   /** Whether this side has opened the connection. */
   readonly isDialler: boolean;
@@ -191,7 +190,7 @@ export class WebSocketLink implements Link, Writer {
     }
   }
 
-  /** Schedules a flush for the end of this turn. A busy client's small batch waits for a reply instead. */
+  /** Schedules a flush for the end of this event-loop turn. A small batch may wait for a reply instead. */
   #scheduleFlush(): void {
     const isBusy = this.#isClient && this.#unanswered > FEW_MESSAGES;
     if (isBusy && this.#queue.length < BATCH_MESSAGES && this.#queuedBytes < CHECK_BYTES) {
@@ -324,7 +323,7 @@ export class WebSocketLink implements Link, Writer {
     this.#isReceiving = false;
     if (this.#queue.length === 0) return;
     if (this.#parts.sharing !== undefined) this.#flush();
-    // A client's held-back messages are sent together with the requests that these replies trigger.
+    // On a client, flush later, so that queued requests share a frame with those that these replies trigger.
     else if (!this.#isFlushDue) this.#scheduleFlush();
   }
 
@@ -361,7 +360,7 @@ export class WebSocketLink implements Link, Writer {
     sharing.turns.next(this.#deliver);
   }
 
-  /** Delivers requests while the output has room (one portion if replies are large). Returns reply bytes. */
+  /** Hands received requests to the node while the send buffer has room. Returns the bytes of the replies. */
   readonly #deliver = (): number => {
     if (this.#isDelivering || this.#state !== "open") return 0;
     this.#isDelivering = true;
@@ -392,7 +391,7 @@ export class WebSocketLink implements Link, Writer {
     );
   }
 
-  /** Sizes the next portion so that its replies stay below the watermark. Grows slowly, shrinks at once. */
+  /** Chooses how many requests to handle next, so that their replies fit the send buffer. Grows slowly. */
   #choosePortion(): void {
     const portion = Math.floor(OUTPUT_LOW_BYTES / Math.max(1, this.#replyBytesPeak));
     this.#portion = Math.max(1, Math.min(PORTION_MESSAGES_MAX, 2 * this.#portion, portion));

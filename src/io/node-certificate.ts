@@ -3,9 +3,9 @@
 // as a node, and a node's certificate is useless at another address.
 //
 // A dialling node presents its server certificate as its client certificate. OpenSSL then requires
-// `clientAuth`, which CAs omit from server certificates. That error is ignored here, but it masks an earlier
-// "untrusted CA" error, so this file verifies the chain again for server usage. The checks that OpenSSL runs
-// after usage have passed by then: signatures, dates, weak algorithms and name constraints.
+// `clientAuth`, which CAs omit from server certificates. This file ignores that error. OpenSSL reports only
+// its last error, so it may hide an "untrusted CA" error, and this file verifies the chain again. OpenSSL's
+// later checks (signatures, dates, weak algorithms, name constraints) must have passed.
 
 import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";
@@ -72,7 +72,7 @@ function isTrusted(
   if (leaf === undefined) return false;
   if (authorities.some((authority) => authority.raw.equals(leaf.raw) || hasSigned(authority, leaf)))
     return true;
-  // OpenSSL may have built a different path with other name constraints, so allow only unconstrained CAs.
+  // Name constraints are not checked here, so a chain with intermediates must not contain any.
   const unconstrained = authorities.filter(hasNoNameConstraints);
   let current = leaf;
   for (const issuer of intermediates) {

@@ -36,7 +36,7 @@ export class OutputBufferLimit {
   setBuffered(reader: Reader, bytes: number): void {
     const before = this.#readers.get(reader);
     this.#bytes += bytes - (before?.bytes ?? 0);
-    // A growing buffer is not progress, so such a reader keeps its place.
+    // Only a shrinking buffer shows that the peer is reading. Otherwise its stall timer keeps running.
     const hasProgressed = before === undefined || bytes < before.bytes;
     if (hasProgressed) this.#readers.delete(reader);
     if (bytes > 0)

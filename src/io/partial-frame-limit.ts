@@ -18,7 +18,7 @@ export interface Writer {
   terminate(reason: string): void;
 }
 
-/** Tracks each writer that has a partial frame, and closes the slowest while the limit is exceeded. */
+/** Tracks connections with a partly received frame, and closes the slowest while the limit is exceeded. */
 export class PartialFrameLimit {
   readonly #bytesMax: number;
   /** The connections that have a partial frame, oldest frame first. */
@@ -28,7 +28,7 @@ export class PartialFrameLimit {
     this.#bytesMax = bytesMax;
   }
 
-  /** Closes overdue writers until the total is within the limit. @param nowMs Monotonic milliseconds. */
+  /** Closes connections with overdue frames until the total is within the limit. `nowMs` is monotonic. */
   poll(writers: Iterable<Writer>, nowMs: number): void {
     const before = this.#writers;
     const unfinished = [...writers].flatMap((writer) => {

@@ -8,13 +8,13 @@ import { setImmediate, setTimeout } from "./timers.ts";
 
 /** Reply bytes per event loop turn: under 0.5 ms to copy and send. The last reply may exceed the budget. */
 const TURN_BYTES = 256 * 1024;
-/** Step budget per loop turn, for connections whose replies are asynchronous. */
+/** The most steps per event-loop turn. Needed because a step that replies asynchronously reports 0 bytes. */
 const TURN_STEPS_MAX = 64;
 
 /** Poll interval while all connections are blocked. */
 const BLOCKED_POLL_MS = 25;
 
-/** Does a little work; returns the bytes produced. */
+/** Handles some of one connection's requests, and returns the bytes of the replies produced. */
 export type Step = () => number;
 
 /** A FIFO queue of steps, run under a byte and step budget per event loop turn. */

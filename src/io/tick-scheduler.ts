@@ -1,9 +1,9 @@
 // Schedules ticks for a state machine: one timer for its next deadline. Also measures event loop turns.
 //
-// After a stall the replies that the machine awaits are unread in the sockets, while its timeouts are
-// overdue, and Node runs expired timers before it polls. So ticks are held back for two turns of the event
-// loop. One is not enough when the stall is noticed during a poll phase: that phase may have asked the kernel
-// before the stall ended.
+// After a process pause, timeouts are overdue while the replies wait unread in the sockets. Node runs timers
+// before it reads sockets, which would cause false timeouts. So ticks are held back for two turns of the
+// event loop. One turn is not enough: if the pause is noticed in the poll phase, that phase may have polled
+// the sockets before the replies arrived.
 
 import { EventLoopLag } from "../base/event-loop-lag.ts";
 import { clearTimeout, setImmediate, setTimeout } from "./timers.ts";
@@ -16,7 +16,7 @@ export interface TickSchedulerPorts {
   nowMs(): number;
   /** The monotonic time at which the state machine needs its next tick. */
   deadline(): number;
-  /** Delivers a tick. @param lateMs How long ago the tick was due; 0 for the tick that ends a hold. */
+  /** Runs the state machine's timers. @param lateMs How overdue they are; 0 if they were deferred. */
   tick(lateMs: number): void;
 }
 
@@ -37,7 +37,7 @@ export class TickScheduler {
     this.#ports = ports;
   }
 
-  /** Whether ticks are held back. The end of the hold delivers a tick. */
+  /** Whether ticks are being deferred after a process pause. One tick is delivered when that ends. */
   get isHolding(): boolean {
     return this.#isHolding;
   }
@@ -52,7 +52,7 @@ export class TickScheduler {
   #release(hold: number): void {
     if (this.#isStopped || hold !== this.#holds) return;
     this.#isHolding = false;
-    // An early tick is harmless, and after a stall one is most likely due.
+    // Tick without checking the deadline: after a pause it has usually passed, and early ticks are harmless.
     this.#ports.tick(0);
   }
 

@@ -2,7 +2,7 @@
 // under which a client or an embedded node would hang. All code that waits imports its timers from here,
 // under their usual names.
 
-/** A fake timer function. Its clock keeps the original, for fakes installed before this module loads. */
+/** A fake timer from Sinon, Jest or vitest. Its `clock` holds the real function that it replaced. */
 interface Fake {
   readonly clock?: Readonly<Record<string, unknown>>;
 }

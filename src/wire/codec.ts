@@ -18,9 +18,9 @@ import { allowedFrom, codeOf, kindOf, packMessage, parseMessage, type Source } f
 /** The first item of every frame: the version of its layout. Any other version is rejected. */
 export const FRAME_VERSION = 1;
 
-// No records, no shared structures, no extension types, nothing kept from one frame to the next. Integers
-// above 2^32 travel as doubles, which hold all safe integers; 64-bit integers, which other encoders may send,
-// are read as numbers too.
+// Plain msgpack: none of msgpackr's record or extension types, and no state between frames. Integers above
+// 2^32 are sent as doubles, which hold all safe integers. 64-bit integers from other encoders are read as
+// numbers too.
 const packr = new Packr({ useRecords: false });
 const unpackr = new Unpackr({ useRecords: false, int64AsType: "number" });
 const writer = new PackedWriter();
@@ -33,7 +33,7 @@ const INT_8 = 0xd0;
 const FIXINT_CODE_MAX = 32;
 /** Bytes at the start of a frame: the msgpack array header and the frame version. */
 const HEAD_BYTES = 6;
-/** Bytes before a columnar run's data: the group's array header, the message kind and the bin header. */
+/** Header bytes of a column-encoded message group: its array header, the message kind and the bin header. */
 const RUN_HEAD_BYTES = 7;
 
 /** The result of {@link decodeFrame}. `reason` says what was wrong and never contains a value. */
@@ -118,7 +118,7 @@ export function decodeFrame(frame: Uint8Array, source: Source, limits?: Partial<
   }
 }
 
-/** Fast path: extracts a frame's only columnar run without a header scan; `undefined` for other frames. */
+/** Fast path for a frame that is one column-encoded group: skips the msgpack scan. Otherwise `undefined`. */
 function onlyRun(frame: Uint8Array): { readonly code: number; readonly bytes: Uint8Array } | undefined {
   const start = HEAD_BYTES + RUN_HEAD_BYTES;
   if (frame.length < start || frame[0] !== ARRAY_32 || readUint32(frame, 1) !== 2) return undefined;
@@ -188,7 +188,7 @@ export function unpackValue(
   try {
     return { ok: true, value: unpackr.unpack(plain(bytes)) };
   } catch {
-    // No known input passes the scan and then fails here.
+    // A safeguard: no known input passes `scanFrame` and then fails to decode.
     return { ok: false, reason: "not msgpack" };
   }
 }

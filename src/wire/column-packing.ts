@@ -30,7 +30,7 @@ const ROOM_BYTES_MIN = 4 * 1024;
  */
 const SPARES_MAX = 4;
 const SPARE_BYTES_MAX = 4 * 1024 * 1024;
-/** A pooled block is used only if it is at most this many times the size needed. */
+/** A pooled block is reused only if it is at most this many times the size needed. */
 const SPARE_EXCESS = 4;
 /** Up to this many bytes, a loop is faster than `TypedArray.set`. */
 const LOOP_BYTES_MAX = 24;
@@ -49,7 +49,7 @@ export class PackedWriter {
   #view = new DataView(this.#bytes.buffer);
   #start = 0;
   #end = 0;
-  /** The shared block to return to, while the current frame has a block of its own. */
+  /** While a large frame has a buffer of its own: the shared buffer in which later frames continue. */
   #shared: { readonly bytes: Uint8Array<ArrayBuffer>; readonly end: number } | undefined;
   readonly #spares: Uint8Array<ArrayBuffer>[] = [];
   #scratch: Scratch = new Float64Array(256);
@@ -245,13 +245,13 @@ export class PackedWriter {
 
   #ensure(count: number): void {
     if (this.#bytes.length - this.#end < count)
-      // Double the size, unless this write dominates: large values come in one column, and little follows it.
+      // Double the buffer, but give a large write little extra room: not much follows a column of values.
       this.#replace(Math.max(BLOCK_BYTES, this.length + count + Math.max(this.length, ROOM_BYTES_MIN)));
   }
 
   /**
-   * Moves the current frame to a new block. Earlier frames stay in the old one. If this frame needs a block
-   * of its own, later frames continue in the old one.
+   * Moves the unfinished frame to a new buffer; finished frames stay in the old one. If the frame is too
+   * large for a shared buffer, it gets its own, and later frames continue in the old one.
    */
   #replace(bytesMin: number): void {
     const written = this.#bytes.subarray(this.#start, this.#end);

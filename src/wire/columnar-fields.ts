@@ -8,7 +8,7 @@ import type { NumberRange, PackedReader, PackedWriter, Scratch } from "./column-
 import { type Constant, check } from "./field-codecs.ts";
 import { FRAME_ITEMS_MAX, KEY_BYTES_MAX } from "./limits.ts";
 
-/** The columnar codec for runs of one message kind. */
+/** Encodes and decodes a run (consecutive messages of one kind) as one column per field. */
 export interface Columns<M> {
   /** Whether the message can be encoded in columns. Other messages are encoded one by one. */
   takes(message: M): boolean;
@@ -77,7 +77,7 @@ export function readKeys(bytes: PackedReader, count: number): string[] {
   return bytes.texts(count, scratchPool.take(count), KEY);
 }
 
-/** Converts an int32 to a V8 small integer (Smi), which needs no heap allocation. Other numbers pass. */
+/** Converts an int32 to a V8 small integer (Smi), which needs no allocation. Returns other numbers as is. */
 export function small(value: number): number {
   const integer = value | 0;
   return integer === value ? integer : value;
@@ -108,7 +108,7 @@ export function write<M>(run: readonly M[], out: PackedWriter, read: (message: M
   out.numbers(scratch, run.length);
 }
 
-/** Writes ring ids. Usually the whole run has the same one, which is then written once. */
+/** Writes the messages' ring IDs. Usually all have the same one, which is then written once. */
 export function writeRingIds(run: readonly { readonly ringId: RingId }[], out: PackedWriter): void {
   const first = run[0]!.ringId;
   const isOne = run.every(({ ringId }) => ringId === first);
@@ -132,7 +132,7 @@ let last: { readonly entries: readonly Entry[]; readonly bytes: Uint8Array } = {
   bytes: new Uint8Array(0),
 };
 
-/** Writes the ten columns of entries. A tombstone is an entry flagged as having no value. */
+/** Writes cache entries as ten columns, one per field. A tombstone is an entry flagged as having no value. */
 export function writeEntries(entries: readonly Entry[], out: PackedWriter): void {
   if (last.entries.length === entries.length && last.entries.every((entry, at) => entry === entries[at])) {
     out.raw(last.bytes);

@@ -151,7 +151,7 @@ function setOf(message: WriteRequest) {
   return change;
 }
 
-/** Added to the condition of a `set` whose caller wants its version. */
+/** Added to a `set`'s condition code to flag that the reply must include the new version. */
 const WANTS_VERSION = CONDITION.values.length;
 const CONDITION_AND_WANT = below(2 * WANTS_VERSION);
 
@@ -281,7 +281,7 @@ const read: Columns<ReadReplica> = {
   },
 };
 
-/** Columns for read replies with an entry and no retry outcome. Other replies are short. */
+/** Columns for a replica's usual read reply: one with an entry. Other replies are encoded one by one. */
 const readReply: Columns<ReadReplicaReply> = {
   takes: (message) => message.entry !== undefined && message.known === undefined && !message.isNewcomer,
   write(run, out) {
@@ -445,7 +445,7 @@ export function columnsOf(kind: string): Columns<Message> | undefined {
   return Object.hasOwn(COLUMNS, kind) ? COLUMNS[kind] : undefined;
 }
 
-/** Writes the count and the columns of a run. */
+/** Writes consecutive messages of one kind: their count, then one column per field. */
 export function writeRun(columns: Columns<Message>, run: readonly Message[], out: PackedWriter): void {
   out.uint32(run.length);
   columns.write(run, out);

@@ -1,7 +1,7 @@
 // Columnar encoding (`columnar-messages.ts`) of `pull` and `pulled`, which carry anti-entropy and slot
 // transfers. The lists of all messages in a run are concatenated into one column, and their lengths form
-// another. A slot whose digests match thus costs the requester about 11 bytes and the source 4, with no
-// intermediate objects.
+// another. Comparing a slot that is equal on both nodes thus takes about 11 bytes in the request and 4 in the
+// reply.
 //
 // Invariant: the lists of a run hold at most FRAME_ITEMS_MAX values, and those of a message what `schema.ts`
 // allows.

@@ -76,8 +76,8 @@ export const PROTOCOL_MIN = 1;
 export const PROTOCOL_MAX = 1;
 
 /**
- * The node supports what Redis (RESP) servers need from peers: their pub/sub and key-tracking messages,
- * `put`, and integer-only increments. None of these is sent to a node without it.
+ * Capability: the node understands the messages that Redis (RESP) servers send to other nodes: pub/sub, key
+ * tracking, `put`, and integer-only increments. A node without this capability is sent none of them.
  */
 const REDIS_SERVER = "redis-door";
 
@@ -87,7 +87,7 @@ const LISTENERS = "listeners";
 /** Capability: nodes exchange the fingerprints of their cluster secrets. */
 const SECRETS = "secrets";
 
-/** Gossip may share the data link while that has little traffic (`server/links/peer-links.ts`). */
+/** Capability: two nodes with little traffic may send gossip over their data connection, saving a socket. */
 export const ONE_LINK = "one-link";
 
 /** Capability: nodes send status reports for the dashboard. */
@@ -97,8 +97,8 @@ const REPORTS = "reports";
 export const FORMATION = "formation";
 
 /**
- * The optional features of this build, beyond its protocol version. Two sides use those that both have.
- * `overloaded`: a client understands that message.
+ * The optional features of this build, beyond its protocol version. A connection uses those that both ends
+ * announce. For example, `overloaded` means that a client understands the `overloaded` message.
  */
 export const CAPABILITIES: readonly string[] = Object.freeze([
   "overloaded",
@@ -238,7 +238,7 @@ export interface Refused {
 
 export type HandshakeMessage = Hello | Challenge | Proof | Ready | Refused;
 
-/** Leaves room for the capabilities of later versions. The first release accepts 32 names of 32 bytes. */
+/** The capability list, with room for later versions. The first release accepts only 32 names of 32 bytes. */
 const capabilities = list(text(64, 1), 128);
 const version = integer(1, 0xffff);
 const identity: Field<Identity> = struct<Identity>({
@@ -298,7 +298,7 @@ const HELLO_FIELDS = 6;
 const WELCOME_FIELDS = 3;
 
 export function encodeHandshake(message: HandshakeMessage): Uint8Array {
-  // The field of a type takes the message of that type; the compiler cannot follow the pairing.
+  // The cast is safe: each message type maps to its own codec, but the compiler cannot see that.
   const field = MESSAGES[message.type] as Field<object>;
   const fields = field.pack(message) as unknown[];
   if (message.type === "hello" && (message.user ?? "") !== "") fields.push(message.user);
@@ -419,8 +419,8 @@ function clusterMismatch(mine: Identity, theirs: Identity): string | undefined {
   if (mine.clusterName !== theirs.clusterName && mine.clusterName !== "" && theirs.clusterName !== "") {
     return `Cluster names differ: "${mine.clusterName}" at ${nameOf(mine)}, "${theirs.clusterName}" at ${nameOf(theirs)}`;
   }
-  // Nodes of rival clusters complete the handshake, so that both learn of the other. Then they close the
-  // link.
+  // After a split brain, nodes of the two resulting clusters complete the handshake, so that each learns of
+  // the other cluster. Then they close the link.
   const areNodes = mine.role === "node" && theirs.role === "node";
   if (areNodes && areRivals(mine.genesisId, theirs.genesisId)) return undefined;
   if (mine.genesisId !== theirs.genesisId && mine.genesisId !== "" && theirs.genesisId !== "") {
@@ -444,8 +444,8 @@ function ringMismatch(mine: Identity, theirs: Identity): string | undefined {
 }
 
 /**
- * Detects a node that dialled itself. The same id with another generation is a restarted node or a duplicate
- * name, which the link's users must tell apart.
+ * Detects a node that dialled itself: same ID and same generation (boot number). With another generation, the
+ * peer is a restarted node or a duplicate name, which is handled after the handshake.
  */
 function selfMismatch(mine: Identity, theirs: Identity): string | undefined {
   const isSelf = mine.role === "node" && theirs.role === "node" && mine.id === theirs.id;

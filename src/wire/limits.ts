@@ -44,7 +44,7 @@ export const RULES_MAX = 1_000;
 export const CHANGED_KEYS_MAX = 1_000;
 /** Maximum changed keys in one reply to a near cache's poll. */
 export const FOLLOWED_MAX = 16_384;
-/** Maximum direct (fast-path) writes that a client's `confirm` may list as missing on some replica. */
+/** Maximum writes that a client may report to a replica, in one message, as missing on other replicas. */
 export const LACKING_MAX = 1_024;
 /** Maximum pub/sub channels or patterns in one message between Redis servers. */
 export const LISTENED_MAX = 10_000;
@@ -98,8 +98,7 @@ export interface LinkLimits {
 
 /** The connection limits for a cluster whose largest value has `valueBytesMax` bytes. */
 export function resolveLinkLimits(valueBytesMax: number = VALUE_BYTES_MAX_DEFAULT): LinkLimits {
-  // Twice the largest value: a message that carries it fits with its key and overhead, and so does a batch
-  // beside it.
+  // Twice the largest value, so that a frame holds that value, its key and a batch of smaller messages.
   const data = Math.max(16 * 1024 * 1024, 2 * valueBytesMax);
   return Object.freeze({
     frameBytesMax: Object.freeze({ client: data, peer: data, gossip: 1024 * 1024 }),

@@ -6,8 +6,8 @@
 // reused. `test/wire/golden.test.ts` pins the bytes.
 //
 // Forward compatibility: a later version may add kinds and append fields, which this one skips
-// (`test/wire/later-builds.test.ts`). The first release does not skip them, and no version accepts new
-// constants in existing fields: those need a capability (`handshake.ts`).
+// (`test/wire/later-builds.test.ts`). The first release does not skip them, and no version accepts a new enum
+// value in an existing field. Such changes must be negotiated as a capability (`handshake.ts`).
 
 import { SLOT_COUNT } from "../base/ids.ts";
 import { DEPARTED_MAX } from "../core/membership/departed-members.ts";
@@ -456,7 +456,7 @@ export function packMessage(message: Message): unknown[] {
   return packed;
 }
 
-/** Fixed cost of a message: its group header and the largest kind's fixed-size fields (17 doubles). */
+/** Size bound of any message without its variable-size fields: a header and up to 17 eight-byte numbers. */
 const MESSAGE: Readonly<FrameCost> = { bytes: 192, items: 20 };
 
 /**

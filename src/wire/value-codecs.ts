@@ -199,7 +199,7 @@ export const change: Field<Change> = {
     else if (value.type === "put") changePut.weigh?.(value, cost);
     else if (value.type === "commit") transactionItems.weigh?.(value.items, cost);
     else if (value.type === "increment" && value.terms !== undefined) bytes.weigh?.(value.terms, cost);
-    // The other changes fit in a message's fixed cost.
+    // Other kinds of write have no variable-size fields, so a message's fixed size estimate covers them.
   },
 };
 
@@ -236,8 +236,8 @@ const placeChange = struct<Pick<MemberRecord, "placeSeq" | "wanted">>({
 });
 
 /**
- * A member record. A change of zone or weight is appended only if there was one: versions that predate such
- * changes reject that record, but read all others.
+ * The codec of a cluster member's gossip record. The fields for a changed zone or weight are appended only
+ * after such a change, because older releases reject a record that has them.
  */
 export const memberRecord: Field<MemberRecord> = {
   pack(record) {
