@@ -23,7 +23,7 @@ export interface RingholdDriverOptions {
 export function ringholdDriver(options: RingholdDriverOptions) {
   return {
     options,
-    /** Receives the options, merged with bentocache's options for all drivers. */
+    /** bentocache calls this with the options above, merged with the options that it gives every driver. */
     factory: ({ cache, prefix = "" }: RingholdDriverOptions): RingholdDriver =>
       new RingholdDriver(cache, prefix.replace(/:+$/, "")),
   };

@@ -51,15 +51,15 @@ export class KeyvRinghold extends EventEmitter {
   }
 
   /**
-   * Keyv does not pass its version, but only Keyv 6 reads this property when it is given a store. Declaring
-   * no capabilities makes it pass a relative ttl, as Keyv 5 does.
+   * Detects the Keyv version: only Keyv 6 reads this property. Returning no capabilities makes Keyv 6 pass a
+   * relative ttl, as Keyv 5 does.
    */
   get capabilities(): undefined {
     this.#isKeyv6 = true;
     return undefined;
   }
 
-  // Keyv 6 recognises a store by its `async` methods, and probes any other kind with a call.
+  // Keep these methods `async`: otherwise Keyv 6 makes a test call to find out what kind of store this is.
 
   async get<Value>(key: string): Promise<Value | undefined> {
     return this.#store.get<Value>(this.#fullKey(key));

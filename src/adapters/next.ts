@@ -168,7 +168,7 @@ export function pageCacheHandler(
   };
 }
 
-/** Returns the build ID as a key prefix. A page references its build's scripts, so builds cannot share it. */
+/** Returns the Next.js build ID as a key prefix, because a cached page only works with its own build. */
 function buildIn(folder: string | undefined): string {
   if (folder === undefined) return "";
   try {
@@ -232,7 +232,7 @@ class PageCacheHandler {
 
 /** Backdates a page so that Next.js treats it as stale: it serves the page once more and refreshes it. */
 function backdated(page: Omit<StoredPage, "tags">): Omit<StoredPage, "tags"> {
-  // A fetch may have an arbitrarily long revalidation period, so use the earliest possible time.
+  // Cached `fetch` data can stay fresh for any length of time, so give it the earliest possible date.
   if (page.value?.kind === "FETCH") return { ...page, lastModified: Number.MIN_SAFE_INTEGER };
   return { ...page, lastModified: nowMs() - 2000, cacheControl: { ...page.cacheControl, revalidate: 1 } };
 }

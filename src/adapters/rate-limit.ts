@@ -143,7 +143,7 @@ class FastifyStore {
     report(this.#counters.refund(this.#prefix + key, Math.max(WINDOW_MS_MIN, timeWindow)), done);
   }
 
-  /** Returns the store for one route. The library's declared parameter type differs from what it passes. */
+  /** Returns the store for one route. `route` is typed loosely, as the library's declared type is wrong. */
   child(route: object): FastifyStore {
     const options: FastifyLimitOptions = route;
     const { method, url } = options.routeInfo ?? {};

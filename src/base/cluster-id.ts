@@ -1,9 +1,10 @@
-// Cluster IDs (`genesisId`). A new cluster gets 16 random hex digits. The first eight are its family: nodes
-// keep snapshots only of their own family.
+// Cluster IDs (`genesisId`). A new cluster gets 16 random hex digits. The first eight are its "family", which
+// survives a restart from snapshots. A node keeps only snapshots of its own family.
 //
-// A cluster that replaces another after a lost majority appends its ancestry, as ID_ROOT_PARENT_TIME:
-// the family of the original cluster, the rest of its parent's ID, and its founding time in base 36. Two
-// clusters with one root are rivals: both sides of a partition went on, and the later founded one prevails.
+// When a cluster loses its majority, the remaining nodes can found a replacement. Its ID has the form
+// ID_ROOT_PARENT_TIME: the original cluster's family, the second half of the replaced cluster's random
+// digits, and the founding time in base 36. After a split brain, two running clusters can have the same root.
+// They are called rivals, and the one founded later wins.
 
 const FAMILY_LENGTH = 8;
 const RANDOM_LENGTH = 16;
@@ -13,26 +14,24 @@ export function familyOf(id: string): string {
   return id.slice(0, FAMILY_LENGTH);
 }
 
-/**
- * The ID for a cluster restarted from snapshots of `former`: its family and ancestry, and new random bits.
- */
+/** The ID of a cluster restarted from snapshots of cluster `former`: only hex digits 9 to 16 are new. */
 export function restartedId(former: string, random: string): string {
   const [, ...ancestry] = former.split(SEPARATOR);
   return [familyOf(former) + random.slice(FAMILY_LENGTH), ...ancestry].join(SEPARATOR);
 }
 
-/** Appends the ancestry of a cluster that replaces `parent` at `wallMs`. It outranks the parent. */
+/** The ID of a cluster that replaces cluster `parent` at `wallMs`: `id` plus a suffix naming the parent. */
 export function successorId(id: string, parent: string, wallMs: number): string {
   const foundedMs = Math.max(Math.floor(wallMs), foundedMsOf(parent) + 1);
   return [id.slice(0, RANDOM_LENGTH), rootOf(parent), tagOf(parent), foundedMs.toString(36)].join(SEPARATOR);
 }
 
-/** Whether the two clusters descend from one, so that one of them must give way when they meet. */
+/** Whether two different clusters descend from the same original cluster, as after a split brain. */
 export function areRivals(one: string, other: string): boolean {
   return one !== other && rootOf(one) === rootOf(other) && foundedMsOf(one) + foundedMsOf(other) > 0;
 }
 
-/** Whether `one` is a rival of `other` and prevails over it. */
+/** Whether cluster `one` wins a split brain against `other`: same original cluster, but founded later. */
 export function outranks(one: string, other: string): boolean {
   const laterByMs = foundedMsOf(one) - foundedMsOf(other);
   return areRivals(one, other) && (laterByMs > 0 || (laterByMs === 0 && one > other));

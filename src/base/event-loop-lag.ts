@@ -1,13 +1,13 @@
-// Estimates the queueing delay of a driver's inputs from the length of event-loop turns (event-loop lag). An
-// input read in this turn arrived, on average, halfway through the previous turn, and has also waited since
-// this turn began. If the loop was idle between the turns, the previous turn adds nothing.
+// Estimates the queueing delay of inputs (messages and calls) from the length of event-loop turns (event-loop
+// lag). An input read in this turn arrived, on average, halfway through the previous turn, and has also
+// waited since this turn began. If the loop was idle between the turns, the previous turn adds nothing.
 //
 // A process that is starved of CPU sees longer turns, which count as delay too. The cost is two comparisons
 // per input and one immediate per turn.
 
 /**
- * A gap between turns counts as idle time if it exceeds both this and half of the previous turn. Shorter gaps
- * are preemption by the operating system, or the decoding of a large frame.
+ * A gap between two event-loop turns counts as idle time if it exceeds both this and half of the previous
+ * turn. Shorter gaps come from preemption by the operating system, or from decoding a large frame.
  */
 const IDLE_GAP_MS = 2;
 
@@ -20,7 +20,7 @@ export class EventLoopLag {
   /** Duration of the previous event loop turn; 0 if the loop has been idle since. */
   #previousTurnMs = 0;
 
-  /** Records an input. Returns true for a turn's first input; the caller must then call {@link end}. */
+  /** Records an input. Returns true for the first of an event-loop turn; call {@link end} after that turn. */
   enter(nowMs: number): boolean {
     if (this.#isOpen) return false;
     this.#isOpen = true;
@@ -37,8 +37,8 @@ export class EventLoopLag {
   }
 
   /**
-   * The part of a round trip ending now that may be event loop lag in this process: the reply arrived during
-   * the previous turn, or the request was sent only at that turn's end.
+   * How much of a request's round trip, ending now, may be this process's own event-loop lag rather than
+   * network or server time: the current event-loop turn so far, plus the whole previous one.
    */
   ownMs(nowMs: number): number {
     return nowMs - this.#beganMs + this.#previousTurnMs;

@@ -13,7 +13,7 @@ export type Slot = number & { readonly [slotBrand]: true };
 /** Identifies a ring by its members and parameters (16 hex digits). Equal IDs mean equal slot tables. */
 export type RingId = string & { readonly [ringIdBrand]: true };
 
-/** The same as in Redis Cluster, so that cluster-aware Redis clients compute the same slot for a key. */
+/** The number of hash slots, as in Redis Cluster, so that Redis clients compute the same slot for a key. */
 export const SLOT_COUNT = 16_384;
 
 const MEMBER_ID = /^[A-Za-z0-9._-]{1,64}$/;

@@ -1,7 +1,7 @@
-// A hash map with integer keys, for high churn. The built-in Map is as fast, but after each rehash its old
-// table still points to the new one and to its former contents. Once one such table reaches the old
-// generation, minor garbage collections treat the whole chain and its contents as live. At 100,000 calls a
-// second that took a fifth of all time.
+// A hash map with integer keys, for high churn. It replaces the built-in Map to save garbage collection time.
+// After a rehash, a Map's old table still points to the new table and to the old items. Once an old table
+// reaches V8's old generation, minor collections keep all later tables and their items alive. At 100,000
+// calls a second, those collections took a fifth of the run time.
 //
 // Open addressing with linear probing and backward-shift deletion (Knuth 6.4, algorithm R). Invariants:
 // 1. An item lies at or after its key's home bucket, with no gap between.
@@ -58,7 +58,7 @@ export class NumberMap<T> {
     if (item === undefined) return undefined;
     for (let place = (gap + 1) & mask; this.#items[place] !== undefined; place = (place + 1) & mask) {
       const home = homeOf(this.#numbers[place]!) & mask;
-      // An item may shift back into the gap unless its home bucket lies after the gap.
+      // Move the item back into the gap, unless that would put it before the bucket that its key hashes to.
       if (((place - home) & mask) < ((place - gap) & mask)) continue;
       this.#numbers[gap] = this.#numbers[place]!;
       this.#items[gap] = this.#items[place];

@@ -3,7 +3,8 @@
 // Linux's CLOCK_MONOTONIC stops during suspend (clock_gettime(2)), and so would every deadline, lease and
 // heartbeat measured by it. CLOCK_BOOTTIME keeps running, but must be read from a file, which is too slow for
 // every step. So it is read only when the wall clock jumps. After a suspend, both have advanced relative to
-// the monotonic clock. If only the wall clock has, it was set, and cluster-time.ts handles that.
+// the monotonic clock. If only the wall clock has advanced, the system time was changed, which
+// cluster-time.ts handles.
 //
 // A backward step of the wall clock can hide a suspend. Such a suspend is never counted: adding it later
 // would distort intervals that began after it.
@@ -47,7 +48,7 @@ export class SuspendAwareClock {
     const bootOffsetMs = this.#readBootMs() - monoMs;
     const sleptMs = bootOffsetMs - this.#bootOffsetMs;
     this.#bootOffsetMs = bootOffsetMs;
-    // Some containers fake the boot clock, so the wall clock's jump bounds the result.
+    // Some containers fake the boot clock, so never count more suspend time than the wall clock jumped.
     if (sleptMs > BOOT_CLOCK_TOLERANCE_MS && jumpMs > 0) this.#sleptMs += Math.min(sleptMs, jumpMs);
   }
 }

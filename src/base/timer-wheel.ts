@@ -13,8 +13,8 @@
 import { Heap } from "./heap.ts";
 
 /**
- * Time range of one bucket. Half would double the buckets; double would make `takeDue` visit twice as many
- * alarms that are not due.
+ * The time range of one timer bucket. A smaller range needs more buckets; a larger one makes `takeDue` visit
+ * more alarms that are not due.
  */
 const SPAN_MS = 16;
 
@@ -60,7 +60,7 @@ export class Alarms<T extends Alarmed> {
   /** Cancels the item's alarm, if it has one. */
   clear(item: T): void {
     if (item.alarmMs === Number.POSITIVE_INFINITY) return;
-    // The bucket exists, by invariant 1.
+    // An item whose alarm is set is always in the bucket for that time, so the bucket exists.
     const index = Math.floor(item.alarmMs / SPAN_MS);
     unlink(item, this.#recent?.index === index ? this.#recent : this.#spans.get(index)!);
     item.alarmMs = Number.POSITIVE_INFINITY;

@@ -93,7 +93,7 @@ export class DataFolder {
       } finally {
         await handle.close();
       }
-      // A process pause after this check is harmless: a node that takes over the folder deletes .part files.
+      // If another node takes the folder after this check, it deletes the .part file and the rename fails.
       await this.#confirmOwnership();
       await rename(part, file);
       this.#latest = file;
@@ -117,7 +117,7 @@ export class DataFolder {
     return this.#lock.release();
   }
 
-  /** Recreates a missing lock, unless another node has written snapshots here for its own next start. */
+  /** Throws if another node has taken the folder. Recreates a missing lock if no newer snapshot exists. */
   async #confirmOwnership(): Promise<void> {
     const state = await this.#lock.check();
     if (state === "own") return;

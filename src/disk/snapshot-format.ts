@@ -7,8 +7,8 @@
 //
 // Frame kinds:
 // - head: JSON that identifies the node and its cluster.
-// - slot: a piece of one slot: its floor and cleared version (see store.ts; final in the last piece), then
-//   entries. A damaged piece loses only its own slot.
+// - slot: all or part (a piece) of one hash slot: the versions up to which its entries were purged (`floor`)
+//   and cleared, then entries. A damaged piece loses only its own slot.
 // - rules: JSON with the invalidation rules, as known after all slots were written.
 // - end: the frame and entry counts, and the offset of the rules.
 //
@@ -37,10 +37,10 @@ const NO_VALUE = 0xffff_ffff;
 /** Frame flag that marks the last piece of a slot. */
 const IS_LAST = 1;
 
-/** The piece of a slot that one frame holds. */
+/** The entries of one hash slot that one frame holds. A large slot is split into several such pieces. */
 export interface SlotPiece {
   readonly slot: Slot;
-  /** Whether this is the slot's last piece. `floor` and `cleared` are final only in the last piece. */
+  /** Whether this is the slot's last frame. Only there are the `floor` and `cleared` versions final. */
   readonly isLast: boolean;
   readonly floor: number;
   readonly cleared: number;
@@ -138,7 +138,7 @@ export class FrameBuffer {
     this.#end(FRAME.end);
   }
 
-  /** Begins a piece of a slot; entries follow, then {@link endSlot}. */
+  /** Begins a frame for one hash slot; entries follow, then {@link endSlot}. */
   beginSlot(): void {
     this.#begin();
     this.#reserve(SLOT_HEADER_BYTES);
@@ -285,7 +285,7 @@ export function readSlot({ slot, isLast }: FrameHeader, payload: Buffer): SlotPi
   return { slot, isLast, floor, cleared, count: countEntries(view), entries: new EntryReader(view) };
 }
 
-/** Iterates over a piece's entries, reusing one object. A generator would be slower. */
+/** Iterates over the entries of a slot frame, reusing one object. A generator would be slower. */
 class EntryReader implements IterableIterator<PackedEntry, undefined> {
   readonly #view: DataView;
   /** Cached: reading `byteLength` costs as much as reading a number from the view. */
@@ -327,7 +327,7 @@ class EntryReader implements IterableIterator<PackedEntry, undefined> {
   }
 }
 
-/** Counts a piece's entries by following their length fields. */
+/** Counts the entries of a slot frame by following their length fields. */
 function countEntries(view: DataView): number {
   const last = view.byteLength - ENTRY_HEADER_BYTES;
   let count = 0;

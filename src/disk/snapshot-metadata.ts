@@ -12,7 +12,7 @@ export interface SnapshotHead {
   readonly cluster: string;
   readonly genesisId: string;
   readonly node: MemberId;
-  /** When writing began, in the cluster's time. */
+  /** When writing began, in Unix milliseconds by the cluster's clock. */
   readonly wallMs: number;
   /** The members of the ring when the snapshot was written. */
   readonly members: readonly FormerMember[];

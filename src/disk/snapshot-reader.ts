@@ -33,7 +33,7 @@ const CHUNK_BYTES = 1024 * 1024;
 export interface Loaded {
   readonly head: SnapshotHead;
   readonly rules: readonly InvalidationRules[];
-  /** The loaded keys that hold a prepared, uncommitted transaction value. */
+  /** The loaded keys that hold a value of a transaction that was prepared but not yet committed. */
   readonly preparedKeys: readonly string[];
   readonly entries: number;
   readonly bytes: number;
@@ -41,7 +41,7 @@ export interface Loaded {
   readonly slotsDamaged: number;
 }
 
-/** An open snapshot whose head, invalidations and end frame are valid. */
+/** An open snapshot file whose header, invalidation rules and end frame have been validated. */
 export class SnapshotReader {
   readonly file: string;
   readonly head: SnapshotHead;
@@ -223,7 +223,7 @@ class FrameReader {
     this.#next = undefined;
     if (chunk.bytes.length < CHUNK_BYTES) return;
     this.#next = this.#chunkAt(position + completeFramesSize(chunk.bytes), CHUNK_BYTES, free);
-    // The error surfaces when the chunk is awaited.
+    // Prevents an unhandled rejection. A read error is thrown later, when the chunk is awaited.
     this.#next.catch(() => {});
   }
 
@@ -244,7 +244,7 @@ function completeFramesSize(bytes: Buffer): number {
   return at;
 }
 
-/** Reads the invalidation rules. Without them, no entry of the file can be trusted. */
+/** Reads the tag and prefix invalidations. Without them, loading could bring back invalidated entries. */
 async function readRules(handle: FileHandle, end: SnapshotEnd): Promise<readonly InvalidationRules[]> {
   const rules: InvalidationRules[] = [];
   const frames = new FrameReader(handle, end.rulesAt);

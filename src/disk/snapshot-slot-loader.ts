@@ -8,7 +8,7 @@ import type { Store } from "../core/store/store.ts";
 import { asLoaded } from "../core/transactions/commit-participant.ts";
 import { DamagedSnapshot, type SlotPiece } from "./snapshot-format.ts";
 
-/** Stands in for a damaged piece of a slot. */
+/** Marks a frame of the snapshot file that is damaged, so that its slot is dropped. */
 export interface DamagedPiece {
   readonly slot: Slot;
   readonly isDamaged: true;
@@ -17,16 +17,16 @@ export interface DamagedPiece {
 /** The wall times at which the snapshot was written and is being loaded. */
 export type LoadTimes = Record<"writtenMs" | "loadedMs", number>;
 
-/** Loads pieces into a store, and drops the whole slot if any of its pieces is damaged. */
+/** Loads slot frames into a store, and drops the whole slot if any of its frames is damaged. */
 export class SlotLoader {
   readonly #store: Store;
   readonly #times: LoadTimes;
   readonly #damaged = new Set<Slot>();
-  /** The slot whose last piece has not arrived yet, and its entry count so far. */
+  /** The slot whose last frame has not been read yet, and its entry count so far. */
   #open: { readonly slot: Slot; readonly entries: number } | undefined;
   #last = -1;
   entries = 0;
-  /** The loaded keys that hold a prepared, uncommitted transaction value. */
+  /** The loaded keys that hold a value of a transaction that was prepared but not yet committed. */
   readonly preparedKeys: string[] = [];
 
   constructor(store: Store, times: LoadTimes) {

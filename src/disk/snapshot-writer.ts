@@ -1,7 +1,7 @@
 // Writes a snapshot while the node keeps serving, by time slicing: after each slice the writer yields to the
-// event loop. While clients are being served it also sleeps after each slice, so that at most about one call
-// in fifty arrives during a slice, and slices do not determine p99 latency. Its only extra memory is two 1
-// MiB buffers: one is filled while the other is written.
+// event loop. While clients are being served it also sleeps after each slice, so that it uses only about 2 %
+// of the time and barely affects p99 latency. Its only extra memory is two 1 MiB buffers: one is filled while
+// the other is written.
 
 import type { FileHandle } from "node:fs/promises";
 import type { Store } from "../core/store/store.ts";
@@ -12,13 +12,13 @@ import type { SnapshotHead } from "./snapshot-metadata.ts";
 import { StoreEncoder } from "./store-encoder.ts";
 
 const BUFFER_BYTES = 1024 * 1024;
-/** Flush threshold, low enough that the next piece nearly always fits. */
+/** The buffer is written out at this size, which leaves enough room for nearly any next frame. */
 const FLUSH_BYTES = BUFFER_BYTES - 256 * 1024;
 /** Length of a time slice, and so the longest delay of a request, unless a slice encodes a large value. */
 export const SLICE_MS = 0.2;
-/** Sleep after each slice while clients are served: a million entries take about a minute. */
+/** Sleep between time slices while clients are served. A million entries then take about a minute. */
 const SLEEP_MS = 10;
-/** Target time for all slots. A writer behind this pace sleeps less, or large stores would take hours. */
+/** Target duration of a snapshot. A writer that is behind sleeps less, or large stores would take hours. */
 const TARGET_DURATION_MS = 300_000;
 const SLEEP_MS_MIN = 2;
 /** Maximum invalidation rules per frame. */
@@ -82,7 +82,7 @@ class Output {
     await this.#writing;
     this.bytes += bytes.length;
     this.#writing = this.#write(bytes);
-    // The error surfaces in the next `write` or `end`.
+    // Prevents an unhandled rejection. A write error is thrown by the next `write` or `end`.
     this.#writing.catch(() => {});
   }
 

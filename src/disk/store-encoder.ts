@@ -1,6 +1,7 @@
 // Encodes a store into snapshot frames, slot by slot, while the node keeps running. A slot that fits in one
-// frame (a piece) is a point-in-time copy. A larger slot may change between pieces, which is equally safe:
-// each key is written with a version that it really had, and the floors are those at the last piece.
+// frame (a piece) is a point-in-time copy. A larger slot may change between pieces, which is safe: each key
+// is written with a version that it really had, and the last piece records up to which version entries were
+// removed meanwhile.
 
 import { SLOT_COUNT, type Slot } from "../base/ids.ts";
 import type { Entry } from "../core/messages/values.ts";
@@ -15,7 +16,7 @@ export class StoreEncoder {
   readonly #store: Store;
   readonly #frames: FrameBuffer;
   #slot = 0;
-  /** For a slot written in pieces: the remaining keys, the next one last. */
+  /** For a large slot that spans several frames: the keys still to write, in reverse order. */
   #rest: string[] | undefined;
   frameCount = 0;
   entryCount = 0;
@@ -70,7 +71,7 @@ export class StoreEncoder {
     const store = this.#store;
     const count = store.pack?.(slot, this.#taker) ?? this.#writeEntries(slot);
     if (count === store.digest(slot).count) return true;
-    // The store has not changed since the entries were encoded, so `heads` has the same order.
+    // `heads` lists the keys in the order just encoded, so skipping `count` leaves the unwritten ones.
     this.#rest = Array.from(store.heads(slot), ({ key }) => key).slice(count);
     return false;
   }

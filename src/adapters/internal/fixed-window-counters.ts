@@ -43,7 +43,7 @@ export class Counters {
     return { count, endsAt: newEnd(windowMs) };
   }
 
-  /** Returns the current window, `undefined` for none. Bypasses the near cache: other processes count too. */
+  /** Returns the current window, if any. Skips the in-process near cache: other processes increment too. */
   async read(key: Key): Promise<Window | undefined> {
     const entry = await this.#cache.getEntry<number>(this.#nameOf(key), { near: false });
     return entry === undefined ? undefined : { count: entry.value, endsAt: entry.expiresAt ?? 0 };

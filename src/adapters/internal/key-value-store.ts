@@ -83,7 +83,7 @@ export class LibraryStore {
     for await (const names of this.#pages(prefix)) await this.deleteMany(await this.#keysOf(names, prefix));
   }
 
-  /** Returns the keys that begin with `prefix`, in no order. Reads only the entries with hashed names. */
+  /** Returns the keys that begin with `prefix`, in no order. Reads a value only to recover a hashed key. */
   async keys(prefix = ""): Promise<string[]> {
     const keys: string[] = [];
     for await (const names of this.#pages(prefix)) keys.push(...(await this.#keysOf(names, prefix)));
@@ -97,7 +97,7 @@ export class LibraryStore {
     }
   }
 
-  /** Yields pages of the cluster keys that match `prefix`. For a long prefix, some may not match in full. */
+  /** Yields pages of stored keys that match the first 128 code points of `prefix`. Callers check the rest. */
   async *#pages(prefix: string): AsyncGenerator<readonly string[], void> {
     let names: string[] = [];
     for await (const name of this.#cache.keys({ prefix: headOf(prefix) })) {

@@ -13,7 +13,7 @@ const KEY_BYTES_MAX = 1024;
 const DIGEST_LABEL = "~ringhold-sha256:";
 const DIGEST_LENGTH = 64;
 
-/** Matches a key's first 128 code points: at most 512 bytes, which leaves over 400 for a view's prefix. */
+/** Matches a key's first 128 code points: at most 512 of a key's 1,024 bytes, leaving room for a prefix. */
 const HEAD = /^\P{Surrogate}{0,128}/u;
 
 /** Returns the cluster key for a library's key: the key itself if it is valid, otherwise a hashed form. */
@@ -33,7 +33,7 @@ export function headOf(key: string): string {
   return HEAD.exec(key)?.[0] ?? "";
 }
 
-/** Returns whether `cache` adds a key prefix. If it does, it rejects a key of the maximum length. */
+/** Returns whether `cache` is a view (it adds a key prefix): only a view rejects a key of maximum length. */
 export function isView(cache: Cache): boolean {
   return !isKeyOf(cache, "k".repeat(KEY_BYTES_MAX));
 }

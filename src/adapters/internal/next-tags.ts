@@ -7,7 +7,7 @@ import type { Cache } from "../../index.ts";
 /** Longer keys are hashed. Next.js keys can be long, because they contain the cached function's arguments. */
 const KEY_CHARACTERS_MAX = 200;
 
-/** The cluster's limits on tags per entry and tag size. Other tags are checked only on read, by timestamp. */
+/** The cluster's limits on tags per entry and tag size. Tags beyond them are checked on each read. */
 const TAGS_MAX = 64;
 const TAG_BYTES_MAX = 255;
 
@@ -17,7 +17,7 @@ const UNPAIRED_SURROGATE = /\p{Surrogate}/u;
 interface TagRecord {
   /** Time of the last revalidation. Older entries are stale: served once more, and refreshed. */
   readonly stale: number;
-  /** From this time on, older entries are no longer served. */
+  /** When the stale period ends: from then on, entries made before this time are no longer served. */
   readonly expired: number;
   /** Entries older than this have expired, by this revalidation or an earlier one. */
   readonly floor?: number;
@@ -49,7 +49,7 @@ export class TagRecords {
     const cache = await this.#cache;
     const now = nowMs();
     const names = tags.map((tag) => this.#nameOf(tag));
-    // A revalidation that allows stale entries must not revive those that an earlier one has expired.
+    // Read the earlier records, so that entries they have already expired are not served again as stale.
     const earlier = expire === 0 ? [] : await cache.getMany<TagRecord>(names, { near: false });
     const entries = names.map((key, index) => {
       const floor = expire === 0 ? now : floorOf(earlier[index], now);
@@ -84,7 +84,7 @@ function isClusterTag(tag: string): boolean {
   return tag !== "" && Buffer.byteLength(tag) <= TAG_BYTES_MAX && !UNPAIRED_SURROGATE.test(tag);
 }
 
-/** Returns the time before which a tag's entries are expired. The `floor` field guards against clock skew. */
+/** Returns the time before which a tag's entries are expired. `record.floor` applies even if `now` lags. */
 function floorOf(record: TagRecord | undefined, now: number): number {
   if (record === undefined) return 0;
   return Math.max(record.floor ?? 0, record.expired <= now ? record.expired : 0);
