@@ -13,9 +13,7 @@ export const EXACT = "exact";
 /** The node supports multi-key transactions (`transactions/commit-participant.ts`). */
 export const TRANSACTIONS = "transactions";
 
-/**
- * The node lets other replicas copy the data that it loaded from a snapshot (`repair/replica-warm-up.ts`).
- */
+/** The node lets other replicas copy the data in its snapshot (`repair/replica-warm-up.ts`). */
 export const SNAPSHOTS = "snapshots";
 
 /** A client may poll the node for changed keys, to invalidate its near cache (`store/change-log.ts`). */
@@ -30,9 +28,7 @@ export const TURNS = "turns";
 /** Fast path: clients send plain writes directly to all replicas (`write/direct-writes.ts`). */
 export const DIRECT = "direct";
 
-/**
- * The node accepts the list of members that left or were evicted long ago (`membership/departed-members.ts`).
- */
+/** The node accepts the list of members that left the ring long ago (`membership/departed-members.ts`). */
 export const DEPARTED = "departed";
 
 /** A client accepts incremental topology updates (`topology-updates.ts`). */
@@ -54,8 +50,8 @@ export const INVALIDATE_UP_TO = "invalidate-up-to";
 export const RECOVERY = "recovery";
 
 /**
- * A state of the process, not a feature of the build: it has loaded data from a snapshot. Such a node takes
- * precedence in bootstrapping a cluster.
+ * Announced by a node that loaded data from a snapshot at startup, which gives it priority to bootstrap a
+ * cluster. Unlike other capabilities, it describes the running process and not the build.
  */
 export const IS_WARM = "is-warm";
 

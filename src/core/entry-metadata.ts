@@ -1,9 +1,9 @@
 // Entry metadata: an optional header before a value's bytes, with its tags, its stale-while-revalidate
 // period, and its load time.
 //
-// The header is part of the value, so stores, hints, transfers and nodes of the first build treat it as
-// opaque bytes. To a msgpack decoder the whole is an extension type that no caller's value has. Nodes read
-// fields at fixed offsets, and strip the header for clients that do not support metadata.
+// The header is part of the value, so storage, replication and 0.1.0 nodes treat it as opaque bytes. Header
+// and value together form a msgpack extension type that application values never use. Nodes read fields at
+// fixed offsets, and strip the header for clients that do not support metadata.
 //
 //   bytes 0 to 5    0xc9 (ext 32), the length from byte 6 on, 0x54
 //   6               layout: 1
@@ -129,8 +129,8 @@ export function isLoadPlaceholder({ format, value }: Pick<Entry, "format" | "val
 }
 
 /**
- * A lock's TTL is its lease plus this, so the entry of a dead holder expires if the lock is not requested
- * again. Expiry uses the nodes' clocks: if most were off by more than this, a held lock could expire.
+ * Added to a lock's lease to give the TTL of its entry, so that the entry of a crashed holder is removed
+ * eventually. The margin is large so that clock errors on the nodes do not expire a lock that is still held.
  */
 export const LOCK_KEPT_MS = 3_600_000;
 
@@ -187,7 +187,10 @@ export function loadMsOf(value: Uint8Array): number {
   return uint32(value, 14);
 }
 
-/** The version that invalidations compare with: the key's version when the load began, else the entry's. */
+/**
+ * The version that decides whether an invalidation covers this entry. For a value from a `getOrSet` loader it
+ * is the key's version when the load began; otherwise it is the entry's own version.
+ */
 export function dataVersionOf({
   format,
   value,
@@ -246,7 +249,7 @@ export function withoutMetadata<Kept extends Pick<Entry, "format"> & { value: Ui
 
 /**
  * Converts an entry to the form that a node without metadata support stores: a negative cache entry becomes a
- * tombstone. Such a node is never a member while invalidation rules exist.
+ * tombstone. Tags can be dropped, because invalidation is unavailable while such a node is in the ring.
  */
 export function asHeldWithoutMetadata(entry: Entry): Entry {
   if (!hasMetadata(entry.format, entry.value)) return entry;
@@ -267,7 +270,7 @@ export function withMetadataOf(before: Pick<Entry, "format" | "value">, next: En
   return { format: VALUE_FORMAT.msgpack, value };
 }
 
-/** When the entry turns stale, in cluster wall time (Unix ms); 0 for never. */
+/** When the entry turns stale, in Unix ms on the clock that the nodes agree on; 0 for never. */
 export function freshUntil({ expiresAt, format, value }: Content): number {
   return expiresAt !== 0 && hasMetadata(format, value) ? expiresAt - staleMsOf(value) : expiresAt;
 }

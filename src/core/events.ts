@@ -70,16 +70,16 @@ export type NodeEvent =
   /** This node ignores the member for `ms` because it repeatedly sent invalid messages. */
   | { readonly type: "quarantined"; readonly member: MemberId; readonly ms: number }
   | { readonly type: "evicting"; readonly member: MemberId }
-  /** Writes to `slots` slots have been failing because too many replicas are missing, or work again. */
+  /** Writes to `slots` slots started failing for lack of replicas or, if `isAvailable`, work again. */
   | { readonly type: "availability"; readonly isAvailable: boolean; readonly slots: number }
   /**
-   * This node gave up on the `missing` members and founded a new cluster. It forgot all but `slotsKept`
-   * slots.
+   * After losing the majority, this node founded a new cluster without the `missing` members. It kept the
+   * data of `slotsKept` slots and discarded the rest.
    */
   | { readonly type: "majorityRecovered"; readonly missing: readonly MemberId[]; readonly slotsKept: number }
   /**
-   * This node discards its data and joins the cluster that replaced its own. If `hasDiverged`, that is
-   * emptied.
+   * This node discards its data and joins the cluster that replaced its own. `hasDiverged`: this node
+   * accepted writes that the new cluster never saw, so the new cluster's data is discarded too.
    */
   | { readonly type: "clusterSuperseded"; readonly genesisId: string; readonly hasDiverged: boolean }
   | { readonly type: "leaving" }

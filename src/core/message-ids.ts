@@ -1,5 +1,5 @@
-// Request ids for messages that expect an answer: unsigned 32-bit integers that wrap around. A busy node
-// wraps within a day, when no earlier request is still in flight.
+// Request ids for messages that expect an answer: unsigned 32-bit integers that wrap around. A busy node may
+// reuse an id within a day, long after the earlier request with that id has ended.
 //
 // The first id is random. Otherwise a restarted node would reuse its previous process's ids, and could
 // mistake a late answer to that process for an acknowledgement.

@@ -1,4 +1,4 @@
-// One node as a deterministic state machine: wires the parts together and routes each input to its owner.
+// One node as a deterministic state machine: wires the parts together and routes each input to its handler.
 //
 //   input --> peers      peer messages    --> cluster        membership, the current and the planned ring
 //         |                               --> replica        this node's data
@@ -6,8 +6,8 @@
 //         --> clients    client requests  --> coordinator    --> the local and remote replicas
 //         --> ring lifecycle              joining, leaving, and committing ring changes
 //
-// The view is refreshed after every input: a changed record may make a new ring, and a new ring may move
-// slots. The order inside one step is always: handle the input, refresh the view, act on it.
+// Each step handles the input, recomputes the ring from the member records, and then acts on the result, for
+// example by copying slots that a new ring has moved to this node.
 
 import type { Hashes } from "../base/hash.ts";
 import { type MemberId, SLOT_COUNT, type Slot } from "../base/ids.ts";
@@ -79,7 +79,7 @@ const SWEEP_BUDGET_SERVING = 100;
 /** Delay after an unfinished expiry sweep: limits expiry to 50,000 entries a second, in 0.5 ms steps. */
 const SWEEP_AGAIN_MS = 10;
 
-/** Allowance for replication delay and clock skew: a snapshot usually has all writes older than this. */
+/** A snapshot is assumed to contain all writes older than this. Covers replication delay and clock skew. */
 const LATE_WRITES_MS = 5_000;
 
 export interface NodeCorePorts {
@@ -399,9 +399,9 @@ export class NodeCore implements Machine<Input, Effect> {
   }
 
   /**
-   * Fast path for a `get` that this node may answer alone: returns the live entry, `undefined` for a miss, or
-   * {@link NOT_ALONE}. It is not a step, and changes only recency. Call it only where a step would be
-   * allowed, after any stall has been reported.
+   * Fast path for a `get` that needs no other replica: returns the live entry, `undefined` for a miss, or
+   * {@link NOT_ALONE} if the read must go through `step`. It only updates the entry's eviction statistics. As
+   * with `step`, the driver must report any event-loop stall before calling it.
    */
   getAlone(key: string, read: ReadScope, realNow: Now): Entry | undefined | typeof NOT_ALONE {
     const now = this.#time.at(realNow);
@@ -424,7 +424,7 @@ export class NodeCore implements Machine<Input, Effect> {
     this.#coordinator.flush(now);
     this.#cluster.refresh(now);
     this.#bootstrap.review(now);
-    // After a data-path input, the ring lifecycle runs only if its own inputs changed.
+    // Client and peer messages are frequent, so they run the ring lifecycle only if its inputs changed.
     const isDue = isUpkeep(input) || this.#ringLifecycle.hasProgressed;
     if (isDue && !this.#recovery.isForgetPending) this.#ringLifecycle.advance(now);
     return this.#outbox.take();
@@ -490,7 +490,8 @@ export class NodeCore implements Machine<Input, Effect> {
   }
 
   /**
-   * With `write: "all"` any one copy has every write, and with snapshots the replicas merge those instead.
+   * Whether to discard slots that may be stale because the ring lost its majority. Not with `write: "all"`,
+   * where every copy has every write, nor if a member has loaded a snapshot to restore the slots from.
    */
   #mayForget(): boolean {
     const { recover, defaultWrite } = this.#options;
@@ -518,7 +519,10 @@ export class NodeCore implements Machine<Input, Effect> {
     return this.#underReplicated.count;
   }
 
-  /** Returns cluster time. A forward clock jump revokes the lease and the skew measurements. */
+  /**
+   * Returns the time that the nodes agree on. If the wall clock jumped forward, the machine may have been
+   * suspended, so this node ends its lease on quorum operations and measures its clock skew again.
+   */
   #timeAt(realNow: Now): Now {
     const now = this.#time.at(realNow);
     if (this.#leapMs === 0) return now;
@@ -704,8 +708,8 @@ export class NodeCore implements Machine<Input, Effect> {
   }
 
   /**
-   * Flags slots shared with members that left the ring while out of contact: their hints for this node are
-   * lost. Slots shared with dead members were flagged when those died.
+   * Schedules anti-entropy for slots shared with members that left the ring while unreachable: the writes
+   * that they kept for this node (hints) are lost. Dead members were already handled when they died.
    */
   #flagSharedWithDeparted(previous: Ring, ring: Ring): void {
     const { membership } = this.#cluster;
@@ -715,7 +719,7 @@ export class NodeCore implements Machine<Input, Effect> {
     }
   }
 
-  /** Asks a replica to run anti-entropy on a slot. Not for older builds, which would be asked endlessly. */
+  /** Asks a replica to run anti-entropy on a slot, unless a ring member runs an older build. */
   #askToCompare(member: MemberId, slot: Slot, now: Now): void {
     const isReplica = this.#cluster.ring?.isReplica(slot, member) === true;
     if (isReplica && this.#cluster.allSupport(PURGES)) this.#hints.addSlot(member, slot, now);
@@ -734,8 +738,8 @@ function isUpkeep({ kind }: Input): boolean {
 }
 
 /**
- * Generates operation ids for batched writes, in a range that no client reaches. A restarted node gets
- * different ids, unless it restarted within a millisecond or had used over 1,000 ids per millisecond.
+ * Generates operation ids for batched writes, in a range that clients never use. The range starts at 1,000
+ * times the node's start time in ms, so a restarted node normally reuses no id of its previous process.
  */
 function operationNames(origin: number, generation: number): TaskContext["nextOperation"] {
   let opSeq = BATCH_SEQ_MIN + 1_000 * (generation % 2 ** 42);

@@ -30,20 +30,20 @@ export interface MembershipOptions {
   /** How many members receive each gossip round. @default 3 */
   readonly gossipNodes: number;
   /**
-   * Each update is gossiped `retransmitMult` x ceil(log10(n + 1)) times. With 4, in a ring of 90 members, one
-   * delivery in 3,000 fails, and one ring change has 270 updates. @default 6
+   * Each membership update is gossiped `retransmitMult` x ceil(log10(n + 1)) times among n members. Lower
+   * sends less, but with 4, one delivery in 3,000 fails in a ring of 90 members. @default 6
    */
   readonly retransmitMult: number;
-  /** Milliseconds between full syncs with a random member, longer above 32 members. @default 15000 */
+  /** Milliseconds between exchanges of the whole member table; longer above 32 members. @default 15000 */
   readonly syncIntervalMs: number;
   /** Milliseconds between attempts to reach a dead member or an unknown seed. @default 2000 */
   readonly healIntervalMs: number;
   /** Milliseconds a member must be dead before it may be evicted. @default 60000 */
   readonly deadGraceMs: number;
   /**
-   * Milliseconds for which a node continues quorum operations while less than half of the ring answers it; at
-   * most `deadGraceMs` (view-lease.ts). Lower rejects calls sooner in a partition; below 1000, late
-   * heartbeats also cause rejections. @default 5000, or half of `deadGraceMs` where that is less
+   * How many milliseconds a node keeps running quorum operations after it has lost contact with most of the
+   * ring (node/view-lease.ts). At most `deadGraceMs`. Lower rejects calls sooner in a partition; below 1000,
+   * late heartbeats also cause rejections. @default 5000, or half of `deadGraceMs` where that is less
    */
   readonly leaseMs: number;
   /** The shortest time between two batches of member evictions, in milliseconds. @default 30000 */
@@ -56,7 +56,7 @@ export interface NodeCoreOptions {
   /** The `host:port` that this node advertises to other nodes and clients. */
   readonly address: string;
   readonly zone: string;
-  /** The zone that this node takes if it has none and its cluster uses automatic zones. @default "" */
+  /** This machine's zone name, used if `zone` is empty and the cluster uses automatic zones. @default "" */
   readonly machineZone: string;
   /** This node's relative share of the slots: an integer from 1 to 64. @default 1 */
   readonly weight: number;
@@ -145,7 +145,7 @@ export interface NodeCoreInput
 }
 
 /**
- * Fills defaults and checks every field, then pairs.
+ * Fills in the defaults, then validates each option and the constraints between options.
  *
  * @throws {CacheError} ERR_INVALID_OPTION naming the field and the value received
  */

@@ -1,20 +1,18 @@
 // The contract between the pure core and its driver.
 //
-// A machine consumes one input at a time and returns what is to be done, in order. It never waits, never
-// reads a clock and never draws from global randomness: `now` comes with every step and its generators come
-// with the constructor. The real driver (server/driver.ts) and the simulator (test/sim) are two small
-// programs over the same machines.
+// A state machine consumes one input at a time and returns the effects to perform, in order. It never waits,
+// reads a clock or uses global randomness: each step receives the time, and the constructor receives the
+// random generators. A driver does the I/O: server/driver.ts in production, and test/sim in the simulator.
 //
 // Rules for a driver:
 // 1. `now.monoMs` never decreases from step to step. `now.wallMs` may jump.
 // 2. Effects of one step are carried out in order, and before the next step.
 // 3. A `tick` is due at `deadline()`. An early tick is harmless; a late one only delays.
-// 4. After the event loop stalled, input that is already waiting goes in first, then one `stall` input that
-//    says how long, and only then overdue ticks: otherwise every pause of ours accuses healthy peers. (Where
-//    the driver learns of the stall before it can see waiting input, the `stall` input comes first of all;
-//    that is as good.)
-// 5. Sends may be lost, late, repeated or out of order. The driver says `link` when it knows that a
-//    connection came or went.
+// 4. After an event-loop stall, the driver delivers waiting input, then one `stall` input with the duration,
+//    and only then overdue ticks. Otherwise the node would suspect healthy peers for its own pause. The
+//    `stall` input may also come before the waiting input.
+// 5. Sends may be lost, late, repeated or out of order. The driver delivers a `link` input when a connection
+//    opens or closes.
 
 import type { MemberId } from "../base/ids.ts";
 import type { NodeEvent } from "./events.ts";
@@ -63,8 +61,8 @@ export type Input =
   | { readonly kind: "clientOpened"; readonly client: ClientHandle }
   | { readonly kind: "clientClosed"; readonly client: ClientHandle }
   /**
-   * A peer or gossip connection to a member opened, possibly beside others, or the last one closed.
-   * `address`: the remote address of an open link, for a member that is not in the table yet.
+   * A peer or gossip connection to a member opened (`isUp`), or the last such connection closed. `address`:
+   * the remote address of an open link, for a member that is not in the table yet.
    */
   | {
       readonly kind: "link";
@@ -79,9 +77,9 @@ export type Input =
   | { readonly kind: "looked"; readonly sights: readonly DiscoveryResult[] }
   /** Another node dialled this node, which has not joined a cluster yet. */
   | { readonly kind: "called"; readonly by: NodeIdentity }
-  /** The cluster ID of the first member to send its table. Ignored if this node has joined a cluster. */
+  /** The cluster ID of the first peer that sent its member list. Ignored once this node has a cluster. */
   | { readonly kind: "genesis"; readonly genesisId: string }
-  /** A handshake, in either direction, met a node of a rival cluster (`base/cluster-id.ts`). */
+  /** A handshake revealed a split brain: the node is in another offshoot of this cluster. */
   | { readonly kind: "rival"; readonly node: NodeIdentity }
   /** A dial to the member's address was refused: its machine answers, and no process listens there. */
   | { readonly kind: "refused"; readonly member: MemberId }

@@ -53,11 +53,11 @@ export interface NodeStatus {
   readonly lacking?: Readonly<Record<string, readonly MemberId[]>>;
   /** How many slots lack an in-sync replica, in this node's view. */
   readonly slotsUnderReplicated: number;
-  /** How many slots cannot be written because too many replicas are missing. Missing up to 0.2.0. */
+  /** How many slots cannot be written because too many replicas are missing. Added after 0.2.0. */
   readonly slotsUnavailable?: number;
-  /** The largest single failure after which all keys can still be written. Missing up to 0.2.0. */
+  /** The largest single failure after which all keys can still be written. Added after 0.2.0. */
   readonly tolerates?: Tolerance;
-  /** This node's `recover` option. Missing up to 0.2.0. */
+  /** This node's `recover` option. Added after 0.2.0. */
   readonly recover?: RecoverMode;
   readonly hints: { readonly count: number; readonly bytes: number };
   readonly pending: number;

@@ -1,8 +1,8 @@
 // Incremental topology updates: how a node computes them, and how a client applies them.
 //
-// Member records change far more often than the routing data: a join writes some fifteen, and three of them
-// matter here. A client gets the whole topology when it connects, and only differences afterwards. The lists
-// of suspect and dead members are always complete, so they replace what another node reported.
+// Most changes to member records do not affect routing, and clients are not told of those. A client gets the
+// whole topology when it connects, and only differences afterwards. Each update lists all suspect and dead
+// members, replacing the lists that the client got from any other node.
 
 import type { MemberId } from "../base/ids.ts";
 import type { Liveness } from "./messages/members.ts";

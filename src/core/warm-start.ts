@@ -12,7 +12,7 @@ export type FormerMember = Pick<MemberRecord, "id" | "address" | "zone" | "weigh
 export interface WarmStart {
   /** The ID of the cluster that the entries come from; "" if no snapshot could be loaded. */
   readonly genesisId: string;
-  /** When writing the snapshot began, in cluster wall time; 0 if there is no snapshot. */
+  /** When writing the snapshot began, in Unix ms on the clock that the nodes agree on; 0 for no snapshot. */
   readonly wallMs: number;
   /** The ring members at the time of the snapshot. */
   readonly members: readonly FormerMember[];

@@ -11,17 +11,17 @@ export interface ClusterView {
   /** The ring that was in use before the last ring change; `undefined` if this node knew none. */
   readonly previousRing: Ring | undefined;
   /**
-   * Whether every member has confirmed the current ring. From then on no write is acknowledged under the
-   * previous ring.
+   * Whether every member has adopted the current ring and copied its slots. From then on no write is
+   * acknowledged under the previous ring.
    */
   readonly isSettled: boolean;
   /** Whether the member is not dead and its data link answers. Always true for this node itself. */
   isUsable(member: MemberId): boolean;
   /** Whether the member has replied very recently. If not, this call schedules a heartbeat to it. */
   isResponsive(member: MemberId): boolean;
-  /** Whether the member can be an in-sync replica: it is in the ring and not warming after a start. */
+  /** Whether the member can be an in-sync replica: it is in the ring and done with its initial data copy. */
   mayBeInSync(member: MemberId): boolean;
-  /** Members that gain the slot under the planned ring. Writes are copied to them in the meantime. */
+  /** Members that will gain the slot in the next ring change. They already receive copies of its writes. */
   newcomers(slot: Slot): readonly MemberId[];
   /** Whether the member can still come back to this ring. False once it left, was evicted, or is unknown. */
   isMember(member: MemberId): boolean;
@@ -36,7 +36,7 @@ export interface ClusterView {
   lacking(capability: string): readonly MemberId[];
   /**
    * Whether no ring member is known to lack the capability. A member that has not announced its capabilities
-   * is assumed to have it: it may be unreachable for long, and nodes of one build must agree on this answer.
+   * is assumed to have it, so that an unreachable member does not switch a feature off on some nodes only.
    */
   allSupport(capability: string): boolean;
   /** Converts a local time to the member's monotonic clock, erring early; 0 if that clock is unknown. */
@@ -44,8 +44,8 @@ export interface ClusterView {
 }
 
 /**
- * Converts an operation's start time to the member's clock. The value 1 means "before this process started"
- * and stays 1.
+ * Converts an operation's start time to the member's monotonic clock. The special value 1 ("before this
+ * process started") is passed on unchanged.
  */
 export function toPeerBegunAt(view: ClusterView, member: MemberId, begunAt: number): number {
   return begunAt <= 1 ? begunAt : view.toPeerMono(member, begunAt);
@@ -56,7 +56,7 @@ export function majorityOf(replicas: number): number {
   return Math.floor(replicas / 2) + 1;
 }
 
-/** N - W + 1: any set of this many replicas includes one that holds each acknowledged write. */
+/** How many replicas to copy from so that one of them has every acknowledged write: N - W + 1. */
 export function sourcesNeeded(replicas: number): number {
   return replicas - majorityOf(replicas) + 1;
 }

@@ -5,10 +5,9 @@
 // safe integers until 2094. They respect causality: a node observes every stamp it accepts, so its later
 // writes are newer.
 //
-// Clock skew: a stamp too far ahead of this node's wall clock is refused, so that one bad clock cannot drag
-// the others forward (CockroachDB refuses remote times beyond its maximum offset for the same reason). If
-// such a stamp was stored anyway (by a one-node cluster, or before all clocks were set back), later stamps of
-// that key exceed it, but the clock does not advance to it.
+// Clock skew: as in CockroachDB, a node refuses a stamp too far ahead of its wall clock, so that one bad
+// clock cannot drag the others forward. Such a stamp may still be stored, for example by a one-node cluster.
+// Later writes of that key then get a higher stamp, but the clock itself does not advance to it.
 
 import type { Now } from "../state-machine.ts";
 
@@ -26,8 +25,8 @@ export function wallMsOf(stamp: number): number {
 }
 
 /**
- * No healthy clock produces a stamp more than this many allowed skews ahead: the writer may be one skew
- * ahead, a node that accepted its stamp another, and this node one behind.
+ * A stamp further ahead than this multiple of the allowed clock skew comes from a wrong clock. Three skews
+ * can add up: the writer's, that of a node that accepted the writer's stamp, and this node's own.
  */
 const PLAUSIBLE_SKEWS = 3;
 
@@ -41,14 +40,14 @@ export class HybridClock {
   /** When the last stamp was first seen too far ahead of wall time; Infinity while it is not. */
   #implausibleSinceMs = Number.POSITIVE_INFINITY;
 
-  /** @param skewMsMax The largest difference between a healthy node's clock and cluster time. */
+  /** @param skewMsMax The most that a healthy node's clock may differ from the time the nodes agree on. */
   constructor(skewMsMax: number) {
     this.#skewMsMax = skewMsMax;
   }
 
   /**
-   * Returns a stamp above all issued or observed ones, and above `held`. A replica's version may come from a
-   * wrong clock and must still be overwritten; this clock does not advance to `held`.
+   * Returns a stamp above all issued or observed ones, and above `held`, the key's stored version. The clock
+   * does not advance to `held`, because that version may come from a wrong clock.
    */
   next(wallMs: number, held = 0): number {
     this.#last = Math.max(this.#last + 1, stampOf(wallMs));
@@ -66,9 +65,8 @@ export class HybridClock {
   }
 
   /**
-   * Resets the clock once its stamps have been implausibly far ahead for a second, which is longer than it
-   * takes to detect a wrong clock. No other node has accepted those stamps. Call it periodically, with
-   * cluster wall time.
+   * Resets the clock to wall time once its stamps have been too far ahead for a second. This is safe because
+   * other nodes have refused those stamps. Call it periodically, with the time that the nodes agree on.
    */
   review(now: Now): void {
     if (this.#last <= this.#plausibleMax(now.wallMs)) this.#implausibleSinceMs = Number.POSITIVE_INFINITY;

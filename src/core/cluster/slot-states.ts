@@ -3,28 +3,27 @@
 // - `none`: not a replica.
 // - `in sync`: a replica whose answers count towards quorums.
 // - `warming`: a replica with an incomplete copy. It stores the writes it receives but is in no quorum.
-// - `former`: in sync under an earlier ring, and no longer a replica. Other nodes may copy from it until the
-//   ring has settled.
+// - `former`: in sync under an earlier ring, and no longer a replica. Other nodes may copy from it until all
+//   members have copied their slots for the current ring.
 //
 // Why acknowledged writes survive (N replicas, W = floor(N / 2) + 1, reads ask W):
 // 1. W in-sync replicas of one ring hold an acknowledged write. So at most N - W in-sync replicas lack it.
-// 2. A ring change only removes in-sync replicas. A new replica is in sync after it has copied from N - W + 1
-//    members that were in sync, and one of these has the write. So never more than N - W lack it, and every
-//    read quorum includes one that has it.
+// 2. A ring change adds no in-sync replica by itself. A new replica first copies from N - W + 1 members that
+//    were in sync, and one of these has the write. So at most N - W in-sync replicas ever lack the write, and
+//    every read quorum includes one that has it.
 // 3. No quorum mixes rings, because a replica refuses client writes sent under a different ring.
 // 4. If the ring changes again before a new replica has copied, its sources stay the same: the members of the
 //    ring before it gained the slot, or of a later one. Example: the slot's replicas are A B C, then A B D,
 //    then A E D. D copies from two of A, B and C, even if the third ring arrives first.
 //
-// A restarted node knows no earlier ring, and so no former replicas. Until the ring has settled, the members
-// that gained the slot may be the only others that will hold what it lost, so it waits for them. They copy
-// from the former replicas and wait only for unreachable members, so there is no deadlock, however many nodes
-// have restarted.
+// A restarted node does not know which members held a slot under the earlier ring. During a ring change it
+// therefore waits until the slot's new replicas have copied the slot, and copies from them. This cannot
+// deadlock: the new replicas copy from the earlier ones, and wait only for unreachable members.
 //
-// An in-sync slot can be *flagged for anti-entropy*: a member has vanished that may have acknowledged writes
-// without this node. The slot still takes part in quorums, which cover the gap. But this node must not serve
-// it alone until it has compared the slot with the other replicas. The comparison must start after the flag
-// was set: an earlier one may have asked too early. A warming slot keeps its flag for when it is in sync.
+// An in-sync slot is *flagged for anti-entropy* when a member disappears that may hold writes that this node
+// lacks. The slot still takes part in quorums, but this node must not answer its reads alone until it has
+// compared the slot with the other replicas. Only a comparison that starts after the flag was set clears the
+// flag. A slot that is flagged while it is being copied stays flagged afterwards.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { Ring } from "../ring/ring.ts";
@@ -34,9 +33,7 @@ const IN_SYNC = 1;
 const WARMING = 2;
 const FORMER = 3;
 
-/**
- * After a ring change, retries of earlier writes still need the former replicas. One default call timeout.
- */
+/** How long after a ring change a retried write may need the slot's previous replicas: one call timeout. */
 export const RETRY_WINDOW_MS = 1_000;
 
 /** Anti-entropy state of a slot: flagged, or flagged and being compared since it was last flagged. */
@@ -60,12 +57,12 @@ export class SlotStates {
 
   /** When this node adopted the current ring, in monotonic time. Set by the caller of {@link adopt}. */
   adoptedMs = Number.POSITIVE_INFINITY;
-  /** When this node first saw the ring settled. From then on no write completes under an earlier ring. */
+  /** When this node first saw that all members had adopted the current ring and copied their slots. */
   settledMs = Number.POSITIVE_INFINITY;
 
   /**
-   * Whether keys have just lost a replica for good, and the slots have not been compared since. Until then
-   * this node may lack a write that the departed replica acknowledged.
+   * Whether a ring change reduced the number of replicas, and anti-entropy has not finished since. Until it
+   * does, this node may lack a write that the departed replica acknowledged.
    */
   get isShrinking(): boolean {
     return this.#isShrinking;
@@ -79,7 +76,7 @@ export class SlotStates {
     return this.#repairCount;
   }
 
-  /** How many slots the current ring gave to this node that are not filled yet. */
+  /** How many slots this node gained when it adopted the current ring, and has to copy. */
   get gainedCount(): number {
     return this.#gainedCount;
   }
@@ -106,7 +103,7 @@ export class SlotStates {
     return this.isInSync(slot) && this.#gained[slot] === 1;
   }
 
-  /** Whether this node has been refilling the slot after a restart ever since `sinceMs`, under one ring. */
+  /** Whether this node is still copying the slot after a restart, and its ring predates `sinceMs`. */
   isRefillingSince(slot: Slot, sinceMs: number): boolean {
     // A `sinceMs` of 1 means "before this process started".
     return this.isWarming(slot) && !this.isGained(slot) && Math.max(1, this.adoptedMs) < sinceMs;
@@ -121,15 +118,12 @@ export class SlotStates {
     return this.#states[slot] === WARMING;
   }
 
-  /** Whether the slot is warming because a ring change gave it to this node. */
+  /** Whether this node got the slot through a ring change, as opposed to reloading it after a restart. */
   isGained(slot: Slot): boolean {
     return this.#gained[slot] === 1;
   }
 
-  /**
-   * Whether this node gained the slot in a ring change and is still copying it. It knows the former replicas,
-   * so it waits for no other new replica.
-   */
+  /** Whether this node gained the slot in a ring change and is still copying it. */
   isFilling(slot: Slot): boolean {
     return this.isWarming(slot) && this.isGained(slot);
   }
@@ -148,7 +142,7 @@ export class SlotStates {
     return this.#states[slot] === IN_SYNC && this.#repairStates[slot] === 0;
   }
 
-  /** Whether other nodes may copy the slot from this node: it is in sync, or a former replica. */
+  /** Whether other nodes may copy the slot from here: it is in sync, or was so under an earlier ring. */
   isCopySource(slot: Slot): boolean {
     return this.#states[slot] === IN_SYNC || this.#states[slot] === FORMER;
   }
@@ -168,10 +162,9 @@ export class SlotStates {
    * Moves every slot to its state under the next ring.
    *
    * @param isFounding Whether there is no member to copy from: new slots are in sync at once.
-   * @param isChange Whether this node knew an earlier ring, so that it has never lost the slots it gains
-   * ({@link isNewcomer}).
-   * @returns The slots that are new here, except those that return while this node is still a former replica:
-   * it may hold entries of those that other replicas lack.
+   * @param isChange Whether this node knew an earlier ring. False for the first ring after a start.
+   * @returns The slots that this node must now copy, except those whose data it still holds from an earlier
+   * ring. That data must be kept, because it may include entries that other replicas lack.
    */
   adopt(ring: Ring, self: MemberId, isFounding: boolean, isChange = false): readonly Slot[] {
     const added: Slot[] = [];
@@ -208,8 +201,8 @@ export class SlotStates {
   }
 
   /**
-   * Marks a warming slot as in sync, or ends a flagged slot's comparison. A flag that was set after the
-   * comparison began stays.
+   * Marks a fully copied slot as in sync, or clears its anti-entropy flag after a comparison. The flag stays
+   * if it was set again during the comparison.
    */
   settle(slot: Slot, nowMs: number): void {
     if (this.#states[slot] === WARMING) {
@@ -239,15 +232,15 @@ export class SlotStates {
   }
 
   /**
-   * Flags the slots whose first replica this node becomes. It serves their reads alone from now on, and may
-   * have missed writes that the previous first replica acknowledged. In other slots its duties do not grow.
+   * Flags for anti-entropy the slots whose first replica this node becomes. A first replica answers reads
+   * alone, and this node may have missed writes that the previous one acknowledged.
    */
   flagInherited(from: Ring, to: Ring, self: MemberId): void {
     const inherited = this.where((slot) => to.ownerOf(slot) === self && from.ownerOf(slot) !== self);
     for (const slot of inherited) this.flagForRepair(slot);
   }
 
-  /** Flags all slots, after a ring change that reduced the number of replicas. */
+  /** Flags all slots for anti-entropy, after a ring change that reduced the number of replicas. */
   flagShrunk(): void {
     for (let index = 0; index < SLOT_COUNT; index++) this.flagForRepair(index as Slot);
     this.#isShrinking = this.#repairCount > 0;

@@ -78,7 +78,7 @@ export class Coordinator {
     this.#writes.write(request, replyTo, isForwarded, now);
   }
 
-  /** Runs a get or write that this node itself issues. `then` is called at the end of a step. */
+  /** Runs a get or write for this node itself, not for a client. `then` runs at the end of a step. */
   call(own: OwnRequest, then: (reply: OwnReply, now: Now) => void, now: Now): void {
     // A get or a write has no other kinds of reply.
     const replyTo: ReplyTo = { type: "own", id: 0, tell: (reply, at) => then(reply as OwnReply, at) };
@@ -107,7 +107,7 @@ export class Coordinator {
     writeLoadPlaceholder({ requestContext: this.#requestContext, writes: this.#writes }, key, now, then);
   }
 
-  /** Starts the work that was queued during a step. */
+  /** Starts the reads and writes that were queued while the node handled the current input. */
   flush(now: Now): void {
     this.reads.suspects.flush(now);
     do this.#writes.flush(now);

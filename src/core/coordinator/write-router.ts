@@ -7,25 +7,24 @@
 //                        chooses this path and bypasses the router
 //   2 unconditional      any other first attempt of an unconditional write      write/blind-write.ts
 //   3 without Paxos      conditional writes and retries in mode `async`         write/no-paxos/
-//   4 path 3 with        conditional writes and retries in the other modes,     write/no-paxos/
-//     quorums            while a 0.1.0 node is in the ring
+//   4 without Paxos,     conditional writes and retries in the other modes,     write/no-paxos/
+//     with quorums       while a 0.1.0 node is in the ring
 //   5 Paxos, prepare     first attempt of a conditional write at the acting     write/proposer.ts
 //     phase skipped      primary, with up to 3 replicas
 //   6 full Paxos         retries, conflicts and all other conditional writes    write/proposer.ts
-//   7 transaction        a commit: one write of path 5 or 6 for each key, and
-//   transactions/commit-coordinator.ts
-//                        one for the decision
+//   7 transaction        a commit: one Paxos write for each key, and one        transactions/
+//                        for the decision                                       commit-coordinator.ts
 //
-// A write can change paths. Unless it is `async`, an unconditional write uses Paxos if its key has Paxos
-// writes in flight here, or if it meets a newer version after a replica may have stored it. A write of any
-// mode moves to Paxos when a transaction has prepared its key. A rejection on path 5 leads to path 6.
+// A write can change paths. An unconditional write that is not `async` moves to Paxos in two cases: its key
+// has Paxos writes in flight here, or it meets a newer version after a replica may have stored it. Any write
+// moves to Paxos when a transaction has prepared its key. If a replica rejects a Paxos write that skipped the
+// prepare phase, the coordinator runs full Paxos.
 //
 // Any node accepts any key. A replica coordinates; any other node forwards the write, once, to a reachable
 // replica. The first attempt of a conditional write goes to the slot's acting primary, the first reachable
-// replica. Any replica coordinates a retry, which means that the primary did not answer, and a request with
-// `isDecidedHere`, whose client is avoiding a slow primary. But a hot key has one coordinator: a replica
-// forwards every write to an earlier replica that has just written the key. Conditional writes of one key are
-// serialized.
+// replica. When the primary is slow or silent (the request is a retry, or sets `isDecidedHere`), the
+// receiving replica coordinates. A hot key keeps one coordinator: if a replica earlier in the preference list
+// has just written the key, the write is forwarded to it. Conditional writes of one key are serialized.
 
 import type { ErrorCode } from "../../base/errors.ts";
 import { slotOfKey } from "../../base/hash.ts";
@@ -56,12 +55,12 @@ import { mayBeDone } from "../write/proposer.ts";
 import { QuorumWrite, type Recheck } from "../write/quorum-write.ts";
 import { failure, type WriteResult } from "../write/write-result.ts";
 
-/** Bound on tracked keys whose last write may lack a majority. Past it, every key is assumed to. */
+/** The most keys tracked as possibly not written to a majority. Beyond it, all keys are treated so. */
 const UNCERTAIN_KEYS_MAX = 10_000;
 
 /**
- * A replica that wrote a key this recently is still its coordinator. Below a client's shortest attempt
- * timeout, so that the retry of a write to a paused replica is not sent back to it.
+ * Writes of a key are forwarded to the replica that coordinated its last write within this time. It is
+ * shorter than a client's attempt timeout, so that a retry is not sent back to a paused replica.
  */
 const ACTIVE_WRITER_MS = 100;
 
@@ -194,8 +193,8 @@ export class WriteRouter {
   }
 
   /**
-   * A replica before this node in the preference list that has just written the key. It is evidently working,
-   * and a second coordinator would only duel with it.
+   * Returns a replica earlier in the preference list that has just coordinated a write of the key. That
+   * replica should coordinate this write too, because two coordinators would conflict.
    */
   #activeWriter({ key, write }: WriteRequest, slot: Slot, now: Now): MemberId | undefined {
     const { view, store, originOf } = this.#context;
@@ -210,8 +209,8 @@ export class WriteRouter {
 
   /**
    * Whether enough replicas are reachable. Checked before anything is stored, so that a write in a minority
-   * partition fails as certainly not applied. A peer that is still copying slots may already be in sync for
-   * this one; its reply will say.
+   * partition fails as certainly not applied. Peers that are still copying data count too, because they may
+   * have finished this slot.
    */
   #hasQuorum(request: WriteRequest, slot: Slot): boolean {
     const { view, slots } = this.#context;
@@ -275,7 +274,7 @@ export class WriteRouter {
     quota.add({ slot, bytes, admitted, refused });
   }
 
-  /** Chooses among a transaction (path 7), Paxos (5, 6) and a write without Paxos (2 to 4). */
+  /** Runs the write as a transaction, through Paxos, or without Paxos. */
   #dispatch(running: OwnWrite, now: Now): void {
     const { change, key, write } = running.request;
     if (change.type === "commit") this.#commit(running, change.items, now);
@@ -292,8 +291,8 @@ export class WriteRouter {
   }
 
   /**
-   * Whether the write goes through Paxos (`write/proposer.ts`). An unconditional write does if it is a retry,
-   * which may have been applied already, or if Paxos writes of its key are in flight, which it would void.
+   * Whether the write goes through Paxos (`write/proposer.ts`). Even an unconditional write does if it is a
+   * retry that may already have been applied, or if it would disrupt in-flight Paxos writes of its key.
    */
   #usesPaxos(running: OwnWrite): boolean {
     const { change, key, write } = running.request;
@@ -317,15 +316,15 @@ export class WriteRouter {
   }
 
   /**
-   * Treats all in-flight writes as retries from now on. New replicas do not know which attempts were fenced,
-   * and a client may have completed its write through another node.
+   * After a ring change, treats all in-flight writes as retries. A client may have completed its write
+   * through another node, and new replicas would not know that they must reject the older attempt.
    */
   ringChanged(now: Now): void {
     this.#ringSinceMs = now.monoMs;
     for (const running of this.#running.all()) running.wasSent = true;
   }
 
-  /** Starts a blind write (path 2) or, if the write must read first, a write without Paxos (3, 4). */
+  /** Starts a write without Paxos: it is sent at once, or after a read if it needs the current value. */
   #begin(running: OwnWrite, done: (() => void) | undefined, now: Now): void {
     const { request, slot, deadlineMs } = running;
     // The write's deadline may have expired while it was queued.
@@ -366,9 +365,8 @@ export class WriteRouter {
     this.#sendResult(running.replyTo, result);
     const { repeats, slot } = running;
     if (repeats === undefined) return;
-    // Replicas do not remember an attempt that wrote nothing, and an attempt at another node may have applied
-    // the write since. The client acts on the reply to its latest attempt, so that attempt must run itself,
-    // unless it is a duplicate of the attempt just answered.
+    // If this attempt wrote nothing, its result may be wrong for a later retry that joined it: another node
+    // may have applied the write in between. So the latest retry is run again instead of sharing the result.
     const latest = repeats.reduce((a, b) => (b.request.attempt > a.request.attempt ? b : a));
     const isNothingDone =
       result.status === "ok" ? result.outcome === false : result.applied === "no" && !result.elsewhere;
@@ -386,9 +384,9 @@ export class WriteRouter {
   }
 
   /**
-   * Whether a conditional write may be decided on the local copy without a quorum read. Not while a majority
-   * may still use the previous ring: a write based on a stale value here would get a newer version than the
-   * writes that they acknowledge.
+   * Whether a conditional write may be decided on the local copy without a quorum read. Not during a ring
+   * change: replicas on the previous ring may acknowledge writes that the local copy lacks, and a write based
+   * on that stale copy would overwrite them.
    */
   #canDecideAlone(slot: Slot, key: string): boolean {
     const { view, slots } = this.#context;
@@ -422,7 +420,7 @@ export class WriteRouter {
   }
 }
 
-/** The failure for an exceeded pinned quota. An earlier attempt may have been admitted at another node. */
+/** The error for a full pinned-entry quota. A retry reports `maybe`: an earlier attempt may have run. */
 function pinnedFull(member: MemberId, { request }: OwnWrite): WriteResult {
   const message = `Pinned entries fill half of the memory of node ${member}: delete some, or give the nodes more memory`;
   const applied = request.attempt > 1 ? "maybe" : "no";

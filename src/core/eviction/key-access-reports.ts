@@ -1,12 +1,12 @@
-// Use reports: a read at one replica counts as a use on all of them, so that none evicts a key that is in
-// use.
+// Key access reports: a replica tells the others which keys clients read, so that none evicts a hot key.
 //
 // A report costs each peer a lookup, so reads are reported only when a peer needs it:
 //
 // 1. A read that raises the entry's use count is reported, so the replicas' counts rise together. Once the
 //    count is at its maximum of 3 and the entry is marked as reported, further reads are not.
 // 2. When eviction lowers an entry's use count to 0, the replica tells its peers that the entry is *idle*.
-//    They clear the mark, so the next read is reported again. It has a whole turn of the main queue to come.
+//    They clear the mark, so the next read is reported again. The entry stays for one more pass through the
+//    eviction queue, which leaves time for that report.
 // 3. When a link was down, reports may have been lost: all marks are cleared.
 // 4. A replica that copies a slot is told the use counts of its entries.
 

@@ -2,9 +2,9 @@
 // of its memory. The refusal comes before anything is sent, so the write is certainly not applied. Replicas
 // store what was admitted.
 //
-// Each node tells the others how much room it has left. All coordinators admit at once, so each keeps no more
-// than its share of that room in flight, and further writes wait for those. The limit can then be exceeded by
-// about one entry for each coordinator.
+// Each node tells the others how much of its quota is free. Coordinators admit writes concurrently, so each
+// limits its in-flight pinned writes to a share of that free space, and queues the rest. The quota can then
+// be exceeded by about one entry per coordinator.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { PURGES } from "../capabilities.ts";
@@ -62,7 +62,7 @@ export class PinnedQuota {
     this.#isDue = true;
   }
 
-  /** Admits or refuses queued writes, at the end of each step. Returns whether it decided any. */
+  /** Admits or refuses queued pinned writes, after each input. Returns whether it decided any. */
   flush(now: Now): boolean {
     if (!this.#isDue) return false;
     this.#isDue = false;

@@ -3,15 +3,15 @@
 //   ask a majority for their newest version --> send a higher one to every replica
 //   --> done when in-sync replicas that form a majority of each slot have cleared
 //
-// 1. Every acknowledged write is on a member of the majority that is asked. The clear's version must be
-//    higher, whatever this node's clock says.
+// 1. The clear's version must exceed every acknowledged write, even if this node's clock is behind. Asking a
+//    majority is enough, because one of its members has each such write.
 // 2. Every replica that has not acknowledged by the end gets a hint, or it would keep serving cleared
 //    entries. If this node is not a replica, the replicas that cleared also tell the others
 //    (`repair/hinted-handoff.ts`).
-// 3. This node clears its own copy of a slot last, after another replica has. Otherwise a fenced attempt
-//    could leave a clear that only this node knows, and that hides later writes.
-// 4. A retry reuses the version of an earlier attempt if any replica knows one, so later writes survive. As
-//    with other writes, the question fences earlier attempts.
+// 3. This node clears its own copy of a slot only after another replica has. Otherwise an attempt that the
+//    others reject could leave a clear that only this node knows, and that hides later writes.
+// 4. A retry reuses the version of an earlier attempt if any replica knows one, so later writes survive. A
+//    replica that has answered the retry's version query rejects earlier attempts.
 
 import type { MemberId, RingId, Slot } from "../../base/ids.ts";
 import { majorityOf, toPeerBegunAt } from "../cluster/cluster-view.ts";
@@ -47,7 +47,7 @@ export class ClearTask implements Task {
   readonly #cleared = new Set<MemberId>();
   readonly #clearedSlots = new Set<Slot>();
   #sentMs = 0;
-  /** Whether a retry has fenced this attempt. The retry may use another version, so no hints are left. */
+  /** Whether a client retry has superseded this attempt. If so, it stores no hints for its version. */
   #isFenced = false;
   #isAnswered = false;
   #isOver = false;
@@ -121,7 +121,7 @@ export class ClearTask implements Task {
     return { kind: "clearReplica", id, ringId, slots, version, opClient, opSeq, attempt, begunAt };
   }
 
-  /** Phase 1 queries this node's copies. Phase 2 clears those that another replica has cleared (rule 3). */
+  /** Reads the newest local version of the slots or, in phase 2, clears those that a peer has cleared. */
   #clearOwn(slots: readonly Slot[], now: Now): void {
     const { view, replica } = this.#context;
     const own = this.#version === 0 ? slots : slots.filter((slot) => this.#mayClearOwn(slot));
@@ -167,7 +167,7 @@ export class ClearTask implements Task {
     if (this.#isOver) return;
     if (!this.#isAnswered && this.#hasQuorum() && !this.#waitsForAll(now)) {
       if (this.#version === 0) {
-        // The client has moved on to another node. Writes made since then must survive.
+        // Past its deadline the client has retried elsewhere. A clear now would remove later writes.
         if (this.#earlierVersion === 0 && isTooLate(this.#request.notAfter, now)) {
           this.#giveUp(now);
           return;

@@ -2,11 +2,11 @@
 //
 //   ask all members for their newest version --> choose a higher one --> send it to all members --> answered
 //
-// The version must be above every acknowledged write: a majority of each slot's replicas reports its newest
-// version, and one of them has the write. A majority of each slot's replicas must also store the
-// invalidation, so that every quorum includes one that knows it. The coordinator further waits for every
-// reachable member, because a slot's first replica answers reads alone. An unreachable member receives the
-// invalidation before it answers alone again (`invalidation-sync.ts`).
+// The invalidation's version must exceed every acknowledged write, so a majority of each slot's replicas must
+// report its newest version. A majority must also store the invalidation, so that every quorum read sees it.
+// The coordinator also waits for every reachable member, because a slot's first replica answers reads without
+// a quorum. An unreachable member receives the invalidation before it serves such reads again
+// (`invalidation-sync.ts`).
 //
 // Clients request the two steps separately (`invalidateUpTo`). Otherwise an attempt at a slow node could
 // choose its version after the call has returned through another node, and invalidate newer values.
@@ -133,8 +133,8 @@ export class InvalidateTask implements Task {
   }
 
   /**
-   * A restart voids the member's answer. It receives the rules again with the slots that it copies, and is
-   * not added back to the outstanding replies.
+   * Discards the acknowledgement of a member that restarted and so lost the invalidation. The member receives
+   * it again when it copies its slots, so this task does not wait for another reply from it.
    */
   memberRestarted(member: MemberId): void {
     this.#answered.delete(member);

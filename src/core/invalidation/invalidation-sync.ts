@@ -1,10 +1,8 @@
-// Catch-up for invalidations: sends a peer the rules that it missed, ahead of any message that could let it
-// answer reads alone.
+// Sends a peer the tag and prefix invalidations that it missed, before it can serve reads without a quorum.
 //
-// A peer gets its unconfirmed rules when it connects, and before the reply when it asks whether it missed
-// writes or asks for slot copies. So a node that was away, restarted or has just joined receives its sources'
-// invalidations before it takes part in quorums, and every quorum of a slot includes a replica that knows
-// them (`invalidate-task.ts`).
+// This node sends them when the peer connects, and before it answers the peer's requests for missed writes or
+// slot copies. So a node that was away, has restarted or has just joined knows the invalidations before it
+// takes part in quorums (`invalidate-task.ts`).
 
 import type { MemberId } from "../../base/ids.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -32,7 +30,7 @@ export class InvalidationSync {
     this.#parts = parts;
   }
 
-  /** Sends the member the rules that it has not confirmed, if any. */
+  /** Sends the member the invalidations that it has not acknowledged, if any. */
   sendUnconfirmed(member: MemberId): void {
     const { store, outbox, nextId } = this.#parts;
     const { seq } = store.invalidations;

@@ -6,14 +6,13 @@
 //         \-> the lease is held: the stale value at once (stale-while-revalidate), or else wait for the load
 //
 // The loaded value is stored by compare-and-set on the version at the time of the grant: that of the stale
-// value, or of a placeholder written for a missing key (`loadPlaceholder` in `../metadata.ts`). So a write,
-// delete or invalidation during the load wins, whichever node coordinated it.
+// value, or of a placeholder written for a missing key (`loadPlaceholder` in `../entry-metadata.ts`). So a
+// write, delete or invalidation during the load wins, whichever node coordinated it.
 //
 // The lease ends when a newer version is stored, when the client releases it, or when its connection closes
-// or is silent for a second. It then passes to the next waiter. After a load that failed or found nothing,
-// all waiters get it at once; otherwise the last would wait for all the others' loads. Only this node knows
-// the holder. If it fails, another node grants a new lease, which costs an extra load but never a wrong
-// value.
+// or is silent for a second. It then passes to the next waiter. If a load fails or finds nothing, all waiters
+// get the lease at once, so that they do not load one after another. Leases are not replicated. If this node
+// fails, another node grants a new lease, which costs an extra load but never a wrong value.
 //
 // Several clients may load for one placeholder. The first to store wins.
 
@@ -64,7 +63,7 @@ interface Load {
   version: number;
   /** Whether the load refreshes an existing value, as opposed to replacing a placeholder. */
   isRefresh: boolean;
-  /** Until this time a stale value is served without a reload. Then a load without a holder is dropped. */
+  /** Until this time a stale value is served without a reload. Afterwards an unleased load is dropped. */
   backoffUntilMs: number;
   waiters: Waiter[];
 }
@@ -176,7 +175,7 @@ export class LoadLeases {
    */
   stored(key: string, version: number, now: Now): void {
     const load = this.#loads.size === 0 ? undefined : this.#loads.get(key);
-    // While the placeholder is being written, this version is either the placeholder or makes it fail.
+    // `load.version` is 0 while the placeholder is being written; that write's callback handles the outcome.
     if (load === undefined || load.version === 0 || version <= load.version) return;
     load.backoffUntilMs = 0;
     this.#end(key, load, now);

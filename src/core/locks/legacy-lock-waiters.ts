@@ -1,8 +1,8 @@
-// Lock waiters of 0.2.0 clients, which keep their queue in the lock's entry. A waiter is notified as soon as
-// the entry carries its tag. Later clients use `lock-queues.ts`.
+// Lock waiters of 0.2.0 clients, which keep their queue in the lock's entry. A waiter is notified when the
+// entry's metadata names it, by its tag, as the next holder. Later clients use `lock-queues.ts`.
 //
-// Notifications only save polling. They reflect this node's copy, so a client decides nothing from one alone.
-// It also polls occasionally, because this node may fail or learn of a write late.
+// Notifications only save polling. This node's copy may be outdated, so a client treats one as a hint to
+// check the lock. The client also polls occasionally, because this node may fail or learn of a write late.
 
 import { slotOfKey } from "../../base/hash.ts";
 import type { Outbox } from "../cluster/outbox.ts";
@@ -67,7 +67,7 @@ export class LegacyLockWaiters {
         this.#answer(client, request, undefined);
   }
 
-  /** Removes and returns the key's waits that match `isClusterDead`. */
+  /** Removes and returns the key's waits that match `isOver`. */
   #end(key: string, isOver: (wait: Wait) => boolean): readonly Wait[] {
     const waits = this.#waits.get(key) ?? [];
     const over = waits.filter(isOver);

@@ -14,7 +14,7 @@ import type { Store } from "../store/store.ts";
 /** Bound on lock waiters. Past it a new waiter is answered at once, and falls back to polling. */
 const WAITERS_MAX = 50_000;
 const WAIT_MS_MAX = 10_000;
-/** A waiter that was answered keeps its place for this long, to take the lock or to ask again. */
+/** After its reply, a lock waiter keeps its queue position for this long, to take the lock or ask again. */
 const GRACE_MS = 1_000;
 
 interface Waiter {

@@ -61,8 +61,8 @@ export class Broadcasts {
   }
 
   /**
-   * Orders the updates least-sent first (invariant 2). Uses a bucket sort, because a comparison sort would
-   * dominate the cost of a message when a large cluster starts.
+   * Orders the updates least-sent first, so that fresh ones never starve. Uses a bucket sort, because a
+   * comparison sort would dominate the cost of a message when a large cluster starts.
    */
   #inOrder(): readonly Item[] {
     const bySent: Item[][] = [];

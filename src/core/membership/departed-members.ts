@@ -1,7 +1,7 @@
-// Compact tombstones for members that left the ring a while ago. Only the last departed generation and its
-// address are kept, so that thousands fit. They keep a stale record, or a node that returns from a long
-// partition, from being taken for a new member. Starting nodes receive the list (`Departed`), because every
-// member that saw the departure may itself be gone.
+// Compact tombstones for members that left the ring a while ago. They keep an old gossip record, or a node
+// that returns from a long partition, from being taken for a new member. Each holds only the member's last
+// generation (boot number) and address, so that thousands fit. A starting node receives the list from its
+// peers, so the list outlives the members that saw the departures.
 
 import type { MemberId } from "../../base/ids.ts";
 import type { DepartedBoot, MemberRecord } from "../messages/members.ts";
@@ -19,7 +19,7 @@ interface Boot {
   readonly outSinceMs: number;
 }
 
-/** The last departed generation of each member that the member table has dropped. */
+/** Remembers the last generation (boot number) of each departed member that the member table dropped. */
 export class DepartedMembers {
   readonly #boots = new Map<MemberId, Boot>();
 
@@ -29,7 +29,7 @@ export class DepartedMembers {
     if (this.#boots.size > DEPARTED_MAX) this.#boots.delete(this.#boots.keys().next().value!);
   }
 
-  /** Whether the record belongs to a generation that is known to have departed. */
+  /** Whether the record is from a process (member id and generation) that is known to have left the ring. */
   covers({ id, generation }: MemberRecord): boolean {
     return generation <= (this.#boots.get(id)?.generation ?? 0);
   }

@@ -8,8 +8,8 @@
 //
 // Backoff: the first round starts at once. Each pause is an eighth of the time spent without success, within
 // bounds, so a returning node is found in time proportional to its absence, and an unused address costs
-// almost nothing. A death or a new caller brings the next round forward. Rounds never overlap. A node without
-// a cluster tells the operator so at growing intervals.
+// almost nothing. The next round comes sooner when a member dies or a new node dials this one. Rounds never
+// overlap. A node without a cluster tells the operator so at growing intervals.
 // Source: serf's reconnect, ringpop's partition healing (docs/partitions.md).
 
 import type { MemberId } from "../../base/ids.ts";

@@ -11,10 +11,10 @@ import type { View } from "./membership-view.ts";
 import type { ProbeAction, ProbeScheduler, ProbeView } from "./probe-scheduler.ts";
 import { isOut } from "./record-merge.ts";
 
-/** A tick later than this, and than half a probe timeout, extends timeouts once: acks may be unread. */
+/** A timer later than this (and than half a probe timeout) extends timeouts once, as acks may be unread. */
 const LATE_MS_MIN = 50;
 const LATE_GRACE_MS = 20;
-/** A tick later than this is a stall that the driver did not report. */
+/** A timer that fires later than this is treated as an event-loop stall, even if none was reported. */
 const STALL_MS_MIN = 1_000;
 
 export interface ProbingParts {
@@ -26,7 +26,7 @@ export interface ProbingParts {
   readonly view: View;
 }
 
-/** Connects the prober to the member table and the messenger. */
+/** Runs SWIM failure detection: sends the scheduled probes, and suspects members that do not answer. */
 export class FailureDetector {
   readonly #parts: ProbingParts;
   readonly #members: ProbeView;
@@ -36,7 +36,7 @@ export class FailureDetector {
     this.#members = probeView(parts.table, parts.awareness);
   }
 
-  /** Handles probes in flight, then suspicion timeouts, then the next probe: each affects the following. */
+  /** Runs what is due: probe timeouts, suspicion timeouts, then the next probe. The order matters. */
   tick(step: Step): void {
     const { prober, view } = this.#parts;
     const nowMs = step.now.monoMs;
@@ -89,7 +89,7 @@ export class FailureDetector {
     });
   }
 
-  /** Extends timeouts after a late tick, since acks may be unread. Returns the delay of a stall, or 0. */
+  /** Extends timeouts if the timer fired late. Returns the delay if it amounts to a stall, or else 0. */
   excuseLateness(nowMs: number): number {
     const { options, prober, table } = this.#parts;
     const lateMs = nowMs - this.deadlineMs();
@@ -140,7 +140,7 @@ export class FailureDetector {
     awareness.apply(verdict.awarenessDelta);
     const member = table.get(verdict.target);
     if (member === undefined || isOut(member.record.ringState)) return;
-    // No direct message since the probe: even if helpers reach the member, this node's link may be half-open.
+    // Redial if the member sent nothing directly: the link may be half-open even if indirect probes succeed.
     if (member.heardMs < verdict.sinceMs) messenger.maybeRedial(member, step);
     if (verdict.outcome === "silent") view.accuse(member, step);
   }

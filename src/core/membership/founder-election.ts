@@ -10,22 +10,22 @@
 // 4. the previous round, which ended before this one began, met exactly the same processes,
 // 5. and no node that ranks before it or knows a cluster dialled it meanwhile. Otherwise it starts again.
 //
-// Why there are never two founders. Take the moment between a founder's two rounds. Every seed is running
-// then and knows no cluster (2, 4). Suppose P and Q both founded, each is a seed of the other, and P's moment
-// came first.
-// - If P founded before Q's moment, its cluster was gone by then, with all members that had joined it.
-// - Otherwise P was running at Q's moment, so Q met P in both rounds; and Q founded, so Q ranks first. Q's
-//   first round dialled P. If P's rounds had begun by then, P had to start again (5), and cannot have founded
-//   with them. If they began later, they met Q, and P did not found (3).
+// Why there are never two founders. A founder's *midpoint* is the moment between its two rounds: every seed
+// is then running and knows no cluster. Suppose P and Q both founded, each is a seed of the other, and P's
+// midpoint came first.
+// - If P founded before Q's midpoint, P's cluster was gone by then, with all members that had joined it.
+// - Otherwise Q met P in both rounds, and ranks before P, since Q founded. Q's first round dialled P. If P's
+//   rounds had begun by then, that dial made P start again. If they began later, they met the higher-ranked
+//   Q. Either way P did not found a cluster.
 // Whether a process loaded a snapshot never changes, so all nodes compute the same ranking. The argument
 // needs no clocks and no timely answers. A silent seed is waited for, because it may belong to a cluster that
 // is only partitioned. If it is gone for good, an operator says so (`--bootstrap`, or a list without it).
 //
-// A DNS name may not list all its nodes while they are starting, and name servers lag by a different time for
-// each node. But of two nodes that both find themselves behind the name, the later one sees the earlier. So
-// such a node may found a cluster once the name has shown the same nodes for `SETTLE_MS`, long enough to
-// notice an address that leads to a different node each time. A node that is not behind the name waits for
-// `UNLISTED_SETTLE_MS`, longer than name servers usually lag.
+// A seed may be a DNS name, which can list only some of its nodes while they start. But if two nodes both
+// find their own address under the name, the later one sees the earlier. Such a node founds a cluster only
+// after the name has shown the same nodes for `SETTLE_MS`, which also exposes a load balancer that picks a
+// different node each time. A node that the name does not list waits for `UNLISTED_SETTLE_MS`, longer than
+// name servers usually lag.
 
 import { isIpAddress, isLoopbackHost, parseAddress } from "../../base/address.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
@@ -41,10 +41,10 @@ export type Verdict = "found" | "look again" | "wait";
 export class FounderElection {
   readonly #self: Place;
   readonly #isSingleName: boolean;
-  /** The processes that the last discovery round found; `undefined` if that round broke rule 1, 2 or 5. */
+  /** The processes that the last discovery round found; `undefined` if that round ruled out founding. */
   #met: string | undefined;
   #sinceMs = 0;
-  /** Whether a higher-ranked node or a cluster member dialled this node since the last round (rule 5). */
+  /** Whether a higher-ranked node or a cluster member dialled this node since the last discovery round. */
   #isVoid = false;
 
   /** @param isWarm Whether this node loaded data from a snapshot. */
@@ -53,7 +53,7 @@ export class FounderElection {
     this.#isSingleName = seeds.length === 1 && mayResolveToMany(seeds[0]!);
   }
 
-  /** Handles an incoming dial. A higher-ranked node or a cluster member voids the round (rule 5). */
+  /** Handles an incoming dial. One from a higher-ranked node or a cluster member restarts the election. */
   called(by: NodeIdentity): void {
     if (by.genesisId !== "" || (by.founds && isBefore(by, this.#self))) this.#isVoid = true;
   }

@@ -1,5 +1,5 @@
-// Schedules full syncs, the anti-entropy of the member table: periodically with a random member, to repair
-// what gossip missed; sooner with lagging members (lagging-members.ts); and at once with unknown senders.
+// Schedules full syncs, in which two nodes exchange their whole member tables to repair what gossip missed.
+// They run periodically with a random member, sooner with lagging members, and at once with unknown senders.
 
 import type { Prng } from "../../base/prng.ts";
 import type { MembershipOptions } from "../options.ts";

@@ -11,7 +11,7 @@ import { isFading, type Member, type MemberTable } from "./member-table.ts";
 
 /** With at most this many live peers, urgent updates go directly to all. Above it, gossip is cheaper. */
 const TELL_ALL_MAX = 32;
-/** Dead members still get gossip for this long: if they are alive, they learn that they must refute. */
+/** Members marked dead still get gossip for this long, so that a live one can refute its death. */
 const GOSSIP_TO_DEAD_MS = 30_000;
 /** The shortest time between two full sync requests to one member. */
 const SYNC_SPACING_MS = 20;
@@ -75,7 +75,7 @@ export class GossipSender {
     if (member !== undefined) this.send(member.record, message, step);
   }
 
-  /** The updates to piggyback for `target`: any accusation against it, then queued updates. At most 32. */
+  /** Up to 32 updates to piggyback for `target`. If it is held suspect or dead, that update comes first. */
   updatesFor(target: MemberId): readonly Update[] {
     const member = this.#table.get(target);
     const limit = transmitsMax(this.#table.clusterSize, this.#options.retransmitMult);

@@ -1,9 +1,9 @@
-// Finds members that missed a ring change: in a large cluster the update rides on few messages, and may not
-// reach every member.
+// Finds members that missed a ring change: in a large cluster, gossip may not reach every member.
 //
-// A member that has settled on a different ring is still filling its slots, or has missed the change, or this
-// node has missed it. A full sync is harmless in the first case and repairs the other two. So while such
-// members exist, one at a time is asked for a full sync, at eight times the normal rate.
+// A member may report a different ring than this node because it is still copying its slots, or because one
+// of the two missed a ring change. Exchanging member tables (a full sync) repairs a missed change, and is
+// otherwise harmless. So such members are asked for a full sync, one at a time, at eight times the normal
+// rate.
 
 import type { RingId } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";

@@ -3,8 +3,8 @@
 // node evicts a member when, in its own view:
 //
 // 1. The member is in the ring and has been dead for `deadGraceMs`, or is being replaced (see below).
-// 2. At least three members (all live ones, if fewer) hold it dead in its current incarnation. A witness must
-//    have said so itself, as the accuser in an update or in a full sync. Missing witnesses are asked.
+// 2. At least three members (all live ones, if fewer) are *witnesses*: each has itself reported the member
+//    dead in its current incarnation. If witnesses are missing, this node asks the other members.
 // 3. A strict majority of the ring, including this node, is alive and answering now. So a minority never
 //    evicts, nor does either side of a 2|2 split.
 // 4. This node has the lowest id among live `active` members, or among all live ones if none is active. The
@@ -19,17 +19,17 @@
 // Source: Suresh et al., Stable and Consistent Membership at Scale with Rapid (2018), section 4.
 //
 // A process is *gone* when it announced its own shutdown, or another process has its address. It needs no
-// witnesses, and is left out of the total from which the majority is computed. Rule 5 does not apply to it,
-// and it gets no grace period if a member is leaving, or if too few replicas remain for a quorum.
+// witnesses, is left out when the majority is computed, and is exempt from the rate limit. It also gets no
+// grace period if another member is leaving, or if too few replicas remain for a quorum.
 //
 // Node replacement: when there is a joining node for each dead member, the newcomers take their places in one
-// ring change. The replicas must be rebuilt anyway, so the grace period and rule 5 protect nothing.
+// ring change. The replicas must be rebuilt anyway, so the grace period and the rate limit are skipped.
 // Acknowledged writes survive, because all of this holds:
 // - Every other member is alive and has all its slots, so none waits for data that only the dead may have.
 //   (Members that are gone have no data.)
-// - At most N - W members are evicted that are not gone and may only be partitioned, so a write that a
-//   majority holds is on another replica too.
-// - Those have been dead for `leaseMs`, so they no longer coordinate requests (node/view-lease.ts).
+// - Of the evicted members, at most N - W (replicas minus write quorum) may still be running behind a
+//   partition, so every acknowledged write is also on a remaining replica.
+// - Those members have been dead for `leaseMs`, so they coordinate no requests (node/view-lease.ts).
 
 import type { MemberId } from "../../base/ids.ts";
 import type { MembershipOptions } from "../options.ts";
@@ -94,7 +94,7 @@ export class EvictionGuard {
   #arrivals: WeightChange[] = [];
   /** When new members entered the ring, oldest first, for those that have not replaced a dead member. */
   #newcomersMs: number[] = [];
-  /** Since when eviction rules 1 to 3 (grace period, witnesses, majority) have held continuously. */
+  /** Since when the conditions for an eviction (grace period, witnesses, majority) have held continuously. */
   #eligibleSinceMs: number | undefined;
 
   constructor(self: MemberId, options: MembershipOptions, replicas: number) {
@@ -104,8 +104,8 @@ export class EvictionGuard {
   }
 
   /**
-   * Records an eviction by any node for the rate limit. It is exempt if a new member replaced the evicted
-   * member: in the same ring change or, if the old process has certainly ended, earlier.
+   * Counts an eviction by any node towards the rate limit, unless a new member replaced the evicted one. The
+   * new member must have joined in the same ring change, or earlier if the old process has certainly ended.
    */
   note({ weight, zone }: Pick<Candidate, "weight" | "zone">, nowMs: number, isGone = false): void {
     this.#eligibleSinceMs = undefined;
@@ -124,7 +124,7 @@ export class EvictionGuard {
     remember(this.#newcomersMs, nowMs);
   }
 
-  /** Discounts `ms` during which this node was stalled. */
+  /** Delays pending evictions by `ms`, the time for which this node was stalled. */
   shift(ms: number): void {
     if (this.#eligibleSinceMs !== undefined) this.#eligibleSinceMs += ms;
   }
@@ -171,7 +171,7 @@ export class EvictionGuard {
     );
     const uncertain = dead.filter(({ isGone }) => !isGone);
     const isLong = ({ deadForMs }: Candidate) => deadForMs >= this.#options.leaseMs;
-    // A member that is copying slots may be waiting for sources that have shut down, and would wait forever.
+    // If all dead members have shut down, do not wait for others to finish copying: they may wait forever.
     const areAllGone = uncertain.length === 0 && dead.every(isLong);
     const mayGo =
       (areOthersInSync || areAllGone) && uncertain.every(isLong) && uncertain.length <= this.#spareCopies;
@@ -179,7 +179,10 @@ export class EvictionGuard {
     return (mayGo || isPastGrace) && dead.length <= joining ? dead : [];
   }
 
-  /** The members that are gone, if they are past the grace period, hold up a leaver or prevent a quorum. */
+  /**
+   * Returns the members whose processes have certainly ended, if they should be evicted now: their grace
+   * period is over, another member is waiting to leave, or too few replicas remain for a quorum.
+   */
   #goneAndDue(ring: readonly Candidate[]): readonly Candidate[] {
     const gone = ring.filter(({ isGone }) => isGone);
     const isAnyLeaving = ring.some(({ isLeaving, liveness }) => isLeaving === true && liveness === "alive");

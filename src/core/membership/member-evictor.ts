@@ -18,8 +18,9 @@ const CONDEMNED_MS_MAX = 300_000;
 const ASKS_MAX = 3;
 
 /**
- * `prompt`: members that are gone are evicted without a grace period when the ring needs it. `delayed`: they
- * are not, because an older build is a member. `paused`: the majority is lost, and recovery takes over.
+ * How soon dead members are evicted. `prompt`: a member that has certainly shut down may skip the grace
+ * period. `delayed`: it may not, because a member runs an older build. `paused`: no evictions, because the
+ * cluster is recovering from a lost majority.
  */
 export type EvictionPace = "prompt" | "delayed" | "paused";
 

@@ -13,9 +13,9 @@ import type { Suspicion } from "./suspicion.ts";
 export const MEMBERS_MAX = 4_096;
 
 /**
- * How long the table keeps members that left, were evicted, or died before entering the ring. Longer than a
- * member that left waits for its successors (`node/ring-lifecycle.ts`). With a day instead, three
- * redeployments of 1,000 uniquely named nodes would fill the table.
+ * How long the table keeps members that left, were evicted, or died before entering the ring. It outlasts a
+ * leaving member's data handover (`node/ring-lifecycle.ts`), but is short enough that repeated deployments
+ * with new node names do not fill the table.
  */
 const OUT_MS = 900_000;
 
@@ -25,7 +25,7 @@ const WITNESSES_MAX = 16;
 /** One member as this node sees it. Times are monotonic milliseconds, `-Infinity` for never. */
 export interface Member {
   record: MemberRecord;
-  /** When this node saw the generation, incarnation or liveness change. Local stalls move it forward. */
+  /** When the member's generation, incarnation or liveness last changed, plus this node's stalls since. */
   livenessSinceMs: number;
   /** When this node learned that the member left or was evicted. */
   outSinceMs: number;
@@ -49,8 +49,8 @@ export function addWitness(member: Member, witness: MemberId): void {
 }
 
 /**
- * Whether a member that died before entering the ring will soon be dropped from the table. Full syncs then
- * omit its record, or two nodes would keep restoring the record to each other.
+ * Whether a member that died before entering the ring will soon be dropped from the table. Its record is then
+ * no longer sent to peers, or two nodes would keep restoring it to each other.
  */
 export function isFading({ record, livenessSinceMs }: Member, nowMs: number): boolean {
   return diedWhileJoining(record) && nowMs - livenessSinceMs >= OUT_MS / 2;
@@ -113,7 +113,7 @@ export class MemberTable {
     return this.#members.get(id);
   }
 
-  /** Stores a merged record, and keeps the local state that is still valid. */
+  /** Stores a member's updated record, and keeps this node's own data about it that is still valid. */
   put(record: MemberRecord, nowMs: number): Member {
     this.#version++;
     this.#records = undefined;

@@ -1,17 +1,17 @@
 // Applies gossiped updates to this node's view of other members and of itself.
 //
 // Invariants:
-// 1. The view only moves up the lattice of records, and an update that changes nothing is not passed on. One
-//    exception: a node that learns that it is out resets its dead peers to suspect. It may have been
-//    partitioned, and members do not refute to a node that is out (membership.ts).
+// 1. A record is only replaced by a newer one (record-merge.ts), and an update that changes nothing is not
+//    passed on. One exception: a node that learns that it has left or was evicted resets its dead peers to
+//    suspect, because it may have been partitioned and they will no longer send it refutations.
 // 2. Only a member itself raises its incarnation. It refutes every accusation, and its own ring state wins,
 //    except that others may admit it to the ring and remove it.
-// 3. `dead` in a full sync is merged as `suspect`: it may be stale, and the accused can refute. This still
-//    converges: for each incarnation the suspicion ends in the same `dead`, by the local timer, or in a
-//    higher incarnation that beats both. A node that is out does not probe, so it merges `dead` unchanged.
+// 3. `dead` in a full sync is merged as `suspect`, because it may be outdated and the member can refute it.
+//    Views still converge: the suspicion either times out as `dead` or is refuted. A node that has left or
+//    was evicted sends no probes, so it merges `dead` unchanged.
 // 4. A restarted node learns whether it was in the ring before it announces itself, and then returns as
-//    `warming`. As `joining` it would briefly lose its slots, and all its data would move. It keeps its old
-//    zone and weight; different ones given at startup become a request (`wanted`).
+//    `warming` (in the ring, copying its slots). As `joining` it would briefly lose its slots. It keeps its
+//    old zone and weight; different ones given at startup become a request (`wanted`).
 
 import type { MemberId } from "../../base/ids.ts";
 import type { NodeEvent } from "../events.ts";
@@ -123,7 +123,7 @@ export class View {
     const member = table.put(record, nowMs);
     if (before === undefined || !isSameLiveness(before, record)) this.#takeLiveness(member, accuser, nowMs);
     if (isOut(record.ringState)) this.#takeOut(member, nowMs);
-    // A node that has just started does not know when the eviction happened.
+    // An eviction that this node first learns of counts as recent, since its real time is unknown.
     const isNewEviction = before === undefined || isInRing(before.ringState);
     if (record.ringState === "evicted" && isNewEviction) guard.note(record, nowMs, table.isGone(member));
     if (before?.ringState === "joining" && isInRing(record.ringState)) guard.noteNewcomer(nowMs);
@@ -139,8 +139,8 @@ export class View {
   accuse(member: Member, step: Step): void {
     const { table, messenger } = this.#parts;
     const self = table.self.id;
-    // A first-hand accusation goes to all peers at once: the broadcast queue keeps one accuser per member,
-    // and a suspicion with few accusers lasts long.
+    // Send this node's suspicion to all peers at once. The gossip queue keeps only one accuser per member,
+    // and each further accuser that peers hear of shortens the suspicion timeout.
     if (member.suspicion?.confirm(self, step.now.monoMs)) {
       messenger.tellAll([{ record: member.record, accuser: self }], step);
     }
@@ -161,7 +161,7 @@ export class View {
     }
   }
 
-  /** Reports another live process with this node's id. A new generation would make the two alternate. */
+  /** Reports another live process with this node's id. It takes no action, or the two would compete. */
   reportDuplicate(address: string, step: Step): void {
     if (step.now.monoMs < this.#duplicateAtMs + DUPLICATE_SPACING_MS) return;
     this.#duplicateAtMs = step.now.monoMs;
@@ -196,7 +196,7 @@ export class View {
     this.#countAccusation(received, step);
   }
 
-  /** Checks the table's size and rate limits. No rate limit applies to the first table after startup. */
+  /** Whether another member fits the table's size and rate limits. The rate limit is off during startup. */
   #hasRoomForNewMember(nowMs: number): boolean {
     const { table, messenger } = this.#parts;
     if (table.size >= MEMBERS_MAX) return false;
@@ -272,7 +272,7 @@ export class View {
     }
   }
 
-  /** Raises this node's generation above that of an earlier process at its address whose clock was fast. */
+  /** Raises this node's boot number above that of its previous process, whose clock was ahead. */
   #outrank(received: MemberRecord, step: Step): void {
     this.change({ ...this.#parts.table.self, generation: received.generation + 1 }, "", step);
     this.#learnOfEarlierSelf(received, step);
@@ -328,8 +328,8 @@ export class View {
 }
 
 /**
- * The zone and weight of a restarted ring member. It keeps its old values and requests those it was started
- * with. Default values (no zone, weight 1) leave its last request or its old value in force.
+ * The zone and weight of a restarted ring member. It keeps its old values for now, and requests a change to
+ * those that it was started with. A default value (no zone, weight 1) requests nothing new.
  */
 export function placeAfterRestart(
   self: MemberRecord,
@@ -357,7 +357,7 @@ function isOutdated(received: MemberRecord, known: MemberRecord): boolean {
   return isOut(known.ringState) && !isOut(received.ringState);
 }
 
-/** Downgrades `dead` from a full sync to `suspect` (invariant 3), unless the member is out of the ring. */
+/** Treats `dead` in a peer's table as `suspect`, so the member can refute it, unless it left the ring. */
 function deadAsSuspect(record: MemberRecord, known: MemberRecord | undefined): MemberRecord {
   const isFinal = isOut(record.ringState) || (known !== undefined && isOut(known.ringState));
   return record.liveness === "dead" && !isFinal ? { ...record, liveness: "suspect" } : record;

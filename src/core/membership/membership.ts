@@ -1,21 +1,21 @@
 // Membership and failure detection: SWIM with Lifeguard, as one state machine. This file routes each input to
 // the part that handles it:
 //
-//   record-merge.ts, member-table.ts      member records and their merge order
-//   membership-view.ts, suspicion.ts           applying updates; suspicion timers
-//   gossip-sender.ts, broadcast-queue.ts     dissemination
-//   failure-detector.ts, probe-scheduler.ts           probes; local-health.ts: local health
-//   full-syncs.ts, lagging-members.ts      anti-entropy of the member table
-//   discovery-runner.ts, discovery-schedule.ts          seed discovery and partition healing
-//   member-evictor.ts, member-eviction-rules.ts         removing dead members from the ring
+//   record-merge.ts, member-table.ts              member records and their merge order
+//   membership-view.ts, suspicion.ts              applying updates; suspicion timers
+//   gossip-sender.ts, broadcast-queue.ts          dissemination
+//   failure-detector.ts, probe-scheduler.ts       probes; local-health.ts: local health
+//   full-syncs.ts, lagging-members.ts             anti-entropy of the member table
+//   discovery-runner.ts, discovery-schedule.ts    seed discovery and partition healing
+//   member-evictor.ts, member-eviction-rules.ts   removing dead members from the ring
 //
 // A member is *out* when its ring state is `left` or `evicted`.
 //
 // Invariants (those of the view are in membership-view.ts):
 // 1. A ring member is never forgotten and always retried, so a partition of any duration heals. A member that
 //    is out is soon dropped, except for a tombstone with its generation (`departed-members.ts`).
-// 2. Messages from a member that is out are ignored until its next generation. A node that is out itself
-//    accuses no member.
+// 2. Messages from a member that has left or was evicted are ignored until it restarts. Such a member
+//    suspects no others.
 // 3. Time during which this node was stalled never counts against another member.
 
 import type { MemberId, RingId } from "../../base/ids.ts";
@@ -72,7 +72,7 @@ export interface MembershipConfig {
   isReachable?(member: MemberId): boolean;
   /** Whether dead members are marked `condemned`, to be evicted by a later ring change. @default false */
   readonly condemns?: boolean;
-  /** How dead members are evicted now. @default always "delayed" */
+  /** Returns whether evictions of dead members are prompt, delayed or paused. @default always "delayed" */
   evictionPace?(): EvictionPace;
   /** Returns the current ring's id, to tell which members are in sync with that ring. @default "" */
   ringId?(): RingId | "";
@@ -93,7 +93,7 @@ export interface MemberChange {
 export interface MembershipCounters {
   readonly recordsRefused: number;
   readonly recordsIgnored: number;
-  /** How many of the refused records no correct member can have sent. */
+  /** How many of the refused member records were invalid, such that no correct node could have sent them. */
   readonly recordsForged: number;
   /** How many of the ignored records were new members above the rate limit. */
   readonly membersExcess: number;
@@ -254,7 +254,7 @@ export class Membership {
     this.#tickSweep(now.monoMs);
   }
 
-  /** Discounts a stall of this node that lasted `ms` until now (invariant 3). */
+  /** Extends timers after this node stalled for `ms`, so that its own pause does not count against peers. */
   stalled(ms: number, now: Now, out: Effect[]): void {
     this.#begin(now, out);
     const nowMs = now.monoMs;
@@ -273,8 +273,8 @@ export class Membership {
   }
 
   /**
-   * Handles a connection that opened or closed. A lost connection triggers an urgent probe, and a new one to
-   * a suspect or dead member a full sync. `address` is used if the member is not in the table.
+   * Handles a connection that opened or closed. A lost connection triggers an immediate probe. A new one to a
+   * suspect or dead member triggers an exchange of member tables. `address` is used for unknown members.
    */
   link(id: MemberId, isUp: boolean, now: Now, out: Effect[], address = ""): void {
     const step = this.#begin(now, out);
@@ -426,13 +426,13 @@ export class Membership {
     }
   }
 
-  /** Tells a sender that this node considers it dead, so that it refutes. Other replies already say so. */
+  /** Tells a sender that this node considers it dead, so that the sender can refute that. */
   #answerDead(sender: Correspondent, step: Step): void {
     const member = this.#table.get(sender.id);
     if (member?.record.liveness === "dead") this.#messenger.accuse(member, sender.address, step);
   }
 
-  /** Tells a member that it has left or was evicted, and otherwise ignores its message (invariant 2). */
+  /** Tells a member that it has left or was evicted, and otherwise ignores its message. */
   #answerDeparted(member: Member, sender: Correspondent, message: GossipMessage, step: Step): void {
     if (message.kind !== "sync")
       this.#messenger.accuse(member, sender.address, step, DEPARTED_NOTICE_SPACING_MS);

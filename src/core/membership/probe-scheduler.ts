@@ -5,14 +5,14 @@
 // probed within two rounds. Without an ack within the timeout, helpers are asked for indirect probes. Without
 // an ack by the end of the (health-scaled) interval, the verdict is "silent". An urgent probe (the link just
 // broke) goes out directly and indirectly at once, and ends after 1.25 timeouts or as soon as all helpers
-// have sent nacks: a broken link is evidence, and waiting adds little.
+// report failure (a nack).
 //
 // Invariants:
 // 1. At most one probe per target is in flight; each ends in exactly one verdict, unless the target is
 //    dropped.
 // 2. Only the target itself, or a helper that was asked, can answer a probe.
-// 3. A helper always answers: with an ack when it got one, or else with a nack at 80 % of the timeout.
-//    Helpers that do neither are the sign that this node, not the target, is cut off.
+// 3. A helper always answers: with an ack when it got one, or else with a nack at 80 % of the timeout. If
+//    helpers send neither, this node is probably the one that is cut off.
 
 import { compareIds, type MemberId } from "../../base/ids.ts";
 import type { Prng } from "../../base/prng.ts";
@@ -24,7 +24,7 @@ export const RELAYS_MAX = 1_024;
 /** The fraction of the probe timeout after which an indirect prober sends its nack, to arrive in time. */
 const NACK_SHARE = 0.8;
 
-/** The length of an urgent probe, in probe timeouts: enough for nacks sent at 0.8 to arrive. */
+/** How many probe timeouts a probe after a broken link lasts: enough for indirect probers to answer. */
 const URGENT_TIMEOUTS = 1.25;
 
 /** A message to send, or the outcome of a probe, that the prober returns to its caller. */
@@ -133,7 +133,7 @@ export class ProbeScheduler {
   probeUrgently(member: MemberId, view: ProbeView, nowMs: number, out: ProbeAction[]): void {
     const running = this.#probeOf(member);
     if (running?.isUrgent) return;
-    // The urgent probe repeats the older probe's requests, so nothing is lost.
+    // Cancel the regular probe of this member: the urgent probe sends the same requests.
     if (running !== undefined) this.#probes.delete(running.seq);
     const verdictMs = nowMs + URGENT_TIMEOUTS * this.#options.probeTimeoutMs * (view.score + 1);
     out.push(this.#start({ target: member, isUrgent: true, sinceMs: nowMs, indirectMs: nowMs, verdictMs }));
@@ -150,7 +150,7 @@ export class ProbeScheduler {
     out.push({ do: "probe", target, seq });
   }
 
-  /** Handles an ack. Acks from members that were not asked are ignored (invariant 2). */
+  /** Handles a probe's ack. Only the target, or a member asked to probe it indirectly, may answer. */
   onAck(from: MemberId, seq: number, out: ProbeAction[]): void {
     const relay = this.#relays.get(seq);
     if (relay !== undefined && relay.target === from) {
@@ -214,7 +214,7 @@ export class ProbeScheduler {
     }
   }
 
-  /** The next probe's time may have passed while there were no targets. It is then due now, not late. */
+  /** Moves an overdue probe to now, so that a period without targets is not mistaken for a stall. */
   #wake(nowMs: number): void {
     this.#nextMs = Math.max(this.#nextMs, nowMs);
   }

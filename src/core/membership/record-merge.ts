@@ -4,13 +4,13 @@
 // `generation` (the boot number) is compared first: a newer generation's record replaces the older one whole.
 // Within one generation the other parts are joined separately, each by its own total order:
 //   address    never differs between correct members; the greater wins so that even a mistake converges
-//   place      (placeSeq, zone, weight): the member's zone and weight in the ring; the arbiter sets it
-//   wish       (seq, zone, weight): the place that the member requests; only the member writes it
+//   place      (placeSeq, zone, weight): the member's zone and weight in the ring; a ring change sets them
+//   wish       (seq, zone, weight): the zone and weight that the member requests; only the member writes it
 //   liveness   (incarnation, alive < suspect < dead): any member accuses; only the member itself raises its
 //              incarnation
-//   ring       (phase, ringSeq, state, settled, prepared): written by the member, but others may admit,
-//              condemn or remove it. The phases (before, in, out of the ring) only go forward
-// This is a product of chains under a chain, so merge is commutative, associative, idempotent and monotonic.
+//   ring       (phase, ringSeq, ringState, ring IDs): written by the member, but others may admit, condemn
+//              or remove it. The phases (before, in, out of the ring) only go forward
+// A merge takes the maximum of each part, so it is commutative, associative, idempotent and monotonic.
 // Source: SWIM section 4.2; the generation is Cassandra's.
 
 import { compareIds } from "../../base/ids.ts";
@@ -120,7 +120,7 @@ export function isSameLiveness(a: MemberRecord, b: MemberRecord): boolean {
   return a.generation === b.generation && a.incarnation === b.incarnation && a.liveness === b.liveness;
 }
 
-/** The largest accepted jump of an incarnation or sequence number. Each increment is normally gossiped. */
+/** The largest accepted jump of an incarnation or sequence number; correct members count in steps of 1. */
 const STEPS_MAX = 1_000;
 
 /**

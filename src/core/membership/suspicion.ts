@@ -76,7 +76,7 @@ export class Suspicion {
     this.#startMs += ms;
   }
 
-  /** Postpones the timeout to `untilMs`, at most once: a node that is always late must still decide. */
+  /** Postpones the timeout to `untilMs`, at most once, so that a slow node still declares members dead. */
   postpone(untilMs: number): void {
     if (this.#isPostponed) return;
     this.#isPostponed = true;

@@ -7,13 +7,13 @@ import type { MemberId } from "../../base/ids.ts";
 /** The sender has evicted these versions, or dropped their tombstones. */
 export interface Purged {
   readonly kind: "purged";
-  /** 0 when a quorum read orders a stale value removed: that applies even if pinned, and has no reply. */
+  /** 0 if a quorum read found the value stale: the receiver removes it even if pinned, and does not ack. */
   readonly id: number;
   /** The evicted versions, encoded by `purge/packed-keys.ts`. */
   readonly versions: Uint8Array;
 }
 
-/** Acknowledges a {@link Purged}: the sender has no older version of these keys, except the `disputed`. */
+/** Acknowledges an eviction notice: the sender has no older version of its keys, except `disputed`. */
 export interface PurgeAck {
   readonly kind: "purgeAck";
   readonly id: number;
@@ -36,14 +36,15 @@ export interface AbsenceQuery {
 }
 
 /**
- * Why a replica lacks a version.
+ * Why a replica lacks a version. To purge is to evict a value or drop a tombstone; a slot's floor is the
+ * highest version that the replica has purged from it.
  *
  * - `aboveFloor`: it has not received the version yet, and would store it.
- * - `missed`: it never received the version, and purged nothing newer under the key. Its floor refuses it.
+ * - `missed`: it never received the version and purged nothing newer, but the version is not above the floor.
  * - `gone`: it purged this version, or an asynchronous write that replaced it.
  * - `superseded`: it purged a newer version, which may or may not have been acknowledged.
- * - `unsure`: it purged something of the slot that the holders never confirmed, and no longer knows the key.
- * - `retry`: the question is out of date.
+ * - `unsure`: it may have purged the key, but no longer has a record of that.
+ * - `retry`: the query is out of date and must be repeated.
  */
 export type AbsenceCause = "aboveFloor" | "missed" | "gone" | "superseded" | "unsure" | "retry";
 

@@ -37,8 +37,8 @@ export interface MemberRecord {
   readonly incarnation: number;
   readonly liveness: Liveness;
   /**
-   * Orders changes to the ring fields below; only the member raises it. Other nodes keep the number when they
-   * admit the member to the ring, complete its leave, or mark it `condemned` or `evicted`.
+   * Sequence number that orders changes to `ringState` and the ring IDs; only the member raises it. Other
+   * nodes leave it unchanged when they admit the member to the ring or remove it.
    */
   readonly ringSeq: number;
   readonly ringState: RingState;
@@ -48,7 +48,7 @@ export interface MemberRecord {
   readonly preparedRingId: RingId | "";
 }
 
-/** A gossiped member record with its original accuser, because Lifeguard counts distinct accusers. */
+/** A gossiped member record and the member that suspected it. More accusers shorten the suspicion. */
 export interface Update {
   readonly record: MemberRecord;
   /** The member that raised the suspicion; "" unless the record says `suspect` or `dead`. */

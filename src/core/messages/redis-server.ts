@@ -45,8 +45,8 @@ export interface ListenedTo {
 }
 
 /**
- * Subscribes to changes in these slots, for Redis client-side caching. Requests of one `round` add up; a
- * later round replaces them, and round 0 unsubscribes. Without slots it only checks the subscription.
+ * Subscribes to changes in these slots, for Redis client-side caching. Requests with the same `round` add
+ * slots, a higher `round` starts over, and 0 unsubscribes. Without slots it only checks the subscription.
  */
 export interface Watch {
   readonly kind: "watch";
@@ -64,7 +64,7 @@ export interface Watching {
   readonly kind: "watching";
   readonly id: number;
   readonly round: number;
-  /** The `seq` of the last {@link Changed} sent. Starts at random in each round, to reveal a lost round. */
+  /** The `seq` of the last {@link Changed} sent. Its start is random, so a lost subscription shows. */
   readonly seq: number;
 }
 

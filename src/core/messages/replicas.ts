@@ -1,6 +1,6 @@
 // Replication messages between nodes, on the path `peer`. `id` is unique per sender among those in flight.
-// `ringId` is the sender's: a replica with another ring answers `ring` and both sides exchange records, so
-// that no quorum is ever collected across two rings.
+// `ringId` names the sender's ring. A replica on another ring refuses with the status `ring`, so that no
+// quorum spans two rings, and the two nodes then exchange their member records.
 
 import type { RingId, Slot } from "../../base/ids.ts";
 import type { InvalidationRules } from "../store/invalidation-rules.ts";
@@ -10,16 +10,16 @@ import type { Entry, Outcome } from "./values.ts";
 export interface ReadReplica {
   readonly kind: "read";
   readonly id: number;
-  /** The sender's ring, or the previous ring when asking a former replica about a retried operation. */
+  /** The sender's ring, or the previous ring when asking that ring's replicas about a retried write. */
   readonly ringId: RingId;
   readonly key: string;
-  /** If above 0: asks whether this operation was applied, and fences its attempts below `attempt`. */
+  /** If above 0: asks whether this operation was applied, and blocks its attempts before `attempt`. */
   readonly opClient: number;
   readonly opSeq: number;
   readonly attempt: number;
   /**
-   * When the operation began, in the receiver's monotonic clock; 0 without an operation. A replica that came
-   * into sync later cannot vouch that the operation was never applied.
+   * When the operation began, in the receiver's monotonic clock; 0 without an operation. A replica that
+   * copied the slot after this time cannot be sure that the operation was never applied.
    */
   readonly begunAt: number;
 }
@@ -29,16 +29,14 @@ export interface ReadReplicaReply {
   readonly id: number;
   readonly status: "ok" | "ring" | "notReplica";
   /**
-   * Whether this replica is in sync for the slot. False while it is warming: its answer must not count
-   * towards a quorum. With `notReplica`: whether it can vouch that the operation is unknown to it under the
-   * previous ring.
+   * Whether this answer counts towards a quorum: false while the replica is still copying the slot. With
+   * status `notReplica`: whether it was in sync from the start of the operation until it lost the slot.
    */
   readonly counts: boolean;
   /**
-   * If `counts` is true: a ring change gave this replica the slot after the operation began, so not knowing
-   * the operation proves something only if a majority of the previous replicas do not know it either. If
-   * false: the replica has been copying the slot since before the operation began, so it was in no quorum for
-   * it.
+   * Helps to decide whether a retried write was already applied. With `counts` true: this replica gained the
+   * slot after the write began, so the previous replicas must be asked too. With `counts` false: it has been
+   * copying the slot since before the write began, so it was in none of the write's quorums.
    */
   readonly isNewcomer: boolean;
   /** The replica's entry, which may be a tombstone or expired; `undefined` if it has none. */
@@ -50,9 +48,9 @@ export interface ReadReplicaReply {
 }
 
 /**
- * Stores one version. `purpose` `client` is a foreground write, bound to the ring; the others merge by
- * version. `rehearsal` (pre-copy) goes to the key's replicas in the planned ring, and is not answered.
- * Clients also send this message, on the fast path (`write/direct-writes.ts`).
+ * Stores one version of a key on a replica. `purpose`: `client` is a foreground write, which needs matching
+ * rings; `repair` and `hint` are stored if newer; `rehearsal` is an unanswered copy for a replica of the next
+ * ring. Clients also send this message, on the fast path (`write/direct-writes.ts`).
  */
 export interface Replicate {
   readonly kind: "replicate";
@@ -60,16 +58,16 @@ export interface Replicate {
   readonly ringId: RingId;
   readonly purpose: "client" | "repair" | "hint" | "rehearsal";
   readonly entry: Entry;
-  /** The replica refuses if it holds a higher version. Below `entry.version`, or equal for a repeat. */
+  /** The replica refuses the write if its stored version is above this. At most `entry.version`. */
   readonly over: number;
   /** The deadline in the receiver's monotonic clock, after which the write is refused; 0 for none. */
   readonly notAfter: number;
 }
 
 /**
- * `stored`: held now (or already). `newer`: refused, `heldVersion` says what is held. `fenced`: a later
- * attempt of the same operation took over. `late`: past `notAfter`. `clock`: the version is too far in the
- * future. `ring`: another ring.
+ * A replica's answer to a write. `stored`: it has the version. `newer`: it has a newer one, `heldVersion`.
+ * `fenced`: a later attempt of the same operation took over. `late`: the deadline has passed. `clock`: the
+ * version is too far in the future. `ring`: the replica uses another ring.
  */
 export type ReplicateStatus =
   | "stored"
@@ -99,7 +97,7 @@ export interface PromiseRequest extends Omit<ReadReplica, "kind"> {
   /** The ballot: the version that the write will be stored as. */
   readonly version: number;
   readonly origin: number;
-  /** Further retried operations for the replica to look up. None began before `begunAt`. */
+  /** Other retried operations in the same batch, which the replica looks up. None began before `begunAt`. */
   readonly others: readonly RepeatedOperation[];
 }
 
@@ -125,11 +123,11 @@ export interface PromiseReply extends Omit<ReadReplicaReply, "kind"> {
   readonly floor: number;
   /** The operations that were batched into the replica's entry, if there were several. */
   readonly operations: readonly DecidedOperation[];
-  /** One record per operation in the request's `others`. Empty unless in sync ever since they began. */
+  /** The deduplication records for the request's `others`. Empty if the replica may have missed them. */
   readonly others: readonly RememberedOperation[];
   /** Whether the replica's entry came from an unconditional write. */
   readonly isPlain: boolean;
-  /** Whether this replica was in sync when it stored `known`, at a version above all that it held. */
+  /** Whether the retried write (`known`) was the key's newest version when this in-sync replica stored it. */
   readonly wasAboveHeld: boolean;
 }
 
@@ -145,7 +143,7 @@ export interface DecidedOperation extends RepeatedOperation {
  * - `held`: decided on the sender's own entry, without a prepare phase. A replica accepts only if it holds
  *   exactly that version, or no value where the sender had none.
  * - `promised`: a majority has promised the entry's version.
- * - `again`: as `promised`, but it proposes again an older version that too few replicas may have stored.
+ * - `again`: as `promised`, but re-proposes an earlier write that may not have reached a majority.
  */
 export interface Decide {
   readonly kind: "decide";
@@ -157,7 +155,7 @@ export interface Decide {
   readonly baseVersion: number;
   readonly baseOrigin: number;
   readonly hadValue: boolean;
-  /** The operations batched into this version. Without batching: at most one operation that it replaced. */
+  /** The operations batched into this version. If unbatched: the operation that it overwrote, if any. */
   readonly operations: readonly DecidedOperation[];
   readonly notAfter: number;
 }
@@ -172,8 +170,8 @@ export interface Settle {
 }
 
 /**
- * Clears whole slots up to a version on one replica. Version 0 only asks for the slots' newest version and
- * whether the operation is known (`opClient` 0: no operation), and fences its attempts below `attempt`.
+ * Clears whole slots up to a version on one replica. Version 0 clears nothing: it asks for the slots' newest
+ * version and whether this operation already ran, and makes the replica reject its earlier attempts.
  */
 export interface ClearReplica {
   readonly kind: "clearReplica";
@@ -225,7 +223,7 @@ export interface PullLoaded extends Omit<Pull, "kind" | "isRehearsal"> {
   readonly kind: "pullLoaded";
 }
 
-/** A {@link Pull} of the entries newer than the sender's snapshot, which makes the next full pull cheap. */
+/** Requests only the entries newer than the sender's snapshot, so the full copy after it moves little. */
 export interface PullNewer extends Omit<Pull, "kind" | "isRehearsal"> {
   readonly kind: "pullNewer";
   /** The source sends only entries above this version. */
@@ -246,13 +244,13 @@ export interface PullReply {
   readonly entries: readonly Entry[];
   /** How many of the requested slots, from the first, are now completely sent. */
   readonly slotsDone: number;
-  /** The version floor of each finished slot. `entitled`: whether the source is a valid replica to copy. */
+  /** Per finished slot: the highest version evicted, the version cleared, and whether the copy is valid. */
   readonly floors: readonly number[];
   readonly cleared: readonly number[];
   readonly entitled: readonly boolean[];
   /**
-   * For each finished slot: whether the digests were equal, so that no entry was sent. If not `entitled`:
-   * whether the source soon will be, because a ring change gave it the slot and it has not lost it since.
+   * For each finished slot: whether the digests were equal, so that no entry was sent. Where `entitled` is
+   * false it means instead that the source is a new replica, which can be copied once it has copied the slot.
    */
   readonly isSame: readonly boolean[];
   /** The last key sent of the first unfinished slot; "" if none was sent. */
@@ -262,8 +260,8 @@ export interface PullReply {
 }
 
 /**
- * The sender's invalidation rules; without rules, a query for the receiver's newest version. Sent by an
- * invalidation's coordinator, and before any message that may let the receiver serve reads without a quorum.
+ * Sends tag and prefix invalidations to a peer; with none, asks for the peer's newest version. Sent by an
+ * invalidation's coordinator, and by any node to a peer that is catching up.
  */
 export interface Invalidate extends InvalidationRules {
   readonly kind: "invalidate";

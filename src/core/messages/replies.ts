@@ -61,9 +61,9 @@ export interface ClaimReply {
 }
 
 /**
- * Answer to {@link FollowRequest}. `current`: values read here since the previous request are still valid,
- * except those in `changed`. `behind`: the node may have missed changes, and will report them later. `lost`:
- * it cannot tell what has changed.
+ * Answers a near cache's poll for changed keys ({@link FollowRequest}). `current`: values read here since the
+ * previous request are still valid, except those in `changed`. `behind`: the node may have missed changes,
+ * and will report them later. `lost`: it cannot tell what has changed.
  */
 export interface FollowReply {
   readonly kind: "followed";
@@ -158,7 +158,7 @@ export type TopologyMember = Pick<
 
 /**
  * The changes since the sender's last {@link Topology} or update, for clients with the capability
- * `topology-news`. The lists of suspect and dead members are complete, so they replace another node's.
+ * `topology-news`. The lists of suspect and dead members are complete, and replace earlier ones.
  */
 export interface TopologyNews {
   readonly kind: "topologyNews";

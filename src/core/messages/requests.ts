@@ -118,8 +118,8 @@ export interface ClaimRequest {
   readonly id: number;
   readonly key: string;
   /**
-   * With a `waitMs` of 0: early refresh of a fresh value that is about to expire. With more: the client has
-   * waited long enough for another client's load, and asks to load as well.
+   * Asks for the load lease early. If `waitMs` is 0: to refresh a value that is about to expire. Otherwise:
+   * to take over from another client whose load is taking too long.
    */
   readonly isEarly: boolean;
   /** How long the client waits for another client's load when there is no stale value. */
@@ -134,9 +134,9 @@ export interface ReleaseRequest {
   readonly key: string;
   readonly version: number;
   /**
-   * How long no other client should load the key, provided a stale value can be served. It also tells how the
-   * load ended. 0: it tried to store. {@link ABANDONED_REST_MS}: its callers left, and it may still store.
-   * More: it failed or had nothing to store.
+   * Backoff in ms before the key is loaded again, if a stale value can be served. It also encodes how the
+   * load ended. 0: the client tried to store the value. {@link ABANDONED_REST_MS}: all callers gave up, but
+   * the load still runs. More: the load failed or had nothing to store.
    */
   readonly restMs: number;
 }
@@ -155,9 +155,9 @@ export interface InvalidateRequest {
 }
 
 /**
- * An idempotent invalidation in two steps, each of which may be repeated or arrive late. With `version` 0 it
- * changes nothing, and is answered with a version above every acknowledged write. With that version it
- * invalidates the entries up to it. The answer is `written`. Needs the capability `invalidate-up-to`.
+ * An idempotent invalidation in two steps. First the client sends `version` 0, and receives a version above
+ * every acknowledged write. Then it sends that version, which invalidates the matching entries up to it.
+ * Either step may be repeated or arrive late. Needs the capability `invalidate-up-to`.
  */
 export interface InvalidateUpToRequest extends Omit<InvalidateRequest, "kind"> {
   readonly kind: "invalidateUpTo";
@@ -207,8 +207,8 @@ export interface QueueRequest {
 }
 
 /**
- * Confirms that all replicas have this client's fast-path writes (`Replicate`) up to `upTo`, except those in
- * `lacking`, which the node must repair. Needs the capability `direct`.
+ * Confirms that the writes that this client sent directly to the replicas, up to `upTo`, reached them all.
+ * The node must repair the exceptions, listed in `lacking`. Needs the capability `direct`.
  */
 export interface ConfirmRequest {
   readonly kind: "confirm";
@@ -216,7 +216,7 @@ export interface ConfirmRequest {
   /** The highest operation sequence number (`opSeq`) that this request confirms. */
   readonly upTo: number;
   readonly lacking: readonly number[];
-  /** How many `lacking` writes the client has reported on this link before. */
+  /** How many incompletely replicated writes (`lacking`) the client reported earlier on this connection. */
   readonly namedBefore: number;
 }
 

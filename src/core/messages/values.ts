@@ -16,7 +16,7 @@ export const READ_MODES = ["one", "quorum"] as const;
 
 export type ReadMode = (typeof READ_MODES)[number];
 
-/** A request's read mode. `any` is `one`, answered from whichever replica the client picked. */
+/** A request's read mode. `any` is like `one`, but any replica may answer, not just the first. */
 export type ReadScope = ReadMode | "any";
 
 /**
@@ -29,7 +29,7 @@ export interface Entry {
   readonly version: number;
   /** xxHash32 of the coordinator's member id: breaks ties between coordinators. */
   readonly origin: number;
-  /** When the entry expires, in cluster wall time (Unix ms); 0 for never, and for tombstones. */
+  /** When the entry expires, in Unix ms on the clock that the nodes agree on; 0 for never or a tombstone. */
   readonly expiresAt: number;
   readonly format: ValueFormat;
   readonly value: Uint8Array | undefined;
@@ -42,8 +42,8 @@ export interface Entry {
 
 /**
  * What a write asks for. `ttlMs` 0 means no expiry. `put` stores exactly this content with an absolute expiry
- * (0 for none), or deletes if it has no value. It is the compare-and-set for results computed outside the
- * core. `integersOnly`: refuses to add to a number that is not a safe integer.
+ * (0 for none), or deletes if it has no value. Callers that compute a new value themselves use it for
+ * compare-and-set. An `integersOnly` increment refuses to add to a number that is not a safe integer.
  */
 export type Change =
   | {
