@@ -1,6 +1,6 @@
 // Admission control (load shedding) for client requests, based on queueing delay. Every cause of overload
 // shows up as delay: too many calls, a slow machine, long garbage collections, another program on the core.
-// The shell measures how long each frame waited; this file decides.
+// The I/O layer measures how long each frame waited; this file decides.
 //
 // As in CoDel, a burst is not overload: delayed frames are admitted as long as some frame now and then is not
 // delayed. The node is overloaded when every frame for {@link STANDING_MS} waited longer than
@@ -21,7 +21,7 @@
  * collection; double would delay rejections beyond the 50 ms that callers are promised.
  */
 export const TARGET_MS = 20;
-/** How long the delay must exceed the target before shedding: over a burst, under a client timeout. */
+/** Load shedding starts after this long above the target delay. Longer than a burst, below a timeout. */
 export const STANDING_MS = 100;
 /** Replaces {@link STANDING_MS} during JIT warm-up, until {@link COLD_CALLS} calls have been admitted. */
 export const COLD_STANDING_MS = 500;
@@ -78,7 +78,7 @@ export class Admission {
     if (this.#isRefusing && nowMs - this.#lastAboveMs >= CALM_MS) this.#isRefusing = false;
   }
 
-  /** Discounts a stall of this process: the delay that it caused says nothing about load. */
+  /** Ignores the queueing delay caused by a pause of this process, which says nothing about load. */
   stalled(): void {
     this.#standingSinceMs = Number.POSITIVE_INFINITY;
   }

@@ -15,12 +15,12 @@ import type { Cluster } from "./cluster.ts";
 import type { SnapshotData } from "./snapshot-data.ts";
 
 /**
- * How long a node waits for the members of its former cluster: as the founder after a full restart, and
- * before it founds a cluster without them. Later ones join as new members.
+ * How long to wait for the members of this node's previous cluster, after a full restart or before founding a
+ * new cluster without them. Members that come back later join as new members.
  */
 const FORMER_MS_MAX = 10_000;
 
-/** The shortest time between abandoning two dead clusters, which older builds keep gossiping about. */
+/** A node abandons a dead cluster at most this often, because older releases keep gossiping about it. */
 const OVER_SPACING_MS = 1_000;
 
 export interface BootstrapParts {
@@ -32,11 +32,11 @@ export interface BootstrapParts {
   readonly loaded: SnapshotData;
 }
 
-/** The cluster that a node without one last belonged to, or was about to join. */
+/** The cluster that this node last belonged to, or was joining, before it was left without one. */
 interface FormerCluster {
   readonly id: string;
   readonly ringSize: number;
-  /** Until then the node founds no cluster while seeds are silent, and joins no rival of lower rank. */
+  /** Until this time the node prefers its previous cluster to founding one or joining a lower-ranked one. */
   readonly awaitedUntilMs: number;
 }
 
@@ -109,7 +109,7 @@ export class Bootstrap {
     this.#parts.cluster.startOver(now, { isFounder: true });
   }
 
-  /** Abandons the cluster, and starts to join the rival cluster of `node`. */
+  /** Abandons this node's cluster, and starts to join the competing cluster that `node` belongs to. */
   follow(node: NodeIdentity, now: Now): void {
     const { cluster, options } = this.#parts;
     this.#noteFormer(node.genesisId, cluster.ringMemberIds().length, now);
@@ -140,9 +140,9 @@ export class Bootstrap {
   }
 
   /**
-   * Which silent addresses no longer prevent founding a cluster. The new cluster will be a rival of the
-   * former one, so the two can merge if that was only partitioned. Configured seeds are ignored only if the
-   * nodes that answer would be a majority of the former ring.
+   * Returns a test for whether an address that did not answer may be ignored when founding a cluster. If the
+   * previous cluster was only partitioned away, the two can merge later. Configured seeds are ignored only if
+   * the nodes that answer would be a majority of the previous ring.
    */
   #ignorableSilence(results: readonly DiscoveryResult[], now: Now): (result: DiscoveryResult) => boolean {
     const { recover, seeds } = this.#parts.options;
@@ -190,9 +190,9 @@ export class Bootstrap {
   }
 
   /**
-   * Evicts the snapshot's members that have not returned. That needs no majority: this node bootstrapped the
-   * cluster, so they cannot be in it. Nodes with new names enter in the same change, so that the snapshots'
-   * data is spread over all of them at once.
+   * After a restart from snapshots, evicts the old members that have not returned. No majority is needed:
+   * this node founded the new cluster, so they cannot be in it. Nodes waiting to join are added in the same
+   * ring change, so that the data is rebalanced only once.
    */
   #giveUpFormerMembers(now: Now): void {
     this.#restoreUntilMs = Number.POSITIVE_INFINITY;

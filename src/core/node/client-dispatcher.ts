@@ -71,7 +71,7 @@ export class ClientDispatcher {
   /** The topology last sent to all clients; `undefined` until the first client connects. */
   #published: Topology | undefined;
   #isTopologyStale = false;
-  /** The load shedding state that the last `overload` event reported. */
+  /** Whether the node was shedding load when it last emitted an `overload` event. */
   #isOverloaded = false;
   #servedMs = Number.NEGATIVE_INFINITY;
 
@@ -93,7 +93,7 @@ export class ClientDispatcher {
     this.#servedMs = now.monoMs;
   }
 
-  /** Discounts the queueing delay that a stall of this process caused. */
+  /** Tells admission control to ignore the queueing delay caused by a pause of this process. */
   stalled(): void {
     this.#admission.stalled();
   }
@@ -228,7 +228,7 @@ export class ClientDispatcher {
     return true;
   }
 
-  /** Ends load shedding even if no frame arrives. */
+  /** Periodic check: ends load shedding if the delay is low, and times out unconfirmed fast-path writes. */
   review(now: Now): void {
     this.#admission.review(now.monoMs);
     this.#parts.coordinator.direct.review(now);

@@ -37,7 +37,7 @@ export interface ClockWatchParts {
   readonly clockSkewMsMax: number;
 }
 
-/** Corrects the cluster time, and says whether this node's clock is fit for reads and writes. */
+/** Corrects this node's time by its skew from the peers, and says whether it may serve reads and writes. */
 export class ClockSkewMonitor {
   readonly #parts: ClockWatchParts;
   #isOff = false;
@@ -45,7 +45,7 @@ export class ClockSkewMonitor {
   #rounds = 0;
   /** Whether the startup wait for a clock skew measurement has timed out. */
   #hasWaited = false;
-  /** Housekeeping rounds since a forward clock jump that only one peer's clock can confirm or refute. */
+  /** How many 50 ms checks have passed while waiting for the only peer to confirm a forward clock jump. */
   #unresolvedRounds = 0;
 
   constructor(parts: ClockWatchParts) {
@@ -99,10 +99,11 @@ export class ClockSkewMonitor {
   }
 
   /**
-   * The correction for this node's clock; `undefined` if unknown. Two clocks that differ cannot show which is
-   * wrong, but two are used in these cases. In a ring of two, or after waiting in vain for a third, two that
-   * agree count as a comparison: the node serves by that time, and must keep it if its clock jumps. After a
-   * leap the node has an old and a new time, and a second clock decides between them.
+   * The correction for this node's clock in ms; `undefined` if unknown. It is normally the median of three or
+   * more clocks, because two that differ cannot show which is wrong. One peer's clock is enough in two cases:
+   * - It agrees with this node's, and the ring has two members or the wait for a third clock has timed out.
+   * - This node's clock jumped forward, and the peer agrees with the time from either before or after the
+   *   jump.
    */
   #measuredMs(): number | undefined {
     const { time, heartbeats, clockSkewMsMax } = this.#parts;
@@ -125,8 +126,8 @@ export class ClockSkewMonitor {
   }
 
   /**
-   * Whether the median changes the correction little, or a majority of clocks is near it. If several clocks
-   * are wrong in different ways, the median is wrong too, and a time far ahead would expire every entry.
+   * Whether the median skew can be trusted: it is close to the current correction, or most clocks agree with
+   * it. If several clocks are wrong, the median may be too, and a time far ahead would expire every entry.
    */
   #isAgreed(middleMs: number): boolean {
     const { time, heartbeats, clockSkewMsMax } = this.#parts;

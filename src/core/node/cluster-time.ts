@@ -21,7 +21,7 @@ import type { Now } from "../state-machine.ts";
 
 /** A larger change of the wall clock against the monotonic clock between two steps counts as a jump. */
 const JUMP_MS_MIN = 100;
-/** How long a clock jump is ignored: two heartbeats, their answers, and one housekeeping round. */
+/** A wall clock jump is ignored for this long, which gives heartbeats time to measure the skew again. */
 const HOLD_MS = 1_000;
 /** A smaller forward jump counts as clock error, not as a suspended machine. TTLs may be off this much. */
 const LEAP_MS_MIN = 1_000;
@@ -35,12 +35,12 @@ export interface TimeListener {
 
 const NO_LISTENER: TimeListener = { jumped: () => {}, leapt: () => {} };
 
-/** Converts this process's clock readings to cluster time, and detects jumps. */
+/** Computes cluster time (the wall clock corrected by its skew from the peers), and detects clock jumps. */
 export class ClusterTime {
   /** The wall clock minus the monotonic clock, at the last reading. */
   #offsetMs: number;
   #skewMs = 0;
-  /** Cluster time minus the monotonic clock, frozen while a wall clock jump is being ignored. */
+  /** The corrected time minus the monotonic clock, as it was before a wall clock jump that is ignored. */
   #heldOffsetMs: number | undefined;
   #heldUntilMs = 0;
   /** Whether the clock skew has been measured since the last wall clock jump; true if there was no jump. */
@@ -72,7 +72,7 @@ export class ClusterTime {
     return this.#skewMs;
   }
 
-  /** Trusts this node's clock for lack of peers. An earlier correction stays until the clock is set. */
+  /** Accepts this node's clock when no peer can check it. An earlier skew correction stays in effect. */
   trustOwn(): void {
     this.#isJumpCompared = true;
     this.#decide();
@@ -90,17 +90,17 @@ export class ClusterTime {
     return this.#isLeapUnresolved;
   }
 
-  /** The effective correction. After a jump it is the amount that preserves the time from before the jump. */
+  /** The ms added to the wall clock: the measured skew or, while a jump is ignored, what cancels the jump. */
   get addedMs(): number {
     return this.#heldOffsetMs === undefined ? this.#skewMs : this.#heldOffsetMs - this.#offsetMs;
   }
 
-  /** False after a large forward jump, and for a second after any jump before the first skew measurement. */
+  /** Whether the time is trusted. It is not while a clock jump awaits comparison with the peers' clocks. */
   isKnown({ monoMs }: Now): boolean {
     return !this.#isLeapUnresolved && monoMs >= this.#unknownUntilMs;
   }
 
-  /** Converts a clock reading to cluster time, and detects clock jumps. Must be called at every step. */
+  /** Returns `now` with its wall time corrected for skew, and detects clock jumps. Call it on every input. */
   at(now: Now): Now {
     const offsetMs = now.wallMs - now.monoMs;
     const forwardMs = offsetMs - this.#offsetMs;
@@ -114,7 +114,7 @@ export class ClusterTime {
   #jumped({ monoMs }: Now, forwardMs: number): void {
     this.#listener.jumped();
     if (forwardMs >= LEAP_MS_MIN) this.#listener.leapt(forwardMs);
-    // Measurements from before the jump do not count.
+    // Clock skew that was measured before the wall clock jumped is no longer valid.
     this.#isJumpCompared = false;
     if (!this.#isCompared) {
       this.#unknownUntilMs = monoMs + HOLD_MS;

@@ -36,7 +36,7 @@ export interface ClusterParts {
   readonly slots: SlotStates;
   /** The ring members listed in this node's snapshot; empty without a snapshot. */
   formerMembers(): readonly FormerMember[];
-  /** Whether the majority is lost, so that evictions must wait for the recovery. */
+  /** Whether the cluster has lost its majority, so that no member may be evicted until it has recovered. */
   isAwaitingRecovery(): boolean;
 }
 
@@ -75,7 +75,7 @@ export class Cluster implements ClusterView {
   #membership: Membership;
   #ring: Ring | undefined;
   #previousRing: Ring | undefined;
-  /** Whether retried writes may still have to ask the members that left with the last ring change. */
+  /** Whether members removed by the last ring change may still be asked if they stored a retried write. */
   #needsFormers = false;
 
   #plan: RingPlan | undefined;
@@ -296,7 +296,7 @@ export class Cluster implements ClusterView {
     this.#noteChanges(records, ringBefore, now);
   }
 
-  /** Notes when the ring has settled, and some time later stops the heartbeats to members that left. */
+  /** Records when all members finished the ring change. Later, stops heartbeats to the members that left. */
   review(now: Now): void {
     const { slots, heartbeats } = this.#parts;
     if (this.#isSettled) slots.settledMs = Math.min(slots.settledMs, now.monoMs);
@@ -312,9 +312,9 @@ export class Cluster implements ClusterView {
   }
 
   /**
-   * Starts a new generation of this node, after an eviction or to change clusters: as the founder of a new
-   * one, or to join the one at `seed`. An evicted node's data is no longer in sync, but is kept until it is
-   * back in the ring: it may be the last copy of writes that it acknowledged with another evicted member.
+   * Rejoins under a new generation (boot number), after an eviction or to change clusters: as the founder of
+   * a new cluster, or by joining the one at `seed`. An evicted node keeps its data until it is back in the
+   * ring, because it may hold the last copy of an acknowledged write.
    */
   startOver(now: Now, as: { readonly isFounder?: boolean; readonly seed?: string } = {}): void {
     const others = this.#membership
@@ -346,7 +346,7 @@ export class Cluster implements ClusterView {
     const { generation, seeds, place, outGeneration = 0 } = boot;
     const { weight } = place;
     const formerMembers = this.#isFounder ? this.#parts.formerMembers() : [];
-    // Only a new cluster starts with automatic zones: an existing one would have to move its data.
+    // Only a new cluster puts each machine in its own zone by default: an existing one would move data.
     const isNewCluster = this.#isFounder && outGeneration === 0;
     const hasMachineZones = isNewCluster && formerMembers.every(({ zone }) => isMachineZone(zone));
     const zone = place.zone === "" && hasMachineZones ? options.machineZone : place.zone;
@@ -386,7 +386,7 @@ export class Cluster implements ClusterView {
     this.#listener.ringChanged(ring, this.#previousRing, now);
   }
 
-  /** Computes the ring that the pending change would produce. All its members pre-copy for it. */
+  /** Computes the ring that the pending change would produce, so that its members can copy slots early. */
   #planRing(records: readonly MemberRecord[], now: Now): void {
     const { replicas } = this.#parts.options;
     this.#plan =
@@ -398,7 +398,7 @@ export class Cluster implements ClusterView {
     this.#listener.ringPlanned(isMember ? this.#plannedRing : undefined, now);
   }
 
-  /** Builds or reuses the ring of these members; `undefined` for none, or a number that must be forged. */
+  /** Builds or reuses the ring of these members; `undefined` if there are none, or impossibly many. */
   #ringOf(records: readonly MemberRecord[]): Ring | undefined {
     if (records.length === 0 || records.length > RING_MEMBERS_MAX) return undefined;
     const members: readonly RingMember[] = records.map(({ id, weight, zone }) => ({ id, weight, zone }));

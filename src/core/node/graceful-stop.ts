@@ -20,14 +20,14 @@ import type { Cluster } from "./cluster.ts";
 import type { RingLifecycle } from "./ring-lifecycle.ts";
 
 const RESEND_MS = 200;
-/** A handover starts no sooner, because a signal to the whole cluster reaches the nodes moments apart. */
+/** A stopping node waits this long before it hands off its slots, in case all nodes are being stopped. */
 const HANDOVER_DELAY_MS = 300;
 /**
  * The longest wait for what usually takes milliseconds: replies, hinted handoff, the end of a ring change.
  */
 const SETTLE_MS_MAX = 3_000;
 
-/** With fewer replicas, a write needs all of them. */
+/** The fewest replicas per key at which a node can stop without blocking writes to its keys. */
 const SPARE_REPLICAS_MIN = 3;
 
 export interface GracefulStopParts {
@@ -58,7 +58,7 @@ export class GracefulStop {
     return this.#isDone || this.#parts.ringLifecycle.isReleased;
   }
 
-  /** Idempotent. */
+  /** Starts the graceful shutdown. Calling it again is harmless. */
   begin(now: Now): void {
     this.#sinceMs ??= now.monoMs;
     this.#majorityMs = now.monoMs;
@@ -74,7 +74,7 @@ export class GracefulStop {
     this.review(now);
   }
 
-  /** To be called every 50 ms. */
+  /** Resends the shutdown notice, and decides whether to wait, hand off slots or exit. Call every 50 ms. */
   review(now: Now): void {
     const { cluster, outbox, ringLifecycle } = this.#parts;
     for (const [id, generation] of this.#stopping)

@@ -31,7 +31,7 @@ export const CLOCKS_MIN = 3;
 const TURNS_MIN = 16;
 /** A member heard this recently counts as answering now. Longer than the interval between eviction checks. */
 const FRESH_MS = 1_500;
-/** After a longer stall this node's knowledge is stale, and it pings all members at once. */
+/** If this process was paused for at least this long, it pings all members at once to refresh its view. */
 const LONG_STALL_MS = 1_000;
 /** How long a clock offset sample is valid. Clock rates differ by up to 200 ppm, 6 ms in this time. */
 const SAMPLE_LIFE_MS = 30_000;
@@ -158,7 +158,7 @@ export class Heartbeats {
     peer.answeredMs = Math.max(peer.answeredMs, Math.min(pong.sentMs, now.monoMs));
     const sample = pong.monoMs - now.monoMs;
     const tripMs = Math.max(0, now.monoMs - pong.sentMs);
-    // The true offset is at most the sample plus a round trip. A larger known offset is an earlier process's.
+    // A stored clock offset above the sample plus one round trip is impossible: the peer has restarted.
     if (largestOf(peer.offset) > sample + tripMs + DRIFT_MS_MAX) peer.offset = noOffset();
     if (now.monoMs - peer.offset.sinceMs > SAMPLE_LIFE_MS / 2) {
       peer.offset = { current: sample, older: peer.offset.current, sinceMs: now.monoMs };
@@ -246,8 +246,8 @@ export class Heartbeats {
   }
 
   /**
-   * Whether the member has been silent for `missedMax` heartbeats and a half (2.5 by default). Where a round
-   * takes several ticks, the time counts from the first unanswered ping.
+   * Whether the member has been silent for `missedMax` + 0.5 heartbeat intervals. In a large cluster, where a
+   * member is not pinged in every interval, the silence counts from the first unanswered ping.
    */
   #isSilent({ lastHeardMs, owesSinceMs }: Peer, { monoMs }: Now): boolean {
     const graceMs = this.#round.roundMs > HEARTBEAT_MS ? 0 : HEARTBEAT_MS;

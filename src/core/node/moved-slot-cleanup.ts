@@ -1,6 +1,6 @@
-// Cleanup after rebalancing. Slots that moved away are kept until all members have settled on the current
-// ring, because this node may be their last source. They are also kept while this node joins, since it may
-// have been in the ring before. Then they are dropped in batches.
+// Cleanup after rebalancing. Slots that moved away are kept until all members are in sync under the new ring,
+// because this node may be their last source. They are also kept while this node joins, since it may have
+// been in the ring before. Then they are dropped in batches.
 
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { SlotStates } from "../cluster/slot-states.ts";
@@ -8,7 +8,7 @@ import type { CopyScheduler } from "../repair/copy-scheduler.ts";
 import type { Store } from "../store/store.ts";
 import type { Cluster } from "./cluster.ts";
 
-/** Slots checked in one housekeeping round. */
+/** How many slots one cleanup pass checks. A pass runs every 50 ms. */
 const DROPS_PER_ROUND = 256;
 
 export interface ForeignSlotsParts {

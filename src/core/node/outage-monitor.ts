@@ -24,7 +24,7 @@ export class OutageMonitor {
     this.#outbox = outbox;
   }
 
-  /** To be called every 50 ms. */
+  /** Recounts the slots without a write quorum, and reports an outage's start or end. Call every 50 ms. */
   review({ monoMs }: Now): void {
     const count = this.#count();
     this.#sinceMs = count === 0 ? Number.POSITIVE_INFINITY : Math.min(this.#sinceMs, monoMs);
@@ -39,11 +39,11 @@ export class OutageMonitor {
     const { ring } = cluster;
     const missing = cluster.ringMemberIds().filter((id) => cluster.isMissing(id));
     if (ring === undefined || missing.length === 0) return 0;
-    // Without half of the ring no node holds a view lease.
+    // With more than half of the members missing, no node may coordinate quorum writes (view-lease.ts).
     if (2 * missing.length > ring.members.length) return SLOT_COUNT;
     const key = `${cluster.viewVersion} ${missing.join()}`;
     if (key !== this.#cached.key) {
-      // A replica that is refilling cannot finish while a source is missing.
+      // A replica that is still copying the slot is not counted: it cannot finish while another is missing.
       const count = countSlots(ring, (list) => {
         const able = list.filter((id) => !missing.includes(id) && cluster.mayBeInSync(id));
         return able.length < majorityOf(list.length) && list.some((id) => missing.includes(id));

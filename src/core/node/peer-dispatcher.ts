@@ -63,7 +63,7 @@ export interface PeersParts {
   isInSync(): boolean;
 }
 
-/** Dispatches peer messages. `realNow` is this process's own clock; `now` has the cluster's wall time. */
+/** Dispatches peer messages. `realNow` is the raw local clock; `now` is corrected for clock skew. */
 export class PeerDispatcher {
   readonly #parts: PeersParts;
   readonly #quarantine = new Quarantine();
@@ -99,7 +99,7 @@ export class PeerDispatcher {
     const { catchUp, cluster, heartbeats, invalidationSync, outbox } = this.#parts;
     if (path === "peer" && isUp) cluster.introduced(member, capabilities);
     if (path === "peer" && !isUp) cluster.parted(member);
-    // The peer redialled although a connection was open, so it may have written without this node.
+    // The peer reconnected, so it may have lost its connection and completed writes without this node.
     if (path === "peer" && isUp && heartbeats.isReachable(member)) {
       catchUp.begin([member], now);
       this.#parts.store.reportNextReads();
@@ -160,7 +160,7 @@ export class PeerDispatcher {
     const { acceptor, catchUp, clients, cluster, coordinator, fill, hints, outbox, replica } = this.#parts;
     switch (message.kind) {
       case "ping": {
-        // A member considered dead must learn that before a pong renews its lease (view-lease.ts).
+        // No pong for a member declared dead: it would renew its quorum lease before learning its status.
         if (cluster.membership.get(from)?.liveness === "dead") return;
         const { monoMs, wallMs } = realNow;
         outbox.heartbeat(from, { kind: "pong", sentMs: message.sentMs, monoMs, wallMs });
@@ -347,7 +347,7 @@ export class PeerDispatcher {
       outbox.event(event);
   }
 
-  /** Calls `run`, then fetches missed writes if this node had to refute a suspicion meanwhile. */
+  /** Calls `run`. If it shows that peers suspected this node of being down, fetches the missed writes. */
   #withRefutations(now: Now, run: () => void): void {
     const { effects } = this.#parts.outbox;
     const before = effects.length;

@@ -26,7 +26,7 @@ const OFFENCE_MS = 60_000;
 export const QUARANTINE_MS = 60_000;
 /** The shortest time between two `forged` events about one member. */
 const TELL_SPACING_MS = 1_000;
-/** A version more than a year ahead of cluster time is forged: later writes could not supersede it. */
+/** A version more than a year in the future counts as forged: later writes could never supersede it. */
 const VERSION_AHEAD_MS = 366 * 86_400_000;
 
 interface Record {

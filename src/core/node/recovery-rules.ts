@@ -10,9 +10,9 @@
 
 import type { MembershipOptions, RecoverMode } from "../options.ts";
 
-/** In leases: how long the majority must have been missing. Longer than one, so the old lease has ended. */
+/** How long a majority must be missing before recovery, in multiples of `leaseMs`: all leases end first. */
 const WAIT_LEASES = 1.6;
-/** In leases: the wait when the other of two nodes refuses connections. A quick restart takes less. */
+/** The wait, in multiples of `leaseMs`, if the only peer refuses connections. Longer than a quick restart. */
 const REFUSED_WAIT_LEASES = 0.6;
 
 /** Counts of members, as one survivor sees them. */

@@ -28,7 +28,7 @@ import { type Census, isMajorityLost, recoveryDelayMs } from "./recovery-rules.t
 
 /** If the survivor with the lowest ID has not recovered after this long, the next one does. */
 const TAKEOVER_MS = 3_000;
-/** A longer gap between two reviews is a stall of this node, and does not count as waiting. */
+/** A longer gap between two checks means that this process was paused, which does not count as waiting. */
 const STALL_MS = 1_000;
 const FORGET_RESEND_MS = 200;
 
@@ -44,7 +44,7 @@ export interface RecoveryParts {
   failRequests(now: Now): void;
 }
 
-/** The request that a rival forget everything (invariant 3). `version` is 0 until it is first sent. */
+/** A request that the cluster being joined drop all its entries. `version` is 0 until it is first sent. */
 interface PendingForget {
   version: number;
   sentMs: number;
@@ -67,7 +67,7 @@ export class Recovery {
     this.#parts = parts;
   }
 
-  /** Whether this node must not enter the ring yet (invariant 3). */
+  /** Whether this node must wait to join: its new cluster has yet to drop entries that may be stale. */
   get isForgetPending(): boolean {
     return this.#forget !== undefined;
   }
@@ -78,9 +78,7 @@ export class Recovery {
     return !bootstrap.isRestoring && isMajorityLost(this.#census()) && cluster.allSupport(RECOVERY);
   }
 
-  /**
-   * Recovers at the next review, whatever the mode. Returns false, and does nothing, if a majority answers.
-   */
+  /** Forces recovery at the next check, whatever `recover` is set to. Returns false if a majority answers. */
   force(): boolean {
     this.#isForced = this.isMajorityLost;
     return this.#isForced;
@@ -90,7 +88,7 @@ export class Recovery {
     if (this.#parts.cluster.isMember(member)) this.#refusing.add(member);
   }
 
-  /** Joins the cluster of `node` if it prevails over this node's. */
+  /** Called on meeting a node of another cluster. If that one ranks higher, drops all data and joins it. */
   rivalMet(node: NodeIdentity, now: Now): void {
     const { bootstrap, outbox, store } = this.#parts;
     const { genesisId } = node;
@@ -102,7 +100,7 @@ export class Recovery {
     outbox.event({ type: "clusterSuperseded", genesisId, hasDiverged });
     this.#leaveCluster(now);
     for (let index = 0; index < SLOT_COUNT; index++) {
-      // A clear notifies client-side caches, and a drop also resets the slot's floors.
+      // `clear` notifies near caches; `drop` also forgets which versions the slot has purged or cleared.
       store.clear(index as Slot, store.newest(index as Slot));
       store.drop(index as Slot);
     }
@@ -119,7 +117,7 @@ export class Recovery {
     this.#parts.outbox.peer(from, { kind: "forget", version, isReply: true });
   }
 
-  /** To be called every 50 ms. */
+  /** Founds a new cluster once the majority has been missing for long enough. Call every 50 ms. */
   review(now: Now): void {
     const { cluster, options } = this.#parts;
     const { monoMs } = now;
@@ -166,7 +164,7 @@ export class Recovery {
     bootstrap.recover(now);
   }
 
-  /** Whether this node holds every acknowledged write of the slot (invariant 1). */
+  /** Whether this node holds every acknowledged write of the slot, so that a recovery may keep it. */
   #canVouchFor(slot: Slot): boolean {
     const { cluster, slots } = this.#parts;
     return (cluster.ring?.copies ?? 0) <= 2 && slots.isInSync(slot) && !slots.isShrinking;
@@ -190,7 +188,7 @@ export class Recovery {
     outbox.hasWritten = false;
   }
 
-  /** A dead member is not awaited. It learns of the clear when it compares its slots. */
+  /** Asks the new cluster's live members to drop all entries. Dead ones catch up later by anti-entropy. */
   #sendForget(now: Now): void {
     const { cluster, isTimeKnown, outbox } = this.#parts;
     const forget = this.#forget;

@@ -1,5 +1,5 @@
-// This node's lifecycle in the ring: joining, becoming active, committing ring changes as the arbiter,
-// leaving, and releasing the process.
+// This node's lifecycle in the ring: joining, becoming active, committing ring changes (if it has the lowest
+// live ID), leaving, and releasing the process.
 //
 // The rules are in ring-change.ts (state transitions) and join-leave-timeouts.ts (when to abort a change).
 // This file applies them to this node's record whenever their inputs change.
@@ -31,7 +31,7 @@ export interface RingLifecycleParts {
   readonly outbox: Outbox;
   /** Running totals of the data copied to this node, which show whether a join makes progress. */
   readonly copied: CopyCounts;
-  /** The automatic zone of this node's machine; "" if it has none or its zone was configured. */
+  /** The default zone, derived from this node's host; "" on loopback, or if a zone was configured. */
   readonly machineZone: string;
 }
 
@@ -49,7 +49,7 @@ export class RingLifecycle {
   #hasChosenZone = false;
   /** How many full syncs this node has requested since leaving. Picks the next member round-robin. */
   #asked = 0;
-  /** The inputs of the last {@link advance}. */
+  /** The state that the last {@link advance} saw, kept to detect whether it must run again. */
   #lastInputs = { viewVersion: -1, preparedRingId: "", isFilled: false };
 
   /** These two callbacks are allocated once, because every {@link advance} needs them. */
@@ -119,7 +119,7 @@ export class RingLifecycle {
     this.#maybeRelease(now);
   }
 
-  /** Follows the cluster's automatic zones: when joining, and after a restart on another machine. */
+  /** If the cluster has one zone per machine, requests this machine's zone: on joining, or after a move. */
   #maybeTakeMachineZone(now: Now): void {
     const { cluster, machineZone, outbox } = this.#parts;
     if (machineZone === "" || this.#hasChosenZone || cluster.ring === undefined) return;
@@ -136,13 +136,13 @@ export class RingLifecycle {
     return this.#parts.slots.warmingCount === 0 && !this.#parts.slots.isShrinking;
   }
 
-  /** Gossips the ring that this node is in sync with and the ring it pre-copied. Peers wait for both. */
+  /** Gossips two ring IDs that peers wait for: the ring this node is in sync with, and the one pre-copied. */
   #gossipProgress(now: Now): void {
     const { cluster, fill, outbox } = this.#parts;
     const { own, ringId } = cluster;
     const { preparedRingId } = fill;
     const isSettled = ringId !== "" && this.#isFilled() && isInRing(own.ringState);
-    // If the ring changes back before this node is in sync, slots lost meanwhile must be copied again.
+    // If the ring reverts to one that this node reported as in sync, withdraw that report until it is true.
     const isTakenBack = own.settledRingId === ringId;
     const settledRingId = isSettled ? ringId : isTakenBack ? "" : own.settledRingId;
     if (settledRingId === own.settledRingId && preparedRingId === own.preparedRingId) return;

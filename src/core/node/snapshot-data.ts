@@ -5,9 +5,9 @@
 // with the previous one, so that the other nodes recognise their snapshots as belonging to it. Data of
 // another family is dropped, because that cluster has not seen this one's deletes.
 //
-// Loaded data is kept when the ring assigns its slots to this node. Like an empty replica, it is not in sync
-// until it has been compared (repair/replica-warm-up.ts), and it needs anti-entropy until all replicas have
-// been.
+// Loaded data is kept when the ring assigns its slots to this node. Such a slot takes no part in quorums
+// until it has been compared with enough other replicas (repair/replica-warm-up.ts). Anti-entropy compares it
+// with the rest.
 
 import { familyOf, restartedId } from "../../base/cluster-id.ts";
 import { SLOT_COUNT, type Slot } from "../../base/ids.ts";
@@ -21,13 +21,11 @@ const NO_MEMBERS: readonly FormerMember[] = Object.freeze([]);
 export class SnapshotData {
   readonly #store: Store;
   #warm: WarmStart | undefined;
-  /** Keys that were loaded or copied with a prepared transaction value. Kept until this node is in sync. */
+  /** Loaded or copied keys that belong to an unfinished transaction. Kept until this node is in sync. */
   readonly preparedKeys: Set<string>;
   /** True until the ring has assigned slots to this node, or the data turns out to be another cluster's. */
   #isKept: boolean;
-  /**
-   * Like `#isKept`, but true until the ring has settled. Until then other members may need any loaded slot.
-   */
+  /** True from loading a snapshot until all members are in sync. Peers may need any loaded slot till then. */
   #isRestoring: boolean;
 
   /** @param warm The snapshot's state; `undefined` for a node without snapshots. */
@@ -81,7 +79,7 @@ export class SnapshotData {
     this.#isRestoring = false;
   }
 
-  /** Notes that this node is in a ring whose members all hold their slots. */
+  /** Ends the restore from the snapshot, because all ring members now hold their slots. */
   settled(): void {
     this.#isRestoring = false;
   }

@@ -64,7 +64,7 @@ export class ViewLease {
     this.#endsMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** The latest instant since which half of the ring has answered. */
+  /** The latest time T such that half of the ring has answered a heartbeat sent at or after T. */
   #halfAnsweredMs(monoMs: number): number {
     const times = this.#answeredMs(monoMs).sort((a, b) => b - a);
     return times[Math.ceil(times.length / 2) - 1] ?? Number.NEGATIVE_INFINITY;

@@ -19,17 +19,17 @@ export interface PurgeHistoryParts {
   readonly peers: SlotPeers;
 }
 
-/** An {@link AbsenceQuery} with `askedAt` in this node's clock. */
+/** Asks why a replica lacks a version: an {@link AbsenceQuery} with `askedAt` in this node's clock. */
 export type AbsenceQuestion = Omit<AbsenceQuery, "kind" | "id">;
 
 export class PurgeHistory {
   readonly #parts: PurgeHistoryParts;
-  /** Per slot: the version up to which purges may be missing from this node's purge log. */
+  /** Per slot: the highest version evicted or dropped before this node held it. The purge log lacks those. */
   readonly #inheritedMax = new Float64Array(SLOT_COUNT);
   /** Per slot: the newest `async` write coordinated here, which may be acknowledged without a majority. */
   readonly #asyncMax = new Float64Array(SLOT_COUNT);
 
-  /** @param isFromLoader Whether the store was loaded from a snapshot. */
+  /** @param isLoaded Whether the store was loaded from a snapshot. */
   constructor(parts: PurgeHistoryParts, isLoaded: boolean) {
     this.#parts = parts;
     const { store } = parts;
@@ -37,7 +37,7 @@ export class PurgeHistory {
       this.#inheritedMax[slot] = Math.max(store.floor(slot), store.newest(slot));
   }
 
-  /** Logs a version that the store has purged, unless this node is not yet a replica of the slot. */
+  /** Logs that the store evicted a value or dropped a tombstone, unless this node does not hold the slot. */
   purged(purged: HashedVersion): void {
     const { log, slots, peers } = this.#parts;
     const { slot } = purged;
@@ -68,21 +68,22 @@ export class PurgeHistory {
     if (!slots.isCopySource(slot) || (held !== undefined && compareVersions(held, question) > 0))
       return "retry";
     if (held !== undefined || version > store.floor(slot)) return "aboveFloor";
-    // Only the slot's peers receive purge notices, so no other holder can have confirmed one.
+    // Only the slot's other replicas are told of evictions, so ignore any other holder of the value.
     const others = peers.of(slot);
     const holders =
       version <= this.inheritedFloor(slot) ? [] : question.holders.filter((id) => others.includes(id));
     return this.loggedCauseOf(slot, { ...question, holders });
   }
 
-  /** Like {@link causeOf}, using only the purge log. For a node that is still copying the slot. */
+  /** Why this node lacks the version, judged by the purge log alone. Used while it still copies the slot. */
   loggedCauseOf(slot: Slot, question: AbsenceQuestion): AbsenceCause {
     const { log, store } = this.#parts;
     const { key, version, isUnevictable, holders, askedAt } = question;
     const mayBeAsync = version < this.#asyncMax[slot]!;
     const purged = log.newestOf(slot, store.hashOf(key));
     const order = purged === undefined ? -1 : compareVersions(purged, question);
-    // An unevictable version was purged because it expired here, and this node's clock may be wrong.
+    // This node purged exactly this version, so the key is gone. A pinned entry or lock is an exception: it
+    // can only have expired here, and this node's clock may be wrong.
     if (order === 0 && !isUnevictable) return "gone";
     if (order >= 0) return order > 0 && mayBeAsync ? "gone" : "superseded";
     const hasConfirmed = (holder: MemberId) => log.unconfirmedFloor(holder, slot) < version;

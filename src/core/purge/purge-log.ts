@@ -6,17 +6,17 @@
 // 2. The log still has it, by slot and hash.
 // 3. The peer's *unconfirmed floor* of the slot is at or above it.
 //
-// So when a peer holds a version of a key that this node lacks, and neither 2 nor 3 covers that version, this
-// node has missed the write: the peer's copy is not stale. The store's floor cannot tell that, because it
-// rises with every purge of any key of the slot.
+// Suppose a peer holds a version that this node lacks. If neither the log nor the peer's unconfirmed floor
+// covers it, this node missed the write, and the peer's copy is not stale. The store's floor (the slot's
+// highest purged version) cannot tell that, because every purge of any key of the slot raises it.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import { compareVersions, type EntryVersion } from "../store/entry.ts";
 import type { HashedVersion } from "../store/store.ts";
 
 /**
- * Capacity of the purge log (3 MB). Past it the oldest version is dropped, which raises the unconfirmed
- * floors of the peers that have not confirmed it. At 10,000 evictions a second the log covers six seconds.
+ * Capacity of the log of evicted versions: 3 MB, or six seconds at 10,000 evictions a second. Past it the
+ * oldest is dropped, and peers that have not confirmed that eviction must run anti-entropy on its slot.
  */
 const PURGES_MAX = 65_536;
 
@@ -35,7 +35,7 @@ export class PurgeLog {
   readonly #previous = new Float64Array(PURGES_MAX);
   readonly #lastOfSlot = new Float64Array(SLOT_COUNT);
   readonly #unconfirmedFloors = new Map<MemberId, Map<Slot, number>>();
-  /** Per peer: the slots whose unconfirmed purges were dropped since the last {@link takeOverflowed}. */
+  /** Per peer: slots with an eviction that fell out of the full log before the peer had confirmed it. */
   #overflowed = new Map<MemberId, Set<Slot>>();
   #end = 1;
   /** The sequence number of the oldest version in the log. */
@@ -127,7 +127,7 @@ export class PurgeLog {
     return overflowed;
   }
 
-  /** The peer may hold stale values of the slot up to this version; 0 for none. */
+  /** The slot's highest purged version that left the log without this peer's confirmation; 0 for none. */
   unconfirmedFloor(peer: MemberId, slot: Slot): number {
     return this.#unconfirmedFloors.get(peer)?.get(slot) ?? 0;
   }
@@ -140,7 +140,7 @@ export class PurgeLog {
     return sinceMs > this.#droppedConfirmedMs;
   }
 
-  /** Drops the state of members that are no longer peers: if they ever return, they return empty. */
+  /** Forgets the members that are no longer peers. If they ever return, they come back without data. */
   retainPeers(isPeer: (member: MemberId) => boolean): void {
     for (const member of this.#unconfirmedFloors.keys())
       if (!isPeer(member)) this.#unconfirmedFloors.delete(member);

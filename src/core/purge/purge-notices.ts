@@ -37,11 +37,11 @@ interface Channel {
   /** The purge log sequence number at which the next batch starts. */
   next: number;
   inFlight: { readonly id: number; readonly numbers: readonly number[]; readonly sentMs: number } | undefined;
-  /** The first notice that was disputed since the last resend, and when. */
+  /** The first purge notice that the peer disputed (it holds an older value) since the last resend. */
   disputed: { readonly number: number; readonly atMs: number } | undefined;
 }
 
-/** Sends and receives purge notices. Its state is bounded by the members of two rings. */
+/** Tells other replicas which versions this node evicted or dropped, and applies their notices here. */
 export class PurgeNotices {
   readonly #parts: PurgeNoticesParts;
   readonly #channels = new Map<MemberId, Channel>();
@@ -108,7 +108,7 @@ export class PurgeNotices {
     const disputed: number[] = [];
     for (const [index, purged] of unpackVersions(versions).entries()) {
       const result = store.applyPurge(purged, id === 0);
-      // Raise the floor: after confirming the purge, this node must reject older versions still in flight.
+      // This node confirms that it holds nothing older, so it must reject older versions still in flight.
       if (result.status === "absent" && !slots.isForeign(purged.slot))
         store.raiseFloor(purged.slot, purged.version);
       if (result.status !== "disputed") continue;

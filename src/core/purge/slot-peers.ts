@@ -1,5 +1,5 @@
-// The other members that hold a slot: its replicas, and until a ring change has settled its former replicas
-// too, because new replicas still copy from them.
+// Lists the other members that hold a slot: its replicas and, until a ring change is complete, its replicas
+// under the previous ring, from which the new ones still copy.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";

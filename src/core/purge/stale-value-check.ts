@@ -24,7 +24,7 @@ import { entryHash } from "../store/digest.ts";
 import { isKept, isSameVersion, isUnevictable } from "../store/entry.ts";
 import type { Store } from "../store/store.ts";
 
-/** Bound on absence queries in flight. Further queries wait, and the slot copy pauses meanwhile. */
+/** The most queries ("why do you lack this key?") in flight. Beyond it the slot copy pauses. */
 const QUERIES_IN_FLIGHT_MAX = 256;
 const QUERY_TIMEOUT_MS = 1_000;
 
@@ -55,7 +55,7 @@ interface CopiedSource extends SourceState {
   readonly lacked: number[];
 }
 
-/** Called once per slot. `isSettled` is false if the slot must be copied again. */
+/** Called once per slot when its stale values are dealt with. `isSettled` false: copy the slot again. */
 export type OnResolved = (slot: Slot, isSettled: boolean, now: Now) => void;
 
 interface Query {
@@ -65,7 +65,7 @@ interface Query {
   readonly question: Omit<AbsenceQuery, "kind" | "id">;
 }
 
-/** Keeps or discards the local values that a copy job's sources lack. Bounded by the slots in progress. */
+/** Decides whether local values that the other replicas lack are stale, and discards those that are. */
 export class UnmatchedValues {
   readonly #parts: UnmatchedValuesParts;
   readonly #onResolved: OnResolved;
@@ -79,7 +79,7 @@ export class UnmatchedValues {
     this.#onResolved = onResolved;
   }
 
-  /** Whether absence queries are queued because too many are in flight. */
+  /** Whether queries about keys that other replicas lack are waiting because too many are in flight. */
   get isBacklogged(): boolean {
     return this.#queued.length > 0;
   }
@@ -96,7 +96,7 @@ export class UnmatchedValues {
     for (const { lacked } of this.#sources.get(slot) ?? []) lacked.push(this.#idOf(entry));
   }
 
-  /** Decides the slot once all sources are copied. `hasLogs`: whether they have purge logs to query. */
+  /** Checks the slot for stale values after copying. `hasLogs`: the sources can say why they lack a key. */
   resolve(slot: Slot, hasLogs: boolean, now: Now): void {
     const sources = this.#sources.get(slot) ?? [];
     this.#sources.delete(slot);
@@ -113,7 +113,7 @@ export class UnmatchedValues {
     this.#pump(now);
   }
 
-  /** Discards the values that are certainly stale. Returns absence queries for the doubtful ones. */
+  /** Discards the values that are certainly stale. For the others, returns queries to the sources. */
   #discardOrQuery(slot: Slot, sources: readonly CopiedSource[], canAsk: boolean, now: Now): Query[] {
     const { store } = this.#parts;
     const lackedBy = sources.map(({ lacked }) => new Set(lacked));
@@ -145,7 +145,7 @@ export class UnmatchedValues {
     if (!slots.isInSync(slot)) return holders.length === 0;
     const list = view.ring?.preferenceList(slot) ?? [];
     const replicasLacking = lacking.filter(({ member }) => list.includes(member)).length;
-    // An asynchronous write is acknowledged while a single replica has it.
+    // Never discard a value that has an undelivered hint: an `async` write may exist only on this node.
     return replicasLacking >= Math.max(2, sourcesNeeded(list.length)) && !hasHint(key);
   }
 
@@ -175,7 +175,7 @@ export class UnmatchedValues {
     }
   }
 
-  /** Handles the reply to an absence query. Returns false if another copy job sent the query. */
+  /** Handles a source's reply on why it lacks a key. Returns false if another copy job sent the query. */
   replied(from: MemberId, { id, cause }: AbsenceReply, now: Now): boolean {
     const query = this.#inFlight.get(id);
     if (query?.to !== from) return false;

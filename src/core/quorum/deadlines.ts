@@ -9,7 +9,7 @@ const BEGUN_MS_MAX = 2_000;
 /** How far two clocks may drift apart between two measurements. */
 const AHEAD_MS_MAX = 20;
 
-/** When a request's call began, as far as its client could tell. */
+/** When the client's call began, in this node's clock. If the client could not tell, assumes 2 s ago. */
 export function knownBegunAt(begunAt: number, now: Now): number {
   return begunAt > 0 ? begunAt : Math.max(1, now.monoMs - BEGUN_MS_MAX);
 }

@@ -35,14 +35,13 @@ import type { Registration, Task, TaskContext } from "./tasks.ts";
 import { WriteRound, type WriteRoundOwner } from "./write-round.ts";
 
 /**
- * Randomised backoff: the longest pause is (the last try's duration + `PAUSE_MS`) times the number of tries,
- * counting at most `PAUSE_TRIES_MAX`. A proposer that retries faster than a round takes only preempts the
- * others.
+ * Randomised backoff between Paxos rounds. The longest pause is (the last round's duration + `PAUSE_MS`)
+ * times the number of tries, up to `PAUSE_TRIES_MAX`. Retrying faster would only preempt other proposers.
  */
 const PAUSE_MS = 2;
 const PAUSE_TRIES_MAX = 8;
 
-/** Retried operations whose outcome the round looks up. Their earlier attempts are fenced. */
+/** Retried writes whose outcome the prepare phase looks up. Replicas then reject their earlier attempts. */
 export interface RetriedOperations {
   readonly operations: readonly RepeatedOperation[];
   /** When the oldest of the operations began, by this node's monotonic clock. */
@@ -62,13 +61,11 @@ export interface PreparePlan {
   readonly slot: Slot;
   readonly deadlineMs: number;
   readonly asked: RetriedOperations | undefined;
-  /** Whether other writes wait for this round. If so, it does not wait for replicas to recall retries. */
+  /** Whether other writes are queued. If so, fail rather than wait for replicas that could recall a retry. */
   readonly hasWaiters?: () => boolean;
-  /** Versions to ignore (`superseded-versions.ts`). The entry that they hide is written back above them. */
+  /** Versions left by abandoned attempts. They are ignored, and the entry they hide is written above them. */
   readonly dead?: DeadVersions;
-  /**
-   * For read repair: writes the value back under a new version if a replica's purge floor rejects the old.
-   */
+  /** For read repair: if a replica rejects the value's version as too old, store it under a new version. */
   readonly isRepair?: boolean;
 }
 
@@ -117,7 +114,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
   #writeBack: WriteRound | undefined;
   /** Versions to ignore: those of the plan, and those whose write-back a replica rejected as superseded. */
   readonly #dead: Map<number, Entry>;
-  /** A replica's floor refuses the newest value under its current version. */
+  /** A replica rejects the newest value's version because it has purged a higher one in the same slot. */
   #needsNewVersion = false;
   #isOver = false;
 
@@ -230,8 +227,8 @@ export class PrepareRound implements Task, WriteRoundOwner {
   }
 
   /**
-   * Writes the entry back under the promised version, so that no unreported proposal made since its old
-   * version can be newer.
+   * Stores the current entry again under the promised ballot, so that it supersedes any unfinished proposal
+   * that the majority did not report.
    */
   #storeAgain(
     newest: Entry,
@@ -265,7 +262,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
     this.#tryAgain(now);
   }
 
-  /** The written-back version is dead: its operation completed under another version. */
+  /** A replica reports that a retry completed the entry's write under another version: ignore this one. */
   fenced(now: Now): void {
     const { entry, newest } = this.#again!; // set before the write-back began
     for (const dead of [newest, entry]) this.#dead.set(dead.version, dead);
@@ -308,7 +305,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
     else this.#finish({ status: "noQuorum" }, now);
   }
 
-  // The task is registered only during backoff, when it waits for no member.
+  // Nothing to do: this round gets these events only during backoff, when it waits for no member.
   memberLost(): void {}
   ringChanged(): void {}
 
@@ -321,7 +318,7 @@ export class PrepareRound implements Task, WriteRoundOwner {
   }
 }
 
-/** The base fields of a {@link Decide} message: the entry that a write was decided on. */
+/** The `base` fields of a Paxos accept message: they identify the entry that the write was computed from. */
 export function baseOf(
   held: Entry | undefined,
   { wallMs }: Now,
@@ -331,8 +328,8 @@ export function baseOf(
 }
 
 /**
- * Whether a replica holds nothing and may have purged something newer. Decides only in a cluster with members
- * that keep no purge log.
+ * Whether a replica lacks the key and may have evicted a newer version of it. Used only while some member
+ * runs an older release that keeps no log of evictions.
  */
 function mayBeForgotten(entry: Entry, answers: readonly Answer[]): boolean {
   return answers.some(

@@ -8,8 +8,8 @@
 // 3. It purged a newer version, or cannot tell. An acknowledged write is on a majority, so if a majority
 //    holds the value, nothing newer was acknowledged and the value stands. Otherwise the holders are told to
 //    remove it, once every replica that can be reached has answered.
-// 4. As 3, but the entry is unevictable, the replica cannot tell, and replicas that cannot answer could
-//    complete a majority: the read waits for them, and fails rather than lose a lock.
+// 4. It cannot tell, and the entry is a lock or otherwise unevictable. If unreachable replicas could complete
+//    a majority of holders, the read waits for them, and fails rather than lose the entry.
 //
 // After a removal the read starts again, so a miss is reported only when the replicas agree on it.
 
@@ -37,13 +37,13 @@ export interface CheckedReadPlan {
   readonly request: ReadRoundRequest;
 
   readonly dead: DeadVersions;
-  /** Whether the replicas that lack the value are asked even when a majority holds it. */
+  /** For background read repair: ask replicas why they lack the value even if a majority holds it. */
   readonly isRepair: boolean;
 }
 
 /**
- * @param needsNewVersion A replica's purge floor rejects the value, so read repair must give it a new
- * version.
+ * @param needsNewVersion A replica rejects the value's version as too old, so read repair must store the
+ * value under a new one.
  */
 export type CheckedReadListener = (result: ReadRoundResult, needsNewVersion: boolean, now: Now) => void;
 
@@ -134,7 +134,7 @@ export class PurgeAwareRead implements Task {
     const isMajority = holders.length >= this.#majority();
     if (causes.has("retry")) this.#again(now);
     else if (!isContested) this.#done(result, !isMajority && causes.has("missed"), now);
-    // Only replicas that are still copying the slot have it: their sources decide whether it stays there.
+    // Only replicas that are still copying the slot hold the value, so decide without their answers.
     else if (holders.length === 0) this.#check(without(result, entry), now);
     else if (causes.has("gone")) this.#remove(dispute, now);
     else if (isMajority) this.#done(result, true, now);
@@ -142,7 +142,7 @@ export class PurgeAwareRead implements Task {
     else this.#remove(dispute, now);
   }
 
-  /** Whether replicas that are worth waiting for could complete a majority of holders (cases 3 and 4). */
+  /** Whether the value may still turn out to be on a majority, once more replicas have answered. */
   #mayBeMajority({ result, entry, holders, causes }: Dispute): boolean {
     const { view } = this.#context;
     const waitsForAll = isUnevictable(entry) && !causes.has("superseded");
@@ -210,7 +210,7 @@ function holds({ reply }: Answer, entry: Entry): boolean {
   return reply.entry !== undefined && isSameVersion(reply.entry, entry);
 }
 
-/** Whether the replica may have purged the entry. Only a promise reply carries the replica's floor. */
+/** Whether the replica has no entry and may have evicted this one. Only Paxos replies can rule that out. */
 function mayHavePurged({ reply }: Answer, entry: Entry): boolean {
   return reply.entry === undefined && (reply.kind !== "promised" || reply.floor >= entry.version);
 }

@@ -1,9 +1,9 @@
 // A quorum read: collects the entries that the replicas of one key hold. Reads, conditional writes and
 // retried writes all begin with it.
 //
-// All reachable replicas are asked at once. A warming replica answers with what it has, but its answer does
-// not count towards the quorum. It is asked again until the deadline, as is a replica on a different ring:
-// both states are temporary.
+// All reachable replicas are asked at once. A replica that is still copying the slot answers with what it
+// has, but its answer does not count towards the quorum. It is asked again until the deadline, as is a
+// replica on a different ring: both states are temporary.
 //
 // How long the round waits:
 // - `quorum`: for a majority of in-sync replicas. With `wantsAll`, for the other replicas as well, up to the
@@ -66,8 +66,8 @@ export interface ReadRoundRequest {
   /** Milliseconds for which the other replicas are waited for. @default the replica timeout */
   readonly othersWaitMs?: number;
   /**
-   * Whether to fail when a majority has answered but too few of them can recall the operation. Otherwise the
-   * round waits for further replicas until its deadline.
+   * If it returns true, the read fails as soon as a majority has answered but too few replicas can tell
+   * whether the retried write was applied. Otherwise the read waits for more replicas until its deadline.
    */
   readonly givesWay?: (() => boolean) | undefined;
   /** The Paxos ballot that the replicas are asked to promise. @default none */
@@ -93,7 +93,7 @@ export type ReadRoundResult =
       /** Whether every replica of the key answered, in sync or not. */
       readonly isComplete: boolean;
     }
-  /** The promise was refused: `version` is held, or promised to another proposer. */
+  /** A replica refused the Paxos promise: it holds `version`, or has promised it to another proposer. */
   | { readonly status: "outbid"; readonly version: number }
   | { readonly status: "noQuorum" };
 
@@ -118,9 +118,7 @@ export class ReadRound implements Task {
   #askedMs = Number.NEGATIVE_INFINITY;
   /** How often the requests were repeated; drives the exponential backoff. */
   #rounds = 0;
-  /**
-   * The local replica answered while it may have missed writes, so its answer is not enough and is renewed.
-   */
+  /** Whether the local replica answered while it was catching up on missed writes. If so, it is reread. */
   #isOwnOutdated = false;
   #isOver = false;
 
@@ -202,7 +200,7 @@ export class ReadRound implements Task {
     this.#maybeFinish(now);
   }
 
-  /** If the slot has new replicas, asks each replica that lost it with the current ring, once per round. */
+  /** For a retried write whose slot has just moved, also asks the slot's replicas under the previous ring. */
   #askFormers(now: Now): void {
     const { view } = this.#context;
     if (this.#request.opClient === 0 || view.previousRing === undefined) return;
@@ -223,7 +221,7 @@ export class ReadRound implements Task {
     const begunAt = isOwn ? this.#request.begunAt : toPeerBegunAt(view, member, this.#request.begunAt);
     const id = this.#id;
     const message = { kind: "read", id, ringId, key, opClient, opSeq, attempt, begunAt } as const;
-    // A former replica stores nothing in the slot any more, so it need not promise.
+    // A member that lost the slot in the ring change accepts no writes for it, so it makes no promise.
     const promising =
       promise === undefined || isFormer
         ? undefined
@@ -237,9 +235,7 @@ export class ReadRound implements Task {
     }
   }
 
-  /**
-   * Counts the answers for the quorum. New replicas count only once a previous-ring majority has answered.
-   */
+  /** Counts quorum answers. Those of new replicas count only after a majority of the old ones answered. */
   #countOf(counting: readonly Answer[]): number {
     const established = counting.filter(({ reply }) => !reply.isNewcomer);
     if (established.length === counting.length) return counting.length;
@@ -333,9 +329,9 @@ export class ReadRound implements Task {
   }
 
   /**
-   * Whether the only in-sync answer is this node's own, and it may have missed writes. That is not enough:
-   * the other replicas return, or are given up, within seconds. If the slot is merely flagged for
-   * anti-entropy, only reachable replicas are awaited, because the others may be gone for long.
+   * Whether the only in-sync answer is this node's own, although this node may have missed writes. The read
+   * then waits, because the other replicas return or are given up within seconds. If the slot is only flagged
+   * for anti-entropy, the read waits just for requests in flight.
    */
   #isOnlyOwnAndOutdated(): boolean {
     const { view, slots } = this.#context;

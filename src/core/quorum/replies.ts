@@ -20,7 +20,7 @@ export type ReplyTo =
 /** Sends replies to clients, to forwarding peers, and to this node's own requests. */
 export class Replies {
   readonly #outbox: Outbox;
-  /** Replies to this node's own requests, delivered at the end of the step. */
+  /** Replies to requests that this node made itself. They are delivered after the current input. */
   #own: ((now: Now) => void)[] = [];
 
   constructor(outbox: Outbox) {

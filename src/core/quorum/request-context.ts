@@ -25,7 +25,7 @@ export interface Permissions {
   readonly valueBytesMax: number;
 }
 
-/** Gives request handlers their shared state, and checks requests for overload and capabilities. */
+/** State shared by all request handlers, with checks for overload and for features that peers lack. */
 export class RequestContext {
   readonly context: TaskContext;
   readonly state: Permissions;
@@ -54,9 +54,9 @@ export class RequestContext {
   }
 
   /**
-   * The error for a feature whose capability some ring member lacks or has not announced; otherwise
-   * `undefined`. A member not reached since this node started may have it, so the client can try another
-   * node.
+   * Returns an `ERR_UNSUPPORTED` error if some ring member is not known to support the feature, or else
+   * `undefined`. If this node has merely not reached that member yet, the error tells the client to try
+   * another node.
    */
   olderMembers(what: string, capability = LOADS) {
     const { view } = this.context;

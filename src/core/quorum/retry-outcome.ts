@@ -33,11 +33,11 @@ export interface RetryContext {
   readonly replicas: number;
   /** The key's preference list under the previous ring. */
   readonly previousList: readonly MemberId[];
-  /** The operation began after the current ring had settled. */
+  /** Whether the write began after the last ring change was complete, so no earlier ring can have it. */
   readonly isOfThisRing: boolean;
 }
 
-/** @param index The operation's position in the promise request. */
+/** Decides whether a retried write was already applied. `index` is its position in the prepare request. */
 export function retryOutcomeOf(
   asked: RepeatedOperation,
   index: number,
@@ -69,13 +69,13 @@ export function retryOutcomeOf(
 }
 
 /**
- * Case 4, for the first operation asked about. After its call began, two in-sync replicas lacked the newest
- * version: one that stored the operation, and the node that gave it its version. With up to four replicas, no
- * majority had the newest version then.
+ * Whether a retried unconditional write can count as applied and then overwritten by `newest`, which is
+ * unconditional too. That requires that `newest` took effect after the call began. The proof is that two
+ * in-sync replicas still lacked it then: one that stored the retried write, and that write's coordinator.
+ * With up to four replicas, the rest are no majority.
  *
- * Another attempt may hear from other replicas that the operation was never applied, and write it. So it
- * counts as applied only once a majority has stored the newest version again, together with the operation's
- * ID.
+ * The caller must still store `newest` on a majority again, with the retried write's ID. Otherwise another
+ * attempt could hear from other replicas that the write was never applied, and apply it.
  */
 export function isReplaced(newest: Entry, answers: readonly Answer[], replicas: number): boolean {
   const replies = answers.flatMap(({ reply }) => (reply.kind === "promised" ? [reply] : []));
@@ -87,8 +87,8 @@ export function isReplaced(newest: Entry, answers: readonly Answer[], replicas: 
 }
 
 /**
- * The answers as they apply to another operation of the batch. Former replicas were not asked about it: if
- * the slot has new replicas, that takes a round for this operation alone.
+ * Extracts the replicas' answers about one of the later operations in a batch. Replicas of the previous ring
+ * are left out, because they are only asked about the first operation.
  */
 function aboutOther(result: ReadRoundSuccess, index: number): ReadRoundSuccess {
   const answers = result.answers.map(({ member, reply }) => {

@@ -6,7 +6,7 @@ import { type Answer, newestOf } from "./read-round.ts";
 
 export type DeadVersions = ReadonlyMap<number, Entry>;
 
-/** The newest entry that is neither dead nor cleared. */
+/** The newest entry among the answers, ignoring cleared entries and versions of abandoned attempts. */
 export function newestAlive(answers: readonly Answer[], dead: DeadVersions): Entry | undefined {
   const alive = answers.map((answer) => {
     const { entry } = answer.reply;
@@ -17,9 +17,9 @@ export function newestAlive(answers: readonly Answer[], dead: DeadVersions): Ent
 }
 
 /**
- * The attempt number for rewriting an entry above dead versions. The entry may come from an attempt before
- * the dead one and have been completed by a later one. With its own number it would lose to the dead version
- * on every replica that holds that.
+ * The attempt number to use when an entry is rewritten above versions left by abandoned attempts. It must
+ * exceed the attempt numbers of such versions of the same write, or replicas that hold one would reject the
+ * rewrite.
  */
 export function attemptAbove({ opClient, opSeq, opAttempt }: Entry, dead: DeadVersions = NO_DEAD): number {
   let above = opAttempt;

@@ -64,11 +64,9 @@ export interface TaskContext {
   nextOperation(): { readonly opClient: number; readonly opSeq: number };
   /** Whether this node may have missed writes. */
   isBehind(): boolean;
-  /**
-   * Starts a background read repair of the key. Past the concurrency limit the key is left to later syncs.
-   */
+  /** Starts a background read repair of the key. If too many are running, anti-entropy repairs it later. */
   repair(key: string, now: Now): void;
-  /** Routes answers to a new message id to the task; replaces the task's earlier id. */
+  /** Returns a new message ID whose replies go to `task`. Replies to its earlier ID are ignored. */
   register(task: Task): number;
   /** Calls {@link Task.timer} at (or soon after) `atMs`; a later call replaces an earlier one. */
   wake(task: Task, atMs: number): void;

@@ -21,18 +21,18 @@ import { askAgainMs } from "./read-round.ts";
 import type { Registration, Task, TaskContext } from "./tasks.ts";
 
 /**
- * Longest wait for the first replica when enough others have the write; well within the time a caller gives
- * one try.
+ * Once a quorum has stored a write, the longest extra wait for the key's first replica, which serves most
+ * reads. Well below a client's timeout for one attempt.
  */
 export const FIRST_REPLICA_MS = 50;
 
-/** Chooses the version and decides how to continue. Each callback may start a new round or end this one. */
+/** The write that runs the replication rounds. Each callback may start a new round or end this one. */
 export interface WriteRoundOwner {
   /** Enough in-sync replicas stored the version. Called once. */
   acknowledged(now: Now): void;
   /** A replica holds this version, which is newer than what was sent. */
   overtaken(heldVersion: number, now: Now): void;
-  /** Too few replicas can take the version any more. */
+  /** Too many replicas hold a newer version for this one to reach a quorum. */
   outdated(now: Now): void;
   /** A later attempt of the same operation took over. */
   fenced(now: Now): void;
@@ -41,8 +41,8 @@ export interface WriteRoundOwner {
 }
 
 /**
- * The condition for a replica to accept the version: it holds nothing newer than this number (`over`), or,
- * for a Paxos write, the base that {@link Decide} names.
+ * The condition under which a replica accepts a write. A number means that the replica must hold no version
+ * above it. A Paxos write instead names the entry that it was computed from.
  */
 export type WriteBasis = number | Omit<Decide, "kind" | "id" | "ringId" | "entry" | "notAfter">;
 
@@ -73,7 +73,7 @@ export class WriteRound implements Task {
   readonly #waiting = new MemberSet();
   /** Replicas to resend to, because they refused for a temporary reason (another ring). */
   readonly #again = new MemberSet();
-  /** Members that stored a version of this write, or were sent one and have not refused it. Spans rounds. */
+  /** Members that may hold any version of this write: they stored it, or were sent it and did not refuse. */
   readonly #mayHold = new MemberSet();
   #wasSent = false;
   /** This node is a replica and has not stored the current version yet. */
@@ -129,8 +129,8 @@ export class WriteRound implements Task {
   }
 
   /**
-   * Read repair has brought this version to a majority: notifies the planned replicas and leaves hints for
-   * the others.
+   * Finishes a write that read repair has already brought to a majority. Sends it to members that are about
+   * to gain the slot, and stores hints for the replicas that lack it.
    */
   completed(entry: Entry, now: Now): void {
     this.#adopt(entry);
@@ -168,9 +168,9 @@ export class WriteRound implements Task {
   }
 
   /**
-   * Checks the local replica first, because it refuses an old version at once. It stores last, after another
-   * in-sync replica has accepted: a fenced attempt must not leave a version that only this node holds.
-   * Returns false if the write was restarted or ended.
+   * Checks whether the local replica would accept the version, without storing it. It is stored here only
+   * after another in-sync replica has accepted it, so that an abandoned attempt leaves no version on this
+   * node alone. Returns false if the write was restarted or ended.
    */
   #admitSelf(now: Now): boolean {
     const { acceptor, replica, view } = this.#context;
@@ -306,10 +306,10 @@ export class WriteRound implements Task {
       this.end(now);
       return;
     }
-    // A new round starts only when too few replicas can still accept this one: a quorum that accepts proves
-    // that nothing newer was acknowledged before.
+    // Retry with a higher version only if this one can no longer reach a quorum. One replica's refusal is not
+    // enough: if a quorum accepts, no newer write was acknowledged before this one.
     const own = this.#isOwnDue ? 1 : 0;
-    // A Paxos write does not wait for a replica that is refilling: that takes longer than a prepare phase.
+    // A Paxos write does not wait for replicas that are still copying the slot: starting over is faster.
     const stragglers = this.#isPaxos() ? 0 : this.#storedWarming.size + this.#again.size;
     const reachable = own + this.#storedInSync.size + this.#waiting.size + stragglers;
     if (!this.#isAcknowledged && this.#isRefused && reachable < this.#needed()) {
@@ -411,8 +411,8 @@ export class WriteRound implements Task {
   }
 
   /**
-   * Acknowledgements under another ring do not count: the same version goes to the new preference list. A
-   * Paxos write is outdated instead, because its promises came from the previous list.
+   * Restarts replication after a ring change, because earlier acknowledgements no longer count. The same
+   * version goes to the new replicas. A Paxos write needs a new prepare phase instead.
    */
   ringChanged(now: Now): void {
     if (this.#entry === undefined || this.#isOver) return;
@@ -422,9 +422,9 @@ export class WriteRound implements Task {
   }
 
   /**
-   * During pre-copy, also sends the write to the planned ring's new replicas; the final comparison finds any
-   * that they miss. Only acknowledged writes are sent: a failed write's version may have been refused by all
-   * replicas, yet be the newest on a new one.
+   * During rebalancing, also sends the write to the members that are about to gain the slot. Anti-entropy
+   * repairs any that they miss. Only acknowledged writes are sent: otherwise a version that all replicas
+   * refused could become the newest on a new replica.
    */
   #tellNewcomers(): void {
     const { view, outbox } = this.#context;

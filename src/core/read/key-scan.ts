@@ -9,8 +9,8 @@ import type { Store } from "../store/store.ts";
 /** Maximum bytes of keys in one scan reply. */
 const SCAN_BYTES_MAX = 256 * 1024;
 /**
- * Entries examined for one scan reply, not counting the first slot: about 5 ms. The client resumes from the
- * returned cursor.
+ * The most entries that one scan reply examines (about 5 ms of work), though it always finishes one slot. The
+ * client continues from the returned cursor.
  */
 const SCAN_HEADS_MAX = 20_000;
 

@@ -102,13 +102,13 @@ export class ReadTask implements Task {
     } else if (hidden === undefined) {
       this.#settle(undefined, now);
     } else if (this.#context.view.allSupport(EXACT)) {
-      // A majority may have accepted a newer write meanwhile. The prepare phase finds it and keeps it.
+      // Use Paxos: its prepare phase finds and keeps any newer write that a majority accepted meanwhile.
       this.#prepare(now);
     } else {
       const { origin, clock } = this.#context;
       const version = clock.next(now.wallMs, Math.max(...this.#dead.keys()));
       const opAttempt = attemptAbove(hidden, this.#dead);
-      // Conditional on the hidden version, so that a later write is not undone.
+      // Rewrite the entry only over its own old version, so that a later write is not undone.
       this.#settle({ ...hidden, version, origin, opAttempt }, now, hidden.version);
     }
   }
@@ -172,8 +172,8 @@ export class ReadTask implements Task {
       if (this.#holders >= majorityOf(list.length)) this.#finish({ status: "ok", entry: this.#newest }, now);
       return;
     }
-    // Replicas also answer "fenced" to a version that this read rewrote, while a retry of its operation is in
-    // progress. Such a version is not abandoned.
+    // "fenced" means that the version is from an abandoned attempt, so ignore it from now on. The exception
+    // is a version that this read rewrote: replicas also refuse that while a client is retrying the write.
     if (status === "fenced" && this.#newest !== undefined && !this.#isRewritten) {
       this.#dead.set(this.#newest.version, this.#newest);
       clock.observe(this.#newest.version, now.wallMs);
@@ -185,8 +185,8 @@ export class ReadTask implements Task {
   }
 
   /**
-   * Finishes the read with a Paxos prepare phase. Replicas reject versions below the ballot of a proposer,
-   * even a crashed one. A batch's version also needs this, since it is replicated with its operation list.
+   * Finishes the read with a Paxos prepare phase. That is needed when replicas reject the write-back because
+   * they promised a higher ballot, or when the entry is from a batch and must travel with its operation list.
    */
   #prepare(now: Now): void {
     const { key, slot, deadlineMs, othersWaitMs } = this.#request;
@@ -201,8 +201,8 @@ export class ReadTask implements Task {
   }
 
   /**
-   * Handles a `newer` rejection. A replica that reported no entry either has a floor above the version, or
-   * has stored a write since, which the next round finds.
+   * Handles a replica that rejected the read repair as too old. If it had reported no entry, it has either
+   * purged a newer version in the slot or stored a write since. The next read round shows which.
    */
   #newer(from: MemberId, heldVersion: number, now: Now): void {
     this.#context.clock.observe(heldVersion, now.wallMs);

@@ -156,9 +156,9 @@ export class Reads {
   }
 
   /**
-   * Bounds this node's staleness for the slots of which it is the first replica, for near caches. Other
-   * replicas may acknowledge a write while this node is unreachable. It finds out by their next heartbeat
-   * reply: writes that they sent arrive before the reply, and the reply reports any that they could not send.
+   * Reports how stale this node's data may be, for clients' near caches. Other replicas may acknowledge a
+   * write while this node is unreachable, and it learns of that by their next heartbeat reply at the latest.
+   * So the bound is the longest time for which any member has not answered a heartbeat.
    */
   freshness(now: Now): PollState {
     const { view, slots, transactions } = this.#context;
@@ -192,8 +192,8 @@ export class Reads {
   }
 
   /**
-   * Whether a fast clock has left the slot's floor (its highest purged version) in the future. This node then
-   * rejects new writes of keys that it does not hold, so a local miss proves nothing.
+   * Whether the slot's highest purged version is in the future, because some clock ran fast. This node then
+   * rejects new writes of keys that it lacks, so a key that is missing here may exist on other replicas.
    */
   #isFloorAhead(slot: Slot, { wallMs }: Now): boolean {
     const { store, options } = this.#context;
@@ -279,7 +279,7 @@ function liveOf(entry: Entry | undefined, { wallMs }: Now): Entry | undefined {
   return entry !== undefined && isLive(entry, wallMs) ? entry : undefined;
 }
 
-/** The entry as a loader sees it: stale values are included, load placeholders are not. */
+/** The entry as `getOrSet` sees it: a stale value counts, the placeholder of a load in flight does not. */
 function keptOf(entry: Entry | undefined, { wallMs }: Now): Entry | undefined {
   return entry !== undefined && isKept(entry, wallMs) && !isLoadPlaceholder(entry) ? entry : undefined;
 }

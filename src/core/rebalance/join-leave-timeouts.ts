@@ -14,7 +14,7 @@ const PROGRESS_MS_MAX = 60_000;
 /** How long a withdrawn node waits before it first rejoins. The wait doubles with each withdrawal. */
 const BACKOFF_MS_MIN = 30_000;
 const BACKOFF_MS_MAX = 480_000;
-/** A leaving member without a majority exits after this: twice the default delay for evicting a node. */
+/** A leaving member that cannot reach a majority exits after this long: twice the default eviction delay. */
 const LEAVE_MS_MAX = 120_000;
 
 /** Decides when a joining node whose pre-copy is stuck withdraws, and when it returns. */

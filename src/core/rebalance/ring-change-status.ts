@@ -38,7 +38,7 @@ export interface ChangeStatusInput {
   readonly monoMs: number;
 }
 
-/** Computes the status. Settling takes precedence: no change is enacted before all members have settled. */
+/** Computes the status. Copying for the current ring is reported first, as it blocks any planned change. */
 export function changeStatus(input: ChangeStatusInput): ChangeStatus {
   const { records, ringId, plan, plannedRingId, preCopy, warming } = input;
   const unsettled = records.filter(

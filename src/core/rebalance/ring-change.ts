@@ -1,8 +1,8 @@
-// Rebalancing: plans ring changes, one at a time. Each is planned, pre-copied by all members, enacted by the
-// arbiter in one step, and settled by all members before the next.
+// Rebalancing: plans ring changes, one at a time. A change is planned, pre-copied by all members, and applied
+// by one member in one step. All members are in sync again before the next change.
 //
 // **Plan.** The plan is a function of the member records, so all members compute the same one:
-// - Members are removed if they are condemned, or are alive and asked to leave.
+// - Members are removed if they are condemned (dead for too long), or are alive and asked to leave.
 // - Members that asked for another weight or zone get it.
 // - New members join: at most as many as the ring already has, or any number while it has fewer than N, so
 //   that a new cluster reaches full replication at once.
@@ -12,7 +12,7 @@
 // **Pre-copy.** Every member of the planned ring copies the slots that it would gain, and announces
 // completion in its record. Meanwhile writes also go to the planned replicas.
 //
-// **Enact.** When all members have pre-copied and are settled on the current ring, the arbiter (the lowest
+// **Enact.** When all members have pre-copied and are in sync under the current ring, the arbiter (the lowest
 // live id in the ring) writes the new states of all affected members in one message. So there are no
 // intermediate rings.
 //
@@ -72,7 +72,7 @@ export interface RingChangeView {
   readonly isFilled: boolean;
   /** Whether the member answers now; a new partition may not be suspected yet. True for this node itself. */
   isReachable(member: MemberId): boolean;
-  /** Whether the member's process has certainly ended. Then it is left out when a majority is computed. */
+  /** Whether the member's process has certainly ended. Such a member is not counted in the ring's size. */
   isGone(member: MemberId): boolean;
 }
 
@@ -91,8 +91,8 @@ export function planOf(
 ): RingPlan | undefined {
   const staying = records.filter(isStaying);
   const leaving = records.filter((record) => isInRing(record.ringState) && !isStaying(record));
-  // A member that is filling its slots may be waiting for a dead one. So dead members are removed first, in a
-  // change of their own.
+  // Remove dead members first, in a ring change of their own: a member that is still copying its slots may be
+  // waiting for a dead one.
   const isFilling = staying.some(
     ({ ringState, settledRingId }) => ringState === "warming" || settledRingId !== ringId,
   );
@@ -139,8 +139,8 @@ export function ownNextState({ self, records, ringId, isFilled }: RingChangeView
 export function changesToEnact(view: RingChangeView): readonly RingStateChange[] {
   const { self, records, ringId, plan, plannedRingId } = view;
   if (plan === undefined || ringId === "" || arbiterOf(records) !== self.id) return [];
-  // A dead member that stays in the ring must confirm it too. Otherwise it could return without having
-  // noticed a ring in which it lost slots.
+  // Dead members that stay in the ring must have confirmed the current ring too. Otherwise one could return
+  // unaware that it had lost slots, and serve stale data.
   const concerned = records.filter(
     (record) => isInRing(record.ringState) && (record.liveness !== "dead" || isStaying(record)),
   );
@@ -189,9 +189,9 @@ function moveOf(record: MemberRecord): readonly RingStateChange[] {
 }
 
 /**
- * Whether the member stays in the ring. A condemned member that turns out to be alive stays: it is about to
- * refute. A leaving member that is dead stays until it returns or is condemned. Until then it may hold a view
- * lease, and form a majority of some slot with other leaving members (`node/view-lease.ts`).
+ * Whether the member stays in the planned ring. A member marked for eviction stays if it turns out to be
+ * alive. A leaving member that is dead stays until it returns or is marked for eviction, because it may only
+ * be partitioned and still serving quorums (`node/view-lease.ts`).
  */
 function isStaying({ ringState, liveness }: MemberRecord): boolean {
   if (ringState === "condemned") return liveness !== "dead";

@@ -3,8 +3,8 @@
 // is compared with every reachable replica, and with at least N - W that are or were in sync: one of these
 // has each missed write.
 //
-// A replica that is still warming cannot be compared yet, and may hold a write that reached no other replica.
-// So slots compared during a ring change are compared again when the ring has settled.
+// A replica that is still copying the slot cannot be compared yet, and may hold a write that reached no other
+// replica. So slots compared during a ring change are compared again once all members are in sync.
 
 import type { MemberId, Slot } from "../../base/ids.ts";
 import { sourcesNeeded } from "../cluster/cluster-view.ts";
@@ -20,7 +20,7 @@ export class AntiEntropy {
   copy: Copy | undefined;
   /** Per member: the slots compared while it was unreachable. Bounded by members times slots. */
   readonly #notCompared = new Map<MemberId, Set<Slot>>();
-  /** Slots that were compared before the ring had settled. */
+  /** Slots that were compared during a ring change. They are compared again when it is complete. */
   readonly #early = new Set<Slot>();
 
   constructor(parts: CopyParts, holders: FormerReplicas) {
@@ -28,7 +28,7 @@ export class AntiEntropy {
     this.#holders = holders;
   }
 
-  /** Whether slots are to be compared once more when the ring has settled. */
+  /** Whether some slots must be compared again once all members have finished the ring change. */
   get isAwaitingOthers(): boolean {
     return this.#early.size > 0;
   }
@@ -46,8 +46,8 @@ export class AntiEntropy {
     const isNew = this.copy === undefined || wanted.some((slot) => !slots.isCompared(slot));
     if (ring !== undefined && isNew && wanted.length > 0) {
       for (const slot of wanted) slots.compare(slot);
-      // The other replicas may all be new with this ring and still warming. Then the previous ring's replicas
-      // have the data.
+      // During a ring change the other replicas may all be new and still empty, so also compare with the
+      // previous ring's replicas.
       const earlier = view.isSettled ? ring : (this.#holders.previous ?? ring);
       this.copy = new Copy(this.#parts, {
         ringId: ring.id,
@@ -56,7 +56,7 @@ export class AntiEntropy {
         candidates: (slot) => this.#holders.of(slot, ring, earlier),
         // All reachable replicas: any of them may be the one with the missed write.
         needed: (slot) => ring.preferenceList(slot).length,
-        // Together with this node that makes N - W + 1. At least 1, because `async` writes need no majority.
+        // With this node, enough replicas to overlap every write quorum. At least 1, for `async` writes.
         enough: (slot) => {
           const replicas = Math.max(ring.preferenceList(slot).length, earlier.preferenceList(slot).length);
           return Math.max(1, sourcesNeeded(replicas) - 1);

@@ -1,6 +1,6 @@
 // Schedules the jobs that keep this node's slots complete. All three use `slot-copy-job.ts`:
 //
-// - warming: the ring assigns slots to this node that it does not hold (`replica-warm-up.ts`);
+// - warm-up: the ring assigns slots to this node that it does not hold (`replica-warm-up.ts`);
 // - anti-entropy: this node may have missed writes in a slot (`anti-entropy.ts`);
 // - pre-copy: a planned ring would assign slots to this node (`pre-copy.ts`).
 
@@ -77,7 +77,7 @@ export class CopyScheduler {
       this.#holders.started();
     } else {
       const filling = slots.where((slot) => slots.isWarming(slot));
-      // While a new ring is being adopted, `isSettled` still refers to the previous one.
+      // At this point `isSettled` still says whether all members were in sync under the previous ring.
       this.#holders.ringChanged(previous, filling, view.isSettled);
       this.#warming.ringChanged(now);
     }
@@ -120,7 +120,7 @@ export class CopyScheduler {
     if (copy?.isDone === true) this.advance(now);
   }
 
-  /** Routes an absence reply to its copy job. Returns false if no copy job sent the query. */
+  /** Passes a reply on why a replica lacks a key to the copy job that asked. False if none did. */
   absenceReplied(from: MemberId, reply: AbsenceReply, now: Now): boolean {
     const copy = this.#copies().find((job) => job.absenceReplied(from, reply, now));
     if (copy?.isDone === true) this.advance(now);

@@ -9,7 +9,7 @@ import { othersThan } from "../purge/slot-peers.ts";
 import { rememberByLists } from "../ring/memoize-list-pairs.ts";
 import type { Ring } from "../ring/ring.ts";
 
-/** Bound on remembered rings that never settled. Replicas of older rings are no longer copied from. */
+/** The most unfinished ring changes that are remembered. Replicas of older rings are not copied from. */
 const OLDER_RINGS_MAX = 8;
 
 /** The members that kept a slot under earlier rings, the latest first, without repeats. */
@@ -24,7 +24,7 @@ interface EarlierLists {
 export class FormerReplicas {
   readonly #self: MemberId;
   #previous: Ring | undefined;
-  /** The rings before the previous one, back to the last settled ring; the latest first. */
+  /** Rings older than the previous one, latest first, back to the last in which all members were in sync. */
   #olderRings: readonly Ring[] = [];
   /** The earlier replicas of each slot that this node is still copying. */
   readonly #earlier = new Map<Slot, EarlierLists>();
@@ -63,8 +63,8 @@ export class FormerReplicas {
   }
 
   /**
-   * A slot that was already filling before the last change may exist only on replicas of an older ring. So
-   * may a slot gained in the last change, if its previous replicas had not copied it either.
+   * Records the earlier replicas of each slot that this node still has to copy. After several ring changes in
+   * quick succession, the data may exist only on the replicas of a ring before the previous one.
    */
   #noteEarlierLists(previous: Ring, filling: readonly Slot[]): void {
     const joined = rememberByLists((list, earlier) => [...new Set([...list, ...earlier])]);

@@ -12,7 +12,7 @@
 // A clear is hinted as slots with a version. Any node may coordinate a clear, even of slots it does not hold:
 // - Such a coordinator may die before it has told a replica, and no replica would flag the slots, because it
 //   shared none of them. So every replica that first learns of a clear tells the other replicas.
-// - A later attempt may have fenced this one. So a coordinator's hint names the attempt.
+// - A retry may have superseded this attempt of the clear. So a coordinator's hint names the attempt.
 // - A coordinator may not have cleared its own copy, because no replica confirmed in time. It does so once
 //   the target has accepted the hint.
 //
@@ -64,8 +64,8 @@ interface Target {
   readonly hints: Map<string, Hint>;
   bytes: number;
   /**
-   * Slots whose hints overflowed, grew too old or lost their entry. The target must pull them, and is told so
-   * for as long as a hint would live.
+   * Slots that the target must repair by anti-entropy, because their hints overflowed, expired or lost their
+   * entry. The target is reminded of them for `hintWindowMs`.
    */
   readonly slotsToSync: Set<Slot>;
   overflowMs: number;
@@ -246,8 +246,8 @@ export class Hints {
   }
 
   /**
-   * Sends the member a batch entry's operation list before it copies the entry from here. Without the list a
-   * replica cannot tell a retrying client whether its operation was applied.
+   * Before the member copies an entry that a batch of writes produced, sends it the batch's operation IDs.
+   * Without them it could not tell a retrying client whether its write was applied.
    */
   sendOperationList(member: MemberId, entry: Entry): void {
     const ringId = this.#parts.view.ring?.id;
@@ -308,8 +308,8 @@ export class Hints {
   }
 
   /**
-   * A later attempt has fenced this clear. Its hint may have replaced that of an earlier clear which this
-   * node applied, so the earlier one is hinted again.
+   * The target rejected this clear because a retry superseded it. Its hint may have replaced the hint for an
+   * earlier clear that this node did apply, so that earlier hint is stored again.
    */
   #rehintOwnClear(member: MemberId, { slots, version }: ClearReplica): void {
     for (const slot of slots) {
@@ -318,7 +318,7 @@ export class Hints {
     }
   }
 
-  /** Applies the clear to this node's own copies, which wait until another replica has confirmed it. */
+  /** Applies the clear locally, now that another replica has accepted it. A coordinator clears last. */
   #followClear(message: ClearReplica, now: Now): void {
     const { ring, self } = this.#parts.view;
     const slots = message.slots.filter(

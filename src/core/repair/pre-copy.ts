@@ -47,9 +47,8 @@ export class PreCopy {
   }
 
   /**
-   * Whether this node keeps its data of a slot that it gains when `ring` takes effect. It does even if the
-   * pre-copy was abandoned: the arbiter may learn that all members were ready before it learns the reason to
-   * abandon.
+   * Whether this node keeps its pre-copied data of the slot when `ring` takes effect. It does even if it has
+   * abandoned the pre-copy, because the member that applies ring changes may not have heard of that in time.
    */
   keepsFor(ring: Ring, slot: Slot): boolean {
     return ring.id === this.#latestRingId || this.includes(slot);
@@ -64,7 +63,7 @@ export class PreCopy {
     if (ring === undefined) return false;
     this.#latestRingId = ring.id;
     const { slots, view } = this.#parts;
-    // Slots that are warming under the current ring are copied anyway.
+    // Skip slots that this node already holds, or is already copying under the current ring.
     const wanted = ring
       .replicaSlots(view.self)
       .filter((slot) => !slots.isInSync(slot) && !slots.isWarming(slot));

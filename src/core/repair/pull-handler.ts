@@ -30,7 +30,7 @@ export function answerPull(
   let bytes = 0;
   let after = "";
   for (const [index, slot] of pull.slots.entries()) {
-    // After a restart with other members, a snapshot's slots may be on a node that is not their replica.
+    // After a restart with different members, this node may have snapshot data for a slot it does not own.
     const isLoaded = slots.isWarming(slot) || (parts.isRestoring === true && store.digest(slot).count > 0);
     if (!slots.isCopySource(slot) && !(isOfLoaded && isLoaded)) {
       done.push({ slot, isEntitled: false, isSame: slots.isFilling(slot) });
@@ -64,7 +64,7 @@ export function answerPull(
     status: "ok",
     entries,
     slotsDone: done.length,
-    // A copy loaded from a snapshot is incomplete, so purges since the load are left out of its floor.
+    // The highest purged version of each slot. For snapshot data, purges since the load are left out.
     floors: done.map(({ slot }) =>
       slots.isCopySource(slot) ? store.floor(slot) : purges.inheritedFloor(slot),
     ),

@@ -27,16 +27,16 @@ const DELAY_MS_QUIET = 4;
 const DELAY_MS_BUSY = 12;
 const PAUSE_MS_MAX = 250;
 /**
- * Rest after a reply while clients are served, in multiples of the reply's duration. It starts long, because
- * code is slow until the process has warmed up. It shrinks with each fast reply, until clients keep five
- * sixths of the time, and grows with a slow one. With shorter rests a transfer ends sooner, but clients
- * notice it (`npm run bench:rebalance`).
+ * While clients are being served, the pause after each reply is this many times the reply's duration. The
+ * factor starts at the maximum, because code is slow before JIT warm-up. Fast replies lower it, and slow ones
+ * raise it. At the minimum, copying takes a sixth of the time. With less, clients notice the transfer (`npm
+ * run bench:rebalance`).
  */
 const REST_SHARE_MIN = 5;
 const REST_SHARE_MAX = 12;
 const REST_SHARE_STEP = 0.9;
 
-/** The source has not been asked for the slot yet. This and the next constants are a slot's status. */
+/** Status of a slot at one source member: not requested yet. The next constants are the other statuses. */
 export const SLOT_UNKNOWN = 0;
 export const SLOT_COPIED = 1;
 export const SLOT_NO_AUTHORITY = 2;
@@ -55,7 +55,7 @@ export interface Asked {
 export class CopySource {
   readonly member: MemberId;
   readonly status = new Uint8Array(SLOT_COUNT);
-  /** Whether the source is reachable, and whether it may return if not. Refreshed by the copy job. */
+  /** Whether the source member is reachable, and whether it is worth waiting for. Set by the copy job. */
   isUsable = false;
   isMember = false;
   asked: Asked | undefined;
@@ -75,7 +75,7 @@ export class CopySource {
   #todo: Slot[] = [];
   #head = 0;
   #slotsMax = SLOTS_START;
-  /** An estimate of how many slots fit into a reply. Digests of more would be computed and sent in vain. */
+  /** An estimate of how many slots fit into one reply. Requesting more would waste digest computations. */
   #slotsUseful = SLOTS_MAX;
   #quickestMs = Number.POSITIVE_INFINITY;
 
@@ -95,9 +95,9 @@ export class CopySource {
   }
 
   /**
-   * The slots to pull next, ascending, from the head of the queue: all urgent or all not. They stay queued
-   * until {@link taken}. They are sorted here because they arrive in runs from the earlier sources, and each
-   * run would otherwise be a pull of its own.
+   * The next slots to request from this source, ascending. Slots that clients wait for are not mixed with
+   * others. They stay queued until {@link taken}. A pull must list its slots in ascending order, so without
+   * sorting an unordered queue would need many small pulls.
    */
   next(): readonly Slot[] {
     const todo = this.#todo;
@@ -142,8 +142,9 @@ export class CopySource {
   }
 
   /**
-   * Takes a reply that completed the first `slotsDone` slots, and sets the size of the next pull and the
-   * pause before it. `rests`: clients are being served, and are not waiting for these slots.
+   * Updates the pacing after a reply that completed `slotsDone` slots: the size of the next pull, and the
+   * pause before it. `rests`: pause longer, because the source is serving clients that do not need these
+   * slots.
    */
   answered(
     { slots, sentMs }: Asked,

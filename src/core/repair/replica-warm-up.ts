@@ -1,6 +1,6 @@
-// Warming: copies the slots that the ring assigns to this node and that it does not hold, after a join, an
-// eviction or a restart. A slot is in sync once N - W + 1 members that were in sync for it have been copied,
-// or no remaining member can add anything.
+// Replica warm-up: copies the slots that the ring assigns to this node and that it does not hold, after a
+// join, an eviction or a restart. A slot is in sync once N - W + 1 members that were in sync for it have been
+// copied, or no remaining member can add anything.
 //
 // An unreachable member that left may not know that it left, and may have acknowledged writes together with
 // another one that left. So it is awaited as long as a dead member is.
@@ -10,8 +10,8 @@
 // replica is in sync before that merge, so a delete that only some of them know is not lost. If the ring has
 // changed since the start, the copies may be on any member.
 //
-// Without snapshots, such a slot is forgotten if the ring lost its majority: the remaining copy may hold
-// values that were overwritten or deleted. After a smaller loss that copy is used (`filledFromFew`).
+// Without snapshots, such a slot is emptied if the ring lost its majority: the remaining copy may hold values
+// that were overwritten or deleted. After a smaller loss that copy is used (`filledFromFew`).
 
 import type { RingId, Slot } from "../../base/ids.ts";
 import { SNAPSHOTS } from "../capabilities.ts";
@@ -32,15 +32,15 @@ export interface WarmingParts extends CopyParts {
   /** When this process started, in its monotonic clock. */
   readonly startedMs: number;
   /**
-   * The loaded snapshot is complete up to this version, except for writes that the node missed. 0 if nothing
-   * was loaded; `undefined` if snapshots are off.
+   * The version up to which the loaded snapshot has every write that this node received. 0 if nothing was
+   * loaded; `undefined` if snapshots are off.
    */
   readonly loadedVersion: number | undefined;
-  /** Whether the ring is without a majority of members that hold their slots, and may forget in that case. */
+  /** Whether slots with too few surviving copies may be emptied, because the ring has lost its majority. */
   mayForget?(): boolean;
 }
 
-/** Runs the copy jobs that bring warming slots in sync. */
+/** Copies the slots that this node is a replica of but does not hold yet, until they are in sync. */
 export class Warming {
   readonly #parts: WarmingParts;
   readonly #holders: FormerReplicas;
@@ -58,11 +58,9 @@ export class Warming {
   #slots = 0;
   #sinceMs = 0;
   #filledFromFew = 0;
-  /** Whether the majority was lost at some time since slots began to warm. */
+  /** Whether the ring lost its majority at any time since this node began copying these slots. */
   #wasMajorityLost = false;
-  /**
-   * The version up to which the current job forgets slots. No write is acknowledged between the loss and it.
-   */
+  /** The version up to which this job clears slots that may be stale after the ring lost its majority. */
   #forgettingVersion = 0;
   /** The time until which unreachable members that left in the last ring change are awaited. */
   #leftUntilMs = Number.NEGATIVE_INFINITY;
@@ -80,7 +78,7 @@ export class Warming {
     return { slotsDone: this.#slots - this.copy.remaining, slotsTotal: this.#slots, sinceMs: this.#sinceMs };
   }
 
-  /** Notes that the slots are warming because the node started, not because the ring changed. */
+  /** Called at node start. A restarted ring member delays copying until its old Paxos promises expire. */
   started(): void {
     const { startedMs, view } = this.#parts;
     if (view.ring?.has(view.self) === true) this.#fromMs = startedMs + PROMISE_MS;
@@ -106,10 +104,10 @@ export class Warming {
     if (this.copy === undefined && isDue && view.ring !== undefined) this.#begin(view.ring, now);
     if (this.copy === undefined) return;
     this.copy.advance(now);
-    if (this.copy.isDone && this.#isRefreshing) this.#copyAll(view.ring!, now); // a copy has a ring
-    // After a ring change, the stuck slots may be waiting for a node that waits for this node's merge.
+    if (this.copy.isDone && this.#isRefreshing) this.#copyAll(view.ring!, now); // a job has a ring
+    // Also merge snapshots if the copy is stuck after a ring change: its source may be waiting for that.
     const isMergeDue = this.copy.isDone || (this.copy.isStuck && this.#holders.previous !== undefined);
-    if (isMergeDue && this.#unsourcedSlots.length > 0) this.#mergeLoaded(view.ring!, now); // as above
+    if (isMergeDue && this.#unsourcedSlots.length > 0) this.#mergeLoaded(view.ring!, now); // a job has a ring
     if (this.copy.isDone) this.#finish(this.copy, now);
   }
 
@@ -162,12 +160,13 @@ export class Warming {
       isRequired: (slot, member) => holders.isRequired(slot, member, ring),
       needed,
       enough: needed,
-      // A member that also gained the slot has no more data than this node, and copies from the same sources.
+      // After a restart, wait for sources that are still copying the slot. If this node gained the slot in a
+      // ring change, it copies from the same members as they do, so waiting would add nothing.
       waitsForFilling: (slot) => !slots.isGained(slot),
       waitsForLeft: () => this.#isLeftAwaited,
       isUrgent,
       done: (slot, sources, at, copied) => {
-        // New replicas that are still empty count as sources, but not while the data may be in snapshots.
+        // Sources that are still empty do not complete the slot if its data may exist in snapshots.
         const mayBeLoaded = copied < owed(slot) && (copied === 0 || (this.#parts.loadedVersion ?? 0) > 0);
         if (this.#hasSnapshots() && (sources < owed(slot) || mayBeLoaded)) {
           this.#unsourcedSlots.push(slot);
@@ -209,8 +208,8 @@ export class Warming {
       slots: unsourced,
       candidates: (slot) => (isOtherRing ? others : holders.ofFilling(slot, ring)),
       needed: () => ring.members.length,
-      // Together with this node's copy that makes N - W + 1, so one of them has each write that was
-      // acknowledged before all the snapshots were taken.
+      // With this node's own snapshot, these overlap every write quorum. So together they have each write
+      // that was acknowledged before the snapshots were taken.
       enough: () => Math.max(isOtherRing ? 1 : 0, sourcesNeeded(ring.copies) - 1),
       done: (slot, _sources, at) => {
         holders.filled(slot);
@@ -230,9 +229,9 @@ export class Warming {
   }
 
   /**
-   * Which slots are copied first. Slots that lost their in-sync majority in the ring change are unavailable
-   * until a new replica is in sync. Pre-copied slots finish quickly, and until then each read of them asks
-   * several replicas.
+   * Returns a test for the slots to copy first. After a complete pre-copy these are the newly gained slots,
+   * which finish quickly. Otherwise they are the slots that the ring change left without a majority of
+   * in-sync replicas, which are unavailable until copied.
    */
   #urgency(ring: Ring): (slot: Slot) => boolean {
     const previous = this.#holders.previous;

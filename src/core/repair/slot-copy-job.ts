@@ -1,12 +1,12 @@
-// A copy job: pulls a set of slots from other members. Warming, anti-entropy and pre-copy all use it.
+// A copy job: pulls a set of slots from other members. Replica warm-up, anti-entropy and pre-copy all use it.
 //
 // The slot is the unit of progress, of resuming and of completeness. For each slot the job knows which
 // members may hold it (the candidates) and how many of them it needs. It pulls from one after the other, best
 // first; `pull-queue.ts` paces the pulls. A slot whose digests agree costs a few bytes. A source that has no
-// in-sync copy of a slot says so and is not asked again, unless it is filling the slot itself.
+// in-sync copy of a slot says so and is not asked again, unless it is still copying the slot.
 //
 // A slot is done when enough candidates have been copied, or when no remaining candidate can add anything:
-// they lost their memory too, or are gone for good. A candidate that is unreachable or still filling is
+// they lost their memory too, or are gone for good. A candidate that is unreachable or still copying is
 // awaited while fewer than `enough` were copied. It may be the only one with some acknowledged writes.
 //
 // The job also repairs its sources. A source that holds an older version, or lacks an entry that this node
@@ -49,7 +49,7 @@ export interface CopyParts extends UnmatchedValuesParts {
   lags(member: MemberId, key: string, slot: Slot, now: Now): void;
   /** Called when a member turns out to hold values of the slot that may be stale. */
   mayBeStale(member: MemberId, slot: Slot, now: Now): void;
-  /** Whether this node knows that the entry's operation completed under another version. */
+  /** Whether the entry is left from an abandoned attempt, whose retry completed under another version. */
   isDead(entry: Entry): boolean;
   /** Called for each copied entry that was stored, or that this node already held. */
   copied(entry: Entry, slot: Slot, now: Now): void;
@@ -73,7 +73,7 @@ export interface CopyPace {
   readonly ms: number;
 }
 
-/** The progress of warming or pre-copy. Times are monotonic. */
+/** How far this node is with copying its new slots, before or after a ring change. Times are monotonic. */
 export interface FillProgress {
   readonly slotsDone: number;
   readonly slotsTotal: number;
@@ -91,7 +91,7 @@ export interface CopyJob {
   readonly isPreCopy?: boolean;
   /** Whether to pull copies loaded from snapshots, from members that need not be in sync. */
   readonly isOfLoaded?: boolean;
-  /** Pulls only entries above this version, and ignores the source's floors and clears. @default 0 */
+  /** Pulls only entries above this version, and ignores the source's evictions and clears. @default 0 */
   readonly since?: number;
   /** Whether this is anti-entropy: this node already holds the slots and compares them with its peers. */
   readonly isComparison?: boolean;
@@ -113,7 +113,7 @@ export interface CopyJob {
   waitsForLeft?(): boolean;
   /** Whether client requests are waiting for the slot. Such a slot is copied without throttling. */
   isUrgent?(slot: Slot): boolean;
-  /** Called per finished slot. `sources` counts the required sources that were copied or never held it. */
+  /** Called per finished slot. `copied` counts the sources copied; `sources` adds those still empty. */
   done?(slot: Slot, sources: number, now: Now, copied: number): void;
 }
 
@@ -137,7 +137,7 @@ interface SlotAnswer {
   /** The keys received from the source, which may include keys of other slots. */
   readonly keys: ReadonlySet<string>;
   readonly askedMs: number;
-  /** Versions above this may have been written behind the source's cursor, between two replies. */
+  /** Keys with a higher version may have been written mid-transfer, so the source may have skipped them. */
   readonly newest: number;
 }
 
@@ -152,13 +152,13 @@ export class Copy {
   /** Per slot: how many sources it was copied from, and at how many sources it is queued. */
   readonly #copied = new Uint8Array(SLOT_COUNT);
   readonly #inFlight = new Uint8Array(SLOT_COUNT);
-  /** For each slot: how many required sources are still filling it and have never been in sync. */
+  /** Per slot: how many of its sources had nothing to send, because they are still copying it themselves. */
   readonly #blank = new Uint8Array(SLOT_COUNT);
   /** Slots not yet assigned to any source: all of the job's slots, until the first {@link advance}. */
   #unassigned: readonly Slot[];
   /** Unfinished slots that are not queued at any source, for example because none is reachable. */
   readonly #idle = new Set<Slot>();
-  /** Whether this node is serving clients. Then only one pull is in flight, with a rest after each reply. */
+  /** Whether this node is serving clients. If so, it sends one pull at a time and pauses after each reply. */
   #isThrottled = false;
   #restUntilMs = Number.NEGATIVE_INFINITY;
   /** Whether clients are waiting for the slots of the last pull. */
@@ -274,7 +274,7 @@ export class Copy {
       this.#idle.delete(slot);
       return;
     }
-    // A job with `enough` of 0 still needs one reply. Otherwise a partitioned node would finish at once.
+    // Wait for at least one reply even if no source is required, or a partitioned node would finish at once.
     const isAnsweredOrGone = heard > 0 || candidates.every((source) => !source.isMember);
     const isExhausted = !isAnyAwaited && (enough > 0 || isAnsweredOrGone);
     if (this.#copied[slot]! >= needed || isExhausted) this.#finish(slot, now);
@@ -369,8 +369,8 @@ export class Copy {
         this.#hintSource(source, entry.key, slot, now);
         continue;
       }
-      // A version that a Paxos round did not see must not appear after the promise. The slot is compared
-      // again: by then the other replicas have a newer version, or the promise has expired.
+      // Do not store an entry that a Paxos promise or an undecided transaction blocks. The slot is compared
+      // again later, when the block has ended.
       const isKept = () => transactions.blocks(store.head(slot, entry.key), entry, now);
       const isBlocked = !promises.mayStore(slot, entry.key, entry) || isKept();
       const status = isBlocked ? "retry" : this.#store(source, entry, { slot, askedMs }, now);
@@ -399,8 +399,8 @@ export class Copy {
   }
 
   /**
-   * Stores a copied entry. An entry below the slot's floor is stored only if this node missed the write, as
-   * opposed to purging it. Returns `retry` if that cannot be determined yet.
+   * Stores a copied entry. If the store rejects it as older than a version purged from the slot, it is stored
+   * only if this node missed the write rather than evicted it. Returns `retry` if that is not known yet.
    */
   #store(
     { member }: CopySource,
@@ -427,8 +427,8 @@ export class Copy {
   }
 
   /**
-   * A source holds an older version than this node, so the replicas not yet copied get a hint too. They may
-   * also be behind, and if this node loses the slot before it has compared them, only that source would know.
+   * Stores hints for the replicas not compared yet, after one source turned out to hold an older version of
+   * the key. They may be behind too, and this node may lose the slot before it compares them.
    */
   #hintUncopied(key: string, slot: Slot, now: Now): void {
     const { view, lags } = this.#parts;
@@ -474,7 +474,7 @@ export class Copy {
     }
   }
 
-  /** Adopts the source's floor and clear version for the slot, and notes which entries the source lacks. */
+  /** Takes over the source's highest purged and cleared versions, and notes the entries that it lacks. */
   #adoptSlotState(
     source: CopySource,
     slot: Slot,
@@ -504,7 +504,7 @@ export class Copy {
     if (source !== undefined) this.#requeue(source, now);
   }
 
-  /** Requeues the source's slots: at another source, or at the same one after a rest. */
+  /** Puts the slots queued at this source back, to be pulled from another source or after a pause. */
   #requeue(source: CopySource, now: Now): void {
     source.nextMs = Math.max(source.nextMs, now.monoMs + SOURCE_REST_MS);
     for (const slot of source.giveBack()) {
@@ -524,7 +524,7 @@ export class Copy {
 
   #mayComeBack(member: MemberId): boolean {
     const { view } = this.#parts;
-    // The planned ring excludes this member. If it returns, the plan changes.
+    // A pre-copy does not wait for a member that is about to be evicted. If it returns, the plan changes.
     if (this.#job.isPreCopy && view.isCondemned(member)) return false;
     return view.isMember(member) || (this.#job.waitsForLeft() && view.hasLeft(member));
   }

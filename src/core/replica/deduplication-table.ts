@@ -1,5 +1,5 @@
 // The deduplication table for idempotent retries: a replica records recent operations, so that it recognises
-// a retried write and fences an abandoned attempt.
+// a retried write and rejects an abandoned attempt.
 //
 // A client numbers its writes (client, seq) and each try of one write (attempt). A record holds:
 // - the version under which the operation was stored here, and by which attempt;
@@ -20,12 +20,12 @@ import { mix32 } from "../../base/hash.ts";
 
 /** A replica's deduplication record for one client write. */
 export interface KnownOperation {
-  /** The fence: attempts with a lower number are refused. */
+  /** The lowest attempt number that this replica still accepts for the write. */
   readonly fence: number;
   /** The version stored here, 0 when only the fence is known; and the latest attempt that wrote it. */
   readonly version: number;
   readonly attempt: number;
-  /** The result that answers retries (`rememberedOf` in write-rules.ts). */
+  /** The write's result, kept to answer retries: for example a counter's new value. */
   readonly number: number;
   /** Whether this replica was in sync when it stored the version, and so knew of no newer write. */
   readonly wasInSync: boolean;
@@ -39,11 +39,11 @@ const NOTHING: KnownOperation = Object.freeze({
   wasInSync: false,
 });
 
-// Flags for how a version arrived. They tell whether one plain write has replaced another
-// (`quorum/retry-outcome.ts`).
+// Flags that record how a write reached this replica. A retry uses them to tell whether its unconditional
+// write was overwritten by another (`quorum/retry-outcome.ts`).
 /** An unconditional client write, not a copy or repair of one. */
 export const PLAIN = 1;
-/** A coordinator chose the version above all that it held. Not set for direct writes from clients. */
+/** Flag: a coordinator chose a version above all that it held. Not set if the client chose the version. */
 export const ABOVE_HELD = 2;
 
 /** The operation fields of a message that belongs to no client operation. */
@@ -102,7 +102,7 @@ export class OperationTable {
     };
   }
 
-  /** The arrival flags of the operation; 0 when it is unknown or recorded under another version. */
+  /** The write's `PLAIN` and `ABOVE_HELD` flags; 0 if it is unknown or recorded under another version. */
   flagsOf(client: number, seq: number, version: number): number {
     const record = this.#find(client, seq);
     return this.#isStoredAs(record, version) ? this.#marks[record]! : 0;
@@ -115,8 +115,8 @@ export class OperationTable {
   }
 
   /**
-   * Records that `attempt` of the operation is stored here as `version`. For one version the latest attempt
-   * is kept: replicas that stored it before a later attempt completed it still report the first attempt.
+   * Records that an attempt of a client's write is stored here under a version. If several attempts stored
+   * the same version, the highest attempt number is kept.
    */
   record(client: number, seq: number, stored: Omit<KnownOperation, "fence">, marks = 0): void {
     if (client === 0) return;
@@ -130,7 +130,7 @@ export class OperationTable {
     if (stored.number !== 0) this.#doubles[record * DOUBLES + NUMBER] = stored.number;
   }
 
-  /** Forgets the operation's version, which turned out never to have been chosen. The fence stays. */
+  /** Forgets that the write was stored, since no majority accepted it. Earlier attempts stay rejected. */
   retract(client: number, seq: number, version: number): void {
     const record = this.#find(client, seq);
     if (record !== NONE && this.#isStoredAs(record, version)) this.#clearVersion(record);

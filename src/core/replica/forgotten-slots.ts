@@ -1,4 +1,4 @@
-// Forgetting a slot whose contents no replica can vouch for, after a majority of the ring was lost.
+// Forgetting (emptying) a slot whose surviving copies may be stale, after a majority of the ring was lost.
 //
 // A slot is forgotten by a clear whose version has a reserved counter value. Like any clear it spreads with
 // slot copies and is stored in snapshots, so every later replica knows when the slot was forgotten. A lock
@@ -10,21 +10,19 @@ import { isEvictionExempt, isPinned, LOCK_KEPT_MS } from "../entry-metadata.ts";
 import type { Entry } from "../messages/values.ts";
 import type { Store } from "../store/store.ts";
 
-/**
- * The version of a clear that forgets a slot at `wallMs`: the last hybrid clock stamp of that millisecond.
- */
+/** The version that marks a clear as caused by a lost majority: the last version of millisecond `wallMs`. */
 export function forgettingVersion(wallMs: number): number {
   return stampOf(wallMs + 1) - 1;
 }
 
-/** Removes the slot's entries up to a {@link forgettingVersion}. */
+/** Empties a slot that may be stale after a lost majority: removes its entries up to `version`. */
 export function forgetSlot(store: Store, slot: Slot, version: number): void {
   if (version > store.clearedVersion(slot)) store.clear(slot, version);
 }
 
 /**
- * Whether the value is a lock that may still be held by a caller whose entry was forgotten. That caller gives
- * up within its lease, which is assumed to be as long as the new caller's.
+ * Whether a lock must not be granted yet, because its slot was emptied after a lost majority and an earlier
+ * holder may still be running. That holder's lease is assumed to be as long as the new one.
  */
 export function mayBeHeldUnseen(
   clearedVersion: number,

@@ -5,8 +5,8 @@
 // 1. After a prepare phase, in which a majority promised it. It is stored unless a newer version was promised
 //    or stored since.
 // 2. On the fast path: the coordinator skipped the prepare phase and decided on its own copy. Only an in-sync
-//    replica that holds the same base version stores it; a warming replica cannot check that.
-//    `write/proposer.ts` explains why this is safe with up to three replicas.
+//    replica that holds the same base version stores it; one that is still copying the slot cannot check
+//    that. `write/proposer.ts` explains why this is safe with up to three replicas.
 //
 // One version may stand for a batch of operations. The batch's list is kept beside the entry for as long as a
 // client may retry one of them, and travels with the version when it is proposed again: without the list a
@@ -105,7 +105,7 @@ export class Acceptor {
     return { isPlain: (ofHeld & PLAIN) !== 0, wasAboveHeld: (ofAsked & ABOVE_HELD) !== 0 };
   }
 
-  /** Looks up the other operations of a batch, and fences their earlier attempts. */
+  /** Looks up whether the batch's other writes were stored here, and rejects their earlier attempts. */
   #rememberedOf({ others, begunAt }: PromiseRequest, slot: Slot): readonly RememberedOperation[] {
     if (others.length === 0) return NONE;
     const { operations, slots } = this.#parts;
@@ -147,7 +147,7 @@ export class Acceptor {
     const held = message.basis === "held" ? undefined : store.head(slot, entry.key);
     const merged = store.merge(slot, entry, now.wallMs);
     if (merged.status === "full") return { ...reply, status: "full" };
-    // The slot's floor (its highest purged version) refused the entry. Anti-entropy can tell if it is stale.
+    // The entry is older than a version purged from its slot. Anti-entropy can tell if it is really stale.
     if (merged.status === "newer" && store.head(slot, entry.key) === undefined) slots.flagForRepair(slot);
     if (merged.status === "newer" && !this.#wasStored(entry, reply.counts))
       return { ...reply, status: "newer", heldVersion: merged.heldVersion };
@@ -159,9 +159,9 @@ export class Acceptor {
   }
 
   /**
-   * Retracts the operations of a held version that lies between the majority's base version and the newly
-   * decided one: no majority has stored it, and none will. Without a base version nothing is retracted,
-   * because the majority may have purged the entry.
+   * Removes the deduplication records of a local version that Paxos has skipped: it is newer than the entry
+   * that the new write builds on, so no majority stored it. Does nothing if the write builds on no entry,
+   * because the majority may have stored the version and evicted it since.
    */
   #retract(held: EntryHead, { entry, baseVersion }: Decide): void {
     if (baseVersion === 0 || held.version <= baseVersion || held.version >= entry.version) return;
@@ -206,13 +206,13 @@ export class Acceptor {
     const isCleared = message.hadValue && message.baseVersion <= cleared && !isBaseStillHeld(message, held);
     const isFitting = !isCleared && (basis !== "held" || this.#isBase(message, held, now));
     const isAbove = isNewer && entry.version > cleared;
-    // A re-proposed version was not checked against a transaction's write intent on this replica, unless that
-    // intent is its base.
+    // A proposer that stores an existing entry again may not have seen a transaction's pending write on this
+    // replica. Unless it builds on that write, it must not overwrite it.
     const isBlind = basis === "again" && held !== undefined && message.baseVersion !== held.version;
     const isKept = isBlind && transactions.blocks(held, entry, now);
     const mayStore = !isKept && promises.mayStore(slot, entry.key, entry);
     if (isAbove && isFitting && mayStore) return reply("stored");
-    // As with other hints, the sender retries, and by then the Paxos round in progress is over.
+    // A Paxos round blocks this hint. "ring" makes the sender retry, and by then the round is over.
     if (isAbove && isFitting && purpose === "hint") return reply("ring");
     if (isKept) return reply("newer", held.version);
     const heldVersion = Math.max(held?.version ?? 0, cleared, promises.of(slot, entry.key));
@@ -220,10 +220,10 @@ export class Acceptor {
   }
 
   /**
-   * Guards a version that names an operation which it replaced (`quorum/retry-outcome.ts`). A read repair may
-   * have brought the version here without that name, and a proposer that was promised a newer version since
-   * was told that the operation is unknown. Returns that newer version; 0 for none, and for all other
-   * messages.
+   * Checks a message that marks a retried write as applied and overwritten (`quorum/retry-outcome.ts`). It
+   * must be refused if this replica has since promised, stored or purged a newer version, because that
+   * version's proposer may have been told that the write is unknown. Returns the newer version; 0 if there is
+   * none, and for all other messages.
    */
   #supersededBy({ entry, operations }: Decide, slot: Slot, held: EntryHead | undefined): number {
     if (operations.length === 0 || isBatched(entry)) return 0;
@@ -234,8 +234,8 @@ export class Acceptor {
   }
 
   /**
-   * Whether the held entry is the base that the write was decided on. A tombstone whose delete can no longer
-   * be retried may be missing: each replica drops those on its own schedule.
+   * Whether the local entry is the one that the proposer computed the write from. An old tombstone and no
+   * entry count as equal, because each replica drops tombstones on its own schedule.
    */
   #isBase(message: Decide, held: EntryHead | undefined, now: Now): boolean {
     const { baseVersion: version, baseOrigin: origin, hadValue, entry } = message;
@@ -256,8 +256,8 @@ export class Acceptor {
   }
 
   /**
-   * Whether a later attempt of one of the operations has fenced this proposal. A re-proposed version is
-   * exempt, because it may have been stored long ago.
+   * Whether a client has retried one of the proposal's writes since, so that this attempt must be rejected.
+   * Storing an existing entry again is always allowed, because its writes may have taken effect long ago.
    */
   #isFenced({ entry, operations, basis }: Decide): boolean {
     if (basis === "again") return false;
@@ -267,8 +267,8 @@ export class Acceptor {
   }
 
   /**
-   * Whether the message would restore a dead version (its operation completed under another version) over a
-   * later write. Without a later write the two versions are equivalent.
+   * Whether the message would overwrite a later write with the leftover of an abandoned attempt, one whose
+   * retry completed under another version. Without a later write the leftover is harmless.
    */
   #isAbandoned({ entry, basis, baseVersion: version }: Decide, held: EntryHead | undefined): boolean {
     if (basis !== "again" || held === undefined) return false;
@@ -298,8 +298,8 @@ export class Acceptor {
 }
 
 /**
- * Whether the base value is still held, so that only the new value has an invalidated tag. A loaded value
- * does not qualify: it is as old as the entry that it replaces.
+ * Whether this replica still holds the value that the write replaces, so that an invalidated tag concerns
+ * only the new value. False for a value from a `getOrSet` loader, which is as old as the entry it replaces.
  */
 function isBaseStillHeld({ entry, baseVersion, baseOrigin }: Decide, held: EntryHead | undefined): boolean {
   const base = { version: baseVersion, origin: baseOrigin };

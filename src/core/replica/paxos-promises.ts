@@ -22,7 +22,7 @@ import { type EntryVersion, isSameVersion } from "../store/entry.ts";
  */
 export const PROMISE_MS = 1_000;
 
-/** Bound on per-key promises (invariant 4). Each is for a write in flight, or one whose proposer died. */
+/** The most per-key promises. Past it the oldest is replaced by one promise for its whole slot. */
 const PROMISES_MAX = 10_000;
 
 interface Promised extends EntryVersion {
@@ -41,7 +41,7 @@ export class Promises {
     return Math.max(this.#bySlot.get(slot)?.version ?? 0, this.#byKey.get(key)?.version ?? 0);
   }
 
-  /** Whether the version may be stored under the key (invariant 1). */
+  /** Whether the version may be stored under the key: no promise for a higher version forbids it. */
   mayStore(slot: Slot, key: string, entry: EntryVersion): boolean {
     if (this.#bySlot.size > 0 && entry.version <= (this.#bySlot.get(slot)?.version ?? 0)) return false;
     if (this.#byKey.size === 0) return true;
@@ -69,7 +69,7 @@ export class Promises {
     if (promised !== undefined && promised.version <= version) this.#byKey.delete(key);
   }
 
-  /** Drops expired promises (invariant 2). */
+  /** Drops the promises that are older than {@link PROMISE_MS}, which no proposer may use any more. */
   review(nowMs: number): void {
     dropUntil(this.#byKey, nowMs);
     dropUntil(this.#bySlot, nowMs);

@@ -8,8 +8,8 @@
 //    a. Fencing: once a later attempt has asked about the operation here, earlier attempts are refused.
 //    b. Dead versions: once a later attempt has completed under another version, the earlier attempt's
 //       version is dead.
-//    c. A replica that stores the operation, or did until a newer write came, does not store it under another
-//       version: read repair may have brought the first one to a majority and returned it.
+//    c. A replica that has ever stored the operation does not store it under another version: read repair may
+//       have brought the first version to a majority and returned it to a reader.
 //    d. Read repair may rewrite the held entry above a dead version that it names. That is not an attempt.
 // 4. "This operation is unknown" is evidence only if the slot has been in sync here since before the
 //    operation began, because a copy brings entries but not the writes that they replaced. A new replica says
@@ -99,7 +99,7 @@ export class Replica {
     const known = operations.find(request.opClient, request.opSeq);
     if (request.opClient > 0) operations.fence(request.opClient, request.opSeq, request.attempt);
     const entry = store.peek(slot, request.key);
-    // A quorum read reaches every replica, so each counts the access itself, without an access report.
+    // Count the read for eviction. Every replica sees a quorum read, so the others need not be told.
     if (entry?.value !== undefined) store.countUse(slot, store.hashOf(request.key));
     const knowledge = known.version > 0 ? { version: known.version, outcome: known.number } : undefined;
     if (isFormer) {
@@ -141,26 +141,26 @@ export class Replica {
     return this.#parts.operations.find(opClient, opSeq).number;
   }
 
-  /** Whether the entry is from an attempt that a retry superseded under another version (invariant 3b). */
+  /** Whether the entry is left from an abandoned attempt, whose retry completed under another version. */
   isDead(entry: Entry): boolean {
     return isDead(entry, this.#parts.operations.find(entry.opClient, entry.opSeq));
   }
 
   /**
-   * Records the operation of an entry that arrived by copy. This replica may now be part of a majority that
-   * holds it; without a record, a retry after an overwrite would be told that the write never happened.
+   * Adds a deduplication record for an entry that arrived by repair or transfer. Without it, once the entry
+   * is overwritten, this replica would tell a retrying client that its write never happened.
    */
   copied(entry: Entry, slot: Slot, now: Now): void {
     const { operations, slots } = this.#parts;
     const { version, opClient, opSeq, opAttempt: attempt } = entry;
     if (!mayBeRepeated(version, now) || opClient === 0 || !slots.isInSync(slot)) return;
-    // A batch's entry does not list its operations, so this replica can no longer rule out any earlier write.
+    // The entry does not say which writes its batch held, so stop claiming that any earlier write is unknown.
     if (isBatched(entry)) slots.resetInSyncTime(slot, now.monoMs);
     else if (operations.find(opClient, opSeq).version === 0)
       operations.record(opClient, opSeq, { version, attempt, number: rememberedOf(entry), wasInSync: false });
   }
 
-  /** Stores a replicated write unless it must be refused. `now` must carry cluster wall time. */
+  /** Stores a replicated write unless it must be refused. `now` must be corrected for clock skew. */
   replicate(
     request: Replicate,
     from: MemberId,
@@ -170,10 +170,10 @@ export class Replica {
     const reply = this.check(request, { from, slot }, now);
     const { store, operations, clock, slots, promises, purges } = this.#parts;
     const { entry } = request;
-    // Another replica may store a version that is refused here as older or fenced. This node's later writes
-    // must be above it.
+    // Advance the clock even past a refused version: another replica may store it, and this node's later
+    // writes must be newer.
     if (mayBeHeld(reply.status)) clock.observe(entry.version, now.wallMs);
-    // The other replicas may acknowledge the write without this node (invariant 6).
+    // The other replicas may acknowledge the write without this node: flag the slot for anti-entropy.
     else if (request.purpose === "client") slots.flagForRepair(slot);
     if (reply.status !== "stored") return reply;
     const merged = store.merge(slot, entry, now.wallMs, request.purpose === "client" ? HOT : COLD);
@@ -181,11 +181,11 @@ export class Replica {
     if (merged.status === "full") return { ...reply, status: "full" };
     const { version, opClient, opSeq, opAttempt: attempt } = entry;
     if (merged.status === "newer" && !isHeldAsFloor) {
-      // The slot's floor (its highest purged version) may have refused a write that the other replicas
-      // acknowledge. Anti-entropy can tell.
+      // The write is older than a version purged from its slot, but the other replicas may acknowledge it.
+      // Anti-entropy can tell whether this node needs it.
       if (store.head(slot, entry.key) === undefined && version > store.clearedVersion(slot))
         slots.flagForRepair(slot);
-      // A read repair must learn that a newer version exists, so only a client write is answered "stored".
+      // Answer "stored" to a repeated client write that was overwritten since. A read repair is told "newer".
       const known = operations.find(opClient, opSeq);
       const isKept = request.purpose === "client" && wasStored(entry, known, slots.isInSync(slot));
       if (!isKept) return { ...reply, status: "newer", heldVersion: merged.heldVersion };
@@ -214,21 +214,21 @@ export class Replica {
   ): ReplicateReply {
     const { store, slots, view, operations, promises, transactions } = this.#parts;
     const { entry, purpose, id } = request;
-    // A repair is stored under any ring. It counts for the sender's majority only under the same one
-    // (invariant 2).
+    // A repair is stored whichever ring its sender uses, but counts towards a quorum only if both nodes use
+    // the same ring.
     const counts = slots.isInSync(slot) && request.ringId === view.ring?.id;
     const reply = { kind: "replicated", id, status: "stored", counts, heldVersion: entry.version } as const;
     const known = operations.find(entry.opClient, entry.opSeq);
     const held = store.head(slot, entry.key);
     const isAgain = isWrittenAgain(request, held, known);
-    const isFenced = !isAgain && entry.opAttempt < known.fence; // invariant 3a
+    const isFenced = !isAgain && entry.opAttempt < known.fence; // a retry has superseded it
     const isSuperseded = purpose === "client" ? isFenced : isDead(entry, known);
     const refusal = this.refusalOf(request, { from, slot }, now) ?? (isSuperseded ? "fenced" : undefined);
     if (refusal !== undefined) return { ...reply, status: refusal };
     const otherVersion = purpose === "client" && !isAgain ? otherVersionOf(request, held, known) : 0;
     if (otherVersion > 0)
       return { ...reply, status: "newer", heldVersion: Math.max(otherVersion, held?.version ?? 0) };
-    // A write decided on an absent key (`over` is 0) survives a later clear: the key is still absent.
+    // A write that expects the key to be absent (`over` is 0) does not conflict with a clear.
     const heldVersion = held?.version ?? (request.over > 0 ? store.clearedVersion(slot) : 0);
     const isSame = held !== undefined && (isSameWrite(held, entry) || isEarlierRound(held, entry));
     const isKept = wasStored(entry, known, slots.isInSync(slot)) && !isHidden(entry, held);
@@ -240,8 +240,8 @@ export class Replica {
       if (invalidated >= entry.version) return { ...reply, status: "newer", heldVersion: invalidated };
     }
     if (!isKept && (!this.#mayStore(slot, entry, held) || transactions.blocks(held, entry, now))) {
-      // The sender of a hint or repair retries. By then the pending write is stored, or another proposer has
-      // to decide it.
+      // A Paxos promise or a transaction blocks the key. "ring" makes the sender of a hint or repair retry
+      // later.
       if (purpose !== "client") return { ...reply, status: "ring" };
       const promised = promises.of(slot, entry.key);
       return { ...reply, status: "newer", heldVersion: Math.max(promised, held?.version ?? 0) };
@@ -256,9 +256,9 @@ export class Replica {
   }
 
   /**
-   * Whether the slot's floor (its highest purged version) already represents this delete. That holds if the
-   * floor equals the tombstone's version. A higher floor also suffices, except for a client's delete, which
-   * must be newer than all writes acknowledged before it.
+   * Whether a tombstone that the store rejected as too old can be reported as stored, because the slot's
+   * highest purged version has the same effect. An equal version always does. A higher one does too, except
+   * for a client's delete, which must be newer than all writes acknowledged before it.
    */
   #isHeldAsFloor({ entry, purpose }: Replicate, heldVersion: number): boolean {
     if (entry.value !== undefined) return false;
@@ -274,7 +274,7 @@ export class Replica {
   ): ReplicateStatus | undefined {
     const { view, outbox, isTimeKnown } = this.#parts;
     const { entry, purpose } = request;
-    // `ring` makes the sender retry. An unchecked clock may be far ahead, and would expire the value early.
+    // Ask for a retry ("ring") until this node has a ring and has checked its clock, which may run fast.
     if (view.ring === undefined || !isTimeKnown(now)) return "ring";
     if (purpose === "client" && request.ringId !== view.ring.id) return "ring";
     if (!view.ring.isReplica(slot, view.self)) return "notReplica";
@@ -289,7 +289,7 @@ export class Replica {
     return undefined;
   }
 
-  /** Whether the version is too far ahead of both the wall clock and the held version (invariant 5). */
+  /** Whether the version is too far ahead of both this node's wall clock and the key's stored version. */
   #isTooFarAhead(slot: Slot, { key, version }: Entry, { wallMs }: Now): boolean {
     const { store, clockSkewMsMax: skewMsMax } = this.#parts;
     if (!isTooFarAhead(version, { wallMs, skewMsMax, held: 0 })) return false;
@@ -297,7 +297,7 @@ export class Replica {
     return isTooFarAhead(version, { wallMs, skewMsMax, held });
   }
 
-  /** Handles either phase of a clear. A version too far ahead gets the status `ring`, meaning "retry". */
+  /** Handles a clear: version 0 only asks for the newest version, any other removes entries up to it. */
   clear(request: ClearReplica, now: Now): ClearReplicaReply {
     const { store, view, clock, clockSkewMsMax: skewMsMax, operations, slots: states } = this.#parts;
     const { slots, version, opClient, opSeq, attempt } = request;
@@ -309,7 +309,7 @@ export class Replica {
       return { ...refusal, status: "ring", newest: 0, known: 0 };
     }
     const { fence, version: known } = operations.find(opClient, opSeq);
-    // Observe a refused clear too: another replica may have cleared under this version.
+    // Advance the clock even if the clear is refused: another replica may have applied this version.
     if (version > 0) clock.observe(version, now.wallMs);
     if (version > 0 && attempt < fence) return { ...refusal, status: "fenced", newest: 0, known };
     const counts = this.#countsForClear(request, known);
@@ -324,8 +324,8 @@ export class Replica {
   }
 
   /**
-   * For each slot, whether this replica's answer counts towards the quorum (invariant 4). For a first attempt
-   * the invariant matters only in slots gained by a ring change: former replicas may know a later attempt.
+   * For each slot, whether this replica's answer to a clear counts towards the quorum. It must be in sync. If
+   * it may have missed another attempt of the clear, it must have been in sync since the call began.
    */
   #countsForClear({ slots, version, attempt, begunAt }: ClearReplica, known: number): boolean[] {
     const { slots: states } = this.#parts;
@@ -342,7 +342,7 @@ export function mayBeRepeated(version: number, { wallMs }: Now): boolean {
   return version >= stampOf(wallMs - REPEATED_MS_MAX);
 }
 
-/** The write's arrival flags. Only a client's write has a deadline; a rewrite by read repair has none. */
+/** The write's flags for the deduplication table. Only unconditional writes from clients get any. */
 function marksOf({ purpose, entry, over, notAfter }: Replicate, from: MemberId): number {
   if (purpose !== "client" || notAfter === 0 || over !== entry.version - 1) return 0;
   return (entry.value === undefined ? 0 : PLAIN) | (from === NO_MEMBER ? 0 : ABOVE_HELD);
@@ -351,8 +351,8 @@ function marksOf({ purpose, entry, over, notAfter }: Replicate, from: MemberId):
 // In the functions below, `known` is the deduplication record of the entry's operation; all zeros if none.
 
 /**
- * Whether read repair is rewriting the operation's stored version above a dead one (invariant 3d). Every
- * attempt that asked about the operation was told of it, so none proceeds as if it were unknown.
+ * Whether the message is a read repair that stores the held write again under a higher version, to supersede
+ * an abandoned attempt. That is safe: every retry that asked this replica was told that the write is stored.
  */
 function isWrittenAgain(
   { entry, over }: Replicate,
@@ -362,7 +362,7 @@ function isWrittenAgain(
   return known.version > 0 && known.version === over && held?.version === over && entry.version > over;
 }
 
-/** Whether a later attempt of the operation completed under another version (invariant 3b). */
+/** Whether the version is left from an abandoned attempt, whose retry completed under another version. */
 export function isDead(
   { version, opAttempt }: Pick<Entry, "version" | "opAttempt">,
   known: KnownOperation,
@@ -371,12 +371,12 @@ export function isDead(
 }
 
 /**
- * The other version under which the operation is stored here, if it may not be replaced; 0 for none
- * (invariant 3c).
+ * The version under which this replica has already stored the same client write, if the new version must be
+ * refused for that reason; otherwise 0.
  *
- * A majority told the coordinator that the write is unknown, but read repair may since have brought it to a
- * majority and returned it. An earlier round of the same attempt may be replaced as long as no write followed
- * it, either here or on the coordinator of the new round.
+ * Read repair may have returned the first version to a reader, so a second one could apply the write twice.
+ * The exception is a resend within the same attempt, as long as no other write came in between, either here
+ * or on the coordinator.
  */
 function otherVersionOf(
   { entry, over }: Replicate,
@@ -389,17 +389,17 @@ function otherVersionOf(
 }
 
 /**
- * Whether the version was stored before and overwritten since. Its reply was lost, and answering "newer"
- * would apply the write twice. The exception is a version stored while this replica was warming: it may be
- * older than the entries copied since, and other replicas may refuse it for that.
+ * Whether this replica stored the version earlier, so that the message is a resend after a lost reply.
+ * Answering "newer" would make the coordinator apply the write twice. A version stored while the replica was
+ * still copying the slot does not count once it is in sync: it may be older than entries copied since.
  */
 export function wasStored({ version }: Entry, known: KnownOperation, countsNow: boolean): boolean {
   return known.version === version && (known.wasInSync || !countsNow);
 }
 
 /**
- * Whether a newer version of the same operation hides the entry, as can happen after a copy. Once this entry
- * is acknowledged the newer version is dead, and the hidden entry is not stored here.
+ * Whether this replica holds a newer version of the same client write, as can happen after a slot copy. It
+ * must not report the entry as stored then: acknowledging the entry makes that newer version obsolete.
  */
 function isHidden(entry: Entry, held: EntryHead | undefined): boolean {
   return held !== undefined && isWrittenBy(held, entry) && held.version > entry.version;
@@ -419,8 +419,8 @@ function isSameWrite(held: EntryHead, entry: Entry): boolean {
 }
 
 /**
- * Whether `held` is from an earlier replication round of the same attempt. It replaced nothing that the
- * current round may not replace.
+ * Whether `held` is the same attempt of the same write under a lower version. A coordinator resends a write
+ * with a higher version when replicas reject it as too old.
  */
 function isEarlierRound(held: EntryHead, entry: Entry): boolean {
   const { opClient, opSeq, opAttempt } = held;

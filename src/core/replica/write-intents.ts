@@ -22,16 +22,16 @@ import { type EntryVersion, PREPARED_UNTIL, RECORD_PREFIX } from "../store/entry
 /** How a transaction ended. `lost`: the outcome can never be known, and its values count as evicted. */
 export type TransactionOutcome = "lost" | "aborted" | "committed";
 
-/** Added to an entry's origin (the version tie-breaker) per outcome, so that a known outcome beats `lost`. */
+/** Added to an entry's version tie-breaker when its transaction ends, so a known outcome beats `lost`. */
 const ORIGIN_STEPS: Readonly<Record<TransactionOutcome, number>> = { lost: 1, aborted: 2, committed: 3 };
 /** The highest origin (version tie-breaker) that a node may use, leaving room for `ORIGIN_STEPS`. */
 export const ORIGIN_MAX = 0xffff_ffff - ORIGIN_STEPS.committed;
 
-/** The decoded value of a prepared entry. */
+/** A decoded write intent: the old and new value of a key while its transaction is undecided. */
 export interface Prepared {
   /** The key of the transaction's record. */
   readonly record: string;
-  /** When the transaction prepared the key, in cluster wall time. */
+  /** When the transaction prepared the key, in wall-clock ms corrected for skew. */
   readonly preparedMs: number;
   readonly before: Content & { readonly version: number };
   readonly after: Content;
@@ -55,7 +55,7 @@ const LAYOUT = 2;
 const [HAD_VALUE, HAS_VALUE, IS_READ] = [16, 32, 64];
 const NOTHING: Content = Object.freeze({ value: undefined, format: 0, expiresAt: 0 });
 
-/** The write that prepares a key. {@link preparedOver} adds the current value when the write is decided. */
+/** Builds the write that prepares a key for two-phase commit. {@link preparedOver} adds the old value. */
 export function prepareChange(
   item: TransactionItem,
   record: string,
@@ -69,7 +69,7 @@ export function prepareChange(
   return { type: "put", ...content, condition, ifVersion };
 }
 
-/** The prepared value, with the current entry filled in as the old value. */
+/** Completes a transaction's write intent by adding the key's current value, which an abort restores. */
 export function preparedOver(
   prepared: Uint8Array | undefined,
   current: (Content & { readonly version: number }) | undefined,
@@ -153,7 +153,7 @@ export function settledEntry(entry: Entry, outcome: TransactionOutcome): Entry {
   return { ...entry, value, format, expiresAt, origin };
 }
 
-/** Whether the version is the result of committing, aborting or losing the `prepared` entry. */
+/** Whether the version is that of the entry which replaced `prepared` when its transaction ended. */
 export function isSettledFrom({ version, origin }: EntryVersion, prepared: EntryVersion): boolean {
   const steps = origin - prepared.origin;
   return version === prepared.version && steps > 0 && steps <= ORIGIN_STEPS.committed;

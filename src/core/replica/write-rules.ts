@@ -36,8 +36,8 @@ const DELETE: Decision = { type: "write", outcome: true, value: undefined, forma
 export type Current = Pick<Entry, "value" | "format" | "expiresAt" | "version">;
 
 /**
- * The entry that the write is decided on: the one a reader would see. A compare-and-set `put` also sees a
- * stale entry or a load placeholder, because that is what a loader replaces.
+ * The current entry as the write sees it: normally what a reader would see. A compare-and-set `put` also sees
+ * a stale value or the placeholder of a load in flight, because a `getOrSet` loader replaces those.
  */
 export function currentFor<Held extends Current>(
   change: Change,
@@ -65,7 +65,7 @@ export function needsCurrent(change: Change): boolean {
  * Computes the effect of a write on the key's current value.
  *
  * @param current See {@link currentFor}.
- * @param wallMs Cluster wall time, from which a TTL counts.
+ * @param wallMs The current time, corrected for clock skew. A TTL counts from it.
  */
 export function decide(change: Change, current: Current | undefined, wallMs: number): Decision {
   switch (change.type) {
@@ -147,7 +147,7 @@ function increment(
     return { type: "refuse", code: "ERR_NOT_A_NUMBER", message };
   }
   const expiresAt = current?.expiresAt ?? instantAfter(ttlMs, wallMs);
-  // Adding zero turns a negative zero into the zero that decimal text can carry.
+  // Adding 0 turns -0 into 0, because the counter is stored as decimal text.
   const number = { value: asciiBytes(String(sum + 0)), format: VALUE_FORMAT.number };
   const counter = withMetadataOf(current ?? { format: VALUE_FORMAT.msgpack, value: terms }, number);
   const { value, format } = isPinned ? asPinned(counter) : counter;

@@ -1,4 +1,4 @@
-// Counts slots by a property of their preference lists.
+// Counts the slots whose list of replicas satisfies a predicate, for example to find those without a quorum.
 
 import { type MemberId, SLOT_COUNT, type Slot } from "../../base/ids.ts";
 import type { Ring } from "./ring.ts";

@@ -11,7 +11,7 @@ const ZONE_LENGTH_MAX = 64;
 /** The largest single failure after which every slot can still be written. */
 export type Tolerance = "zone" | "machine" | "process" | "nothing";
 
-/** The automatic zone for a node at this advertised address; "" on the usual loopback addresses. */
+/** The default zone of a node, named after the host in its address; "" for the usual loopback addresses. */
 export function machineZoneOf(address: string): string {
   const host = hostOf(address);
   return host === "" ? "" : (MACHINE_PREFIX + host.replaceAll(/[^\w.-]/g, "-")).slice(0, ZONE_LENGTH_MAX);
@@ -21,7 +21,7 @@ export function isMachineZone(zone: string): boolean {
   return zone.startsWith(MACHINE_PREFIX);
 }
 
-/** Nodes count as being on one machine if they advertise the same host. Scans all slots. */
+/** The largest single failure that leaves every slot a write quorum. The same host means the same machine. */
 export function toleranceOf(ring: Ring, addressOf: (member: MemberId) => string): Tolerance {
   const zones = new Map(ring.members.map(({ id, zone }) => [id, zone]));
   const hosts = new Map(ring.members.map(({ id }) => [id, hostOf(addressOf(id))]));

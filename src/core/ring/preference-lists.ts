@@ -22,7 +22,7 @@ interface Zoned {
   readonly zone: string;
 }
 
-/** Chooses the zone rule. `distinct` needs `copies` zones, each with at least half its fair weight. */
+/** Chooses `distinct` (one zone per replica) if there are enough zones and none is under half the mean. */
 export function computeZoneRule(members: readonly Zoned[], copies: number): ZoneRule {
   const weightOfZone = new Map<string, number>();
   let total = 0;
@@ -54,8 +54,8 @@ export function computeReplicaTable({ owners, members, copies }: WalkInput): Uin
   const wantedApart = computeZoneRule(members, copies) === "distinct" ? copies : 2;
   const placesApart = Math.min(copies, wantedApart, zonesOwning);
   const table = new Uint16Array(SLOT_COUNT * copies);
-  // Reuse one row for all slots: rings are built too rarely for the JIT to optimise this code, and a view per
-  // slot took most of the time.
+  // One buffer is reused for all slots: creating a typed-array view per slot took most of the time to build a
+  // ring.
   const walked: Walk = { owners, zones, placesApart, row: new Uint16Array(copies) };
   for (let slot = 0; slot < SLOT_COUNT; slot++) {
     walk(walked, slot);

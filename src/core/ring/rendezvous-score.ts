@@ -3,8 +3,8 @@
 // Slots form 128 blocks of 128 neighbours. Within a block a member's scores are spread evenly: the top 7 bits
 // are a permutation of 0 to 127, drawn per member and block, and the other 25 bits are a hash. So in every
 // block each member has exactly one score in each 128th of the range, and wins nearly the same number of
-// slots everywhere on the ring. That halves the variance of independent scores. The cap rejects fewer slots,
-// and a join moves less (`bench/micro/ring.ts` measures both).
+// slots everywhere on the ring. That halves the variance of independent scores. Fewer members exceed their
+// slot limit, and a join moves less (`bench/micro/ring.ts` measures both).
 //
 // A member of weight w scores as its best of w copies. (The usual -ln(u)/w needs a logarithm, which engines
 // may round differently; two members must never disagree on a slot.) Source: Thaler and Ravishankar 1998; the
@@ -13,7 +13,7 @@
 import { mix32 } from "../../base/hash.ts";
 import { SLOT_COUNT } from "../../base/ids.ts";
 
-/** Slots per block of the stratified score. Half or double this size measured the same within noise. */
+/** Slots per block; a member's scores are spread evenly within each block. 64 or 256 balance equally well. */
 export const BLOCK_SIZE = 128;
 const BLOCK_BITS = 7;
 /** The low bits of a rendezvous score, which come from a hash. The top 7 come from a permutation. */
@@ -22,7 +22,7 @@ const BLOCK_COUNT = SLOT_COUNT / BLOCK_SIZE;
 
 /** 2^32 / golden ratio, as a step: successive multiples are far apart in all bits. */
 const GOLDEN = 0x9e3779b1;
-/** Step between the seeds of a member's units of weight. Odd, and unlike GOLDEN to avoid correlation. */
+/** A member of weight w hashes with w seeds, this far apart. Odd, and unlike GOLDEN to avoid correlation. */
 const COPY_STEP = 0x61c88647;
 
 const SLOT_SEEDS = seeds(0, SLOT_COUNT);
@@ -93,7 +93,7 @@ function join(stratum: number, slot: number, seed: number): number {
   return ((stratum << HASH_BITS) | (mix32(SLOT_SEEDS[slot]! ^ seed) >>> BLOCK_BITS)) >>> 0;
 }
 
-/** Permutes a slot's position in its block, 0 to 127. Each step (odd factor, sum, xorshift) is bijective. */
+/** Shuffles the 128 positions in a block of slots by `key`. Each step is reversible, so none collide. */
 function permuteInBlock(slot: number, key: number): number {
   let place = slot & (BLOCK_SIZE - 1);
   place = (Math.imul(place, key | 1) + (key >>> 7)) & (BLOCK_SIZE - 1);

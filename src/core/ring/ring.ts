@@ -37,8 +37,8 @@ export interface RingParameters {
   /** The replication factor, at least 1. */
   readonly replicas: number;
   /**
-   * Most slots a member may own, in percent of its fair share; above 100. 104 and not 105, because rounding
-   * adds up to one slot; 102 would move more slots at each join.
+   * The most slots that a member may own, in percent of its fair share. 104 leaves room for rounding up
+   * within a 105 % bound. A tighter limit such as 102 would move more slots at each join.
    */
   readonly capPercent: number;
 }
@@ -48,7 +48,7 @@ export function ringParameters(replicas: number): RingParameters {
   return Object.freeze({ replicas, capPercent: 104 });
 }
 
-/** The most members of a ring. With more, a share is under 16 slots and rounding alone breaks the cap. */
+/** The most members in a ring. With more, each owns under 16 slots, too few to balance them evenly. */
 export const RING_MEMBERS_MAX = 1024;
 
 /** An immutable table of the replicas of every slot. */

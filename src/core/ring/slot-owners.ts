@@ -46,7 +46,7 @@ export function computeSlotTable(members: readonly Scorer[], caps: readonly numb
 function assignFirstChoices(members: readonly Scorer[]): Assignment {
   const owners = new Uint16Array(SLOT_COUNT);
   const scores = new Uint32Array(SLOT_COUNT);
-  // Members claim slots in id order, so the smaller id wins a tie (rule 3).
+  // Members claim slots in id order, so the smaller id wins a tie.
   members.forEach((member, index) => {
     claimSlots(index, member, { scores, owners });
   });
@@ -78,7 +78,7 @@ function rejectBeyondCaps(table: Assignment, caps: readonly number[]): number[] 
   return rejected;
 }
 
-/** Packs score and slot into 46 bits, so that a numeric sort puts the slot to reject first (rule 3). */
+/** Packs score and slot into one number that sorts lowest score first and, on a tie, highest slot first. */
 function rankOf(slot: number, slotScore: number): number {
   return slotScore * SLOT_COUNT + (SLOT_COUNT - 1 - slot);
 }

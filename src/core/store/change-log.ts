@@ -17,7 +17,7 @@ const CHANGES_MAX = 65_536;
 /** The most changed keys in one reply: the wire limit (`FOLLOWED_MAX`). */
 const REPLY_CHANGES_MAX = 16_384;
 
-/** Upper bound of a near cache's staleness. A node that may lag by more replies `behind`. */
+/** The largest lag that a node reports to a near cache. If it may lag by more, it replies `behind`. */
 const AGE_MS_MAX = 60_000;
 
 /** The node state that the reply to a near cache's poll depends on, besides the change log. */

@@ -14,13 +14,13 @@ import { CHUNK, DEAD, dueAt, sizeAt, TOMBSTONE } from "./record-layout.ts";
 import type { RecordTable } from "./record-table.ts";
 import { FIRST_OFFSET, type Log, NONE } from "./segment-log.ts";
 
-/** Pause between two scans of a segment, per record in the store: 100 times the 15 ns that a visit takes. */
+/** Pause between two expiry scans of a segment, per stored record. Keeps scans near 1 % of CPU time. */
 const REST_MS_PER_RECORD = 0.0015;
 /** How many unexpired records can be visited for one unit of sweep budget. */
 const VISITS_PER_UNIT = 32;
 
 export interface SweeperHandlers {
-  /** Handles an expired record. May move or remove it, but other records only with their whole segment. */
+  /** Handles an expired record. It may move or remove that record, and others only a segment at a time. */
   onDue(ref: number): void;
   /** Expires the value if it was invalidated. Has the same restrictions as `onDue`. */
   checkInvalidated(ref: number): void;
@@ -58,7 +58,7 @@ export class Sweeper {
     this.#isInvalidationScanDue = true;
   }
 
-  /** Schedules a full scan for the records of a lazily dropped slot. */
+  /** Schedules a scan of all segments, to free the records of a slot that was dropped. */
   slotOrphaned(): void {
     this.#isOrphanScanDue = true;
   }

@@ -29,7 +29,7 @@ export class GhostQueue {
     return itemsFor(entries) * BYTES_PER_ITEM;
   }
 
-  /** Sets how many evictions are remembered. Empties the table when that number doubles or falls to 1/4. */
+  /** Sets how many evicted keys are remembered. The table is emptied if it must be resized for that. */
   setWindow(entries: number): void {
     this.#window = entries;
     const items = itemsFor(entries);

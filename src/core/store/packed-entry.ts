@@ -37,7 +37,7 @@ export function copyValue(entry: PackedEntry, target: DataView, at: number): voi
   copyBytes(entry.view, entry.valueAt, target, at, entry.valueBytes ?? 0);
 }
 
-/** Takes positional parameters, because an options object would be a third of a snapshot load's garbage. */
+/** Copies bytes. The parameters are positional to avoid allocating an options object for every entry. */
 function copyBytes(from: DataView, fromAt: number, to: DataView, toAt: number, length: number): void {
   if (length > LOOP_BYTES_MAX) {
     const bytes = new Uint8Array(from.buffer, from.byteOffset + fromAt, length);

@@ -41,7 +41,7 @@ const WIDE = 1 << 9;
 const SLOT_SHIFT = 10;
 const GENERATION_SHIFT = 24;
 export const GENERATIONS = 64;
-/** Position of the 2 bits that hold the epoch in which a read was last reported to replicas; 0 for none. */
+/** Position of 2 header bits: the period in which a read was last reported to other replicas, or 0. */
 const REPORTED_SHIFT = 30;
 export const REPORT_EPOCHS = 3;
 const REPORTED_MASK = REPORT_EPOCHS << REPORTED_SHIFT;
@@ -154,7 +154,7 @@ function assertPair(words: Int32Array, at: number): void {
   assert(high >>> CHECK_SHIFT === checksum, "optional words with a valid checksum");
 }
 
-/** Five parity bits of a word: flipping any single bit changes them. */
+/** Folds a 32-bit word into a 5-bit parity checksum, which changes if any single bit flips. */
 function fold(word: number): number {
   let sum = word ^ (word >>> 20);
   sum ^= sum >>> 10;
@@ -213,7 +213,7 @@ export function sizeAt(words: Int32Array, at: number): number {
   return align(((valueAt(words, at) - at) * 4 + inlineBytesAt(words, at)) | 0);
 }
 
-/** Whether the record at word `at` is a live entry (not a chunk) of this slot and generation. */
+/** Whether the record at word `at` is a live entry of the slot, written since the slot was last dropped. */
 export function isLiveEntryOf(words: Int32Array, at: number, slot: number, generation: number): boolean {
   const owner = (slot << SLOT_SHIFT) | (generation << GENERATION_SHIFT);
   return (words[at]! & (OWNER_MASK | DEAD | CHUNK)) === owner;

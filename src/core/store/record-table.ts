@@ -1,9 +1,9 @@
-// The record table of the off-heap store: keeps the log, the index and the slot ledger consistent. It
+// The record table of the off-heap store: keeps the log, the index and the slot counters consistent. It
 // implements the changes that touch all three (put, remove, move); its callers decide when to make them.
 //
 // Invariants:
-// 1. A live record of its slot's current generation is in the index and in the ledger exactly once. No other
-//    record is.
+// 1. A live record of its slot's current generation is in the index and in the counters exactly once. No
+//    other record is.
 // 2. A live chunk belongs to exactly one live entry, which refers to it. It is in that entry's queue, or is
 //    being moved there.
 
@@ -414,7 +414,7 @@ export class RecordTable {
     return 0;
   }
 
-  /** Moves an entry or chunk to the newest end of `queue`, or next to the segment `beside` if given. */
+  /** Moves a record to the end of `queue` or, for compaction, to a segment as old as the segment `beside`. */
   move(ref: number, queue: Queue, beside: number | undefined): number {
     const words = this.log.wordsOf(ref);
     const at = this.log.wordOf(ref);
@@ -437,7 +437,7 @@ export class RecordTable {
     return moved;
   }
 
-  /** Drops a slot lazily by raising its generation; its records are reclaimed later. False if impossible. */
+  /** Drops a slot without visiting its records, which are freed later. False if it has no generation left. */
   maybeOrphanSlot(slot: number): boolean {
     if (!this.ledger.canOrphan(slot)) return false;
     this.ledger.orphan(slot);

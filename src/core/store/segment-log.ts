@@ -116,7 +116,7 @@ export class Log {
   }
 
   queueOf(ref: number): Queue {
-    return this.#queue[this.segmentOf(ref)] as Queue; // a record's segment is in one (invariant 1)
+    return this.#queue[this.segmentOf(ref)] as Queue; // a record's segment is always in a queue
   }
 
   /** The queue of a segment; 0 when the log does not use it. */
@@ -186,8 +186,8 @@ export class Log {
   }
 
   /**
-   * Allocates a record that compaction moves out of the closed segment `beside`. It stays in its queue and
-   * gets no closer to eviction: the receiving segment is relinked next to its newest source segment.
+   * Allocates space for a record that compaction moves out of the segment `beside`. The target segment is
+   * placed next to `beside` in the same queue, so that moving the record does not bring its eviction closer.
    */
   appendBeside(beside: number, size: number): number {
     const queue = this.#queue[beside]!;
@@ -209,7 +209,7 @@ export class Log {
     if (this.#receiving[queue] === segment) this.#receiving[queue] = NONE;
   }
 
-  /** Lowers the segment's earliest expiry time to that of one of its live records (invariant 3). */
+  /** Lowers the segment's earliest expiry time to `dueMs`, so that the sweeper visits it in time. */
   noteDue(segment: number, dueMs: number): void {
     if (dueMs < this.dueMs[segment]!) this.dueMs[segment] = dueMs;
   }

@@ -45,7 +45,7 @@ export class SegmentPool {
   /** Arenas whose memory was released. */
   readonly #releasedArenas: number[] = [];
   readonly #segmentWords: number;
-  /** How many low bits of an address give the offset in a segment; `#arenaBits` gives that in an arena. */
+  /** The number of low address bits that hold the offset within a segment, and (next field) an arena. */
   readonly #unitBits: number;
   readonly #arenaBits: number;
   readonly #arenaMask: number;
@@ -89,7 +89,7 @@ export class SegmentPool {
     return this.#isRefused ? Math.min(this.#limit, this.#inUse + this.#idleCount) : this.#limit;
   }
 
-  /** Whether a segment can be taken beyond the limit with at least one more to spare. */
+  /** Whether at least two more segments could be taken if the limit set by {@link setLimit} were ignored. */
   get hasReserve(): boolean {
     return this.#isRefused ? this.#idleCount > 1 : this.#inUse < this.countMax - 1;
   }
@@ -202,7 +202,7 @@ export class SegmentPool {
     return this.#releasedArenas.length > 0 || this.numberEnd < this.numberMax;
   }
 
-  /** Allocates an arena for a step that cannot be abandoned halfway. Callers normally preallocate enough. */
+  /** Allocates an arena in the middle of a write, which cannot be undone. Rare: callers preallocate. */
   #allocateOrThrow(): ArrayBuffer {
     return new ArrayBuffer(this.#arenaBytes());
   }

@@ -27,8 +27,8 @@ const GAIN_MIN = 0.125;
 /** The fixed cost of moving a record (index and slot counters), expressed in bytes copied. */
 const RECORD_COST = 256;
 /**
- * Bounds an eviction step when all values are hot: after each such amount of work, values with one more use
- * are evicted too. It equals moving about 300 KiB of small records, which takes about a millisecond.
+ * Limits eviction work when all values are in use: each time this much work is done, values with a use count
+ * one higher become evictable too. The amount takes about a millisecond.
  */
 const COST_PER_USE = 2 ** 20;
 /** The most segments compacted in a step before evicting: compaction frees nothing if records pack badly. */
@@ -39,7 +39,7 @@ export interface ReclaimerHandlers {
   onEvicted(ref: number): void;
   /** Called when a value was reinserted into the main queue and its use count fell to 0. */
   onIdle(ref: number): void;
-  /** Drops a tombstone before its time, and raises its slot's version floor instead. */
+  /** Drops a tombstone early. The slot then rejects writes of absent keys up to the tombstone's version. */
   dropTombstone(ref: number): void;
 }
 
@@ -133,7 +133,7 @@ export class Reclaimer {
     return true;
   }
 
-  /** Continues emptying the victim segment and returns the cost. Evicts use counts up to `usesEvicted`. */
+  /** Empties more of the current segment; returns the cost. Values used over `usesEvicted` times stay. */
   #empty(budget: number, usesEvicted: number): number {
     const { log } = this.#recordTable;
     const segment = this.#victim;

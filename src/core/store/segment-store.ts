@@ -84,7 +84,7 @@ import {
 /** The largest store: record addresses have 32 bits and count in units of 8 bytes. */
 const BYTES_MAX = 2 ** 35;
 const SEGMENT_BYTES_MIN = 512;
-/** Reclaiming a segment of this size takes half a millisecond when it holds entries of 100 bytes. */
+/** The largest segment size. Emptying such a segment of 100-byte entries takes half a millisecond. */
 const SEGMENT_BYTES_MAX = 256 * 1024;
 const SEGMENTS_WANTED = 256;
 
@@ -92,7 +92,7 @@ const SEGMENTS_WANTED = 256;
 const ENTRY_SHARE_MAX = 0.5;
 const TOMBSTONE_SHARE_MAX = 0.5;
 
-/** Upper bound of an inline record's overhead beyond its key and value. */
+/** The most bytes that a record's header and padding add to its key and (unchunked) value. */
 const RECORD_EXTRA_BYTES = 64;
 
 /** Segments kept free before each write, for index growth and for records that compaction moves. */
@@ -102,12 +102,12 @@ const FREE_SHARE = 1 / 64;
 /** Reclaiming work per write, in multiples of the write's size. It rises as free segments run out. */
 const PACE_MIN = 2;
 const PACE_MAX = 24;
-/** The largest share of the budget kept free for large values. It halves per minute without one. */
+/** The largest share of memory kept free for large values. The reserve halves each minute without one. */
 const LARGE_SHARE_MAX = 1 / 16;
 const LARGE_DECAY = 0.9995;
-/** Bytes of compaction or eviction work per unit of sweep budget: about the cost of one record. */
+/** One unit of `sweep` budget pays for compacting or evicting this many bytes: about one record. */
 const RECLAIM_PER_UNIT = 512;
-/** Slots with at most this many records are dropped eagerly, which saves a full scan for orphans. */
+/** A slot with at most this many records is removed record by record, which avoids a scan of all segments. */
 const EAGER_DROP_MAX = 8;
 /** The share of the budget kept allocated while unused. The rest is freed, at most one arena per sweep. */
 const IDLE_SHARE = 1 / 16;
@@ -127,14 +127,14 @@ const NO_SLOT = -1;
 
 export interface SegmentStoreOptions {
   /**
-   * Budget for segments (records and index) and ghosts, in bytes: a safe integer from 1 to 32 GiB. One entry
-   * takes at most half of it. Per-slot state takes a fixed megabyte on top.
+   * Memory for records, index and the hashes of evicted keys, in bytes: a safe integer from 1 to 32 GiB. One
+   * entry takes at most half of it. Per-slot state takes a fixed megabyte on top.
    */
   readonly bytesMax: number;
   /**
    * The share of `bytesMax` for tombstones, 0 to 0.5; beyond it the oldest are dropped early. A lower share
-   * leaves more room for values, but raises version floors sooner, so more late writes are refused. @default
-   * 0.05
+   * leaves more room for values, but more delayed writes are then refused as possibly deleted.
+   * @default 0.05
    */
   readonly tombstoneShare?: number;
   /**
@@ -176,7 +176,7 @@ export class SegmentStore implements Store {
   readonly #watch: StoreWatch;
   readonly #hashes: Hashes;
   #listener = NO_LISTENER;
-  /** Reading an entry that is stamped with another epoch notifies the listener, even if the entry is hot. */
+  /** The current reporting period. An entry's first read in each period is reported to the listener. */
   #reportEpoch = 1;
   readonly #pool: SegmentPool;
   readonly #recordTable: RecordTable;
@@ -188,7 +188,7 @@ export class SegmentStore implements Store {
   readonly #sweeper: Sweeper;
   /** The key of the current call. */
   readonly #key: KeyBuffer;
-  /** With the next two fields, caches the last key lookup. `NO_SLOT` after any change to the store. */
+  /** This and the next two fields cache the last key lookup. Reset to `NO_SLOT` when the store changes. */
   #foundSlot = NO_SLOT;
   #foundKey = "";
   #found = 0;
@@ -604,7 +604,7 @@ export class SegmentStore implements Store {
       bytes <= this.#tombstoneBytesMax && this.#makeRoom(0) && recordTable.index.hasRoom(slot, hash);
     const replaced = this.#log.killed === killed ? held : recordTable.find(slot, hash, key);
     if (!hasRoom) {
-      // No room for the tombstone: raise the slot's version floor instead (rule 2 in store.ts).
+      // No room for the tombstone: make the slot reject writes of absent keys up to this version instead.
       if (replaced !== 0) recordTable.remove(replaced);
       this.#notePurged({ slot, hash, version: entry.version, origin: entry.origin });
       return;
@@ -613,7 +613,7 @@ export class SegmentStore implements Store {
     this.#dropExcessTombstones();
   }
 
-  /** Drops a tombstone, and raises its slot's version floor instead (rule 2 in store.ts). */
+  /** Drops a tombstone. Its slot then rejects writes of absent keys up to the tombstone's version. */
   #dropTombstone(ref: number): void {
     this.#notePurged(this.#hashedVersionOf(ref));
     this.#recordTable.remove(ref);
@@ -675,7 +675,7 @@ export class SegmentStore implements Store {
     return pool.freeCount >= needed || this.#reclaimer.free(needed);
   }
 
-  /** Limits the pool to the budget minus the ghost table's expected size and the reserved bytes. */
+  /** Limits segment memory to the budget minus the reserved bytes and S3-FIFO's table of evicted keys. */
   #limitPool(): void {
     const { ghosts } = this.#reclaimer;
     const ghostBytes = Math.max(ghosts.bytes, GhostQueue.bytesFor(this.#recordTable.ledger.total));

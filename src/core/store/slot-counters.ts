@@ -21,13 +21,13 @@ const FLOOR = 3;
 const CLEARED = 4;
 /** Field offset of an upper bound on the versions of the slot's records. */
 const NEWEST = 5;
-/** Field offset of the number of lazy drops of the slot since its dropped records were last reclaimed. */
+/** Field offset: how often the slot was dropped since a full scan last freed the records of dropped slots. */
 const RAISED = 6;
 
 /** Keeps the counters and version bounds of every slot. Constant cost per update. */
 export class SlotCounters {
   readonly #slots = new Float64Array(SLOT_COUNT * STRIDE);
-  /** Each slot's generation. A separate array, because every read needs it and it fits in the CPU cache. */
+  /** Per slot: a counter that rises when the slot is dropped. Kept apart, so it stays in the CPU cache. */
   readonly #generations = new Uint8Array(SLOT_COUNT);
   #valueTotal = 0;
   #total = 0;
@@ -91,7 +91,7 @@ export class SlotCounters {
     return this.#slots[slot * STRIDE + CLEARED]!;
   }
 
-  /** Raises the cleared version and the floor, since writes to absent keys are checked against the floor. */
+  /** Records that the slot was cleared up to `version`, so that writes up to that version are rejected. */
   raiseCleared(slot: number, version: number): void {
     this.raiseFloor(slot, version);
     if (version > this.cleared(slot)) this.#slots[slot * STRIDE + CLEARED] = version;
@@ -107,17 +107,17 @@ export class SlotCounters {
     return this.#slots[slot * STRIDE + NEWEST]!;
   }
 
-  /** The slot's generation, 0 to 63. It advances each time the slot is dropped lazily. */
+  /** The slot's generation, 0 to 63. Raising it drops the slot: records of other generations are ignored. */
   generation(slot: number): number {
     return this.#generations[slot]!;
   }
 
-  /** Whether the slot has an unused generation left, so that it can be dropped lazily. */
+  /** Whether the slot can be dropped by raising its generation: old records may still use all the others. */
   canOrphan(slot: number): boolean {
     return this.#slots[slot * STRIDE + RAISED]! < GENERATIONS - 1;
   }
 
-  /** Drops the slot lazily: resets its counts and advances its generation, which orphans its records. */
+  /** Drops the slot in O(1): resets its counts and raises its generation, so its records are ignored. */
   orphan(slot: number): void {
     const slots = this.#slots;
     const at = slot * STRIDE;

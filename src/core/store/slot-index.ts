@@ -74,7 +74,7 @@ export class SlotIndex {
   #soughtHash = 0;
   #soughtAt = 0;
 
-  /** With the next two fields, the memory of the hash table that `#open` selected. */
+  /** This and the next two fields locate the hash table that `#open` last selected. */
   #words: Int32Array = new Int32Array(0);
   #offset = 0;
   #capacity = 0;

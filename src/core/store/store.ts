@@ -31,7 +31,7 @@ export const PINNED_SHARE_MAX = 0.5;
 export interface MergeOptions {
   /** The entry is a copy (hint, repair, transfer), not a client's write, so it does not count as a use. */
   readonly cold?: boolean;
-  /** Stores the entry even if it is below the slot's version floor: the caller knows it is not stale. */
+  /** Stores the entry even if the slot has purged a newer version: the caller knows that it is not stale. */
   readonly belowFloor?: boolean;
 }
 
@@ -48,7 +48,7 @@ export type PurgeResult =
   | { readonly status: "absent" }
   /** The version was removed, or the store has a newer version. */
   | { readonly status: "done" }
-  /** The store keeps an older value, or the same version pinned, under `key`. */
+  /** Nothing was removed: the store holds an older value under `key`, or this version is unevictable. */
   | { readonly status: "disputed"; readonly key: string };
 
 /** Receives the eviction events that other replicas need. Must not call back into the store. */
@@ -65,7 +65,7 @@ export interface StoreListener {
 export type MergeResult =
   /** The entry was stored, or exactly this version was already held. */
   | { readonly status: "stored" }
-  /** Rejected as too old: the stored entry, or the slot's version floor, is at `heldVersion`. */
+  /** Rejected as too old. `heldVersion` is the stored entry's version, or the slot's highest purged one. */
   | { readonly status: "newer"; readonly heldVersion: number }
   /** The entry alone is larger than the store's budget allows. */
   | { readonly status: "full" };
@@ -171,35 +171,35 @@ export interface Store {
   /** Counts a use of the value with that hash, if there is one, without notifying the listener. */
   countUse(slot: Slot, hash: number): void;
 
-  /** Counts a read of the value with that hash for eviction, as {@link Store.get} does. */
+  /** Counts a read of the value with that key hash, as {@link Store.get} does, to delay its eviction. */
   countRead(slot: Slot, hash: number): void;
 
-  /** Makes the next read of the value with that hash notify the listener. */
+  /** Makes the next read of this key call {@link StoreListener.used}, even if it is read very often. */
   reportNextRead(slot: Slot, hash: number): void;
 
-  /** Makes the next read of every value notify the listener. Constant cost. */
+  /** Makes the next read of every key call {@link StoreListener.used}. Constant cost. */
   reportNextReads(): void;
 
   /** The key hashes of the slot's values, each repeated as many times as its S3-FIFO use count. */
   usedHashes(slot: Slot): readonly number[];
 
   /**
-   * Removes exactly the version that another replica evicted; a pinned entry only if `isFinal`. An older
-   * value stays, because the hash may be another key's and the evicted version may never have been
-   * acknowledged.
+   * Applies another replica's eviction: removes exactly that version, but a pinned entry only if `isFinal`.
+   * An older value stays, because the hash may belong to another key, or the evicted version may never have
+   * been acknowledged.
    */
   applyPurge(purged: HashedVersion, isFinal: boolean): PurgeResult;
 
-  /** Removes a stale entry that other replicas lack. Raises the version floor; does not call the listener. */
+  /** Removes a stale entry and rejects its version from now on. Does not notify the listener. */
   discard(slot: Slot, key: string): void;
 
-  /** The slot's version floor: a write to an absent key is rejected at or below it. 0 for none. */
+  /** The slot's highest evicted, dropped or cleared version, or 0. Absent keys reject writes up to it. */
   floor(slot: Slot): number;
   /** The version up to which `clear` has removed the slot's entries; 0 for none. */
   clearedVersion(slot: Slot): number;
   /** An upper bound on the versions in the slot; 0 if the slot never had an entry. Constant cost. */
   newest(slot: Slot): number;
-  /** Raises the slot's version floor. A lower version has no effect. */
+  /** Makes the slot reject writes of absent keys up to `version`. Never lowers that limit. */
   raiseFloor(slot: Slot, version: number): void;
   /** Removes the slot's entries up to `version` and refuses such versions later. Returns values removed. */
   clear(slot: Slot, version: number): number;
@@ -213,8 +213,8 @@ export interface Store {
   /** Presizes the slot for `count` entries that are about to arrive. */
   expect?(slot: Slot, count: number): void;
   /**
-   * Fast path of {@link Store.merge} with `cold` and `belowFloor`, for a plain value under a new key. For any
-   * other entry it stores nothing and returns false.
+   * Fast path of {@link Store.merge} for loading snapshots. It stores only a plain value under a new key,
+   * even if the slot has purged a newer version. For any other entry it stores nothing and returns false.
    */
   mergePacked?(slot: Slot, entry: PackedEntry, wallMs: number): boolean;
   /**
@@ -226,7 +226,7 @@ export interface Store {
   count(slot: Slot): number;
   /** An order-independent digest of the slot's keys and versions, for anti-entropy. Constant cost. */
   digest(slot: Slot): SlotDigest;
-  /** Removes the slot's entries and version floor, when this node is no longer one of its replicas. */
+  /** Removes the slot's entries and forgets its purged versions, when this node stops being its replica. */
   drop(slot: Slot): void;
   /**
    * Does at most `budget` units of maintenance: turns expired values into tombstones and drops old ones.

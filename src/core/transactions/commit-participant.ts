@@ -12,8 +12,8 @@
 // 2. A conditional write waits for the decision. After `ABORT_AFTER_MS` a replica of the key forces it: it
 //    writes "aborted" to the record, or learns the existing outcome.
 // 3. Another transaction gets a conflict instead of waiting, which prevents deadlock.
-// 4. No plain write, hint or slot copy is stored over the prepared value (`keeps`). So no key changes between
-//    the moment when all are prepared and the decision.
+// 4. No plain write, hint or slot copy is stored over the prepared value (`blocks`). So no key changes
+//    between the moment when all are prepared and the decision.
 //
 // Each replica settles its own copy, as `replica/write-intents.ts` describes.
 //
@@ -40,22 +40,22 @@ import { isPrepared, isRecordKey } from "../store/entry.ts";
 import type { EntryHead, Store } from "../store/store.ts";
 
 /**
- * A key's first replica aborts an undecided transaction after this time, and each further replica waits that
- * much longer. A shorter time would abort every transaction on a busy machine, and each would be retried. The
- * second value applies when the record's first replica, the likely coordinator, is unreachable.
+ * A key's first replica aborts an undecided transaction after this time; the second replica waits twice as
+ * long, and so on. With less time, a busy machine would abort every transaction. The shorter time below
+ * applies when the transaction's likely coordinator is unreachable.
  */
 const ABORT_AFTER_MS = 1_000;
 const ABORT_UNREACHABLE_MS = 200;
 /**
- * TTL of a transaction record. A node that cannot reach the record's replicas for a minute is evicted, and
- * its data is copied again.
+ * TTL of a transaction's commit record. Two minutes suffice: a node that cannot reach the record for one
+ * minute is evicted from the ring, and copies its data again.
  */
 const RECORD_MS = 120_000;
-/** If a prepared value is older than this and has no record, its outcome is unknown ("lost"). */
+/** After this long, a missing commit record may have expired, so the transaction's outcome is unknown. */
 const LOST_MS = 90_000;
 /** TTL of a record loaded from a snapshot, counted from the load, however long the node was down. */
 const LOADED_RECORD_MS = 900_000;
-/** For this long after a restart of all nodes, a missing record still means that none was written. */
+/** For this long after a full cluster restart, a missing commit record means that none was ever written. */
 const RESTART_GRACE_MS = 600_000;
 /** Bound on cached outcomes. Past it the oldest is dropped, and its record is read again when needed. */
 const OUTCOMES_MAX = 20_000;
@@ -84,7 +84,7 @@ export interface TransactionsParts {
   call(request: OwnRequest, then: (reply: OwnReply, now: Now) => void, now: Now): void;
   /** When this process started, in wall time, if all nodes were down and start from snapshots. */
   restartedMs(): number | undefined;
-  /** Called when the outcome has replaced a prepared value. */
+  /** Called when a transaction has ended and a key's write intent was replaced by its old or new value. */
   onSettled(entry: Entry, now: Now): void;
   /** Starts a background read repair of the key. */
   repair(key: string, now: Now): void;
@@ -94,7 +94,7 @@ export interface TransactionsParts {
 interface Open {
   readonly sinceMs: number;
   readonly preparedMs: number;
-  /** The keys that are prepared for it on this node. */
+  /** The keys on this node that hold a write intent of the transaction. */
   readonly keys: Set<string>;
   readonly waiting: { readonly untilMs: number; readonly then: (now: Now) => void }[];
   isAsked: boolean;
@@ -131,7 +131,7 @@ export class Transactions implements PreparedValues {
       this.#openFor({ record, preparedMs }, now).keys.add(entry.key);
   }
 
-  /** Tracks the keys that came from a snapshot or a slot copy and are still prepared. Empties the set. */
+  /** Resumes tracking the transactions of keys loaded from a snapshot or a slot copy. Empties `keys`. */
   resume(keys: Set<string>, now: Now): void {
     for (const key of keys) {
       const entry = this.#parts.store.peek(slotOfKey(key), key);
@@ -141,8 +141,8 @@ export class Transactions implements PreparedValues {
   }
 
   /**
-   * Whether `held` is an undecided prepared value that blocks `entry` (rule 4). An entry that derives from
-   * the transaction's outcome is not blocked.
+   * Whether `held` is the write intent of an undecided transaction, which `entry` must not overwrite. The
+   * entry that results from that transaction's commit or abort is allowed.
    */
   blocks(held: EntryHead | undefined, entry: Pick<Entry, "version" | "origin">, now: Now): boolean {
     if (held === undefined || !isPrepared(held) || isSettledFrom(entry, held)) return false;
@@ -160,7 +160,7 @@ export class Transactions implements PreparedValues {
     return outcome === undefined ? entry : settledEntry(entry, outcome);
   }
 
-  /** Resolves a write intent for a reader (rule 1). `then` gets `undefined` if the record is unreadable. */
+  /** Finds what a reader sees for a write intent: the old or new value; `undefined` if that is unknown. */
   read(entry: Entry, now: Now, then: (found: { readonly entry: Entry } | undefined, now: Now) => void): void {
     const known = this.seen(entry);
     if (!isPrepared(known)) {
@@ -328,7 +328,7 @@ export class Transactions implements PreparedValues {
 
 /**
  * Returns a snapshot entry as it should be loaded. A transaction record gets a longer TTL, so that it lasts
- * until its keys are settled.
+ * until all its keys have been committed or rolled back.
  *
  * @param writtenMs When the snapshot was written. A record's TTL is extended only once.
  */

@@ -32,7 +32,7 @@ export interface DecisionInputs {
    * Whether a delete that finds nothing still writes a tombstone, because another replica may hold the value.
    */
   readonly alwaysWritesTombstone: boolean;
-  /** Whether the change stores a loaded value that was invalidated after the version its load began from. */
+  /** Whether the change stores a `getOrSet` result whose tag or prefix was invalidated during the load. */
   isInvalidated(change: Change): boolean;
 }
 
@@ -69,7 +69,7 @@ export function applyBatch(
   return { outcomes, content, operations };
 }
 
-/** Stands for the batch's own version, which no `ifVersion` condition can match yet. */
+/** The version of a value written earlier in the same batch. No `ifVersion` condition can match it. */
 const NO_VERSION = 0;
 
 function outcomeOf(decision: Decision): ChangeOutcome {
@@ -83,9 +83,7 @@ function tombstoneIf(needsTombstone: boolean, decision: Decision): Decision {
   return { type: "write", outcome: false, value: undefined, format: FOUND_NOTHING, expiresAt: 0 };
 }
 
-/**
- * The result to remember for retries, encoded as `rememberedOf` (`write-rules.ts`) does for a single write.
- */
+/** Encodes a write's result as the number that replicas keep to answer retries, like `rememberedOf`. */
 function numberOf({ outcome }: Extract<Decision, { type: "write" }>, { value, format }: Content): number {
   if (value === undefined) return format;
   if (typeof outcome === "number") return outcome;

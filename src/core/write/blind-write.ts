@@ -1,5 +1,5 @@
-// Blind write (path 2 in `coordinator/write-router.ts`): the first attempt of an unconditional write gets a
-// version and is replicated without a read. `quorum-write.ts` replicates it and handles rejections.
+// Blind write: the first attempt of an unconditional write gets a version and is replicated without a read.
+// `quorum-write.ts` replicates it and handles rejections.
 
 import type { TaskContext } from "../quorum/tasks.ts";
 import { decide, needsCurrent } from "../replica/write-rules.ts";
@@ -11,7 +11,7 @@ const UNREAD: Replaced = Object.freeze({ heldVersion: undefined, isBlind: true }
 /** Starts the write if it needs no read, and returns whether it did. */
 export function maybeWriteBlind(context: TaskContext, write: QuorumWrite, now: Now): boolean {
   const { change, attempt, opClient, opSeq } = write.request;
-  // A first attempt that this node already knows is a duplicate message.
+  // If this node has already stored the operation, this first attempt is a duplicate message.
   if (attempt > 1 || context.replica.knows(opClient, opSeq)) return false;
   if (needsCurrent(change) || !isInformed(context, write)) return false;
   write.apply(decide(change, undefined, now.wallMs), UNREAD, now);

@@ -5,12 +5,12 @@
 // A replica handles a direct write like a coordinator's `Replicate`, and also makes the coordinator's checks:
 // it may accept writes, holds its lease, all members support direct writes, no planned ring change adds
 // replicas that would need the write, and no Paxos write of the key is in flight here. If a check fails, the
-// replica rejects the write and the client retries the same operation through a coordinator. Deduplication,
-// fencing and completion of the first attempt are thus left to the ordinary retry path.
+// replica rejects the write and the client retries the same operation through a coordinator. The ordinary
+// retry logic then completes or cancels the first attempt.
 //
 // Invariants:
-// 1. The client's claims are verified: its version is in cluster time, the origin is its own, and the entry
-//    is a plain value.
+// 1. The client's claims are verified: its version is close to this node's clock, the origin is its own, and
+//    the entry is a plain value.
 // 2. A client may crash when only some replicas have its write. So each replica remembers a write until the
 //    client confirms that all have it. It stores hints for the other replicas if the client reports the write
 //    as missed, does not confirm it in time, or disconnects.
@@ -31,9 +31,9 @@ import type { ClientHandle, Now } from "../state-machine.ts";
 import { isBatched, isPrepared } from "../store/entry.ts";
 import { Unconfirmed } from "./unconfirmed-writes.ts";
 
-/** A direct write that its client has not confirmed by then becomes hints. Clients confirm far sooner. */
+/** If a client has not confirmed by then that all replicas have its fast-path write, hints are stored. */
 const CONFIRMED_MS_MAX = 1_000;
-/** Unconfirmed writes of one client. Past the bound the oldest is turned into hints at once. */
+/** The most unconfirmed fast-path writes per client. Past it, hints are stored for the oldest at once. */
 const UNCONFIRMED_MAX = 16_384;
 
 /**
@@ -42,13 +42,13 @@ const UNCONFIRMED_MAX = 16_384;
  */
 const BEHIND_MS_MAX = 1_000;
 
-/** Validates and stores direct writes, and tracks them until their client confirms them. */
+/** Stores writes that clients send straight to all replicas, and tracks each until its client confirms it. */
 export class DirectWrites {
   readonly #requestContext: RequestContext;
   readonly #isChanging: (key: string) => boolean;
   readonly #unconfirmed = new Map<ClientHandle, Unconfirmed>();
 
-  /** @param isChanging Whether Paxos writes of the key are in flight here. A direct write would void them. */
+  /** @param isChanging Whether Paxos writes of the key are in flight here, which a client's would disrupt. */
   constructor(requestContext: RequestContext, isChanging: (key: string) => boolean) {
     this.#requestContext = requestContext;
     this.#isChanging = isChanging;
@@ -81,8 +81,8 @@ export class DirectWrites {
   }
 
   /**
-   * Why the write needs a coordinator: `newer` for a conflict on this key, `ring` for any other reason.
-   * `undefined` when it needs none.
+   * Why a write sent straight from a client must go through a coordinator instead: `newer` for a conflict on
+   * this key, `ring` for any other reason. `undefined` if it can be stored.
    */
   #obstacle({ entry }: Replicate, slot: Slot, now: Now): "newer" | "ring" | undefined {
     const { context, state } = this.#requestContext;
@@ -148,15 +148,15 @@ export class DirectWrites {
 }
 
 /**
- * The origin of a client's direct writes, which breaks ties between equal versions as a node's origin does.
- * It is derived from the client ID of the operation, so all replicas compute the same one.
+ * The origin (version tie-breaker) for writes that a client sends straight to the replicas. It is derived
+ * from the client ID, so all replicas compute the same one.
  */
 export function originOfClient(clientId: number): number {
   const high = Math.floor(clientId / 0x1_0000_0000);
   return Math.min(ORIGIN_MAX, mix32((clientId >>> 0) ^ mix32(high)));
 }
 
-/** Whether a direct write has fields that no Ringhold client would send (invariant 1). */
+/** Whether a fast-path write has fields that no genuine Ringhold client would send. */
 function isForged({ entry, purpose, over }: Replicate): boolean {
   const isOwn = entry.opClient > 0 && entry.opAttempt === 1 && !isBatched(entry);
   const isPlain = entry.value !== undefined && !isPrepared(entry);

@@ -7,7 +7,7 @@ import type { TaskContext } from "../quorum/tasks.ts";
 import type { Now } from "../state-machine.ts";
 import { type Change, isPreparing, mayBeDone, Proposer } from "./proposer.ts";
 
-/** The wire format allows no more changes in a batch (`DECIDED_OPERATIONS_MAX`). The rest form the next. */
+/** The most writes in one Paxos batch: the wire limit (`DECIDED_OPERATIONS_MAX`). The rest stay queued. */
 const BATCH_CHANGES_MAX = 1_024;
 
 export interface QueuedChange extends Change {
@@ -20,12 +20,12 @@ type SoloWrite = (done: () => void, now: Now) => void;
 
 interface Queue {
   waiting: (QueuedChange | SoloWrite)[];
-  /** Batches that a proposer handed back. They run before `waiting`, one at a time. */
+  /** Batches that must be proposed again, for example after a split. They run before `waiting`, in turn. */
   readonly again: (readonly QueuedChange[])[];
   isBusy: boolean;
 }
 
-/** Runs one batch or solo write at a time for each key. Bounded by the requests in flight. */
+/** Serialises each key's writes: one Paxos batch, or one write without Paxos, runs at a time. */
 export class KeyQueues {
   readonly #context: TaskContext;
   readonly #isUsualProposer: (slot: Slot) => boolean;
@@ -54,8 +54,9 @@ export class KeyQueues {
   }
 
   /**
-   * Holds the key's queue back until the returned function is called. A batch that overtook a blind write
-   * would make this node reject that write after a peer has stored it, and its outcome could become unknown.
+   * Pauses the key's queue while an unconditional write is in flight; the returned function resumes it. If a
+   * Paxos batch overtook that write, this node would reject it after a peer stored it, leaving its outcome
+   * unknown.
    */
   holdForBlindWrite(key: string): () => void {
     const counts = this.#blindWriteCounts;
@@ -68,7 +69,7 @@ export class KeyQueues {
     };
   }
 
-  /** Starts the ready batches. Called at the end of a step, so that the changes of one frame are batched. */
+  /** Starts the ready batches. Called after a whole frame is handled, so that its writes share a batch. */
   flush(now: Now): void {
     while (this.#due.size > 0) {
       const due = this.#due;

@@ -51,7 +51,7 @@ import { type AppliedBatch, applyBatch, type ChangeOutcome } from "./apply-batch
 import { type Probed, probeBeforeDelete } from "./delete-probe.ts";
 import { failure, REASONS, refusal, type WriteResult } from "./write-result.ts";
 
-/** With more replicas than this, the Paxos prepare phase is never skipped (rule 2 above). */
+/** With more replicas than this, skipping the Paxos prepare phase could lose a write, so it always runs. */
 const REPLICAS_WITHOUT_PREPARE_MAX = 3;
 
 type Outcomes = ReadonlyMap<Change, ChangeOutcome>;
@@ -88,13 +88,13 @@ export class Proposer implements WriteRoundOwner {
   readonly #plan: ProposerPlan;
   /** The changes that are not answered yet. */
   #changes: readonly Change[];
-  /** Called when all changes are answered, except for the batches in `again`, which need new proposers. */
+  /** Called when the proposer ends. `again` holds unanswered batches that each need a new proposer. */
   readonly #done: (again: Groups, now: Now) => void;
   /** The latest replication round, until a quorum has acknowledged it. */
   #round: WriteRound | undefined;
   /** The result for each change, to be sent once a majority has stored the latest proposal. */
   #outcomes: Outcomes = new Map();
-  /** The outcomes of each version sent for {@link #batchOperation}. Index + 1 is its attempt number. */
+  /** The results of each proposal sent for this batch, indexed by attempt number minus 1. */
   readonly #sent: Outcomes[] = [];
   /** The operation ID that this node gave to the batch, if it has several changes. */
   #batchOperation: { readonly opClient: number; readonly opSeq: number } | undefined;
@@ -110,7 +110,7 @@ export class Proposer implements WriteRoundOwner {
   #sentMs = 0;
   #rejections = 0;
   #alwaysWritesTombstone = false;
-  /** A later attempt of one of the changes has fenced this batch. */
+  /** Whether replicas rejected the batch because a client has retried one of its writes elsewhere. */
   #isFenced = false;
   #isOver = false;
   /** Retries that each need a proposer of their own. */
@@ -207,7 +207,7 @@ export class Proposer implements WriteRoundOwner {
     this.#context.transactions.whenSettled(held, this.#plan.deadlineMs, settled, now);
   }
 
-  /** The local copy says that there is nothing to write: a quorum read must confirm that (rule 5). */
+  /** The local copy says that there is nothing to write. It may be stale, so confirm with a quorum read. */
   #confirm(now: Now): void {
     const { key, slot, deadlineMs } = this.#plan;
     if (this.#changes.some(({ request }) => request.change.type === "delete")) {
@@ -272,8 +272,8 @@ export class Proposer implements WriteRoundOwner {
     if (this.#changes.length === 0) {
       this.#finish([], now);
     } else if (this.#batchOperation !== undefined && this.#ringId !== this.#context.view.ring?.id) {
-      // The batch did not take effect. But a retry of one of its changes may have, and the replicas that
-      // fenced the change may have left with the old ring.
+      // The batch did not take effect, but a client's retry of one of its writes may have. After a ring
+      // change the new replicas would not reject the duplicate, so ask about each write separately.
       this.#batchOperation = undefined;
       this.#sent.length = 0;
       this.#isFenced = false;
@@ -297,7 +297,8 @@ export class Proposer implements WriteRoundOwner {
       const retryOutcome = retryOutcomes[index];
       if (retryOutcome === undefined) left.push(change);
       else if (retryOutcome !== "cannotTell") this.#answerDone(change, retryOutcome, now);
-      // If the slot has new replicas, only its previous ones can tell, and they take one operation at a time.
+      // Outcome unknown: retry this write alone. After a ring change only the old replicas may know it, and
+      // they answer for one write at a time.
       else if (asked.length > 1) this.#alone.push([change]);
       else change.answer(CANNOT_TELL, now);
     }
@@ -347,8 +348,8 @@ export class Proposer implements WriteRoundOwner {
   }
 
   /**
-   * With nothing to write, stores the current entry again under the new ballot, to supersede any version that
-   * an earlier try left behind (rule 5).
+   * When the batch changes nothing, stores the current entry again under the new ballot. That supersedes any
+   * version that an earlier attempt left on some replica.
    */
   #seal({ entry, operations, version }: PrepareSuccess, decided: AppliedBatch, now: Now): void {
     const { key } = this.#plan;
@@ -403,7 +404,7 @@ export class Proposer implements WriteRoundOwner {
     return new Map(this.#changes.map((change, index) => [change, outcomes[index]!]));
   }
 
-  /** The outcome of a lone `set` that asked for its version. A `set` in a batch is not told the version. */
+  /** For a batch of one `set` that asked for its version, a result with that version; else `undefined`. */
   #toldVersion(version: number): Outcomes | undefined {
     const [only] = this.#changes;
     if (only === undefined || this.#changes.length > 1) return undefined;
@@ -493,7 +494,7 @@ function isPlain({ request: { change } }: Change): boolean {
   return !needsCurrent(change) && !(change.type === "set" && change.wantsVersion);
 }
 
-/** Whether the change may be stored already. A first attempt that this node knows is a duplicate message. */
+/** Whether the write may be stored already: it was sent before, is a retry, or is known to this replica. */
 export function mayBeDone(
   { replica }: TaskContext,
   { request: { attempt, opClient, opSeq }, wasSent }: Pick<Change, "request" | "wasSent">,

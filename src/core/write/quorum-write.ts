@@ -1,6 +1,6 @@
-// A Dynamo-style quorum write: the part that paths 2 to 4 in `coordinator/write-router.ts` share. It assigns
-// a version to a decided write, replicates it until every replica has it or a hint, and reports the result.
-// `blind-write.ts` (path 2) and `no-paxos/no-paxos-write.ts` (paths 3 and 4) decide what to write.
+// A Dynamo-style quorum write: the part that all coordinated writes without Paxos share. It assigns a version
+// to a decided write, replicates it until every replica has it or a hint, and reports the result.
+// `blind-write.ts` and `no-paxos/no-paxos-write.ts` decide what to write.
 //
 // If replicas hold a newer version and reject the write, it is sent again with a higher version, unless it is
 // conditional or a replica may have stored it. It then goes back to the plan's `contested` or `recheck`.
@@ -65,7 +65,7 @@ export class QuorumWrite implements WriteRoundOwner {
   #outcome: Outcome = true;
   /** Some replica is known to have stored this write, by an earlier attempt. */
   #isStoredSomewhere = false;
-  /** Whether the latest round completes an earlier attempt's version. */
+  /** Whether the write is resending an earlier attempt's version instead of a version of its own. */
   #isCompletion = false;
   /** Whether any replica rejected a round because it held a newer version. */
   #wasOvertaken = false;
@@ -115,7 +115,7 @@ export class QuorumWrite implements WriteRoundOwner {
     this.#round.end(now);
   }
 
-  /** Finishes an earlier attempt under its own version. */
+  /** Finishes an earlier attempt of this write by replicating its entry under the same version. */
   complete(entry: Entry, outcome: Outcome, now: Now): void {
     this.#outcome = outcome;
     this.#isCompletion = true;
@@ -189,7 +189,7 @@ export class QuorumWrite implements WriteRoundOwner {
     round.begin({ ...round.entry!, version, origin: this.#context.origin }, version - 1, now);
   }
 
-  /** Whether a transaction has prepared the local copy, so that a higher version would be rejected too. */
+  /** Whether an undecided transaction holds the key here, so that a higher version would be rejected too. */
   #meetsPrepared(): boolean {
     const held = this.#context.store.head(this.plan.slot, this.request.key);
     return held !== undefined && isPrepared(held);

@@ -1,6 +1,6 @@
-// One client's unconfirmed direct writes, in arrival order, which is also sequence order. Stored as parallel
-// arrays: V8 would pretenure objects that live this long, and from the old generation they would keep alive
-// everything that they refer to.
+// The fast-path writes that one client has not yet confirmed as stored on all replicas, in sequence order.
+// Stored as parallel arrays: V8 would pretenure objects that live this long, and from the old generation they
+// would keep alive everything that they refer to.
 
 import type { Entry } from "../messages/values.ts";
 

@@ -1,4 +1,4 @@
-// The result of a coordinated write, on every write path, and the failures that both write engines report.
+// The result type of a write, and the failures that Paxos writes and plain quorum writes have in common.
 
 import type { ErrorCode } from "../../base/errors.ts";
 import type { Outcome } from "../messages/values.ts";

@@ -1,10 +1,12 @@
-// Conditional writes and retries without Paxos (paths 3 and 4 in `coordinator/write-router.ts`): read, then
-// decide, then replicate. An unconditional write also comes here if it must read after all: its coordinator
-// is still copying the slot, or it was rejected after a replica may have stored it and cannot move to Paxos.
+// Conditional writes and retries without Paxos, in mode `async` or while a 0.1.0 node is in the ring: read,
+// then decide, then replicate. An unconditional write also comes here if it must read after all: its
+// coordinator is still copying the slot, or it was rejected after a replica may have stored it and cannot
+// move to Paxos.
 //
 // - ask: a retry, or a write that waited through a ring change, first asks a majority whether they know the
-//   operation, which also fences its earlier attempts; `retry-deduplication.ts` interprets the replies. A
-//   conditional write is based on a value that a majority holds, never on a version that might be lost.
+//   operation, which also makes them reject its earlier attempts; `retry-deduplication.ts` interprets the
+//   replies. A conditional write is based on a value that a majority holds, never on a version that might be
+//   lost.
 // - decide: `replica/write-rules.ts`.
 // - replicate: `write/quorum-write.ts`. If replicas reject the version, the write is decided again.
 
@@ -52,7 +54,7 @@ export class NoPaxosWrite {
   readonly #request: WriteRequest;
   readonly #slot: Slot;
   readonly #deadlineMs: number;
-  /** The ring when the replicas were last asked whether they know this write, or when it started. */
+  /** The ID of the ring under which this write started, or last asked the replicas about earlier attempts. */
   #askedRingId: RingId | undefined;
   /** A replica that may hold this write, from this attempt or an earlier one, has not answered. */
   #mayBeLeft = false;
@@ -73,7 +75,7 @@ export class NoPaxosWrite {
   /** @param canDecideAlone Whether this node's own copy is known to be current. */
   start(canDecideAlone: boolean, now: Now): void {
     const { attempt, opClient, opSeq } = this.#request;
-    // A first attempt that this node already knows is a duplicate message.
+    // If this node has already stored the operation, even a first attempt is handled as a retry.
     if (attempt > 1 || this.#context.replica.knows(opClient, opSeq)) this.#ask(now);
     else if (canDecideAlone) this.#decideAlone(now);
     else this.#readCurrent(now);
@@ -86,10 +88,9 @@ export class NoPaxosWrite {
   }
 
   /**
-   * Decides on the local copy if this node wrote that version and the result is a write, which then goes to a
-   * majority. Another node's version may exist only here and be fenced elsewhere by a retry, which would then
-   * be applied a second time. A result that writes nothing could rest on such a version too, so it needs a
-   * quorum read.
+   * Evaluates the write against the local copy, without a quorum read, when that is safe: this node wrote the
+   * local version, and the result is a write, which a majority will check. A version from another node may be
+   * the leftover of an abandoned attempt, and building on it could apply that write twice.
    */
   #decideAlone(now: Now): void {
     const held = this.#context.store.peek(this.#slot, this.#request.key);
@@ -137,7 +138,7 @@ export class NoPaxosWrite {
     } else if (result.entry !== undefined && isWrittenBy(result.entry, this.#request)) {
       this.#haveReadOwn(result.entry, now);
     } else if (this.#askedRingId !== this.#context.view.ring?.id) {
-      // Another attempt may have run meanwhile. It fenced this one only on the previous ring's replicas.
+      // The ring changed, and its new replicas would not reject this attempt if a retry has run: ask again.
       this.#ask(now);
     } else {
       this.#decide(result.entry, now);
@@ -145,7 +146,7 @@ export class NoPaxosWrite {
   }
 
   /**
-   * Handles a read that returned an earlier round of this very write. Read repair has completed that version
+   * Handles a read that returned this same write, from an earlier send. Read repair has stored that version
    * on a majority, but not on the remaining replicas.
    */
   #haveReadOwn(stored: Entry, now: Now): void {
@@ -300,9 +301,9 @@ export class NoPaxosWrite {
   }
 
   /**
-   * Whether a version left on a silent replica may be newer than the entry that made the write a no-op.
-   * Readers could then find a write that was reported as not applied. If that entry dates from well before
-   * the call, earlier attempts saw it too and sent nothing.
+   * Whether a write that now changes nothing may have been stored earlier on a replica that does not answer.
+   * Readers could then see a write that was reported as not applied. That is impossible if the current entry
+   * is well older than the call, because earlier attempts saw it too and sent nothing.
    */
   #mayResurface(held: Entry | undefined, now: Now): boolean {
     const { attempt, begunAt, write } = this.#request;

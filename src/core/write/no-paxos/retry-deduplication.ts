@@ -6,10 +6,10 @@
 //    a write that this one did not see. That write may be acknowledged, and completion would undo it, so this
 //    one is decided again on the newest of the other entries.
 // 2. A majority knows the write: it is done, and has been overwritten since.
-// 3. A minority knows it, but more replicas than can have missed an earlier acknowledged write, and a newer
-//    version has replaced it there: it is also done (`wasReplaced`).
-// 4. No replica that could know the write does, or a majority of those that would know it had it taken effect
-//    does not: it is written as a first attempt. Any version of it left on other replicas becomes dead.
+// 3. A minority stored it, and a newer version has replaced it there. It is also done if it cannot be older
+//    than a write acknowledged before its call (`wasReplaced`).
+// 4. No replica knows the write, or a majority can rule out that it took effect: it is written as a first
+//    attempt. Any version of it left on other replicas is ignored from then on.
 // 5. Anything else is ambiguous. The coordinator asks all replicas; if that does not help, the write fails
 //    with `applied: "maybe"`.
 
@@ -33,7 +33,7 @@ export type Verdict =
   /** Some replica has stored the write: the coordinator must also hear the replicas that have not replied. */
   | { readonly type: "askAll" }
   | { readonly type: "cannotTell"; readonly message: string }
-  /** Some replica has stored the write; it is decided again on the other replicas' newest entry. */
+  /** Some replica stored the write but missed another one. Evaluate the write again, against `held`. */
   | { readonly type: "decideAnew"; readonly held: Entry | undefined }
   /** The write has not taken effect. `newest` is the newest entry among the replies. */
   | { readonly type: "unknown"; readonly newest: Entry | undefined };
@@ -48,7 +48,7 @@ export interface AttemptFacts {
   readonly askedAll: boolean;
   /** The entry that this attempt sent to the replicas last. */
   readonly sent: Entry | undefined;
-  /** Whether `sent` completes the version of an earlier attempt. */
+  /** Whether `sent` is an earlier attempt's version, which this attempt is copying to the other replicas. */
   readonly isCompletion: boolean;
   /** The replicas that may hold a version that this attempt sent. */
   readonly holders: MemberSet;
@@ -83,9 +83,9 @@ export function judgeEarlierAttempts(result: ReadRoundSuccess, facts: AttemptFac
 }
 
 /**
- * Whether a replica may hold a version of this attempt above `stored`, which an earlier attempt or round
- * wrote. Only a later attempt can then complete `stored` and make the other version dead. If this attempt
- * did, both would be live, and the newer would undo the writes in between.
+ * Whether this attempt may have left a version on some replica that is newer than `stored`, an earlier
+ * version of the same write. If so, only a later attempt may complete `stored`, because only that cancels the
+ * newer version. Otherwise the newer version could resurface and undo later writes.
  */
 export function leftNewerBehind(
   stored: Entry,
@@ -104,15 +104,13 @@ function isReliableWitness({ reply }: Answer): boolean {
 }
 
 /**
- * Whether the write took effect before `newest`, which replaced it, and after every write that was
- * acknowledged before its call began.
+ * Whether a write that only a minority stored can count as applied and then overwritten by `newest`. It can
+ * if no newer write was acknowledged before its call began.
  *
- * At most N - W in-sync replicas lack an acknowledged write, and each replica rejects a version older than
- * its own. So if a newer write had been acknowledged before the call, every replica that stored this write
- * would be among those that lack it. So would the coordinator that assigned the version: it assigns none
- * below its own copy, and stores that copy after another in-sync replica has. That makes at least two, which
- * is more than N - W for up to four replicas. A write that depends on the value would also have to know what
- * the value was, so it needs a majority.
+ * Suppose one was. Every replica that accepted this write must have lacked that newer one, and so must this
+ * write's coordinator: at least two replicas. But with N replicas and a quorum of W, at most N - W lack an
+ * acknowledged write, which is one for up to four replicas. A write that depends on the current value always
+ * needs a majority.
  */
 function wasReplaced(
   inSyncKnownBy: readonly Answer[],
@@ -129,20 +127,18 @@ function cannotTell(message: string): Verdict {
 }
 
 /**
- * Whether every replica that might have stored this write has given a reliable answer. Never for a retry: a
- * replica that started after the first attempt cannot tell, even when it is in sync again, because it copied
- * entries and not the writes that they replaced. Never after a ring change: the replicas may know a later
- * attempt, which would have fenced this one under the same ring.
+ * Whether the replies are conclusive: all replicas answered, this is the first attempt, and the ring is
+ * unchanged. For a retry, a replica that restarted since the first attempt may have forgotten it. After a
+ * ring change, a later attempt may have run on other replicas.
  */
 function isCertain({ isComplete }: ReadRoundSuccess, { request, isSameRing }: AttemptFacts): boolean {
   return isComplete && request.attempt === 1 && isSameRing;
 }
 
 /**
- * Whether the newest version is this write's, but other replicas hold a write that it did not see. That write
- * may be acknowledged, and completing this one would undo it. The current attempt knows this from rejections.
- * For an earlier attempt, it compares the stored value with the result of applying the change to the other
- * replicas' entry.
+ * Whether the write must be evaluated again: it has the newest version, but other replicas hold a write that
+ * it did not see, and completing it would undo that one. The current attempt learns this from rejections. For
+ * an earlier attempt, the change is applied to the other replicas' entry and the results are compared.
  */
 function mustDecideAnew(
   { answers }: ReadRoundSuccess,
