@@ -98,13 +98,17 @@ export class GossipSender {
     if (!this.#broadcasts.has(self.id)) this.spread({ record: self, accuser: "" });
   }
 
-  /** Queues urgent updates, and sends them to all live peers at once when there are at most 32. */
-  tellAll(urgent: readonly Update[], step: Step): void {
+  /**
+   * Queues urgent updates, and sends them to all live peers at once when there are at most 32.
+   *
+   * @param leavers Members that have just left the ring, and must be told as well.
+   */
+  tellAll(urgent: readonly Update[], step: Step, leavers: readonly Member[] = []): void {
     const { self } = this.#table;
     const updates = urgent.filter(({ record }) => record.id !== self.id || this.#isAnnounced);
     for (const update of updates) this.spread(update);
-    const peers = this.#table.livePeers();
-    if (peers.length > TELL_ALL_MAX) return;
+    const livePeers = this.#table.livePeers();
+    const peers = livePeers.length > TELL_ALL_MAX ? leavers : [...livePeers, ...leavers];
     for (let from = 0; from < updates.length; from += UPDATES_PER_MESSAGE_MAX) {
       const some = updates.slice(from, from + UPDATES_PER_MESSAGE_MAX);
       for (const { record } of peers) this.send(record, { kind: "gossip", updates: some }, step);

@@ -374,6 +374,7 @@ export class Membership {
   commitRingChange(changes: readonly MemberChange[], now: Now, out: Effect[]): void {
     const step = this.#begin(now, out);
     const updates: Update[] = [];
+    const leavers: Member[] = [];
     for (const { id, ringState, place } of changes) {
       const member = this.#table.get(id);
       if (member === undefined || isOut(member.record.ringState)) continue;
@@ -381,8 +382,9 @@ export class Membership {
       const record = place === undefined ? member.record : placed(member.record, place);
       this.#view.change({ ...record, ringState }, member.accuser, step, true);
       updates.push(updateOf(member));
+      if (ringState === "left" && id !== this.self.id) leavers.push(member);
     }
-    this.#messenger.tellAll(updates, step);
+    this.#messenger.tellAll(updates, step, leavers);
   }
 
   /** Evicts a member, bypassing the eviction rules. False for this node and unknown or departed members. */
